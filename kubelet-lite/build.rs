@@ -1,4 +1,4 @@
-//! Compiles the program of the built-in image, statically, with the compiler at hand.
+//! Compiles the program of the built-in image as a static binary.
 
 use std::env;
 use std::path::PathBuf;

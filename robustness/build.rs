@@ -1,4 +1,4 @@
-//! Lets the binary's own `getrandom` be found by those who look it up at run time.
+//! Exports the binary's own `getrandom`, so that lookups at run time find it.
 
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");

@@ -1,15 +1,16 @@
 //! Kubernetes quantities: `100m`, `1.5Gi`, `2e3`.
 //!
-//! A quantity is a number and the family of suffixes it was written in, which its canonical form
-//! keeps. Numbers are kept exactly, in billionths: what is finer is rounded away from zero, and
-//! what is larger than 2^63-1 is cut off there, both as upstream. In billionths that bound takes
-//! 94 bits, so `i128` never overflows on one quantity, and sums saturate.
+//! A quantity is a number and the family of suffixes that it was written in, which its canonical
+//! form keeps. Numbers are exact in billionths: finer fractions are rounded away from zero, and
+//! values above 2^63-1 are capped there, both as upstream. In billionths that limit takes 94 bits,
+//! so `i128` never overflows on one quantity, and sums saturate.
 
 use std::cmp::Ordering;
 use std::fmt;
 use std::ops::{Add, Sub};
 
 const NANO: i128 = 1_000_000_000;
+const NANOS_PER_MILLI: i128 = 1_000_000;
 const MAX: i128 = i64::MAX as i128 * NANO;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +36,7 @@ pub enum QuantityError {
     Suffix,
 }
 
-/// Compares by value: `1` and `1000m` are equal in order, though not printed alike.
+/// Compares by value: `1` and `1000m` are equal, though printed differently.
 #[derive(Clone, Copy, Debug)]
 pub struct Quantity {
     nanos: i128,
@@ -50,7 +51,7 @@ impl Quantity {
     }
 
     pub fn from_milli(value: i64, format: Format) -> Self {
-        Self { nanos: i128::from(value) * 1_000_000, format }
+        Self { nanos: i128::from(value) * NANOS_PER_MILLI, format }
     }
 
     pub fn parse(text: &str) -> Result<Self, QuantityError> {
@@ -92,13 +93,27 @@ impl Quantity {
         saturate(div_ceil(self.nanos, NANO))
     }
 
+    /// The value, if it is a whole number that fits.
+    pub fn as_integer(&self) -> Option<i64> {
+        (self.nanos % NANO == 0).then(|| i64::try_from(self.nanos / NANO).ok()).flatten()
+    }
+
+    pub fn as_float(&self) -> f64 {
+        self.nanos as f64 / NANO as f64
+    }
+
     /// The value in thousandths, rounded up.
     pub fn milli_value(&self) -> i64 {
-        saturate(div_ceil(self.nanos, 1_000_000))
+        saturate(div_ceil(self.nanos, NANOS_PER_MILLI))
+    }
+
+    /// The value rounded up to thousandths, in the same format.
+    pub fn round_up_to_milli(self) -> Self {
+        Self { nanos: div_ceil(self.nanos, NANOS_PER_MILLI) * NANOS_PER_MILLI, ..self }
     }
 }
 
-/// As upstream, a zero takes the other's format. Sums saturate.
+/// As upstream, a zero takes the other operand's format. Sums saturate.
 impl Add for Quantity {
     type Output = Self;
 
@@ -145,7 +160,7 @@ impl std::str::FromStr for Quantity {
     }
 }
 
-/// The canonical form: no fraction, the largest suffix that leaves none.
+/// The canonical form: the largest suffix that needs no fraction.
 impl fmt::Display for Quantity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.nanos == 0 {
@@ -176,7 +191,7 @@ impl fmt::Display for Quantity {
 }
 
 impl Quantity {
-    /// The number without trailing groups of three zeros, and how many groups above nano.
+    /// The number without trailing groups of three zeros, and the count of those groups above nano.
     fn thousands(&self) -> (i128, usize) {
         let (mut number, mut steps) = (self.nanos, 0);
         while number % 1000 == 0 && steps < 9 {
@@ -233,13 +248,13 @@ fn scale(whole: &str, fraction: &str, base: i128, exponent: i32) -> i128 {
     if digits.is_empty() {
         return 0;
     }
-    // Beyond this many digits before the point of the billionths the bound is passed for sure;
-    // the multiplier only enlarges.
+    // With more digits than this before the point, the limit is exceeded in any case; the
+    // multiplier only increases the value.
     let places = digits.len() as i64 + shift;
     if places > 30 {
         return MAX;
     }
-    // With a binary multiplier up to 10^19 digits behind the billionths still count.
+    // With a binary multiplier, up to 10^19 digits below the billionths still count.
     let mut kept: i128 = 0;
     let mut remainder = false;
     let guard = if base == 2 { 8 } else { 0 };
@@ -353,6 +368,11 @@ mod tests {
     fn rounds_up() {
         let parse = |text: &str| Quantity::parse(text).expect("a quantity");
         assert_eq!(parse("100u").milli_value(), 1);
+        for (text, rounded) in
+            [("100u", "1m"), ("-1n", "-1m"), ("1.5Gi", "1536Mi"), ("0.1", "100m")]
+        {
+            assert_eq!(parse(text).round_up_to_milli().to_string(), rounded);
+        }
         assert_eq!(parse("1500u").milli_value(), 2);
         assert_eq!(parse("-1500u").milli_value(), -2);
         assert_eq!(parse("1001m").value(), 2);

@@ -1,5 +1,5 @@
-//! An apiserver alone, over a store in memory: `cargo run -p apiserver --example apiserver -- DIR`
-//! writes `DIR/admin.kubeconfig` and serves on a free port until interrupted.
+//! A standalone apiserver over a store in memory: `cargo run -p apiserver --example apiserver --
+//! DIR` writes `DIR/admin.kubeconfig` and serves on a free port until interrupted.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;

@@ -1,24 +1,24 @@
-//! Time and randomness, injected, so that decisions can be tested row by row.
+//! Injected time and randomness, so that decisions can be tested.
 
 use std::sync::Arc;
 
 use jiff::Timestamp;
 use rand::Rng;
 
-/// Where "now", fresh uids and random choices come from.
+/// Source of the current time, of uids and of random choices.
 pub trait Sources: Send + Sync {
     fn now(&self) -> Timestamp;
 
-    /// A random (version 4) uuid.
+    /// A random uuid (version 4).
     fn uid(&self) -> String;
 
-    /// A number below `bound`, which is at least 1.
+    /// A random number below `bound`, which is at least 1.
     fn below(&self, bound: u64) -> u64;
 }
 
 pub type SharedSources = Arc<dyn Sources>;
 
-/// The machine's clock and its random generator.
+/// The system's clock and random generator.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SystemSources;
 
@@ -36,12 +36,12 @@ impl Sources for SystemSources {
     }
 }
 
-/// `metav1.Time`: RFC 3339 in whole seconds, UTC.
+/// Formats a `metav1.Time`: RFC 3339 in whole seconds, UTC.
 pub fn time_text(at: Timestamp) -> String {
     at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
-/// Reads a `metav1.Time`.
+/// Parses a `metav1.Time`.
 pub fn parse_time(text: &str) -> Option<Timestamp> {
     text.parse().ok()
 }

@@ -1,8 +1,8 @@
-//! Forgetting history, in upstream's way.
+//! Periodic compaction of the store's history, as upstream does it.
 //!
-//! All apiservers of a cluster share one key whose version counts the rounds. Who manages to write
-//! the next round compacts to the revision that the round before left there; the others only learn
-//! where things stand. So history reaches back between one and two intervals.
+//! All apiservers of a cluster share one key whose version counts the rounds. The server that
+//! writes the next round compacts to the revision that the previous round recorded; the others only
+//! read the new state. So history covers between one and two intervals.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,26 +14,36 @@ use store::{
 };
 use tokio_util::sync::CancellationToken;
 
-const KEY: &[u8] = b"compact_rev_key";
+/// The shared key, with upstream's name and contents.
+pub const KEY: &[u8] = b"compact_rev_key";
 
 /// Time between rounds, as upstream.
-const INTERVAL: Duration = Duration::from_secs(5 * 60);
+pub const INTERVAL: Duration = Duration::from_secs(5 * 60);
 
-/// What this server knows of the shared key.
+/// The revision in the shared key's value, to which the store is compacted; 0 for none.
+pub fn revision_of(value: &[u8]) -> i64 {
+    std::str::from_utf8(value).ok().and_then(|text| text.parse().ok()).unwrap_or(0)
+}
+
+/// The shared key as this server last saw it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Round {
     /// Version of the shared key.
     version: i64,
-    /// Revision to compact to when the next round is won.
+    /// Revision to compact to if this server writes the next round.
     revision: i64,
 }
 
-pub async fn run(store: Arc<dyn Store>, cancel: CancellationToken) {
+/// Compacts once in each `interval`; never if it is zero.
+pub async fn run(store: Arc<dyn Store>, interval: Duration, cancel: CancellationToken) {
+    if interval.is_zero() {
+        return;
+    }
     let mut round = Round::default();
     loop {
         tokio::select! {
             () = cancel.cancelled() => return,
-            () = tokio::time::sleep(INTERVAL) => {}
+            () = tokio::time::sleep(interval) => {}
         }
         match step(&*store, round).await {
             Ok(next) => round = next,

@@ -1,40 +1,51 @@
-//! What an apiserver needs to be told.
+//! Configuration of an apiserver.
 
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use api::resource::Resource;
-use certs::LiveClient;
+use certs::{LiveClient, LiveTokenKeys};
 use ipnet::Ipv4Net;
 use store::Store;
 
 use crate::clock::{SharedSources, SystemSources};
+use crate::compaction;
 
-/// Ports of Services of type NodePort, as upstream.
+/// Port range of Services of type NodePort, as upstream.
 pub const DEFAULT_NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
 
-/// Certificates by name, with their ends. Asked whenever metrics are.
+/// Minimum duration of a watch without `timeoutSeconds`, as upstream.
+pub const DEFAULT_MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(1800);
+
+/// Names and expiry times of certificates; called for each scrape of the metrics.
 pub type CertificateEnds = Arc<dyn Fn() -> Vec<(String, SystemTime)> + Send + Sync>;
 
 pub struct Config {
     pub store: Arc<dyn Store>,
-    /// Where clusterIPs come from; its first address is the `kubernetes` Service's.
+    /// Range of the clusterIPs; its first address is that of the Service `kubernetes`.
     pub service_cidr: Ipv4Net,
     pub node_ports: RangeInclusive<u16>,
-    /// Where others reach this apiserver: the endpoint of the `kubernetes` Service.
+    /// Address of this apiserver in the endpoints of the Service `kubernetes`.
     pub advertise: SocketAddr,
-    /// The client certificate shown to kubelets; without it logs cannot be read.
+    /// Client certificate for requests to kubelets; without it logs cannot be read.
     pub kubelet_client_tls: Option<LiveClient>,
-    /// Until when certificates of the cluster last, for the metrics.
+    /// Keys of service-account tokens. Without them the apiserver makes one, whose tokens end with
+    /// the process.
+    pub token_keys: Option<LiveTokenKeys>,
+    /// Expiry times of the cluster's certificates, for the metrics.
     pub certificate_ends: Option<CertificateEnds>,
+    /// A watch without `timeoutSeconds` lasts between this and twice this.
+    pub min_request_timeout: Duration,
+    /// Interval at which the store's history is compacted; zero for never.
+    pub compaction_interval: Duration,
     pub rows: Vec<Arc<Resource>>,
     pub sources: SharedSources,
 }
 
 impl Config {
-    /// The built-in resources, the machine's clock and upstream's node ports.
+    /// A configuration with the built-in resources, the system's clock and upstream's node ports.
     pub fn new(store: Arc<dyn Store>, service_cidr: Ipv4Net, advertise: SocketAddr) -> Self {
         Self {
             store,
@@ -42,7 +53,10 @@ impl Config {
             node_ports: DEFAULT_NODE_PORTS,
             advertise,
             kubelet_client_tls: None,
+            token_keys: None,
             certificate_ends: None,
+            min_request_timeout: DEFAULT_MIN_REQUEST_TIMEOUT,
+            compaction_interval: compaction::INTERVAL,
             rows: api::resource::builtin(),
             sources: Arc::new(SystemSources),
         }

@@ -1,4 +1,4 @@
-//! Copying stored bytes into answers, in the forms that need no parsing.
+//! JSON responses copied from stored bytes, without parsing.
 
 use api::object::{Spliced, splice_offset};
 
@@ -6,7 +6,7 @@ use crate::cache::Entry;
 
 const METADATA: &[u8] = b"\"metadata\":{";
 
-/// An object as an item of a typed list: upstream leaves apiVersion and kind out.
+/// An object as an item of a typed list: upstream omits apiVersion and kind.
 pub fn item_into(out: &mut Vec<u8>, entry: &Entry) {
     let spliced = entry.spliced();
     match splice_offset(&entry.value) {
@@ -28,21 +28,23 @@ pub fn object_into(out: &mut Vec<u8>, spliced: &Spliced) {
     out.extend_from_slice(&spliced.tail);
 }
 
-/// `metav1.PartialObjectMetadata`: the metadata's own bytes under another kind.
+/// `metav1.PartialObjectMetadata`: the stored metadata under another kind. The revision of an object
+/// that a dry run created is 0, and not shown.
 pub fn metadata_into(out: &mut Vec<u8>, entry: &Entry, meta_version: &str, revision: i64) {
     out.extend_from_slice(b"{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/");
     out.extend_from_slice(meta_version.as_bytes());
-    out.extend_from_slice(b"\",\"metadata\":{\"resourceVersion\":\"");
-    out.extend_from_slice(revision.to_string().as_bytes());
-    out.extend_from_slice(b"\",");
-    let range = entry.light.metadata.start as usize + 1..entry.light.metadata.end as usize;
+    out.extend_from_slice(b"\",\"metadata\":{");
+    if revision != 0 {
+        out.extend_from_slice(format!("\"resourceVersion\":\"{revision}\",").as_bytes());
+    }
+    let range = entry.indexed.metadata.start as usize + 1..entry.indexed.metadata.end as usize;
     out.extend_from_slice(entry.value.get(range).unwrap_or(b"}"));
     out.push(b'}');
 }
 
 #[cfg(test)]
 mod tests {
-    use api::object::{Light, encode};
+    use api::object::{IndexedMetadata, encode};
     use bytes::Bytes;
     use serde_json::{Value, json};
 
@@ -52,8 +54,8 @@ mod tests {
         let value = Bytes::from(encode(&json!({
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {"x": 1},
         })));
-        let light = Light::read(&value).unwrap();
-        Entry { value, mod_revision: 5, light, fields: Box::default() }
+        let indexed = IndexedMetadata::read(&value).unwrap();
+        Entry { value, mod_revision: 5, indexed, fields: Box::default() }
     }
 
     fn read(fill: impl Fn(&mut Vec<u8>)) -> Value {

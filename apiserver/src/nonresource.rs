@@ -1,24 +1,26 @@
-//! Paths that are no resource: health, metrics, version, discovery, OpenAPI.
+//! Non-resource paths: health, metrics, version, discovery, OpenAPI.
 
 use std::sync::Arc;
 
 use api::Status;
 use axum::body::Body;
 use bytes::Bytes;
-use http::header::{ACCEPT, CONTENT_TYPE, ETAG, IF_NONE_MATCH, VARY};
+use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH, VARY};
 use http::request::Parts;
 use http::{HeaderValue, Method, Response, StatusCode};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::discovery::Found;
 use crate::metrics::METRICS_CONTENT_TYPE;
+use crate::negotiation::{MediaType, encode_as};
 use crate::registry::Query;
 use crate::rest::json_response;
 use crate::state::State;
-use crate::{health, version};
+use crate::{health, openapi, tokens, version};
 
-/// What `/` lists besides discovery.
-const PATHS: [&str; 10] = [
+/// Paths listed at `/` besides discovery.
+const PATHS: [&str; 12] = [
+    CONFIGURATION_PATH,
     "/healthz",
     "/healthz/etcd",
     "/healthz/ping",
@@ -26,10 +28,14 @@ const PATHS: [&str; 10] = [
     "/metrics",
     "/openapi/v2",
     "/openapi/v3",
+    tokens::KEY_SET_PATH,
     "/readyz",
     "/readyz/etcd",
     "/version",
 ];
+
+/// OpenID Connect discovery, for services that verify tokens of service accounts.
+const CONFIGURATION_PATH: &str = "/.well-known/openid-configuration";
 
 pub async fn serve(
     state: &Arc<State>,
@@ -51,23 +57,42 @@ pub async fn serve(
         "/" => Ok(root(state)),
         "/version" => Ok(json_response(200, Bytes::from(version::document().to_string()))),
         "/metrics" => metrics(state),
-        "/openapi/v2" => Ok(openapi_v2(state, parts)),
-        "/openapi/v3" => Ok(json_response(200, state.openapi.index())),
+        CONFIGURATION_PATH => {
+            let address = state.registry.served().address().to_owned();
+            let document = tokens::configuration(&state.token_keys.current(), &address);
+            Ok(issuer_document(&document, "application/json"))
+        }
+        tokens::KEY_SET_PATH => {
+            let document = tokens::key_set(&state.token_keys.current());
+            Ok(issuer_document(&document, "application/jwk-set+json"))
+        }
+        "/openapi/v2" => openapi_v2(state, parts),
+        "/openapi/v3" => Ok(json_response(200, state.registry.served().openapi().index())),
         _ => {
             if let Some(document) = trimmed.strip_prefix("/openapi/v3/") {
-                return Ok(openapi(state, parts, document, query));
+                return openapi_v3(state, parts, document, query);
             }
-            discovery(state, parts, trimmed)
+            discovery(state, parts, trimmed).await
         }
     }
 }
 
 fn root(state: &State) -> Response<Body> {
-    let mut paths = state.discovery.paths();
+    let served = state.registry.served();
+    let mut paths = served.discovery().paths();
     paths.extend(PATHS);
     paths.sort_unstable();
     paths.dedup();
     json_response(200, Bytes::from(json!({ "paths": paths }).to_string()))
+}
+
+/// Keys change seldom, and a verifier keeps them for an hour.
+fn issuer_document(document: &Value, content_type: &'static str) -> Response<Body> {
+    let mut response = json_response(200, Bytes::from(document.to_string()));
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("public, max-age=3600"));
+    response
 }
 
 fn metrics(state: &State) -> Result<Response<Body>, Status> {
@@ -81,35 +106,58 @@ fn metrics(state: &State) -> Result<Response<Body>, Status> {
     Ok(response)
 }
 
-fn openapi(state: &State, parts: &Parts, path: &str, query: &Query) -> Response<Body> {
-    let Some((bytes, hash)) = state.openapi.document(path) else { return page_not_found() };
-    let etag = format!("\"{hash}\"");
-    let mut response = tagged(is_known(parts, &etag), &etag, "application/json", bytes);
-    // A URL that names the content by its hash never changes.
-    if query.get("hash") == Some(hash) {
+fn openapi_v3(
+    state: &State,
+    parts: &Parts,
+    path: &str,
+    query: &Query,
+) -> Result<Response<Body>, Status> {
+    let served = state.registry.served();
+    let Some(document) = served.openapi().v3(path, accept(parts)) else {
+        return Ok(page_not_found());
+    };
+    let document = document?;
+    let is_current = query.get("hash") == Some(document.hash);
+    let mut response = openapi_document(parts, document);
+    // Content at a URL with its hash never changes.
+    if is_current {
         let forever = HeaderValue::from_static("public, immutable");
-        response.headers_mut().insert(http::header::CACHE_CONTROL, forever);
+        response.headers_mut().insert(CACHE_CONTROL, forever);
     }
-    response
+    Ok(response)
 }
 
-fn openapi_v2(state: &State, parts: &Parts) -> Response<Body> {
-    let accept = parts.headers.get(ACCEPT).and_then(|value| value.to_str().ok());
-    let (media_type, bytes, hash) = state.openapi.v2(accept);
-    let etag = format!("\"{hash}\"");
-    tagged(is_known(parts, &etag), &etag, media_type, bytes)
+fn openapi_v2(state: &State, parts: &Parts) -> Result<Response<Body>, Status> {
+    let served = state.registry.served();
+    let document = served.openapi().v2(accept(parts))?;
+    Ok(openapi_document(parts, document))
 }
 
-/// Whether the client has the content of this tag.
+fn openapi_document(parts: &Parts, document: openapi::Served<'_>) -> Response<Body> {
+    let etag = etag(document.hash, document.media_type);
+    tagged(is_known(parts, &etag), &etag, document.media_type, document.bytes)
+}
+
+fn accept(parts: &Parts) -> Option<&str> {
+    parts.headers.get(ACCEPT).and_then(|value| value.to_str().ok())
+}
+
+/// The ETag of a document: each form of a path has its own, because their bytes differ.
+fn etag(hash: &str, media_type: &str) -> String {
+    match media_type.strip_prefix("application/") {
+        None | Some("json") => format!("\"{hash}\""),
+        Some(form) => format!("\"{hash}-{form}\""),
+    }
+}
+
+/// True if the client already has the content with this ETag.
 fn is_known(parts: &Parts, etag: &str) -> bool {
-    parts
-        .headers
-        .get(IF_NONE_MATCH)
-        .and_then(|value| value.to_str().ok())
-        .is_some_and(|tags| tags.split(',').any(|known| known.trim() == etag))
+    let known = parts.headers.get(IF_NONE_MATCH).and_then(|value| value.to_str().ok());
+    let mut known = known.unwrap_or_default().split(',').map(str::trim);
+    known.any(|tag| tag == "*" || tag.strip_prefix("W/").unwrap_or(tag) == etag)
 }
 
-/// A document with its entity tag, or 304 if the client has it already.
+/// A document with its ETag, or 304 if the client already has it.
 fn tagged(known: bool, etag: &str, content_type: &'static str, body: Bytes) -> Response<Body> {
     let mut response = Response::new(if known { Body::empty() } else { Body::from(body) });
     if known {
@@ -124,23 +172,57 @@ fn tagged(known: bool, etag: &str, content_type: &'static str, body: Bytes) -> R
     response
 }
 
-fn discovery(state: &State, parts: &Parts, path: &str) -> Result<Response<Body>, Status> {
-    let header = |name| parts.headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
-    match state.discovery.find(path, header(ACCEPT)) {
-        Found::Document(document) => {
-            let known = document.is_known(header(IF_NONE_MATCH));
-            Ok(tagged(known, &document.etag, document.content_type, document.body.clone()))
+async fn discovery(state: &State, parts: &Parts, path: &str) -> Result<Response<Body>, Status> {
+    let served = state.registry.served();
+    let (document, media_type) = match served.discovery().find(path, accept(parts)) {
+        Found::Document(document, media_type) => (document, media_type),
+        Found::NotAcceptable => {
+            return Err(Status::not_acceptable(&MediaType::ALL.map(MediaType::name)));
         }
-        Found::NotAcceptable => Err(Status::not_acceptable(&["application/json"])),
-        Found::NoSuchPath => Ok(page_not_found()),
+        Found::NoSuchPath => return Ok(page_not_found()),
+    };
+    let etag = etag(&document.hash, media_type.name());
+    let known = is_known(parts, &etag);
+    let json = tagged(known, &etag, MediaType::Json.name(), document.body.clone());
+    let mut response = if known { json } else { encode_as(media_type, json).await };
+    // The aggregated forms name themselves in the media type, as asked for. So does a 304, whose
+    // headers replace those in the client's cache.
+    let content_type = format!("{}{}", media_type.name(), document.parameters);
+    let is_document = known || response.status().is_success();
+    if is_document && let Ok(content_type) = HeaderValue::from_str(&content_type) {
+        response.headers_mut().insert(CONTENT_TYPE, content_type);
     }
+    Ok(response)
 }
 
-/// As Go's mux answers what it does not know.
+/// The response of Go's mux to an unknown path.
 pub fn page_not_found() -> Response<Body> {
     let mut response = Response::new(Body::from("404 page not found\n"));
     *response.status_mut() = StatusCode::NOT_FOUND;
     let plain = HeaderValue::from_static("text/plain; charset=utf-8");
     response.headers_mut().insert(CONTENT_TYPE, plain);
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_known_document_is_not_sent_again() {
+        let known = |tags: &'static str| {
+            let request = http::Request::builder().header(IF_NONE_MATCH, tags).body(());
+            is_known(&request.expect("a request").into_parts().0, &etag("7", "application/yaml"))
+        };
+        for (tags, expected) in [
+            ("\"7-yaml\"", true),
+            ("\"x\", W/\"7-yaml\"", true),
+            ("*", true),
+            ("\"7\"", false),
+            ("", false),
+        ] {
+            assert_eq!(known(tags), expected, "{tags}");
+        }
+        assert_eq!(etag("7", "application/json"), "\"7\"");
+    }
 }

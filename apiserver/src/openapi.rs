@@ -1,26 +1,74 @@
-//! `/openapi/v3`: an index, and one document per group and version. `/openapi/v2`: one document of
-//! everything, which kubectl needs up to 1.28.
+//! OpenAPI endpoints: `/openapi/v3` with an index and one document per group and version, and
+//! `/openapi/v2` with one document of everything, which kubectl needs up to 1.28.
 //!
-//! A document takes milliseconds and some hundred kilobytes to build, and many clients never ask,
-//! so each is built when first asked for and then kept. Its hash is known before: documents depend
-//! on this program's version and the rows alone.
+//! A document takes milliseconds and some hundred kilobytes to build, and many clients never need
+//! it, so each is built at the first request and then kept. Its hash is known before: documents
+//! depend only on this program's version and the rows.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, OnceLock};
 
+use api::Status;
 use api::resource::Resource;
 use bytes::Bytes;
 use serde_json::json;
 
+use crate::negotiation::Accept;
 use crate::version::GIT_VERSION;
+
+const JSON: &str = "application/json";
+
+/// Media types of one version's documents. The protobuf form is asked for by either name and sent
+/// with the first.
+struct MediaTypes {
+    protobuf: &'static str,
+    protobuf_asked: &'static str,
+}
+
+const V2: MediaTypes = MediaTypes {
+    protobuf: "application/com.github.proto-openapi.spec.v2.v1.0+protobuf",
+    protobuf_asked: "application/com.github.proto-openapi.spec.v2@v1.0+protobuf",
+};
+
+const V3: MediaTypes = MediaTypes {
+    protobuf: "application/com.github.proto-openapi.spec.v3.v1.0+protobuf",
+    protobuf_asked: "application/com.github.proto-openapi.spec.v3@v1.0+protobuf",
+};
+
+impl MediaTypes {
+    /// The media type to send.
+    fn negotiate(&self, accept: Option<&str>) -> Result<&'static str, Status> {
+        let names = [JSON, self.protobuf, self.protobuf_asked];
+        match Accept::parse(accept).among(&names) {
+            Some(JSON) => Ok(JSON),
+            Some(_) => Ok(self.protobuf),
+            None => Err(Status::not_acceptable(&names[..2])),
+        }
+    }
+}
+
+/// A document in both forms, each built when first asked for.
+#[derive(Default)]
+struct Forms {
+    json: OnceLock<Bytes>,
+    protobuf: OnceLock<Bytes>,
+}
 
 struct Document {
     group: String,
     version: String,
     rows: Vec<Arc<Resource>>,
     hash: String,
-    bytes: OnceLock<Bytes>,
+    forms: Forms,
+}
+
+/// A document to send.
+pub struct Served<'a> {
+    pub media_type: &'static str,
+    pub bytes: Bytes,
+    /// The same for both forms: clients keep them apart by the `Vary` header.
+    pub hash: &'a str,
 }
 
 pub struct Documents {
@@ -29,14 +77,8 @@ pub struct Documents {
     index: Bytes,
     rows: Vec<Arc<Resource>>,
     hash: String,
-    v2_json: OnceLock<Bytes>,
-    v2_protobuf: OnceLock<Bytes>,
+    v2: Forms,
 }
-
-/// The media type of the v2 document's protobuf form, as upstream sends it back, and as clients
-/// ask for it.
-const V2_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
-const V2_PROTOBUF_ASKED: &str = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf";
 
 impl Documents {
     pub fn new(rows: &[Arc<Resource>]) -> Self {
@@ -51,7 +93,7 @@ impl Documents {
                 let hash = hash_of(&rows);
                 let group = rows[0].group.to_string();
                 let version = rows[0].version.to_string();
-                (path, Document { group, version, rows, hash, bytes: OnceLock::new() })
+                (path, Document { group, version, rows, hash, forms: Forms::default() })
             })
             .collect();
         let paths: BTreeMap<&String, serde_json::Value> = documents
@@ -62,45 +104,43 @@ impl Documents {
             })
             .collect();
         let index = Bytes::from(json!({ "paths": paths }).to_string());
-        Self {
-            documents,
-            index,
-            hash: hash_of(rows),
-            rows: rows.to_vec(),
-            v2_json: OnceLock::new(),
-            v2_protobuf: OnceLock::new(),
-        }
+        Self { documents, index, hash: hash_of(rows), rows: rows.to_vec(), v2: Forms::default() }
     }
 
-    /// The v2 document in the form that the client accepts: media type, bytes, hash.
-    pub fn v2(&self, accept: Option<&str>) -> (&'static str, Bytes, String) {
-        let wants_protobuf = accept
-            .is_some_and(|types| types.contains(V2_PROTOBUF) || types.contains(V2_PROTOBUF_ASKED));
-        let rows: Vec<&Resource> = self.rows.iter().map(AsRef::as_ref).collect();
-        let (media_type, bytes) = if wants_protobuf {
-            let build = || api::openapi::v2_document_protobuf(&rows).into();
-            (V2_PROTOBUF, self.v2_protobuf.get_or_init(build))
-        } else {
-            let build = || api::openapi::v2_document(&rows).into();
-            ("application/json", self.v2_json.get_or_init(build))
+    /// The v2 document in the accepted media type.
+    pub fn v2(&self, accept: Option<&str>) -> Result<Served<'_>, Status> {
+        let media_type = V2.negotiate(accept)?;
+        let rows = || self.rows.iter().map(AsRef::as_ref).collect::<Vec<&Resource>>();
+        let bytes = match media_type {
+            JSON => self.v2.json.get_or_init(|| api::openapi::v2_document(&rows()).into()),
+            _ => {
+                self.v2.protobuf.get_or_init(|| api::openapi::v2_document_protobuf(&rows()).into())
+            }
         };
-        // Two forms of one path must not share a tag.
-        let form = if wants_protobuf { "p" } else { "j" };
-        (media_type, bytes.clone(), format!("{}{form}", self.hash))
+        Ok(Served { media_type, bytes: bytes.clone(), hash: &self.hash })
     }
 
     pub fn index(&self) -> Bytes {
         self.index.clone()
     }
 
-    /// A document and its hash.
-    pub fn document(&self, path: &str) -> Option<(Bytes, &str)> {
-        let document = self.documents.get(path)?;
-        let bytes = document.bytes.get_or_init(|| {
-            let rows: Vec<&Resource> = document.rows.iter().map(AsRef::as_ref).collect();
-            api::openapi::v3_document(&document.group, &document.version, &rows).into()
-        });
-        Some((bytes.clone(), &document.hash))
+    /// The v3 document of a group and version in the accepted media type; `None` if there is none.
+    pub fn v3(&self, path: &str, accept: Option<&str>) -> Option<Result<Served<'_>, Status>> {
+        let Document { group, version, rows, hash, forms } = self.documents.get(path)?;
+        let media_type = match V3.negotiate(accept) {
+            Ok(media_type) => media_type,
+            Err(status) => return Some(Err(status)),
+        };
+        let rows = || rows.iter().map(AsRef::as_ref).collect::<Vec<&Resource>>();
+        let bytes = match media_type {
+            JSON => {
+                forms.json.get_or_init(|| api::openapi::v3_document(group, version, &rows()).into())
+            }
+            _ => forms
+                .protobuf
+                .get_or_init(|| api::openapi::v3_document_protobuf(group, version, &rows()).into()),
+        };
+        Some(Ok(Served { media_type, bytes: bytes.clone(), hash }))
     }
 }
 
@@ -109,6 +149,32 @@ fn hash_of(rows: &[Arc<Resource>]) -> String {
     (GIT_VERSION, env!("CARGO_PKG_VERSION")).hash(&mut hasher);
     for row in rows {
         (&row.kind, &row.plural, row.namespaced, row.subresources.len()).hash(&mut hasher);
+        row.custom.as_ref().map(|custom| custom.definition.digest).hash(&mut hasher);
     }
     format!("{:016X}", hasher.finish())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_media_type_follows_the_accept_header() {
+        let documents = Documents::new(&api::resource::builtin());
+        let v2 = |accept| documents.v2(accept).map(|served| (served.media_type, served.bytes[0]));
+        let v3 = |accept| {
+            let served = documents.v3("apis/apps/v1", accept).expect("served");
+            served.map(|served| (served.media_type, served.bytes[0]))
+        };
+        for header in [None, Some("*/*"), Some("application/json"), Some("application/json, */*")] {
+            assert_eq!((v2(header), v3(header)), (Ok((JSON, b'{')), Ok((JSON, b'{'))));
+        }
+        // A protobuf document begins with field 1: the version of OpenAPI.
+        assert_eq!(v2(Some(V2.protobuf_asked)), Ok((V2.protobuf, 0x0a)));
+        assert_eq!(v3(Some(V3.protobuf_asked)), Ok((V3.protobuf, 0x0a)));
+        let preferred = format!("application/json;q=0.5, {}", V3.protobuf);
+        assert_eq!(v3(Some(&preferred)), Ok((V3.protobuf, 0x0a)));
+        assert_eq!(v2(Some("application/yaml")).map_err(|status| status.code), Err(406));
+        assert!(documents.v3("apis/none/v1", None).is_none());
+    }
 }

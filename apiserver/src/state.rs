@@ -1,23 +1,28 @@
-//! What every request can reach.
+//! Shared state of all request handlers.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use certs::LiveTokenKeys;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 
 use crate::chain::Authorizer;
-use crate::discovery::Documents as Discovery;
 use crate::logs::KubeletClient;
 use crate::metrics::Metrics;
-use crate::openapi::Documents as OpenApi;
 use crate::registry::Registry;
 
 pub struct State {
     pub registry: Arc<Registry>,
     pub authorizer: Arc<dyn Authorizer>,
     pub metrics: Metrics,
-    pub discovery: Discovery,
-    pub openapi: OpenApi,
     pub kubelets: KubeletClient,
+    /// Keys of service-account tokens.
+    pub token_keys: LiveTokenKeys,
+    /// Minimum duration of a watch without `timeoutSeconds`.
+    pub min_request_timeout: Duration,
+    /// Tasks that outlive their request.
+    pub tasks: TaskTracker,
     /// Cancelled when the server stops: watches and followed logs end.
     pub stopping: CancellationToken,
 }

@@ -1,5 +1,5 @@
-//! Tables: what kubectl prints. Cells are computed by the resource's strategy, so this is the one
-//! read that parses objects, and only for a person's eyes.
+//! Table responses to GET, LIST and WATCH. The resource's strategy computes the cells, so this is
+//! the only read that parses objects.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use crate::clock::SharedSources;
 use crate::rest::{Page, list_metadata};
 use crate::table::{IncludeObject, Renderer};
 
-/// Size at which a chunk of a table is handed to the connection.
+/// Size at which a chunk of a table is sent.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// What a Table request asks beyond its version, and the clock for ages.
+/// Options of a Table request, and the clock for ages.
 #[derive(Clone)]
 pub struct Options {
     include: IncludeObject,
@@ -39,10 +39,10 @@ impl Options {
     }
 }
 
-/// A stored value as a tree; one that cannot be read shows as an empty object rather than hiding
-/// the rest of the table.
+/// A stored value as a tree. One that cannot be parsed becomes an empty object, so that the rest of
+/// the table is shown.
 fn tree(entry: &Entry) -> Value {
-    serde_json::from_slice(&entry.value).unwrap_or_else(|_| json!({}))
+    entry.object().unwrap_or_else(|| json!({}))
 }
 
 /// The table of one object.
@@ -58,7 +58,7 @@ pub fn object_into(
     options.renderer(row, version).one_into(out, &tree(entry), revision, with_columns);
 }
 
-/// The table of an object that is computed, not stored; it carries its own resourceVersion.
+/// The table of a computed object, which has its own resourceVersion.
 pub fn value(row: &Resource, object: &Value, version: &str, options: &Options) -> Bytes {
     let revision = object["metadata"]["resourceVersion"].as_str().unwrap_or_default();
     let mut out = Vec::new();
@@ -83,7 +83,7 @@ pub fn bookmark_into(
     options.renderer(row, version).bookmark_into(out, metadata, with_columns);
 }
 
-/// The table of a list, rendered while it is sent.
+/// The table of a list, encoded while it is sent.
 pub fn list_body(row: &Arc<Resource>, page: Page, version: &'static str, options: Options) -> Body {
     let mut out = Vec::new();
     options.renderer(row, version).begin_into(&mut out, &list_metadata(&page));

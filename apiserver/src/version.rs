@@ -1,10 +1,10 @@
-//! `/version`: which Kubernetes is served.
+//! `/version`: the Kubernetes version that is served.
 
 use serde_json::{Value, json};
 
 pub const MAJOR: &str = "1";
-pub const MINOR: &str = "35";
-pub const GIT_VERSION: &str = "v1.35.0+coracle";
+pub const MINOR: &str = "37";
+pub const GIT_VERSION: &str = "v1.37.0+coracle";
 
 pub fn document() -> Value {
     json!({
@@ -13,7 +13,7 @@ pub fn document() -> Value {
         "emulationMajor": MAJOR,
         "emulationMinor": MINOR,
         "minCompatibilityMajor": MAJOR,
-        "minCompatibilityMinor": "34",
+        "minCompatibilityMinor": "36",
         "gitVersion": GIT_VERSION,
         "gitCommit": "",
         "gitTreeState": "clean",

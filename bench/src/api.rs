@@ -1,4 +1,4 @@
-//! A small https client of the API: one connection, one request at a time, as many clients do.
+//! HTTPS client of the API with one connection and one request at a time, as many clients behave.
 
 use std::sync::Arc;
 
@@ -10,9 +10,8 @@ use http::Request;
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1::SendRequest;
 use hyper_util::rt::TokioIo;
-use rustls::{ClientConfig, RootCertStore};
-use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::ClientConfig;
+use rustls_pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
@@ -21,21 +20,16 @@ use crate::cluster::Cluster;
 /// The administrator's TLS configuration, from the kubeconfig.
 pub fn tls(cluster: &Cluster) -> anyhow::Result<Arc<ClientConfig>> {
     let text = std::fs::read_to_string(cluster.kubeconfig())?;
-    let field = |name: &str| -> anyhow::Result<Vec<u8>> {
+    let field = |name: &str| -> anyhow::Result<String> {
         let line = text.lines().find_map(|line| line.trim().strip_prefix(name));
-        Ok(STANDARD.decode(line.with_context(|| format!("no {name} in the kubeconfig"))?.trim())?)
+        let value = line.with_context(|| format!("no {name} in the kubeconfig"))?;
+        Ok(String::from_utf8(STANDARD.decode(value.trim())?)?)
     };
-    let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_slice(&field("certificate-authority-data:")?)?)?;
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots)
-        .with_client_auth_cert(
-            vec![CertificateDer::from_pem_slice(&field("client-certificate-data:")?)?],
-            PrivateKeyDer::from_pem_slice(&field("client-key-data:")?)?,
-        )?;
-    Ok(Arc::new(config))
+    let pair = certs::Pair {
+        certificate: field("client-certificate-data:")?,
+        key: field("client-key-data:")?,
+    };
+    Ok(certs::client_config(&field("certificate-authority-data:")?, Some(&pair))?)
 }
 
 pub struct Client {
@@ -52,13 +46,13 @@ impl Client {
         let (sender, connection) =
             hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
         tokio::spawn(async move {
-            // Its end is seen by the next request.
+            // The next request reports the end of the connection.
             let _ = connection.await;
         });
         Ok(Self { sender, host: host.to_owned() })
     }
 
-    /// Sends one request and reads its answer to the end; gives the body's size in bytes.
+    /// Sends one request and reads the whole response; returns the size of the body in bytes.
     pub async fn request(
         &mut self,
         method: &str,

@@ -1,4 +1,4 @@
-//! A cluster to measure, on free ports of loopback and a directory of its own.
+//! A cluster to measure, on free loopback ports and in its own directory.
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use tempfile::TempDir;
 pub struct Cluster {
     child: Child,
     directory: TempDir,
-    /// From the start of the process to its `ready` line.
+    /// Time from the start of the process to its `ready` line.
     pub ready: Duration,
 }
 
@@ -66,7 +66,7 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        // Already gone after `stop`; after a failure it must not stay.
+        // The process has already exited after `stop`; after a failure it must not stay.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

@@ -1,6 +1,7 @@
-//! Benchmarks of the whole binary, from outside, and of its store beside a real etcd.
+//! Benchmarks of the whole binary as a separate process, and of its store in comparison with a real
+//! etcd.
 //!
-//! `cargo run --release -p bench -- all` and `… -- compare` measure what `docs/benchmarks.md`
+//! `cargo run --profile dist -p bench -- all` and `… -- compare` measure what `docs/benchmarks.md`
 //! lists. Every figure is a distribution over runs; machines are noisy, so quote medians.
 
 mod api;
@@ -17,7 +18,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Parser, Subcommand};
 
-/// The allocator of the measured binary, so that `serve` measures like it.
+/// The allocator of the measured binary, so that `serve` performs like it.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -37,30 +38,33 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Start to `ready in`, with and without fsync; idle memory and CPU; size of the binary
+    /// Time from start to `ready in`, with and without fsync; idle memory and CPU; size of the
+    /// binary
     Startup(startup::Options),
-    /// `kubectl apply` of one pod until it is Running, image present
+    /// Time from `kubectl apply` of one pod until it is Running, with the image present
     Pods(pods::Options),
     /// Creates of 1 KiB ConfigMaps by many https clients, then LIST of all of them
     Objects(objects::Options),
     /// All of the above with their defaults
     All,
-    /// Rows of the store's benchmark against any etcd v3 endpoint that runs already
+    /// Rows of the store's benchmark against any running etcd v3 endpoint
     Store(kv::Options),
-    /// The store beside a real etcd, each started in turn on the same disk: figures and ratios
+    /// Comparison of the store with a real etcd, one after the other on the same disk: figures and
+    /// ratios
     Compare(kv::CompareOptions),
-    /// Three members: from the leader's SIGKILL to the next write that another member acknowledges
+    /// Three members: time from the leader's SIGKILL to the next write that another member
+    /// acknowledges
     Failover(kv::FailoverOptions),
-    /// In process: the store's puts beside what its write-ahead log alone can take
+    /// In process: the store's puts compared with its write-ahead log alone
     Wal(kv::WalOptions),
-    /// A lone member of the store, for profiling
+    /// A single member of the store, for profiling
     #[command(hide = true)]
     Serve(kv::ServeOptions),
 }
 
 fn main() -> anyhow::Result<()> {
     let Arguments { binary, command } = Arguments::parse();
-    // The store's driver is one thread by intent: it shares the machine with the server.
+    // The store's client is single-threaded by intent: it shares the machine with the server.
     let mut builder = match command {
         Command::Store(_) | Command::Compare(_) | Command::Failover(_) => {
             tokio::runtime::Builder::new_current_thread()
@@ -73,25 +77,25 @@ fn main() -> anyhow::Result<()> {
 
 async fn run(binary: &Path, command: Command) -> anyhow::Result<()> {
     match command {
-        Command::Startup(options) => startup::run(&present(binary)?, &options).await,
-        Command::Pods(options) => pods::run(&present(binary)?, &options).await,
-        Command::Objects(options) => objects::run(&present(binary)?, &options).await,
+        Command::Startup(options) => startup::run(&existing(binary)?, &options).await,
+        Command::Pods(options) => pods::run(&existing(binary)?, &options).await,
+        Command::Objects(options) => objects::run(&existing(binary)?, &options).await,
         Command::All => {
-            let binary = present(binary)?;
+            let binary = existing(binary)?;
             startup::run(&binary, &startup::Options::default()).await?;
             pods::run(&binary, &pods::Options::default()).await?;
             objects::run(&binary, &objects::Options::default()).await
         }
         Command::Store(options) => kv::run(&options).await,
         Command::Compare(options) => kv::compare(binary, &options).await,
-        Command::Failover(options) => kv::failover(&present(binary)?, &options).await,
+        Command::Failover(options) => kv::failover(&existing(binary)?, &options).await,
         Command::Wal(options) => kv::wal(&options).await,
         Command::Serve(options) => kv::serve(options).await,
     }
 }
 
-/// The binary, if it is there.
-fn present(binary: &Path) -> anyhow::Result<PathBuf> {
+/// The path of the binary, or an error if it does not exist.
+fn existing(binary: &Path) -> anyhow::Result<PathBuf> {
     let binary = std::path::absolute(binary)?;
     anyhow::ensure!(
         binary.is_file(),

@@ -1,4 +1,4 @@
-//! Many writers, then one reader of everything.
+//! Benchmark of concurrent creates, followed by LISTs of all objects.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,16 +14,16 @@ use crate::{process, report};
 
 #[derive(clap::Args)]
 pub struct Options {
-    /// https connections that write at once
+    /// Number of concurrent https connections
     #[arg(long, default_value_t = 16)]
     clients: usize,
-    /// ConfigMaps to create
+    /// Number of ConfigMaps to create
     #[arg(long, default_value_t = 10_000)]
     count: usize,
-    /// Bytes of data in each
+    /// Size of the data in each, in bytes
     #[arg(long, default_value_t = 1024)]
     size: usize,
-    /// LISTs of all of them
+    /// Number of LISTs of all of them
     #[arg(long, default_value_t = 10)]
     lists: usize,
 }

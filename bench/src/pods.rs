@@ -1,4 +1,4 @@
-//! How long a pod takes, as its owner sees it: through stock kubectl.
+//! Benchmark of pod start time as users see it, with stock kubectl.
 
 use std::io::Write;
 use std::path::Path;
@@ -43,8 +43,8 @@ pub async fn run(binary: &Path, options: &Options) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Seconds until `kubectl apply` has returned, and until a watch that was open before it saw the
-/// pod Running.
+/// Seconds until `kubectl apply` returned, and until a watch opened before it reported the pod as
+/// Running.
 fn one(cluster: &Cluster, name: &str) -> anyhow::Result<(f64, f64)> {
     let manifest = pod(name, "default-scheduler");
     let kubectl = |args: &[&str]| {
@@ -65,7 +65,7 @@ fn one(cluster: &Cluster, name: &str) -> anyhow::Result<(f64, f64)> {
     .context("kubectl must be on PATH")?;
     let mut lines =
         std::io::BufRead::lines(std::io::BufReader::new(watch.stdout.take().expect("piped")));
-    // A pod that never runs tells when the watch is open.
+    // A pod that is never scheduled shows when the watch is open.
     let marker = format!("marker-{name}");
     apply(kubectl(&["create", "-f", "-"]), &pod(&marker, "nobody"))?;
     wait_for(&mut lines, &marker, "Pending")?;

@@ -1,10 +1,10 @@
-//! What the kernel says of a process: memory, CPU time.
+//! Memory and CPU time of a process, from `/proc`.
 
 use std::time::Duration;
 
 use anyhow::Context;
 
-/// MiB, for memory.
+/// One MiB in bytes.
 const MIB: f64 = 1024.0 * 1024.0;
 
 fn status_field(pid: u32, field: &str) -> anyhow::Result<f64> {
@@ -24,7 +24,7 @@ pub fn peak(pid: u32) -> anyhow::Result<f64> {
     status_field(pid, "VmHWM:")
 }
 
-/// Lets the peak start anew from the present.
+/// Resets the peak to the present value.
 pub fn reset_peak(pid: u32) -> anyhow::Result<()> {
     Ok(std::fs::write(format!("/proc/{pid}/clear_refs"), "5")?)
 }
@@ -32,7 +32,7 @@ pub fn reset_peak(pid: u32) -> anyhow::Result<()> {
 /// CPU time used so far, user and system.
 pub fn cpu(pid: u32) -> anyhow::Result<Duration> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    // The command, in parentheses, may hold spaces.
+    // The command name, in parentheses, may contain spaces.
     let (_, fields) = stat.rsplit_once(')').context("malformed stat")?;
     let fields: Vec<&str> = fields.split_whitespace().collect();
     let ticks = fields[11].parse::<u64>()? + fields[12].parse::<u64>()?;

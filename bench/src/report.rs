@@ -1,6 +1,6 @@
-//! Figures as rows of a Markdown table.
+//! Output of figures as rows of a Markdown table.
 
-/// Minimum, median and maximum of some runs.
+/// Prints minimum, median and maximum of some runs.
 pub fn row(name: &str, unit: &str, samples: &[f64]) {
     let mut sorted = samples.to_vec();
     sorted.sort_by(f64::total_cmp);
@@ -15,7 +15,7 @@ pub fn heading(title: &str) {
     println!("\n### {title}\n\n| figure | min | median | max | unit |\n|---|---|---|---|---|");
 }
 
-/// One measured value.
+/// Prints one measured value.
 pub fn value(name: &str, unit: &str, value: f64) {
     println!("| {name} | | {value:.3} | | {unit} |");
 }

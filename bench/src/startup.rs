@@ -1,4 +1,4 @@
-//! How fast it is there, and what it costs when nothing happens.
+//! Benchmark of the start time, idle memory and idle CPU of a cluster.
 
 use std::path::Path;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use crate::{process, report};
 
 #[derive(clap::Args)]
 pub struct Options {
-    /// Starts to measure, of each kind
+    /// Number of measured starts of each kind
     #[arg(long, default_value_t = 10)]
     runs: usize,
     /// Seconds over which idle CPU is measured
@@ -22,8 +22,8 @@ impl Default for Options {
     }
 }
 
-/// How long a cluster settles before it counts as idle.
-const SETTLE: Duration = Duration::from_secs(5);
+/// Time for a cluster to settle before it counts as idle.
+const SETTLE_TIME: Duration = Duration::from_secs(5);
 
 pub async fn run(binary: &Path, options: &Options) -> anyhow::Result<()> {
     report::heading("Start");
@@ -49,7 +49,7 @@ pub async fn run(binary: &Path, options: &Options) -> anyhow::Result<()> {
 
 async fn idle(binary: &Path, options: &Options) -> anyhow::Result<()> {
     let cluster = Cluster::start(binary, "containers", &[])?;
-    tokio::time::sleep(SETTLE).await;
+    tokio::time::sleep(SETTLE_TIME).await;
     let before = process::cpu(cluster.pid())?;
     let window = Duration::from_secs(options.idle_seconds);
     tokio::time::sleep(window).await;

@@ -1,52 +1,34 @@
-//! A certificate authority: its certificate, its key, and the act of signing.
+//! A self-signed certificate authority with its key, which issues leaves.
 
-use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256,
-};
 use time::{Duration, OffsetDateTime};
 
+use crate::cluster::{Validity, new_key, template};
 use crate::error::Error;
 use crate::files::Pair;
-use crate::leaf::{BACKDATE, Leaf};
+use crate::leaf::Leaf;
+use crate::x509::{Issuer, KeyAlgorithm, PrivateKey, Template, self_sign};
 
 const AUTHORITY_LIFETIME: Duration = Duration::days(3650);
+const LEAF_LIFETIME: Duration = Duration::days(365);
 
 pub struct Authority {
     pair: Pair,
-    issuer: Issuer<'static, KeyPair>,
+    issuer: Issuer,
 }
 
 impl Authority {
-    /// Makes a new self-signed authority.
+    /// Generates a self-signed authority.
     pub fn generate(common_name: &str) -> Result<Self, Error> {
-        let key = new_key(common_name)?;
-        let mut params = CertificateParams::default();
-        params.distinguished_name = DistinguishedName::new();
-        params.distinguished_name.push(DnType::CommonName, common_name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.key_usages = vec![
-            KeyUsagePurpose::DigitalSignature,
-            KeyUsagePurpose::KeyCertSign,
-            KeyUsagePurpose::CrlSign,
-        ];
-        params.not_before = OffsetDateTime::now_utc() - BACKDATE;
-        params.not_after = OffsetDateTime::now_utc() + AUTHORITY_LIFETIME;
-        let certificate = params.self_signed(&key).map_err(|error| Error::Sign {
-            subject: common_name.to_owned(),
-            reason: error.to_string(),
-        })?;
-        Self::from_pair(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
+        let validity = Validity::starting(OffsetDateTime::now_utc(), AUTHORITY_LIFETIME);
+        let template = template::of_authority(common_name, validity);
+        Self::from_pair(self_signed(&template, common_name)?)
     }
 
-    /// Takes an authority that exists. The pair has been checked to belong together.
+    /// Uses an existing authority.
     pub fn from_pair(pair: Pair) -> Result<Self, Error> {
-        let refuse = |error: rcgen::Error| Error::Tls {
-            purpose: "certificate authority",
-            reason: error.to_string(),
-        };
-        let key = KeyPair::from_pem(&pair.key).map_err(refuse)?;
-        let issuer = Issuer::from_ca_cert_pem(&pair.certificate, key).map_err(refuse)?;
+        let issuer = Issuer::from_pem(&pair.certificate, &pair.key).map_err(|error| {
+            Error::Tls { purpose: "certificate authority", reason: error.to_string() }
+        })?;
         Ok(Self { pair, issuer })
     }
 
@@ -59,21 +41,29 @@ impl Authority {
     }
 
     #[cfg(test)]
-    pub(crate) fn issuer(&self) -> &Issuer<'static, KeyPair> {
+    pub(crate) fn issuer(&self) -> &Issuer {
         &self.issuer
     }
 
     /// Issues a leaf with a new key.
     pub fn issue(&self, leaf: &Leaf) -> Result<Pair, Error> {
-        let key = new_key(&leaf.common_name)?;
-        let certificate = leaf.params()?.signed_by(&key, &self.issuer).map_err(|error| {
-            Error::Sign { subject: leaf.common_name.clone(), reason: error.to_string() }
+        let algorithm = KeyAlgorithm::default();
+        let (key, key_pem) = new_key(algorithm, &leaf.common_name)?;
+        let validity = Validity::starting(OffsetDateTime::now_utc(), LEAF_LIFETIME);
+        let template = template::of_leaf(leaf, algorithm, validity);
+        let certificate = self.issuer.sign(&template, key.public_key_der());
+        let certificate = certificate.map_err(|error| Error::Sign {
+            subject: leaf.common_name.clone(),
+            reason: error.to_string(),
         })?;
-        Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
+        Ok(Pair { certificate: certificate.to_pem(), key: key_pem })
     }
 }
 
-fn new_key(subject: &str) -> Result<KeyPair, Error> {
-    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
-        .map_err(|error| Error::Generate { subject: subject.to_owned(), reason: error.to_string() })
+/// Generates a key and a self-signed certificate by `template`. `subject` is for errors.
+pub(crate) fn self_signed(template: &Template, subject: &str) -> Result<Pair, Error> {
+    let (key, key_pem): (PrivateKey, String) = new_key(KeyAlgorithm::default(), subject)?;
+    let certificate = self_sign(template, &key)
+        .map_err(|error| Error::Sign { subject: subject.to_owned(), reason: error.to_string() })?;
+    Ok(Pair { certificate: certificate.to_pem(), key: key_pem })
 }

@@ -1,4 +1,4 @@
-//! Which client certificates a listener takes: a chain to an authority, then names and revocation.
+//! Verification of client certificates: the chain, then allowed names and revocation.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use crate::live::Revoked;
 
-/// Whose certificates are taken, of those that an authority has signed.
+/// Restriction by name among the certificates that the authority signed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Allowed {
     #[default]
@@ -23,7 +23,7 @@ pub enum Allowed {
 }
 
 impl Allowed {
-    fn takes(&self, certificate: &CertificateDer<'_>) -> bool {
+    fn accepts(&self, certificate: &CertificateDer<'_>) -> bool {
         match self {
             Allowed::Anyone => true,
             Allowed::CommonNames(names) => {
@@ -41,14 +41,15 @@ impl Allowed {
     }
 }
 
-/// The common name of a certificate's subject, of several the last as in Go, by which etcd tells its user.
+/// The common name in a certificate's subject, which etcd uses as the user name. Of several the last,
+/// as in Go.
 pub fn common_name(certificate: &CertificateDer<'_>) -> Option<String> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     let name = certificate.subject().iter_common_name().last()?.as_str().ok()?;
     Some(name.to_owned())
 }
 
-/// webpki's verifier, and what etcd demands besides.
+/// webpki's verifier, followed by etcd's checks of names and revocation.
 #[derive(Debug)]
 pub(crate) struct ClientVerifier {
     pub chain: Arc<dyn ClientCertVerifier>,
@@ -76,7 +77,7 @@ impl ClientCertVerifier for ClientVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
         let verified = self.chain.verify_client_cert(end_entity, intermediates, now)?;
-        if !self.allowed.takes(end_entity) {
+        if !self.allowed.accepts(end_entity) {
             return Err(CertificateError::ApplicationVerificationFailure.into());
         }
         if self.revoked.names(end_entity) || self.revoked.names_any_of(intermediates) {

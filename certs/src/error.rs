@@ -1,4 +1,4 @@
-//! Why a certificate could not be made, read or used.
+//! Errors of making, reading and using certificates.
 
 use std::path::{Path, PathBuf};
 
@@ -8,6 +8,9 @@ use crate::cluster::UnsignedList;
 pub enum Error {
     #[error("cannot read {path}")]
     Read { path: PathBuf, source: std::io::Error },
+    /// The file is not text, or too large.
+    #[error(transparent)]
+    Text(textfile::Error),
     #[error("cannot write {path}")]
     Write { path: PathBuf, source: std::io::Error },
     #[error("{path} holds no PEM {expected}: {reason}")]
@@ -51,7 +54,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// What is there is not overwritten unasked.
+    /// Refuses to overwrite: fails on the first of `paths` that exists.
     pub(crate) fn refuse_existing<P: AsRef<Path>>(
         paths: impl IntoIterator<Item = P>,
     ) -> Result<(), Self> {
@@ -62,11 +65,20 @@ impl Error {
         }
     }
 
-    /// The message with that of its source, for one line of a log.
+    /// The message and that of its source on one line, for logs.
     pub(crate) fn with_source(&self) -> String {
         match std::error::Error::source(self) {
             Some(source) => format!("{self}: {source}"),
             None => self.to_string(),
+        }
+    }
+}
+
+impl From<textfile::Error> for Error {
+    fn from(error: textfile::Error) -> Self {
+        match error {
+            textfile::Error::Read { path, source } => Self::Read { path, source },
+            other => Self::Text(other),
         }
     }
 }

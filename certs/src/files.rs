@@ -1,4 +1,4 @@
-//! PEM files: keys are 0600 from their first byte, and a file is whole or not there.
+//! Reading and atomic writing of PEM files. Keys have mode 0600 from their first byte.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Write};
@@ -15,7 +15,7 @@ pub struct Pair {
 }
 
 impl Pair {
-    /// Whether both can be read and belong together.
+    /// True if both can be read and belong together.
     pub(crate) fn fits(&self) -> bool {
         let (Ok(chain), Ok(key)) = (crate::tls::chain(self), crate::tls::key(self)) else {
             return false;
@@ -40,16 +40,16 @@ pub(crate) fn pair_paths(directory: &Path, name: &str) -> (PathBuf, PathBuf) {
     (directory.join(format!("{name}.crt")), directory.join(format!("{name}.key")))
 }
 
-/// Reads a file, `None` when it is not there.
+/// Reads a text file; `None` if there is none.
 pub(crate) fn read_optional(path: &Path) -> Result<Option<String>, Error> {
-    match fs::read_to_string(path) {
+    match textfile::read(path) {
         Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(Error::Read { path: path.to_owned(), source }),
+        Err(error) if error.is_not_found() => Ok(None),
+        Err(error) => Err(error.into()),
     }
 }
 
-/// As [`read_optional`], whatever the file holds.
+/// As [`read_optional`], for files that need not be text.
 pub(crate) fn read_optional_bytes(path: &Path) -> Result<Option<Vec<u8>>, Error> {
     match fs::read(path) {
         Ok(bytes) => Ok(Some(bytes)),
@@ -111,7 +111,7 @@ fn replace(path: &Path, contents: &[u8], mode: u32) -> Result<(), Error> {
         .and_then(|()| fs::rename(&temporary, path))
         .and_then(|()| sync_directory_of(path));
     written.map_err(|source| {
-        // Half a key on a full disk is of no use to anyone.
+        // Do not leave half a key behind, for example on a full disk.
         let _ = fs::remove_file(&temporary);
         failed(source)
     })
@@ -124,7 +124,7 @@ fn write_whole(path: &Path, contents: &[u8], mode: u32) -> std::io::Result<()> {
     file.sync_all()
 }
 
-/// Lets tests end a thread's writing before any change of a file.
+/// Simulated crashes for tests: file changes of a thread fail from a given one on.
 #[cfg(test)]
 pub(crate) mod crash {
     use std::cell::Cell;

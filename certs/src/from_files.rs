@@ -1,15 +1,13 @@
-//! TLS configurations that follow their files: certificates, keys, authorities and revocation lists
-//! may be replaced under a running process, and the next handshake uses them.
+//! TLS configurations built from files and rebuilt when these change: the next handshake uses new
+//! certificates, keys, authorities and revocation lists without a restart.
 
 use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, ServerConfig, SignatureScheme};
+use rustls::server::danger::ClientCertVerifier;
+use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 use crate::clients::{Allowed, ClientVerifier};
 use crate::cluster::Bundle;
@@ -17,32 +15,22 @@ use crate::error::Error;
 use crate::files::Pair;
 use crate::live::RevocationFile;
 use crate::protocol::Protocol;
-use crate::tls::{ClientAuth, chain, key, roots};
+use crate::tls::{self, ClientAuth, chain, key, roots};
 use crate::watched::Watched;
 
-/// Where the authorities of the system lie, by distribution. The first that is there counts.
-const SYSTEM_BUNDLES: [&str; 6] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/pki/tls/cacert.pem",
-    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
-
-/// A certificate with its key, on disk.
+/// Paths of a certificate and its private key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PairFiles {
     pub certificate: PathBuf,
     pub key: PathBuf,
 }
 
-/// Which of the certificates in a file of authorities are trusted.
+/// Trusted certificates within a file of authorities.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Authorities {
-    /// Each of them.
+    /// All of them.
     All(PathBuf),
-    /// Those that issued no other one in it: an intermediate, and not what stands above it.
+    /// Those that issued no other certificate in the file: an intermediate, but not its root.
     Signers(PathBuf),
 }
 
@@ -67,32 +55,32 @@ impl Authorities {
     }
 }
 
-/// Who may connect to a listener.
+/// Client authentication of a listener.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientFiles {
-    /// The bundle that signs clients.
+    /// Authorities that sign client certificates.
     pub authorities: Authorities,
     pub revoked: Option<RevocationFile>,
     pub allowed: Allowed,
     pub demand: ClientAuth,
 }
 
-/// Whom a client believes that it talks to whom it meant.
+/// Server verification of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trust {
-    /// Those in this file.
+    /// Against the authorities in a file.
     Authorities(Authorities),
-    /// Those of the system.
+    /// Against the system's authorities.
     System,
-    /// Whoever answers: for certificates that peers made themselves.
+    /// Not at all: for self-signed certificates of peers.
     Anyone,
 }
 
-/// A listener's configuration that follows its files.
+/// Server configuration that follows its files.
 pub struct ServerFiles(Watched<ServerConfig>);
 
 impl ServerFiles {
-    /// `clients` `None` asks clients for no certificate. `purpose` names the listener in logs.
+    /// Without `clients` no client certificate is requested. `purpose` names the listener in logs.
     pub fn open(
         purpose: &'static str,
         pair: PairFiles,
@@ -114,7 +102,7 @@ impl ServerFiles {
         Ok(Arc::new(Self(Watched::new(purpose, paths, build)?)))
     }
 
-    /// For the next handshake.
+    /// The configuration for the next handshake.
     pub fn current(&self) -> Arc<ServerConfig> {
         self.0.current()
     }
@@ -125,11 +113,11 @@ impl ServerFiles {
     }
 }
 
-/// A client's configuration that follows its files.
+/// Client configuration that follows its files.
 pub struct ClientConfigFiles(Watched<ClientConfig>);
 
 impl ClientConfigFiles {
-    /// Presents `pair` to those who ask, and trusts as told.
+    /// Presents `pair` to servers that request a certificate.
     pub fn open(
         purpose: &'static str,
         pair: Option<PairFiles>,
@@ -147,79 +135,47 @@ impl ClientConfigFiles {
         Ok(Arc::new(Self(Watched::new(purpose, paths, build)?)))
     }
 
-    /// For the next connection.
+    /// The configuration for the next connection.
     pub fn current(&self) -> Arc<ClientConfig> {
         self.0.current()
     }
 }
 
 fn server(
-    pair: &PairFiles,
+    files: &PairFiles,
     clients: Option<&ClientFiles>,
     protocol: &Protocol,
 ) -> Result<ServerConfig, Error> {
-    let refuse = |reason: String| Error::Tls { purpose: "a listener", reason };
-    let builder = ServerConfig::builder_with_provider(protocol.provider())
-        .with_protocol_versions(protocol.versions())
-        .map_err(|error| refuse(error.to_string()))?;
-    let builder = match clients {
-        None => builder.with_no_client_auth(),
-        Some(clients) => {
-            let roots = Arc::new(clients.authorities.read()?);
-            let chain = WebPkiClientVerifier::builder_with_provider(roots, protocol.provider());
-            let chain = match clients.demand {
-                ClientAuth::Required => chain,
-                ClientAuth::Optional => chain.allow_unauthenticated(),
-            };
-            let chain = chain.build().map_err(|error| refuse(error.to_string()))?;
-            let revoked = clients.revoked.as_ref().map(RevocationFile::read).transpose()?;
-            let revoked = revoked.unwrap_or_default();
-            let allowed = clients.allowed.clone();
-            builder.with_client_cert_verifier(Arc::new(ClientVerifier { chain, allowed, revoked }))
-        }
-    };
-    let read = read_pair(pair)?;
-    let mut config = builder
-        .with_single_cert(chain(&read)?, key(&read)?)
-        .map_err(|error| unusable(pair, &error))?;
-    if clients.is_some() {
-        // A resumed session is not verified anew: who was revoked or has expired would come in.
-        config.session_storage = Arc::new(NoServerSessionStorage {});
-        config.send_tls13_tickets = 0;
-    }
-    Ok(config)
+    let verifier = clients.map(|clients| {
+        let chain = tls::client_verifier(clients.authorities.read()?, clients.demand, protocol)?;
+        let revoked = clients.revoked.as_ref().map(RevocationFile::read).transpose()?;
+        let (allowed, revoked) = (clients.allowed.clone(), revoked.unwrap_or_default());
+        let verifier: Arc<dyn ClientCertVerifier> =
+            Arc::new(ClientVerifier { chain, allowed, revoked });
+        Ok::<_, Error>(verifier)
+    });
+    let verifier = verifier.transpose()?;
+    tls::server(&read_pair(files)?, verifier, protocol, |error| unusable(files, &error))
 }
 
 fn client(
-    pair: Option<&PairFiles>,
+    files: Option<&PairFiles>,
     trust: &Trust,
     protocol: &Protocol,
 ) -> Result<ClientConfig, Error> {
-    let refuse = |reason: String| Error::Tls { purpose: "a client", reason };
-    let builder = ClientConfig::builder_with_provider(protocol.provider())
-        .with_protocol_versions(protocol.versions())
-        .map_err(|error| refuse(error.to_string()))?;
-    let builder = match trust {
-        Trust::Authorities(authorities) => builder.with_root_certificates(authorities.read()?),
-        Trust::System => builder.with_root_certificates(system_bundle()),
-        Trust::Anyone => {
-            let schemes = protocol.provider().signature_verification_algorithms;
-            let verifier = Arc::new(Believing(schemes));
-            builder.dangerous().with_custom_certificate_verifier(verifier)
-        }
+    let roots = match trust {
+        Trust::Authorities(authorities) => Some(authorities.read()?),
+        Trust::System => Some(system_authorities()),
+        Trust::Anyone => None,
     };
-    match pair {
-        None => Ok(builder.with_no_client_auth()),
-        Some(pair) => {
-            let read = read_pair(pair)?;
-            builder
-                .with_client_auth_cert(chain(&read)?, key(&read)?)
-                .map_err(|error| unusable(pair, &error))
-        }
-    }
+    let Some(files) = files else {
+        return tls::client(None, roots, protocol, |_| unreachable!("there is no pair"));
+    };
+    let pair = read_pair(files)?;
+    tls::client(Some(&pair), roots, protocol, |error| unusable(files, &error))
 }
 
-/// Words what rustls says of a pair: the files tell more than the purpose.
+/// Turns rustls' error about a pair into one that names the files.
 fn unusable(pair: &PairFiles, error: &rustls::Error) -> Error {
     let (certificate, key) = (pair.certificate.clone(), pair.key.clone());
     match error {
@@ -232,23 +188,9 @@ fn unusable(pair: &PairFiles, error: &rustls::Error) -> Error {
     }
 }
 
-fn read(path: &Path) -> Result<Vec<u8>, Error> {
-    std::fs::read(path).map_err(|source| Error::Read { path: path.to_owned(), source })
-}
-
-fn read_text(path: &Path, expected: &'static str) -> Result<String, Error> {
-    String::from_utf8(read(path)?).map_err(|error| Error::Malformed {
-        path: path.to_owned(),
-        expected,
-        reason: error.to_string(),
-    })
-}
-
 fn read_pair(files: &PairFiles) -> Result<Pair, Error> {
-    let pair = Pair {
-        certificate: read_text(&files.certificate, "certificate")?,
-        key: read_text(&files.key, "private key")?,
-    };
+    let pair =
+        Pair { certificate: textfile::read(&files.certificate)?, key: textfile::read(&files.key)? };
     let malformed = |path: &Path, expected, reason| Error::Malformed {
         path: path.to_owned(),
         expected,
@@ -263,7 +205,7 @@ fn read_pair(files: &PairFiles) -> Result<Pair, Error> {
     Ok(pair)
 }
 
-/// A key that every user of the machine can read is no secret.
+/// Warns if every user of the machine can read the key.
 fn warn_of_open_key(path: &Path) {
     let Ok(metadata) = std::fs::metadata(path) else { return };
     if metadata.permissions().mode() & 0o004 != 0 {
@@ -274,22 +216,21 @@ fn warn_of_open_key(path: &Path) {
     }
 }
 
-/// Reads a bundle of authorities, which must hold at least one.
+/// Reads a bundle of authorities. An empty one is an error.
 fn bundle(path: &Path) -> Result<RootCertStore, Error> {
     let malformed = |reason| Error::Malformed {
         path: path.to_owned(),
         expected: "authority certificates",
         reason,
     };
-    let store = roots(&read_text(path, "authority certificates")?)
-        .map_err(|error| malformed(error.to_string()))?;
+    let store = roots(&textfile::read(path)?).map_err(|error| malformed(error.to_string()))?;
     if store.is_empty() {
         return Err(malformed("it has no BEGIN CERTIFICATE".to_owned()));
     }
     Ok(store)
 }
 
-/// Reads the authorities of a cluster.
+/// Reads the signing authorities of a cluster's bundle.
 fn signers(path: &Path) -> Result<RootCertStore, Error> {
     let malformed = |reason| Error::Malformed {
         path: path.to_owned(),
@@ -307,53 +248,17 @@ fn signers(path: &Path) -> Result<RootCertStore, Error> {
     Ok(store)
 }
 
-/// The system's authorities; one that cannot be read is left out, as everywhere.
-fn system_bundle() -> RootCertStore {
-    use rustls_pki_types::pem::PemObject;
+/// The system's authorities, or those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name. Unreadable
+/// certificates are skipped, as other TLS clients do.
+fn system_authorities() -> RootCertStore {
     let mut store = RootCertStore::empty();
-    let found = SYSTEM_BUNDLES.iter().find_map(|path| std::fs::read(path).ok());
-    let certificates = found.unwrap_or_default();
-    store.add_parsable_certificates(
-        CertificateDer::pem_slice_iter(&certificates).filter_map(Result::ok),
-    );
+    let found = rustls_native_certs::load_native_certs();
+    let (added, _) = store.add_parsable_certificates(found.certs);
+    if added == 0 {
+        tracing::warn!(
+            errors = ?found.errors,
+            "the system has no certificate authorities: install ca-certificates or set SSL_CERT_FILE"
+        );
+    }
     store
-}
-
-/// Takes any server, but still demands that it holds the key of what it presents.
-#[derive(Debug)]
-struct Believing(rustls::crypto::WebPkiSupportedAlgorithms);
-
-impl ServerCertVerifier for Believing {
-    fn verify_server_cert(
-        &self,
-        _end_entity: &CertificateDer<'_>,
-        _intermediates: &[CertificateDer<'_>],
-        _name: &ServerName<'_>,
-        _ocsp: &[u8],
-        _now: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        rustls::crypto::verify_tls12_signature(message, certificate, signature, &self.0)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        rustls::crypto::verify_tls13_signature(message, certificate, signature, &self.0)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_schemes()
-    }
 }

@@ -8,6 +8,7 @@ use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, ServerConfig, ServerConnection};
 
 use crate::clients::Allowed;
+use crate::x509::{Certificate, Reason, RevocationList, RevokedCertificate, Serial, encode_pem};
 use crate::{
     Authorities, Authority, ClientConfigFiles, ClientFiles, Leaf, Pair, PairFiles, Protocol,
     RevocationFile, ServerFiles, Trust, Usage,
@@ -33,7 +34,7 @@ fn put(directory: &Path, name: &str, pair: &Pair) -> PairFiles {
     files
 }
 
-/// Whether the two agree, judged by both.
+/// Runs a whole handshake; the first error of either side.
 fn agree(client: Arc<ClientConfig>, server: Arc<ServerConfig>) -> Result<(), rustls::Error> {
     let name = ServerName::try_from("localhost").expect("a name");
     let mut client = ClientConnection::new(client, name).expect("a client");
@@ -53,14 +54,14 @@ fn agree(client: Arc<ClientConfig>, server: Arc<ServerConfig>) -> Result<(), rus
     Ok(())
 }
 
-struct World {
+struct TestConfigs {
     directory: tempfile::TempDir,
     authority: Authority,
     server: PairFiles,
     client: PairFiles,
 }
 
-impl World {
+impl TestConfigs {
     fn new() -> Self {
         let directory = tempfile::tempdir().expect("temporary directory");
         let authority = Authority::generate("first").expect("an authority");
@@ -94,8 +95,8 @@ impl World {
 }
 
 #[test]
-fn names_decide_among_certificates_of_one_authority() {
-    let world = World::new();
+fn only_allowed_names_are_accepted() {
+    let world = TestConfigs::new();
     let client = world.client(Some(world.client.clone())).current();
     let names = |list: &[&str]| list.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
     for (allowed, taken) in [
@@ -114,40 +115,24 @@ fn names_decide_among_certificates_of_one_authority() {
 
 #[test]
 fn a_revoked_certificate_is_refused() {
-    let world = World::new();
-    let serial = {
-        use x509_parser::prelude::{FromDer, X509Certificate};
-        let pem = std::fs::read_to_string(&world.client.certificate).expect("read");
-        let der =
-            crate::tls::chain(&crate::files::Pair { certificate: pem.clone(), key: String::new() })
-                .map(|mut chain| chain.remove(0))
-                .expect("a certificate");
-        let (_, certificate) = X509Certificate::from_der(&der).expect("a certificate");
-        certificate.raw_serial().to_vec()
-    };
-    let list = |serial: Vec<u8>| {
+    let world = TestConfigs::new();
+    let pem = std::fs::read_to_string(&world.client.certificate).expect("read");
+    let serial = Certificate::from_pem(&pem).expect("a certificate").serial().clone();
+    let list = |serial| {
         let now = time::OffsetDateTime::now_utc();
-        let params = rcgen::CertificateRevocationListParams {
-            this_update: now,
-            next_update: now + time::Duration::days(1),
-            crl_number: 1.into(),
-            issuing_distribution_point: None,
-            revoked_certs: vec![rcgen::RevokedCertParams {
-                serial_number: serial.into(),
-                revocation_time: now,
-                reason_code: None,
-                invalidity_date: None,
-            }],
-            key_identifier_method: rcgen::KeyIdMethod::Sha256,
-        };
-        params.signed_by(world.authority.issuer()).expect("signed")
+        let revoked = RevokedCertificate { serial, at: now, reason: Reason::Unspecified };
+        let next_update = now + time::Duration::DAY;
+        let list =
+            RevocationList { revoked: vec![revoked], this_update: now, next_update, number: 1 };
+        list.sign(world.authority.issuer()).expect("signed")
     };
     let write = |name: &str, bytes: &[u8]| {
         std::fs::write(world.directory.path().join(name), bytes).expect("written");
     };
-    write("none.der", list(vec![7]).der());
-    write("client.der", list(serial.clone()).der());
-    write("client.pem", list(serial).pem().expect("PEM").as_bytes());
+    write("none.der", &list(Serial::from_bytes(&[7])));
+    write("client.der", &list(serial.clone()));
+    let pem = encode_pem("X509 CRL", &list(serial));
+    write("client.pem", format!("\u{feff}{pem}").as_bytes());
     let client = world.client(Some(world.client.clone())).current();
     for (file, taken) in [("none.der", true), ("client.der", false), ("client.pem", false)] {
         let server = world.server(Allowed::Anyone, Some(file)).current();
@@ -156,8 +141,8 @@ fn a_revoked_certificate_is_refused() {
 }
 
 #[test]
-fn a_new_authority_is_taken_up_on_both_sides() {
-    let world = World::new();
+fn both_sides_reload_a_new_authority() {
+    let world = TestConfigs::new();
     let server = world.server(Allowed::Anyone, None);
     let client = world.client(Some(world.client.clone()));
     agree(client.current(), server.current()).expect("the first authority");
@@ -174,8 +159,8 @@ fn a_new_authority_is_taken_up_on_both_sides() {
 }
 
 #[test]
-fn what_cannot_be_used_names_its_file() {
-    let world = World::new();
+fn errors_name_the_unusable_file() {
+    let world = TestConfigs::new();
     let open = |pair: PairFiles| {
         let refusal = ServerFiles::open("a test", pair, None, Protocol::default(), &[]);
         refusal.err().expect("refused").to_string()

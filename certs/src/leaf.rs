@@ -1,18 +1,11 @@
-//! What a leaf certificate says: who, for what, under which names.
+//! Contents of a leaf certificate: subject, usage, names and addresses.
 
 use std::net::IpAddr;
 
-use rcgen::{
-    CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, KeyUsagePurpose,
-    SanType,
-};
-use time::{Duration, OffsetDateTime};
+use time::Duration;
 
-use crate::error::Error;
-
-/// Certificates start a little in the past, for clocks that disagree.
+/// Certificates start slightly in the past to allow for clock skew.
 pub(crate) const BACKDATE: Duration = Duration::minutes(5);
-const LEAF_LIFETIME: Duration = Duration::days(365);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Usage {
@@ -41,35 +34,5 @@ impl Leaf {
             dns_names: Vec::new(),
             ip_addresses: Vec::new(),
         }
-    }
-
-    pub(crate) fn params(&self) -> Result<CertificateParams, Error> {
-        let mut params = CertificateParams::default();
-        params.distinguished_name = DistinguishedName::new();
-        if let Some(organization) = &self.organization {
-            params.distinguished_name.push(DnType::OrganizationName, organization.as_str());
-        }
-        params.distinguished_name.push(DnType::CommonName, self.common_name.as_str());
-        params.not_before = OffsetDateTime::now_utc() - BACKDATE;
-        params.not_after = OffsetDateTime::now_utc() + LEAF_LIFETIME;
-        params.is_ca = IsCa::ExplicitNoCa;
-        params.use_authority_key_identifier_extension = true;
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages = match self.usage {
-            Usage::Server => vec![ExtendedKeyUsagePurpose::ServerAuth],
-            Usage::Client => vec![ExtendedKeyUsagePurpose::ClientAuth],
-            Usage::Both => {
-                vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth]
-            }
-        };
-        for name in &self.dns_names {
-            let name = name.as_str().try_into().map_err(|error: rcgen::Error| Error::Sign {
-                subject: self.common_name.clone(),
-                reason: format!("{name:?} is not a DNS name: {error}"),
-            })?;
-            params.subject_alt_names.push(SanType::DnsName(name));
-        }
-        params.subject_alt_names.extend(self.ip_addresses.iter().copied().map(SanType::IpAddress));
-        Ok(params)
     }
 }

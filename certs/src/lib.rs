@@ -3,24 +3,25 @@
 //!
 //! ```text
 //! <data-dir>/pki
-//! ├── ca.{crt,key}                        signs what talks to or listens as the API
+//! ├── ca.{crt,key}                        signs servers and clients of the API
 //! │   ├── apiserver                       server, names and addresses of this host
 //! │   ├── apiserver-kubelet-client        client, kubeadm:cluster-admins
 //! │   └── kubelet-server                  server, system:nodes
 //! ├── front-proxy-ca.{crt,key}
 //! │   └── front-proxy-client              client
-//! ├── etcd/ca.{crt,key}                   signs what talks to or listens as the store
+//! ├── etcd/ca.{crt,key}                   signs servers and clients of the store
 //! │   ├── etcd/server, etcd/peer          server and client
 //! │   ├── etcd/healthcheck-client         client
 //! │   └── apiserver-etcd-client           client
 //! └── sa.{key,pub}                        signs service-account tokens
 //! ```
 //!
-//! Keys are ECDSA P-256 unless told otherwise. An authority, once there, is never replaced: what
-//! cannot be read or does not fit is an error that names the file. A leaf is an output: it is issued
-//! anew when it is missing, past two thirds of its life, signed by another authority or lacks a name
-//! that it needs; where the authority's key is elsewhere, it is asked for by a request instead.
+//! Keys are ECDSA P-256 by default. An existing authority is never overwritten: unreadable files and keys
+//! that do not match are errors that name the file. Leaves are issued again when they are missing, past
+//! two thirds of their lifetime, signed by another authority or without a required name. If the
+//! authority's key is not here, a certificate request is written instead.
 
+mod any_server;
 mod authority;
 mod clients;
 pub mod cluster;
@@ -29,13 +30,15 @@ mod files;
 mod from_files;
 #[cfg(test)]
 mod from_files_test;
-mod kubeconfig;
+pub mod kubeconfig;
 mod leaf;
 mod live;
 mod protocol;
 pub mod rotation;
 mod self_signed;
 mod tls;
+mod tokens;
+mod trusted_leaf;
 mod watched;
 pub mod x509;
 
@@ -49,6 +52,7 @@ pub use kubeconfig::{Credentials, Embedded, Kubeconfig, kubeconfig};
 pub use leaf::{Leaf, Usage};
 pub use live::{LiveClient, LiveServer, RevocationFile, Revocations, Revoked};
 pub use protocol::{Protocol, TlsVersion};
-pub use self_signed::self_signed;
+pub use self_signed::{self_signed, self_signed_at};
 pub use tls::{ClientAuth, client_config, server_config};
+pub use tokens::{LiveTokenKeys, TokenKey, TokenKeys};
 pub use x509::AlternativeNames;

@@ -1,4 +1,4 @@
-//! Which versions and cipher suites of TLS a side accepts, by the names that etcd's flags use.
+//! TLS versions and cipher suites, by the names that etcd's flags use.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
 use crate::error::Error;
 
-/// Suites that other TLS libraries know and this one leaves out on purpose: no forward secrecy, CBC,
-/// RC4 or 3DES. A list that allows them may be used all the same; they are never negotiated.
+/// Suites that rustls does not implement because they are weak: no forward secrecy, CBC, RC4 or 3DES.
+/// A list may contain them, but they are never negotiated.
 const WEAK: [&str; 16] = [
     "TLS_RSA_WITH_RC4_128_SHA",
     "TLS_RSA_WITH_3DES_EDE_CBC_SHA",
@@ -29,7 +29,7 @@ const WEAK: [&str; 16] = [
     "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256",
 ];
 
-/// A version of TLS that can be asked for.
+/// A supported TLS version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TlsVersion {
     Tls12,
@@ -47,7 +47,7 @@ impl TlsVersion {
     }
 }
 
-/// What one side negotiates.
+/// Versions and cipher suites that a client or server offers.
 #[derive(Clone, Debug)]
 pub struct Protocol {
     provider: Arc<CryptoProvider>,
@@ -56,7 +56,7 @@ pub struct Protocol {
 }
 
 impl Default for Protocol {
-    /// TLS 1.2 and 1.3, every suite of the library.
+    /// TLS 1.2 and 1.3 with all suites of the library.
     fn default() -> Self {
         Self {
             provider: Arc::new(rustls::crypto::aws_lc_rs::default_provider()),
@@ -67,7 +67,7 @@ impl Default for Protocol {
 }
 
 impl Protocol {
-    /// `suites` allows and orders those of TLS 1.2, all when it is empty; those of TLS 1.3 are
+    /// `suites` lists those of TLS 1.2 in order of preference; empty allows all. Those of TLS 1.3 are
     /// not configurable, as in Go.
     pub fn new(min: TlsVersion, max: Option<TlsVersion>, suites: &[String]) -> Result<Self, Error> {
         let versions = [(TlsVersion::Tls13, &TLS13), (TlsVersion::Tls12, &TLS12)]
@@ -99,7 +99,7 @@ impl Protocol {
         Ok(protocol)
     }
 
-    /// Suites that were allowed and will not be used, for their weakness.
+    /// Weak suites of the list, which are not used.
     pub fn left_out(&self) -> &[String] {
         &self.left_out
     }

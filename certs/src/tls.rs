@@ -1,26 +1,31 @@
-//! rustls configurations from PEM pairs. TLS 1.2 and 1.3, aws-lc-rs.
+//! rustls configurations from PEM pairs: every one of a server or client is made here. aws-lc-rs.
 
 use std::sync::Arc;
 
-use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
+use crate::any_server::AnyServer;
 use crate::error::Error;
 use crate::files::Pair;
+use crate::protocol::Protocol;
+use crate::trusted_leaf::accept_roots;
+use crate::x509::normalized_pem;
 
-/// Whether a listener insists on a client certificate.
+/// Client certificate policy of a listener.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ClientAuth {
-    /// A connection without one is refused.
+    /// Connections without a certificate are refused.
     #[default]
     Required,
-    /// A certificate is verified when there is one; who comes without is anonymous.
+    /// A certificate is verified if presented; other clients are anonymous.
     Optional,
 }
 
-/// A listener's configuration: serves `pair`, verifies clients against `client_ca`.
+/// Server configuration that presents `pair` and verifies clients against `client_ca`.
 ///
 /// `alpn` is offered in this order, e.g. `h2` before `http/1.1`.
 pub fn server_config(
@@ -29,46 +34,96 @@ pub fn server_config(
     client_auth: ClientAuth,
     alpn: &[&str],
 ) -> Result<Arc<ServerConfig>, Error> {
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let refuse = |reason: String| Error::Tls { purpose: "a listener", reason };
-    let verifier =
-        WebPkiClientVerifier::builder_with_provider(Arc::new(roots(client_ca)?), provider.clone());
-    let verifier = match client_auth {
-        ClientAuth::Required => verifier,
-        ClientAuth::Optional => verifier.allow_unauthenticated(),
-    };
-    let verifier = verifier.build().map_err(|error| refuse(error.to_string()))?;
-    let mut config = ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| refuse(error.to_string()))?
-        .with_client_cert_verifier(verifier)
-        .with_single_cert(chain(pair)?, key(pair)?)
-        .map_err(|error| refuse(error.to_string()))?;
+    let protocol = Protocol::default();
+    let verifier = client_verifier(roots(client_ca)?, client_auth, &protocol)?;
+    let mut config = server(pair, Some(verifier), &protocol, refused_server)?;
     config.alpn_protocols = alpn.iter().map(|name| name.as_bytes().to_vec()).collect();
     Ok(Arc::new(config))
 }
 
-/// A client's configuration: trusts `ca`, and shows `pair` when there is one.
+/// Client configuration that trusts `ca` and presents `pair`, if any.
 pub fn client_config(ca: &str, pair: Option<&Pair>) -> Result<Arc<ClientConfig>, Error> {
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let refuse = |reason: String| Error::Tls { purpose: "a client", reason };
-    let builder = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| refuse(error.to_string()))?
-        .with_root_certificates(roots(ca)?);
-    let config = match pair {
-        Some(pair) => builder
-            .with_client_auth_cert(chain(pair)?, key(pair)?)
-            .map_err(|error| refuse(error.to_string()))?,
-        None => builder.with_no_client_auth(),
+    client(pair, Some(roots(ca)?), &Protocol::default(), refused_client).map(Arc::new)
+}
+
+fn refused_server(error: rustls::Error) -> Error {
+    Error::Tls { purpose: "a listener", reason: error.to_string() }
+}
+
+fn refused_client(error: rustls::Error) -> Error {
+    Error::Tls { purpose: "a client", reason: error.to_string() }
+}
+
+/// Verifies the chain of a client certificate.
+pub(crate) fn client_verifier(
+    roots: RootCertStore,
+    client_auth: ClientAuth,
+    protocol: &Protocol,
+) -> Result<Arc<dyn ClientCertVerifier>, Error> {
+    let roots = Arc::new(roots);
+    let verifier =
+        WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), protocol.provider());
+    let verifier = match client_auth {
+        ClientAuth::Required => verifier,
+        ClientAuth::Optional => verifier.allow_unauthenticated(),
     };
-    Ok(Arc::new(config))
+    let verifier = verifier.build();
+    let refuse = |reason: String| Error::Tls { purpose: "a listener", reason };
+    Ok(accept_roots(verifier.map_err(|error| refuse(error.to_string()))?, roots))
+}
+
+/// Without `clients` no client certificate is requested. `unusable` describes what is wrong with the
+/// pair.
+pub(crate) fn server(
+    pair: &Pair,
+    clients: Option<Arc<dyn ClientCertVerifier>>,
+    protocol: &Protocol,
+    unusable: impl FnOnce(rustls::Error) -> Error,
+) -> Result<ServerConfig, Error> {
+    let builder = ServerConfig::builder_with_provider(protocol.provider())
+        .with_protocol_versions(protocol.versions())
+        .map_err(refused_server)?;
+    let verifies = clients.is_some();
+    let builder = match clients {
+        None => builder.with_no_client_auth(),
+        Some(clients) => builder.with_client_cert_verifier(clients),
+    };
+    let mut config = builder.with_single_cert(chain(pair)?, key(pair)?).map_err(unusable)?;
+    if verifies {
+        // A resumed session is not verified again: revoked and expired clients would be accepted.
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        config.send_tls13_tickets = 0;
+    }
+    Ok(config)
+}
+
+/// Without `roots` any server is accepted. `unusable` describes what is wrong with the pair.
+pub(crate) fn client(
+    pair: Option<&Pair>,
+    roots: Option<RootCertStore>,
+    protocol: &Protocol,
+    unusable: impl FnOnce(rustls::Error) -> Error,
+) -> Result<ClientConfig, Error> {
+    let builder = ClientConfig::builder_with_provider(protocol.provider())
+        .with_protocol_versions(protocol.versions())
+        .map_err(refused_client)?;
+    let builder = match roots {
+        Some(roots) => builder.with_root_certificates(roots),
+        None => {
+            let verifier = Arc::new(AnyServer::new(&protocol.provider()));
+            builder.dangerous().with_custom_certificate_verifier(verifier)
+        }
+    };
+    match pair {
+        None => Ok(builder.with_no_client_auth()),
+        Some(pair) => builder.with_client_auth_cert(chain(pair)?, key(pair)?).map_err(unusable),
+    }
 }
 
 pub(crate) fn roots(pem: &str) -> Result<RootCertStore, Error> {
     let refuse = |reason: String| Error::Tls { purpose: "trusted authorities", reason };
     let mut store = RootCertStore::empty();
-    for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
+    for certificate in CertificateDer::pem_slice_iter(normalized_pem(pem).as_bytes()) {
         let certificate = certificate.map_err(|error| refuse(error.to_string()))?;
         store.add(certificate).map_err(|error| refuse(error.to_string()))?;
     }
@@ -76,12 +131,12 @@ pub(crate) fn roots(pem: &str) -> Result<RootCertStore, Error> {
 }
 
 pub(crate) fn chain(pair: &Pair) -> Result<Vec<CertificateDer<'static>>, Error> {
-    CertificateDer::pem_slice_iter(pair.certificate.as_bytes())
+    CertificateDer::pem_slice_iter(normalized_pem(&pair.certificate).as_bytes())
         .collect::<Result<_, _>>()
         .map_err(|error| Error::Tls { purpose: "a certificate chain", reason: error.to_string() })
 }
 
 pub(crate) fn key(pair: &Pair) -> Result<PrivateKeyDer<'static>, Error> {
-    PrivateKeyDer::from_pem_slice(pair.key.as_bytes())
+    PrivateKeyDer::from_pem_slice(normalized_pem(&pair.key).as_bytes())
         .map_err(|error| Error::Tls { purpose: "a private key", reason: error.to_string() })
 }

@@ -1,7 +1,7 @@
-//! Something made from files, made anew when they change.
+//! A value built from files and rebuilt when they change.
 //!
-//! Nobody is told of a change: who needs the thing looks, at most once a second, whether a file has
-//! another time, size or inode. So an idle process stays idle, and files that are replaced by
+//! Changes are detected on use, not by notification: at most once a second the files' modification
+//! times, sizes and inodes are compared. An idle process does no work, and files that are replaced by
 //! renaming a directory (as Kubernetes mounts secrets) are noticed like any other.
 
 use std::os::unix::fs::MetadataExt;
@@ -11,91 +11,91 @@ use std::time::{Duration, Instant};
 
 use crate::error::Error;
 
-/// Between two looks at the files.
-pub(crate) const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// Minimum time between two checks of the files.
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 type Build<T> = Box<dyn Fn() -> Result<Arc<T>, Error> + Send + Sync>;
 
-/// What tells one state of a file from the next; `None` when it is not there.
+/// Modification time, size and inode of a file; `None` if it does not exist.
 type Stamp = Option<(i64, i64, u64, u64)>;
 
 pub(crate) struct Watched<T> {
     purpose: &'static str,
     paths: Vec<PathBuf>,
     build: Build<T>,
-    held: Mutex<Held<T>>,
+    state: Mutex<State<T>>,
 }
 
-struct Held<T> {
+struct State<T> {
     current: Arc<T>,
     stamps: Vec<Stamp>,
-    next_look: Instant,
-    trouble: Trouble,
+    next_check: Instant,
+    failure: Failure,
 }
 
-/// What became of the last change.
+/// Outcome of the last change.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Trouble {
+enum Failure {
     None,
-    /// It cannot be used, perhaps because not all files are there yet: a pair is two of them.
+    /// Not usable, perhaps because only one file of a pair has been replaced so far.
     Suspected,
-    Told,
+    Logged,
 }
 
 impl<T> Watched<T> {
-    /// Builds for the first time, which must succeed.
+    /// Builds the first value; fails if that fails.
     pub fn new(
         purpose: &'static str,
         paths: Vec<PathBuf>,
         build: impl Fn() -> Result<Arc<T>, Error> + Send + Sync + 'static,
     ) -> Result<Self, Error> {
-        // Before the files are read: what changes meanwhile is seen by the next look.
+        // Taken before the files are read, so that the next check sees a change during the read.
         let stamps = paths.iter().map(|path| stamp(path)).collect();
         let current = build()?;
-        let held = Held {
+        let state = State {
             current,
             stamps,
-            next_look: Instant::now() + LOOK_INTERVAL,
-            trouble: Trouble::None,
+            next_check: Instant::now() + CHECK_INTERVAL,
+            failure: Failure::None,
         };
-        Ok(Self { purpose, paths, build: Box::new(build), held: Mutex::new(held) })
+        Ok(Self { purpose, paths, build: Box::new(build), state: Mutex::new(state) })
     }
 
     pub fn current(&self) -> Arc<T> {
         self.at(Instant::now())
     }
 
-    /// As of `now`. What cannot be built anew stays as it was. If that is still so at the next look
-    /// the reason is logged, once for each change of the files.
+    /// The value as of `now`. If rebuilding fails the former value stays. If it fails again at the next
+    /// check the reason is logged, once per change of the files.
     pub fn at(&self, now: Instant) -> Arc<T> {
-        let mut held = self.held.lock().expect("building a configuration does not panic");
-        if now < held.next_look {
-            return Arc::clone(&held.current);
+        let mut state = self.state.lock().expect("building a configuration does not panic");
+        if now < state.next_check {
+            return Arc::clone(&state.current);
         }
-        held.next_look = now + LOOK_INTERVAL;
+        state.next_check = now + CHECK_INTERVAL;
         let stamps: Vec<Stamp> = self.paths.iter().map(|path| stamp(path)).collect();
-        if stamps == held.stamps && held.trouble != Trouble::Suspected {
-            return Arc::clone(&held.current);
+        if stamps == state.stamps && state.failure != Failure::Suspected {
+            return Arc::clone(&state.current);
         }
-        let again = stamps == held.stamps;
-        held.stamps = stamps;
+        let again = stamps == state.stamps;
+        state.stamps = stamps;
         match (self.build)() {
             Ok(anew) => {
-                tracing::info!("certificates of {} were read anew", self.purpose);
-                held.current = anew;
-                held.trouble = Trouble::None;
+                tracing::info!("reloaded the certificates of {}", self.purpose);
+                state.current = anew;
+                state.failure = Failure::None;
             }
-            Err(_) if !again => held.trouble = Trouble::Suspected,
+            Err(_) if !again => state.failure = Failure::Suspected,
             Err(error) => {
-                held.trouble = Trouble::Told;
+                state.failure = Failure::Logged;
                 tracing::error!(
-                    "changed certificates of {} are not used, the former ones stay: {}",
+                    "the changed certificates of {} cannot be used, the former ones stay in use: {}",
                     self.purpose,
                     error.with_source()
                 );
             }
         }
-        Arc::clone(&held.current)
+        Arc::clone(&state.current)
     }
 }
 
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_is_taken_up_and_a_broken_one_is_not() {
+    fn a_valid_change_is_loaded_and_an_invalid_one_is_not() {
         let directory = tempfile::tempdir().expect("temporary directory");
         let path = directory.path().join("number");
         let write = |text: &str| std::fs::write(&path, text).expect("written");
@@ -128,7 +128,7 @@ mod tests {
         .expect("a number");
         let later = |seconds| Instant::now() + Duration::from_secs(seconds);
         write("22");
-        assert_eq!(*watched.at(Instant::now()), 1, "looked at too early");
+        assert_eq!(*watched.at(Instant::now()), 1, "checked too early");
         assert_eq!(*watched.at(later(2)), 22);
         write("broken");
         assert_eq!(*watched.at(later(4)), 22);

@@ -1,5 +1,5 @@
-//! Exponential back-off with jitter. The random part is the caller's, so that a decision can be
-//! replayed.
+//! Exponential back-off with jitter. The caller supplies the random part, so that a delay is
+//! reproducible.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ pub struct Bounds {
     pub max: Duration,
 }
 
-/// Counts failures in a row.
+/// Counts consecutive failures.
 #[derive(Clone, Copy, Debug)]
 pub struct Backoff {
     bounds: Bounds,
@@ -37,6 +37,6 @@ impl Backoff {
 
 /// `base · 2^failures`, at most `max`.
 pub fn exponential(bounds: Bounds, failures: u32) -> Duration {
-    // 2^31 times any base of a millisecond or more is past every useful maximum.
+    // 2^31 times a base of a millisecond or more exceeds every useful maximum.
     bounds.base.saturating_mul(1 << failures.min(31)).min(bounds.max)
 }

@@ -1,8 +1,8 @@
-//! A kube client over a service in the same process: no socket, no TLS, no second copy of a body.
+//! In-process kube client: no socket, no TLS, no second copy of a body.
 //!
-//! The identity travels as a request extension, where nothing that came from a socket can put it.
-//! Rejected: https over loopback for every component. It costs a handshake, two copies of each
-//! body and a certificate per controller, and a controller could not start before the listener.
+//! The identity is a request extension, which a request from a socket cannot set. Rejected: https
+//! over loopback for every component. It costs a handshake, two copies of each body and a
+//! certificate per controller, and a controller could not start before the listener.
 
 use std::sync::Arc;
 
@@ -13,15 +13,32 @@ use http::{Request, Response};
 use kube::client::Body;
 use tower::{BoxError, Service, ServiceExt};
 
-pub(crate) const AGENT: &str = concat!("coracle/", env!("CARGO_PKG_VERSION"));
+/// User-Agent of a component. The server records its name as the manager of the fields that the
+/// component sets.
+pub(crate) fn agent(component: &'static str) -> HeaderValue {
+    HeaderValue::try_from(format!("{component}/{}", env!("CARGO_PKG_VERSION")))
+        .unwrap_or_else(|_| HeaderValue::from_static(component))
+}
 
-/// Makes the client of one identity. Must be called within a tokio runtime.
+/// The component that acts as a user, by upstream's names.
+fn component(user: &str) -> &'static str {
+    match user {
+        "system:kube-scheduler" => "kube-scheduler",
+        "system:apiserver" => "kube-apiserver",
+        "system:kube-controller-manager" => "kube-controller-manager",
+        _ if user.starts_with("system:serviceaccount:kube-system:") => "kube-controller-manager",
+        _ if user.starts_with("system:node:") => "kubelet",
+        _ => "coracle",
+    }
+}
+
+/// Makes the client for an identity. Must be called within a tokio runtime.
 pub type Connector = Arc<dyn Fn(Identity) -> kube::Client + Send + Sync>;
 
-/// A client whose requests reach `service` (an axum `Router`, say) as `identity`.
+/// A client that sends requests to `service` (an axum `Router`, say) as `identity`.
 ///
-/// Must be called within a tokio runtime: kube drives the service from a task of its own, which
-/// ends with the last clone of the client. The default namespace is `default`.
+/// Must be called within a tokio runtime: kube drives the service from its own task, which ends
+/// with the last clone of the client. The default namespace is `default`.
 pub fn in_process<S, B>(service: S, identity: Identity) -> kube::Client
 where
     S: Service<Request<Body>, Response = Response<B>> + Send + 'static,
@@ -30,15 +47,16 @@ where
     B: http_body::Body<Data = Bytes> + Send + 'static,
     B::Error: Into<BoxError>,
 {
+    let agent = agent(component(&identity.user));
     let service = service.map_request(move |mut request: Request<Body>| {
         request.extensions_mut().insert(identity.clone());
-        request.headers_mut().entry(USER_AGENT).or_insert(HeaderValue::from_static(AGENT));
+        request.headers_mut().entry(USER_AGENT).or_insert_with(|| agent.clone());
         request
     });
     kube::Client::new(service, "default")
 }
 
-/// A connector over clones of one service.
+/// A connector whose clients share one service.
 pub fn connector<S, B>(service: S) -> Connector
 where
     S: Service<Request<Body>, Response = Response<B>> + Clone + Send + Sync + 'static,

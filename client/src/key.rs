@@ -1,11 +1,11 @@
-//! Names an object within its kind.
+//! Key of an object within its kind: namespace and name.
 
 use std::fmt;
 use std::sync::Arc;
 
 use kube::Resource;
 
-/// Namespace and name. The namespace of a cluster-scoped object is empty. Cheap to clone, so that
+/// Namespace and name. The namespace of a cluster-scoped object is empty. Cheap to clone, so
 /// caches, indexes and queues share one copy of the strings.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ObjectKey {

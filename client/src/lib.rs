@@ -1,9 +1,9 @@
-//! How components reach the API: a client over the in-process router (or https), shared caches of
-//! light objects, a work queue, an event recorder.
+//! API access for components: a client over the in-process router (or https), shared caches of
+//! light objects, a work queue, and an event recorder.
 //!
-//! Thin, on kube. What it adds is what a small process needs and kube does not give: one cache per
-//! kind that many consumers share, objects that hold only the fields a component reads, a queue
-//! with client-go's semantics, and core/v1 Events counted as upstream counts them.
+//! A thin layer over kube. It adds what a small process needs and kube does not provide: one cache
+//! per kind for many consumers, objects with only the fields that a component reads, a queue with
+//! client-go's semantics, and core/v1 Events with upstream's counting.
 
 pub mod backoff;
 pub mod cache;

@@ -1,4 +1,4 @@
-//! Optimistic update: read, change, write, and again while somebody else was faster.
+//! Optimistic update: read, change, write, and retry on a conflict.
 
 use std::fmt::Debug;
 
@@ -7,7 +7,8 @@ use kube::api::PostParams;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// As client-go's default: a handful of writers settle within it, more of them is a bug.
+/// Number of attempts, client-go's default: a handful of writers settle within it, and more of them
+/// is a bug.
 const ATTEMPTS: usize = 5;
 
 #[derive(Debug, thiserror::Error)]
@@ -22,12 +23,12 @@ pub enum UpdateError {
     Conflict { name: String },
 }
 
-/// Reads `name`, lets `mutate` change it and writes it back with the resourceVersion it read;
-/// starts over on a conflict, at most five times. `mutate` returns whether there is anything to
-/// write: the object as read is returned when not.
+/// Reads `name`, lets `mutate` change it and writes it back with the resourceVersion that was read;
+/// retries on a conflict, at most five attempts in all. `mutate` returns true if there is anything
+/// to write; otherwise the object is returned as read.
 ///
-/// A light type must not be written this way, because it has lost the fields it does not know:
-/// patch instead.
+/// Light types must not be written this way, because they lack the fields that they do not know:
+/// patch them instead.
 pub async fn update_with_retry<K>(
     api: &Api<K>,
     name: &str,

@@ -1,4 +1,4 @@
-//! The time that decisions depend on.
+//! Wall-clock and monotonic time for the controllers' decisions.
 
 use std::time::{Duration, Instant};
 
@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 pub trait Clock: Send + Sync {
-    /// Wall-clock time, for what is written into objects and compared with it.
+    /// Wall-clock time, for timestamps in objects and comparisons with them.
     fn now(&self) -> Timestamp;
 
-    /// Time since some fixed moment, never going backwards: for measuring silence.
+    /// Time since a fixed start, never going backwards: for measuring intervals.
     fn monotonic(&self) -> Duration;
 }
 
@@ -31,12 +31,12 @@ impl Clock for SystemClock {
     }
 }
 
-/// A timestamp as objects hold it: whole seconds, so that what is compared is what is read back.
+/// Timestamp in whole seconds, as objects store it, so that it equals the value read back.
 pub fn stamp(now: Timestamp) -> Time {
     Time(Timestamp::from_second(now.as_second()).unwrap_or(now))
 }
 
-/// A wait as timers take it; none for what is past.
+/// Delay for a timer; zero if `delay` is negative.
 pub fn wait(delay: jiff::SignedDuration) -> Duration {
     Duration::try_from(delay).unwrap_or(Duration::ZERO)
 }

@@ -1,4 +1,4 @@
-//! What the controller manager is told.
+//! Configuration of the controller manager.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,12 +10,12 @@ use crate::certificates::Signing;
 use crate::clock::{Clock, SystemClock};
 
 pub struct Config {
-    /// Makes the client of each controller's identity.
+    /// Makes the client for each controller's identity.
     pub connector: Connector,
-    /// PEM of the CA that the API server's certificate is signed by, published to each namespace as
-    /// ConfigMap `kube-root-ca.crt`, and again when it changes. Without it none is published.
+    /// PEM of the CA that signed the API server's certificate. Published to each namespace as
+    /// ConfigMap `kube-root-ca.crt`, and again when it changes. `None` publishes nothing.
     pub root_ca: Option<watch::Receiver<String>>,
-    /// With what approved requests for certificates are signed. Without it they stay approved.
+    /// Signing authority for approved certificate requests. `None` leaves them unsigned.
     pub signing: Option<Signing>,
     pub timings: Timings,
     pub clock: Arc<dyn Clock>,
@@ -33,28 +33,28 @@ impl Config {
     }
 }
 
-/// The defaults are kube-controller-manager's.
+/// Delays and thresholds. The defaults are kube-controller-manager's.
 #[derive(Clone, Copy, Debug)]
 pub struct Timings {
-    /// A node that has been silent for this long is unreachable (`--node-monitor-grace-period`).
+    /// Time without a heartbeat after which a node is unreachable (`--node-monitor-grace-period`).
     pub node_grace: Duration,
-    /// The same for a node that has never reported (`--node-startup-grace-period`).
+    /// The same for a node that has never posted its status (`--node-startup-grace-period`).
     pub node_startup_grace: Duration,
-    /// Between two nodes of a zone losing their Pods (the inverse of `--node-eviction-rate`).
+    /// Interval between evictions of two nodes in a zone (the inverse of `--node-eviction-rate`).
     pub eviction_interval: Duration,
-    /// The same in a zone of which most is down (`--secondary-node-eviction-rate`).
+    /// The same in a disrupted zone (`--secondary-node-eviction-rate`).
     pub secondary_eviction_interval: Duration,
-    /// Share of a zone's nodes that are down at which it counts as disrupted
+    /// Fraction of a zone's nodes that are not ready at which the zone counts as disrupted
     /// (`--unhealthy-zone-threshold`).
     pub unhealthy_zone_threshold: f64,
-    /// Up to this many nodes a disrupted zone loses no Pods at all (`--large-cluster-size-threshold`).
+    /// Up to this many nodes, a disrupted zone has no evictions (`--large-cluster-size-threshold`).
     pub large_cluster_size: usize,
-    /// How long a node must be gone before its Pods are removed.
+    /// Time that a node must be absent before its Pods are deleted.
     pub orphaned_pod_quarantine: Duration,
-    /// Finished Pods beyond this number are removed, oldest first; 0 keeps all
+    /// Number of finished Pods to keep; the oldest beyond it are deleted. 0 keeps all
     /// (`--terminated-pod-gc-threshold`).
     pub terminated_pod_threshold: usize,
-    /// How often discovery is asked for new kinds of resources to collect.
+    /// Interval between discoveries of new resource kinds for the garbage collector.
     pub discovery_interval: Duration,
 }
 

@@ -1,4 +1,4 @@
-//! What every controller is given: clients, the clock, and one cache per kind for all of them.
+//! Context shared by all controllers: clients, the clock, and one cache per kind.
 
 use std::fmt::Display;
 use std::hash::Hash;
@@ -21,12 +21,14 @@ use crate::bootstrap_token;
 use crate::clock::Clock;
 use crate::config::Timings;
 use crate::error::{Chain, Error};
-use crate::objects::{Deployment, Lease, ReplicaSet, ReplicationController, Service};
+use crate::objects::{
+    AttributesClass, Claim, Deployment, Lease, ReplicaSet, ReplicationController, Service, Volume,
+};
 use crate::orphans::Orphans;
 use crate::root_ca;
 use crate::service_account;
 
-/// Namespace of the nodes' heartbeats.
+/// Namespace of the nodes' heartbeat Leases.
 pub const NODE_LEASES: &str = "kube-node-lease";
 
 #[derive(Clone)]
@@ -39,7 +41,7 @@ pub struct Context {
 }
 
 impl Context {
-    /// The client of one controller, which acts under a service account of its own.
+    /// Client of one controller, with that controller's own service account.
     pub fn client(&self, controller: &str) -> Client {
         (self.connector)(Identity::controller(controller))
     }
@@ -63,23 +65,26 @@ pub struct Caches {
     pub replica_sets: Cache<ReplicaSet>,
     pub orphan_replica_sets: Arc<Orphans<ReplicaSet>>,
     pub replication_controllers: Cache<ReplicationController>,
-    /// Only those named `default`.
+    /// Only ServiceAccounts named `default`.
     pub service_accounts: Cache<ServiceAccount>,
-    /// Only those named `kube-root-ca.crt`.
+    /// Only ConfigMaps named `kube-root-ca.crt`.
     pub root_cas: Cache<ConfigMap>,
     pub certificate_requests: Cache<CertificateSigningRequest>,
-    /// Only those of kube-system that hold a bootstrap token.
+    /// Only Secrets in kube-system that hold a bootstrap token.
     pub bootstrap_tokens: Cache<Secret>,
+    pub claims: Cache<Claim>,
+    pub volumes: Cache<Volume>,
+    pub attributes_classes: Cache<AttributesClass>,
 }
 
 impl Caches {
-    /// Starts to fill all caches; they end with `cancel`.
+    /// Starts all caches; they stop when `cancel` is cancelled.
     pub fn start(client: &Client, cancel: &CancellationToken) -> Self {
         let named = |name: &str| Selection::fields(&format!("metadata.name={name}"));
         let leases = Api::namespaced(client.clone(), NODE_LEASES);
         let secrets = Api::namespaced(client.clone(), "kube-system");
         let tokens = Selection::fields(&format!("type={}", bootstrap_token::TYPE));
-        // First what the first Pod of a fresh cluster waits for.
+        // Started first: the first Pod of a new cluster depends on these.
         let namespaces = cluster(client, cancel);
         let service_accounts = all(client, named(service_account::NAME), cancel);
         let pods = all(client, Selection::default(), cancel);
@@ -97,6 +102,9 @@ impl Caches {
             replication_controllers: all(client, Selection::default(), cancel),
             certificate_requests: cluster(client, cancel),
             bootstrap_tokens: Cache::start(secrets, tokens, cancel.clone()),
+            claims: all(client, Selection::default(), cancel),
+            volumes: cluster(client, cancel),
+            attributes_classes: cluster(client, cancel),
             orphan_pods: Orphans::start(&pods),
             orphan_replica_sets: Orphans::start(&replica_sets),
             pods,
@@ -112,7 +120,7 @@ where
     Cache::start(Api::all(client.clone()), Selection::default(), cancel.clone())
 }
 
-/// The objects of every namespace.
+/// Cache of a kind's objects in all namespaces.
 fn all<K>(client: &Client, selection: Selection, cancel: &CancellationToken) -> Cache<K>
 where
     K: Resource<DynamicType = (), Scope = NamespaceResourceScope>
@@ -126,8 +134,8 @@ where
     Cache::start(Api::all(client.clone()), selection, cancel.clone())
 }
 
-/// Reconciles the keys of `queue` until cancelled. A conflict is no failure worth a warning: the
-/// object changed under us, and the next attempt sees it.
+/// Reconciles the keys of `queue` until cancelled. A conflict is not logged as a warning: the
+/// object changed since it was read, and the next attempt sees the new version.
 pub async fn reconcile_all<K, R, F>(
     queue: WorkQueue<K>,
     workers: usize,
@@ -154,5 +162,5 @@ pub async fn reconcile_all<K, R, F>(
     .await;
 }
 
-/// Time for the cache to see the change that won.
+/// Delay after a conflict, for the cache to receive the change that won.
 const CONFLICT_PAUSE: std::time::Duration = std::time::Duration::from_millis(10);

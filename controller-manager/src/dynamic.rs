@@ -1,8 +1,10 @@
-//! Any object of any kind, by its metadata: for the controllers that work on everything.
+//! Access to objects of any kind by their metadata, for the garbage collector and namespace
+//! deletion.
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use client::light::light_metadata;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Request};
 use kube::core::{ApiResource, DynamicResourceScope, ObjectList};
@@ -16,8 +18,8 @@ use crate::error::is_not_found;
 /// Objects per LIST request.
 const PAGE: u32 = 500;
 
-/// An object reduced to the metadata that deciding about its life takes. Asks the server for no more
-/// than metadata.
+/// An object reduced to the metadata that decisions about its deletion need. Requests only metadata
+/// from the server.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct Item {
     #[serde(default, deserialize_with = "essential")]
@@ -25,8 +27,7 @@ pub struct Item {
 }
 
 fn essential<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
-    let meta = ObjectMeta::deserialize(deserializer)?;
-    Ok(ObjectMeta { managed_fields: None, annotations: None, labels: None, ..meta })
+    Ok(ObjectMeta { annotations: None, labels: None, ..light_metadata(deserializer)? })
 }
 
 impl Resource for Item {
@@ -62,7 +63,7 @@ impl Item {
     }
 }
 
-/// A kind of resource that the server has.
+/// A resource kind that the server has.
 #[derive(Clone, Debug)]
 pub struct Kind {
     pub resource: ApiResource,
@@ -75,14 +76,14 @@ impl Kind {
         self.operations.iter().any(|supported| supported == operation)
     }
 
-    /// Whether its objects can be followed and deleted.
+    /// True if its objects can be watched and deleted.
     pub fn is_collectable(&self) -> bool {
         [verbs::DELETE, verbs::LIST, verbs::WATCH, verbs::GET, verbs::PATCH]
             .iter()
             .all(|operation| self.supports(operation))
     }
 
-    /// `pods` or `deployments.apps`.
+    /// Resource and group: `pods` or `deployments.apps`.
     pub fn group_resource(&self) -> String {
         match self.resource.group.as_str() {
             "" => self.resource.plural.clone(),
@@ -99,7 +100,7 @@ impl Kind {
         Api::all_with(client.clone(), &self.resource)
     }
 
-    /// The API of one namespace, or of the whole cluster for a kind without.
+    /// API of the kind in one namespace, or in the whole cluster if the kind is cluster-scoped.
     pub fn api_in(&self, client: &Client, namespace: &str) -> Api<Item> {
         if self.namespaced && !namespace.is_empty() {
             Api::namespaced_with(client.clone(), namespace, &self.resource)
@@ -122,7 +123,7 @@ impl Kind {
         self.api_in(client, namespace).get_opt(name).await
     }
 
-    /// Everything of the kind in a namespace.
+    /// Lists all objects of the kind in a namespace.
     pub async fn list(&self, client: &Client, namespace: &str) -> kube::Result<Vec<Item>> {
         let api = self.api_in(client, namespace);
         let mut params = ListParams::default().limit(PAGE);
@@ -137,7 +138,7 @@ impl Kind {
         }
     }
 
-    /// False when it was not there.
+    /// Returns false if the object did not exist.
     pub async fn delete(
         &self,
         client: &Client,
@@ -159,7 +160,7 @@ impl Kind {
         client.request_text(request.map_err(kube::Error::BuildRequest)?).await.map(drop)
     }
 
-    /// A merge patch, which every kind understands. False when it was not there.
+    /// Applies a merge patch, which every kind supports. Returns false if the object did not exist.
     pub async fn merge(
         &self,
         client: &Client,
@@ -180,11 +181,11 @@ fn found(result: kube::Result<String>) -> kube::Result<bool> {
     }
 }
 
-/// The kinds of the server, each in its most stable version.
+/// The server's resource kinds, each in its most stable version.
 pub struct Kinds(Vec<Arc<Kind>>);
 
 impl Kinds {
-    /// Asks the server; two requests.
+    /// Reads the kinds from the server's discovery API, in two requests.
     pub async fn discover(client: &Client) -> kube::Result<Self> {
         let discovery = Discovery::new(client.clone()).run_aggregated().await?;
         let resources = discovery.groups().flat_map(|group| group.resources_by_stability());
@@ -205,7 +206,8 @@ impl Kinds {
         self.0.iter()
     }
 
-    /// The kind that a reference means. The version is of no matter: an object is the same in all.
+    /// The kind named by a reference. The version is ignored: an object is the same in all
+    /// versions.
     pub fn find(&self, api_version: &str, kind: &str) -> Option<&Arc<Kind>> {
         let group = api_version.split_once('/').map_or("", |(group, _)| group);
         self.iter().find(|known| known.resource.group == group && known.resource.kind == kind)

@@ -1,4 +1,4 @@
-//! Why a reconcile failed, and how to tell refusals apart.
+//! Errors of a reconcile, and classification of the server's refusals.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ pub enum Error {
     },
     #[error("the selector of {object} is invalid: {reason}")]
     Selector { object: String, reason: String },
-    /// Everything was tried; the first failure of several requests.
+    /// All requests of a batch were attempted; this is the first of several failures.
     #[error("{failed} of {tried} requests failed")]
     Batch {
         failed: usize,
@@ -30,7 +30,7 @@ pub enum Error {
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Names the action of a failed request: `.map_err(failed(|| format!("create {name}")))`.
+/// Adds the action to the error of a request: `.map_err(failed(|| format!("create {name}")))`.
 pub fn failed<A: Into<String>>(action: impl FnOnce() -> A) -> impl FnOnce(kube::Error) -> Error {
     move |source| Error::Request { action: action().into(), source }
 }
@@ -46,7 +46,7 @@ impl Error {
         }
     }
 
-    /// The object changed since it was read: the next attempt will see it.
+    /// The object changed since it was read; the next attempt sees the new version.
     pub fn is_conflict(&self) -> bool {
         matches!(self, Error::HashCollision { .. }) || self.request().is_some_and(is_conflict)
     }
@@ -56,7 +56,7 @@ impl Error {
     }
 }
 
-/// An error with its causes in one line, for logs.
+/// Formats an error with its causes in one line, for logs.
 pub struct Chain<'a>(pub &'a dyn std::error::Error);
 
 impl fmt::Display for Chain<'_> {
@@ -82,7 +82,7 @@ pub fn is_not_found(error: &kube::Error) -> bool {
     status(error).is_some_and(|status| status.is_not_found())
 }
 
-/// 409 for an outdated resourceVersion or a precondition that does not hold.
+/// True for a 409: the resourceVersion is outdated or a precondition does not hold.
 pub fn is_conflict(error: &kube::Error) -> bool {
     status(error).is_some_and(|status| status.is_conflict() && !status.is_already_exists())
 }
@@ -91,7 +91,7 @@ pub fn is_already_exists(error: &kube::Error) -> bool {
     status(error).is_some_and(|status| status.is_already_exists())
 }
 
-/// Creation was refused because the namespace is going away: trying again is pointless.
+/// True if creation was refused because the namespace is terminating: a retry is pointless.
 pub fn is_namespace_terminating(error: &kube::Error) -> bool {
     let details = status(error).and_then(|status| status.details.as_ref());
     details.is_some_and(|details| {
@@ -99,7 +99,7 @@ pub fn is_namespace_terminating(error: &kube::Error) -> bool {
     })
 }
 
-/// What the server said, as event messages quote it.
+/// The server's message, as quoted in Events.
 pub fn message(error: &kube::Error) -> String {
     match status(error) {
         Some(status) => status.message.clone(),

@@ -1,9 +1,8 @@
-//! What a controller has asked for and not yet seen in its cache.
+//! Creations and deletions that a controller has requested and not yet seen in its cache.
 //!
-//! A reconcile decides from the cache. Between a creation and the watch event that tells of it the
-//! cache is behind: reconciling then would create again. So a key waits until each creation and
-//! deletion it asked for was seen, or until that took too long (a watch event may be lost in a
-//! re-list: the deadline heals it).
+//! A reconcile decides from the cache. Between a creation and its watch event the cache is behind:
+//! another reconcile would create the object again. So a key waits until each requested creation
+//! and deletion was seen, or until the deadline (a watch event may be lost in a re-list).
 //!
 //! Rejected: waiting for the resourceVersion of the last write to reach the cache. A creation that
 //! timed out has no version to wait for.
@@ -13,14 +12,14 @@ use std::hash::Hash;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// As upstream: after this, state is taken as it is.
+/// Longest wait, as upstream; after it the controller acts on the cache as it is.
 pub const DEADLINE: Duration = Duration::from_secs(5 * 60);
 
 pub struct Expectations<K>(Mutex<HashMap<K, Expected>>);
 
 struct Expected {
     creations: usize,
-    /// By uid: the events of one deletion (terminating, gone) count once.
+    /// Uids, so that the two events of one deletion (terminating, deleted) count once.
     deletions: HashSet<String>,
     since: Duration,
 }
@@ -32,7 +31,7 @@ impl<K> Default for Expectations<K> {
 }
 
 impl<K: Hash + Eq> Expectations<K> {
-    /// To be called before the requests are sent, since their events may come before the answers.
+    /// Must be called before the requests are sent: their watch events may precede the responses.
     pub fn expect(
         &self,
         key: K,
@@ -44,21 +43,21 @@ impl<K: Hash + Eq> Expectations<K> {
         self.entries().insert(key, Expected { creations, deletions, since: now });
     }
 
-    /// A creation was seen, or failed.
+    /// Records that a creation was seen or failed.
     pub fn created(&self, key: &K) {
         if let Some(expected) = self.entries().get_mut(key) {
             expected.creations = expected.creations.saturating_sub(1);
         }
     }
 
-    /// A deletion was seen, or failed.
+    /// Records that a deletion was seen or failed.
     pub fn deleted(&self, key: &K, uid: &str) {
         if let Some(expected) = self.entries().get_mut(key) {
             expected.deletions.remove(uid);
         }
     }
 
-    /// `None` when everything asked for was seen, or the deadline passed; else the time left.
+    /// Time left until the deadline; `None` once everything was seen or the deadline has passed.
     pub fn pending(&self, key: &K, now: Duration) -> Option<Duration> {
         let mut entries = self.entries();
         let expected = entries.get(key)?;

@@ -1,11 +1,12 @@
 //! The controllers of the control plane.
 //!
-//! Each lives in a folder of its own: plain functions decide from the state of the shared caches
-//! (`plan`), and a reconciler performs the decision. They are level-triggered: a change only says
-//! where to look, and any reconcile may run twice, late, or after a crash half-way.
+//! Each controller has its own folder: synchronous functions decide from the state of the shared
+//! caches (`plan`), and a reconciler performs the decision. The controllers are level-triggered: a
+//! change only tells which object to reconcile, and a reconcile may run twice, late, or after a
+//! crash half-way.
 //!
 //! Ownership: `run` starts one cache per kind for all controllers and one task per controller; each
-//! controller owns its queue, and each has an identity of its own towards the API.
+//! controller has its own queue and its own API identity.
 
 mod bootstrap_token;
 mod certificates;
@@ -30,6 +31,7 @@ mod replicaset;
 mod root_ca;
 mod run;
 mod service_account;
+mod storage_protection;
 mod write;
 
 pub use certificates::{Authority, Signing};

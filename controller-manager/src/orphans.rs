@@ -1,6 +1,6 @@
-//! Which objects of a kind have no controller: the only ones that might be adopted.
+//! Index of the objects without a controller: the candidates for adoption.
 //!
-//! Without it each reconcile of each owner would go through all Pods of its namespace.
+//! Without it, each reconcile of each owner would scan all Pods of its namespace.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,7 +12,7 @@ use crate::owner::controller_of;
 
 type ByNamespace = HashMap<String, HashSet<String>>;
 
-/// Follows a cache. Must be started before the handlers that rely on it are registered.
+/// Index that follows a cache. Must be started before the handlers that rely on it are registered.
 pub struct Orphans<K> {
     cache: Cache<K>,
     names: Arc<Mutex<ByNamespace>>,

@@ -1,8 +1,8 @@
-//! Who controls an object, and who should.
+//! Controller references: adoption and release of objects.
 //!
-//! An object belongs to the one owner that its `controller: true` reference names. A controller adopts
-//! objects that match its selector and have no controller, and releases those of its own that no
-//! longer match.
+//! An object belongs to the one owner that its `controller: true` reference names. A controller
+//! adopts objects that match its selector and have no controller, and releases its own objects that
+//! no longer match.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub fn controller_of(meta: &ObjectMeta) -> Option<&OwnerReference> {
     meta.owner_references.iter().flatten().find(|owner| owner.controller == Some(true))
 }
 
-/// The reference that makes `owner` the controller of what carries it.
+/// The `controller: true` reference to `owner`.
 pub fn reference<K: Light>(owner: &K) -> OwnerReference {
     OwnerReference {
         api_version: K::api_version(&()).into_owned(),
@@ -35,8 +35,8 @@ pub fn reference<K: Light>(owner: &K) -> OwnerReference {
 }
 
 pub fn matches(selector: &Selector, labels: Option<&BTreeMap<String, String>>) -> bool {
-    // An empty selector of a workload selects nothing: validation refuses it, and an owner of
-    // everything would be a disaster.
+    // An empty selector of a workload selects nothing: validation refuses it, and an owner that
+    // claims every object would be a disaster.
     !selector.selects_all()
         && match labels {
             Some(labels) => selector.matches(labels),
@@ -47,20 +47,20 @@ pub fn matches(selector: &Selector, labels: Option<&BTreeMap<String, String>>) -
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Claim {
     Ours,
-    /// Somebody else's, or not to be touched.
+    /// Controlled by another owner, or not to be changed.
     Ignore,
     Adopt,
     Release,
 }
 
-/// Decides whose `object` is from the view of `owner` with `selector`.
+/// Decides how `owner` with `selector` treats `object`.
 pub fn claim(owner: &ObjectMeta, selector: &Selector, object: &ObjectMeta) -> Claim {
     let matches = matches(selector, object.labels.as_ref());
     let owner_terminating = owner.deletion_timestamp.is_some();
     match controller_of(object) {
         Some(controller) if Some(&controller.uid) != owner.uid.as_ref() => Claim::Ignore,
         Some(_) if matches => Claim::Ours,
-        // What a dying owner had is the garbage collector's.
+        // The garbage collector handles the dependents of a terminating owner.
         Some(_) if owner_terminating => Claim::Ignore,
         Some(_) => Claim::Release,
         None if owner_terminating || !matches || object.deletion_timestamp.is_some() => {
@@ -70,8 +70,8 @@ pub fn claim(owner: &ObjectMeta, selector: &Selector, object: &ObjectMeta) -> Cl
     }
 }
 
-/// The objects that `owner` controls, of those it controls now and those that nobody does, after
-/// adopting what it should have and releasing what it should not. `adoptable` may veto an adoption.
+/// Adopts matching objects without a controller, releases objects that no longer match, and returns
+/// the objects that `owner` controls then. `adoptable` may veto an adoption.
 pub async fn claim_all<O, K>(
     client: &Client,
     owner: &O,
@@ -107,7 +107,7 @@ where
     Ok(mine)
 }
 
-/// Whether `owner` is still there, live, and not on its way out: only then may it adopt.
+/// True if a live read shows that `owner` exists and is not terminating: only then may it adopt.
 async fn may_adopt<K: Light + DeserializeOwned>(client: &Client, owner: &K) -> Result<bool> {
     let live: Option<K> = write::get(client, owner.namespace(), owner.name())
         .await
@@ -115,7 +115,7 @@ async fn may_adopt<K: Light + DeserializeOwned>(client: &Client, owner: &K) -> R
     Ok(live.is_some_and(|live| live.uid() == owner.uid() && !live.is_terminating()))
 }
 
-/// Makes `owner` the controller of `object`. False when the object has gone meanwhile.
+/// Makes `owner` the controller of `object`. Returns false if the object no longer exists.
 async fn adopt<K>(client: &Client, owner: &OwnerReference, object: &K) -> Result<bool>
 where
     K: Light + DeserializeOwned,
@@ -124,7 +124,7 @@ where
     strategic(client, object, patch, "adopt").await
 }
 
-/// Takes the reference to `owner` off `object`. False when the object has gone meanwhile.
+/// Removes the reference to `owner` from `object`. Returns false if the object no longer exists.
 async fn release<K>(client: &Client, owner_uid: &str, object: &K) -> Result<bool>
 where
     K: Light + DeserializeOwned,
@@ -134,8 +134,8 @@ where
     strategic(client, object, patch, "release").await
 }
 
-/// Owner references merge by uid, so that other controllers' references and concurrent changes of
-/// the object are left alone; the uid in the patch is a precondition.
+/// Sends a strategic merge patch. Owner references merge by uid, so other controllers' references
+/// and concurrent changes are kept; the uid in the patch is a precondition.
 async fn strategic<K>(client: &Client, object: &K, patch: Value, action: &str) -> Result<bool>
 where
     K: Light + DeserializeOwned,

@@ -1,4 +1,4 @@
-//! Composition: caches, then every controller on a task of its own.
+//! Start of the controller manager: the caches, then each controller in its own task.
 
 use api::Identity;
 use tokio::task::JoinSet;
@@ -8,21 +8,22 @@ use crate::config::Config;
 use crate::context::{Caches, Context};
 use crate::{
     bootstrap_token, certificates, deployment, endpoints, garbage_collector, namespace,
-    node_lifecycle, pod_gc, replicaset, root_ca, service_account,
+    node_lifecycle, pod_gc, replicaset, root_ca, service_account, storage_protection,
 };
 
-/// The identity that fills the shared caches, as upstream's informers have it.
+/// Identity that fills the shared caches, as for upstream's informers.
 fn reader() -> Identity {
     Identity::new("system:kube-controller-manager", &["system:authenticated"])
 }
 
-/// Runs all controllers until `cancel` is cancelled; then returns when every task has ended. What is
-/// in flight is dropped at its next await, which reconciling from state makes safe.
+/// Runs all controllers until `cancel` is cancelled, and returns when every task has ended. Pending
+/// requests are dropped at their next await; this is safe because controllers reconcile from state.
 ///
 /// # Panics
-/// When a controller does: a control plane without one of its controllers must not look healthy.
+///
+/// If a controller panics: a control plane without one of its controllers must not look healthy.
 pub async fn run(config: Config, cancel: CancellationToken) {
-    // Whatever ends this future, a drop included, ends the caches and recorders too.
+    // If this future ends in any way, a drop included, the caches and recorders end too.
     let cancel = cancel.child_token();
     let _guard = cancel.clone().drop_guard();
     let context = Context {
@@ -55,6 +56,7 @@ pub async fn run(config: Config, cancel: CancellationToken) {
     start(Box::pin(garbage_collector::run(context.clone())));
     start(Box::pin(namespace::run(context.clone())));
     start(Box::pin(pod_gc::run(context.clone())));
+    start(Box::pin(storage_protection::run(context.clone())));
     start(Box::pin(node_lifecycle::run_monitor(context.clone())));
     start(Box::pin(node_lifecycle::run_eviction(context.clone())));
     start(Box::pin(deployment::run(context.clone())));

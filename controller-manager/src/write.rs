@@ -1,7 +1,8 @@
-//! Writing without the whole object: creation from JSON, patches, deletion.
+//! Write requests that need no whole object: creation from JSON, patches, deletion.
 //!
-//! Light types have lost fields, so nothing here takes one. Status is written as the difference
-//! between what was read and what it shall be, bound to the resourceVersion that was read.
+//! Light types lack fields, so nothing here takes one. A status is written as the difference
+//! between the one that was read and the new one, with the resourceVersion that was read as
+//! precondition.
 
 use kube::api::{DeleteParams, GetParams, Patch, PatchParams, PostParams, Preconditions, Request};
 use kube::{Client, Resource};
@@ -14,7 +15,7 @@ fn requests<K: Resource<DynamicType = ()>>(namespace: &str) -> Request {
     Request::new(K::url_path(&(), namespace))
 }
 
-/// Creates `object`; gives what the server made of it.
+/// Creates `object`; returns it as the server stored it.
 pub async fn create<K>(client: &Client, namespace: &str, object: &Value) -> kube::Result<K>
 where
     K: Resource<DynamicType = ()> + DeserializeOwned,
@@ -35,7 +36,7 @@ where
     }
 }
 
-/// Patches `name`; gives the object as it then is.
+/// Patches `name`; returns the patched object.
 pub async fn patch<K>(
     client: &Client,
     namespace: &str,
@@ -49,7 +50,7 @@ where
     client.request(request.map_err(kube::Error::BuildRequest)?).await
 }
 
-/// Patches the status of `name`; gives the object as it then is.
+/// Patches the status of `name`; returns the patched object.
 pub async fn patch_status<K>(
     client: &Client,
     namespace: &str,
@@ -62,7 +63,7 @@ where
     patch_at(client, requests::<K>(namespace), name, "status", patch).await
 }
 
-/// The same for another subresource of a cluster-scoped object.
+/// Patches another subresource of a cluster-scoped object.
 pub async fn patch_subresource<K>(
     client: &Client,
     name: &str,
@@ -86,7 +87,7 @@ async fn patch_at<K: DeserializeOwned>(
     client.request(request.map_err(kube::Error::BuildRequest)?).await
 }
 
-/// Deletes the object of that name and, when `uid` is given, of that identity only.
+/// Deletes the object of that name; if `uid` is given, only if the uid matches.
 pub async fn delete<K>(
     client: &Client,
     namespace: &str,
@@ -104,8 +105,8 @@ where
     client.request_text(request.map_err(kube::Error::BuildRequest)?).await.map(drop)
 }
 
-/// A merge patch of `status` from `old` to `new`, refused if the object changed since
-/// `resource_version`. `None` when there is no difference.
+/// Merge patch of `status` from `old` to `new`, refused if the object has changed since
+/// `resource_version`. `None` if there is no difference.
 pub fn status_patch<S: Serialize>(
     resource_version: Option<&str>,
     old: &S,
@@ -118,7 +119,7 @@ pub fn status_patch<S: Serialize>(
     })))
 }
 
-/// The merge patch (RFC 7386) that turns `old` into `new`; `None` when they are equal.
+/// The merge patch (RFC 7386) that turns `old` into `new`; `None` if they are equal.
 pub fn merge_difference(old: &Value, new: &Value) -> Option<Value> {
     let (Value::Object(old_fields), Value::Object(new_fields)) = (old, new) else {
         return (old != new).then(|| new.clone());
@@ -137,7 +138,7 @@ pub fn merge_difference(old: &Value, new: &Value) -> Option<Value> {
 }
 
 fn to_value<S: Serialize>(status: &S) -> Value {
-    // Statuses are plain structs with string keys.
+    // Cannot fail: statuses are plain structs with string keys.
     serde_json::to_value(status).expect("a status serializes")
 }
 

@@ -3,7 +3,7 @@
 use clap::{Parser, Subcommand};
 
 use crate::logging::LogOptions;
-use crate::{completion, image, kubelet, token, up, version};
+use crate::{apiserver, clean, completion, image, kubelet, token, up, version};
 
 /// A whole Kubernetes cluster in one binary.
 ///
@@ -28,7 +28,7 @@ pub enum Command {
     Up(up::Options),
     /// Run one member of the store alone, with etcd's flags
     ///
-    /// Also under the name `etcd`, by a link to this binary. `coracle store --help` tells every flag.
+    /// Also under the name `etcd`, by a link to this binary. `coracle store --help` lists every flag.
     #[command(disable_help_flag = true)]
     Store(StoreArguments),
     /// Read, write and back up the store, as etcdctl and etcdutl do
@@ -37,23 +37,35 @@ pub enum Command {
     /// one of `--cluster-dir`, of $CORACLE_DATA_DIR, beside $KUBECONFIG, or in the default data
     /// directory.
     Ctl(Box<ctl::Arguments>),
-    /// Run one node alone, which joins a cluster
+    /// Serve the Kubernetes API alone, on an external etcd
     ///
-    /// Also under the name `kubelet`. With a bootstrap token in the bootstrap kubeconfig it asks the
-    /// cluster for its certificates, and renews them; started again it goes on with what it has.
+    /// Also under the name `kube-apiserver`, with that program's flags. One that is known there and cannot
+    /// be honoured here is refused with the reason.
+    Apiserver(Box<apiserver::Options>),
+    /// Run a node that joins an existing cluster
+    ///
+    /// Also under the name `kubelet`. With a bootstrap token in the bootstrap kubeconfig it requests
+    /// its certificates from the cluster, and renews them; a restart uses those that it has.
     Kubelet(Box<kubelet::Options>),
-    /// Make, sign, inspect, revoke and serve certificates, as CFSSL does
+    /// Create, sign, inspect, revoke and serve certificates, as CFSSL does
     ///
     /// Also under the names `cfssl` and `cfssljson`, by a link to this binary. `coracle certs --help`
-    /// lists the commands, `coracle certs COMMAND --help` tells one.
+    /// lists the commands, `coracle certs COMMAND --help` describes one.
     #[command(disable_help_flag = true)]
     Certs(CertsArguments),
-    /// Make, list and remove the tokens by which nodes join
+    /// Create, list and delete bootstrap tokens, with which nodes join
     Token(token::Arguments),
     /// Import, list and remove the container images of the node
     ///
-    /// Works on the data directory, whether its cluster runs, has run, or is still to be started.
+    /// Works on the data directory, before the first start, while the cluster runs, and after.
     Image(image::Arguments),
+    /// Remove what killed clusters have left on this host
+    ///
+    /// After `kill -9` the pods of a cluster go on running, and its next start adopts them. If its data
+    /// directory has been deleted meanwhile, nobody does. This removes what all such clusters have left: pods,
+    /// mounts, interfaces, network namespaces and cgroups, and prints one line for each. Every start of a node
+    /// does the same. Clusters that run, or can be started again, are left alone.
+    Clean(clean::Arguments),
     /// Print a completion script for a shell
     ///
     /// For bash: `source <(coracle completion bash)`.
@@ -62,14 +74,14 @@ pub enum Command {
     Version(version::Arguments),
 }
 
-/// What stands after `store` is read by [`crate::store`], in the grammar of etcd's flags.
+/// Placeholder: [`crate::store`] parses the arguments of `store`, in the syntax of etcd's flags.
 #[derive(Debug, clap::Args)]
 pub struct StoreArguments {
     #[arg(value_name = "FLAGS", trailing_var_arg = true, allow_hyphen_values = true)]
     _flags: Vec<std::ffi::OsString>,
 }
 
-/// What stands after `certs` is read by the crate `certs-tool`, in the grammar of CFSSL's flags.
+/// Placeholder: the crate `certs-tool` parses the arguments of `certs`, in the syntax of CFSSL's flags.
 #[derive(Debug, clap::Args)]
 pub struct CertsArguments {
     #[arg(value_name = "COMMAND", trailing_var_arg = true, allow_hyphen_values = true)]

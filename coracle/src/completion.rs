@@ -1,7 +1,5 @@
 //! Shell completion scripts.
 
-use std::io::{Write, stdout};
-
 use clap::CommandFactory;
 use clap_complete::{Shell, generate};
 
@@ -14,7 +12,7 @@ enum SupportedShell {
     Fish,
 }
 
-/// What `coracle completion` is told. Its help text stands with the command, in `cli.rs`.
+/// Arguments of `coracle completion`. Its help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
     #[arg(value_enum)]
@@ -28,28 +26,30 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         SupportedShell::Fish => Shell::Fish,
     };
     let mut script = Vec::new();
-    // clap does not parse what stands after `store` or `certs`; the shell shall know it all the same.
+    // clap does not parse the arguments of `store` and `certs`, so their flags are added here.
     let mut command = Cli::command().mut_subcommand("store", |store| {
         crate::store::command(store.mut_arg("_flags", |flags| flags.hide(true)))
     });
     command = command.mut_subcommand("certs", certs);
     generate(shell, &mut command, "coracle", &mut script);
-    stdout().write_all(&script)?;
+    print!("{}", String::from_utf8(script)?);
     Ok(())
 }
 
 fn certs(command: clap::Command) -> clap::Command {
     let command = command.mut_arg("_words", |words| words.hide(true));
-    certs_tool::overview().into_iter().fold(command, |command, told| {
-        let flags = told.flags.iter().map(|flag| {
+    certs_tool::overview().into_iter().fold(command, |command, subcommand| {
+        let flags = subcommand.flags.iter().map(|flag| {
             let action = match flag.takes_value {
                 true => clap::ArgAction::Set,
                 false => clap::ArgAction::SetTrue,
             };
             clap::Arg::new(flag.name).long(flag.name).help(flag.help).action(action)
         });
-        // Some have a flag `version` of their own, which clap would add too.
-        let told = clap::Command::new(told.name).about(told.summary).disable_version_flag(true);
-        command.subcommand(told.args(flags))
+        // Some have their own flag `version`, which would clash with clap's.
+        let subcommand = clap::Command::new(subcommand.name)
+            .about(subcommand.summary)
+            .disable_version_flag(true);
+        command.subcommand(subcommand.args(flags))
     })
 }

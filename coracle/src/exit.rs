@@ -2,17 +2,19 @@
 
 use std::process::ExitCode;
 
-/// A mistake in the arguments that clap cannot see.
+/// A usage error that clap cannot detect.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Usage(pub String);
 
-/// Prints clap's answer: help and versions are results (standard output, 0), anything else is a
-/// wrong usage (standard error, 2).
+/// Prints help and version to standard output (exit code 0), and usage errors to standard error (2).
 pub fn of_usage(error: &clap::Error) -> ExitCode {
-    // A closed pipe under `--help | head` is no failure.
-    let _ = error.print();
-    if error.use_stderr() { usage() } else { ExitCode::SUCCESS }
+    let printed = error.print();
+    match (error.use_stderr(), printed) {
+        (true, _) => usage(),
+        (false, Ok(())) => ExitCode::SUCCESS,
+        (false, Err(_)) => ctl::end_by_sigpipe(),
+    }
 }
 
 pub fn usage() -> ExitCode {

@@ -1,4 +1,4 @@
-//! `coracle image`: the images that the node of a data directory holds.
+//! The `coracle image` command: images in the store of a data directory's node.
 
 use std::path::{Path, PathBuf};
 
@@ -7,9 +7,10 @@ use clap::{Subcommand, ValueEnum};
 use kubelet_lite::image::{ImageRecord, Store};
 use serde_json::json;
 
-use crate::up::{default_data_dir, images_path};
+use crate::rootless;
+use crate::up::{default_data_dir, images_path, runtime_path};
 
-/// What `coracle image` is told. Its help text stands with the command, in `cli.rs`.
+/// Flags of `coracle image`. The command's help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
     /// The cluster's data directory [default: as for `coracle up`]
@@ -51,6 +52,9 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         Some(directory) => directory,
         None => default_data_dir()?,
     };
+    if matches!(arguments.command, Command::Import { .. } | Command::Remove { .. }) {
+        rootless::enter_for_files(&runtime_path(&data_dir));
+    }
     let store = open(&data_dir)?;
     match arguments.command {
         Command::Import { files } => import(&store, &files),

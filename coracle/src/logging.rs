@@ -1,4 +1,4 @@
-//! Logs go to standard error, as text for people or JSON for machines.
+//! Logging to standard error, as text or JSON.
 
 use std::io::IsTerminal;
 
@@ -14,7 +14,7 @@ pub enum LogFormat {
 
 #[derive(Debug, clap::Args)]
 pub struct LogOptions {
-    /// How log lines on standard error look
+    /// Format of the log on standard error
     #[arg(long, global = true, value_enum, default_value_t, env = "CORACLE_LOG_FORMAT")]
     pub log_format: LogFormat,
     /// Least severe level to log: error, warn, info, debug or trace; or directives such as
@@ -38,13 +38,15 @@ fn parse_level(text: &str) -> Result<String, String> {
 
 /// Installs the process's log subscriber. Called once.
 pub fn start(options: &LogOptions) {
-    // Raft and HTTP internals speak at `info` of what operators need not know.
+    // `info` messages of these libraries are of no use to operators.
     let quiet = "openraft=error,h2=warn,hyper=warn,rustls=warn,sled=warn,kube_client=warn";
     let filter = EnvFilter::new(format!("{quiet},{}", options.log_level));
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal());
+        .with_ansi(std::io::stderr().is_terminal())
+        // A closed standard error must not stop a server.
+        .log_internal_errors(false);
     match options.log_format {
         LogFormat::Text => builder.with_target(false).init(),
         LogFormat::Json => builder.json().flatten_event(true).init(),

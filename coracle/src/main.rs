@@ -1,25 +1,30 @@
-//! The one binary: arguments, composition, nothing else.
+//! Entry point of the binary.
 //!
-//! `main` stays synchronous until it knows what to run: a pod's shim must fork before any thread
-//! exists, so it is recognised first, before an async runtime or an allocator arena is made.
+//! A pod's shim must fork before any thread exists, so `main` checks for it first, before an async runtime
+//! is created.
 
+mod apiserver;
+mod broken_pipe;
+mod clean;
 mod cli;
 mod completion;
+mod etcd;
 mod exit;
 mod image;
+mod insecure_port;
 mod kubelet;
 mod logging;
 mod program;
+mod rootless;
 mod snapshots;
 mod store;
-mod tls;
 mod token;
 mod up;
 mod version;
 
 use std::process::ExitCode;
 
-/// The hidden command under which the binary is the shim of one pod.
+/// Hidden command that runs the shim process of one pod.
 const SHIM: &str = "shim";
 
 #[global_allocator]
@@ -31,5 +36,9 @@ fn main() -> ExitCode {
         let code = kubelet_lite::containers::shim_main(arguments.into_iter().skip(2));
         return u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from);
     }
+    if arguments.get(1).is_some_and(|first| first == clean::REAPER) {
+        return clean::run_reaper(arguments.into_iter().skip(2));
+    }
+    broken_pipe::install();
     program::run(arguments)
 }

@@ -1,4 +1,4 @@
-//! Which program the binary is, by the name that it was called by.
+//! Selects the program to run by the name of the executable (`argv[0]`) and the command.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -8,13 +8,15 @@ use clap::Parser;
 
 use crate::cli::{Cli, Command};
 use crate::snapshots::StoreSnapshots;
-use crate::{completion, exit, image, kubelet, logging, store, token, up, version};
+use crate::{
+    apiserver, clean, completion, exit, image, kubelet, logging, store, token, up, version,
+};
 
-/// Upstream programs that this binary will answer for, but does not yet.
-const NOT_YET: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
+/// Upstream programs that this binary does not replace yet.
+const NOT_YET: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
 
-/// Runs the program that `arguments[0]` names: `etcd`, `ctl`, `etcdctl`, `etcdutl`, `kubelet`, `cfssl` or
-/// `cfssljson` by those names, else `coracle` itself.
+/// Runs the program that `arguments[0]` names: `etcd`, `ctl`, `etcdctl`, `etcdutl`, `kube-apiserver`,
+/// `kubelet`, `cfssl` or `cfssljson` by those names, else `coracle` itself.
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let name = arguments.first().map(called_name).unwrap_or_default();
     if let Some(name) = ctl::NAMES.into_iter().find(|known| *known == name) {
@@ -24,17 +26,17 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         };
     }
     if name == "etcd" {
-        return store::run(store::Persona::Etcd, arguments.into_iter().skip(1).collect());
+        return store::run(store::ProgramName::Etcd, arguments.into_iter().skip(1).collect());
     }
     if let Some(program) = certs_tool::Program::called(&name) {
         return run_certs(program, arguments.into_iter().skip(1).collect());
     }
-    // The flags of `certs` and `store` are CFSSL's and etcd's, in Go's grammar.
+    // `certs` and `store` take the flags of CFSSL and etcd, in Go's syntax, which clap cannot parse.
     if arguments.get(1).is_some_and(|command| command == "certs") {
         return run_certs(certs_tool::Program::Certs, arguments.into_iter().skip(2).collect());
     }
     if arguments.get(1).is_some_and(|command| command == "store") {
-        return store::run(store::Persona::Coracle, arguments.into_iter().skip(2).collect());
+        return store::run(store::ProgramName::Coracle, arguments.into_iter().skip(2).collect());
     }
     if (name == "kubelet" || arguments.get(1).is_some_and(|command| command == "kubelet"))
         && let Err(refusal) = kubelet::refuse_unsupported(&arguments)
@@ -44,13 +46,24 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if name == "kubelet" {
         return run_kubelet(arguments);
     }
+    if name == "kube-apiserver" {
+        return run_apiserver(arguments);
+    }
     if NOT_YET.contains(&name.as_str()) {
         eprintln!(
-            "error: called as {name:?}, but this build does not stand in for {name} yet; \
+            "error: called as {name:?}, but this version does not replace {name} yet; \
              `coracle up` runs the whole cluster in one process"
         );
         return exit::usage();
     }
+    let arguments = match arguments.get(1).and_then(|command| command.to_str()) {
+        Some("ctl") => reorder_ctl_flags(arguments),
+        Some("apiserver") => match apiserver::translate(arguments) {
+            Ok(arguments) => arguments,
+            Err(refusal) => return exit::of_result(Err(refusal.into())),
+        },
+        _ => arguments,
+    };
     let cli = match Cli::try_parse_from(arguments) {
         Ok(cli) => cli,
         Err(error) => return exit::of_usage(&error),
@@ -58,31 +71,53 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     dispatch(cli)
 }
 
+/// `coracle ctl --consistency s get a` is accepted, as by etcdctl.
+fn reorder_ctl_flags(mut arguments: Vec<OsString>) -> Vec<OsString> {
+    let words = arguments.split_off(1);
+    arguments.extend(ctl::reorder_flags(words));
+    arguments
+}
+
 fn dispatch(cli: Cli) -> ExitCode {
     logging::start(&cli.log);
     let result = match cli.command {
         Command::Up(options) => up::run(options),
-        // Reached with options before the command, which are not etcd's.
+        // Reached only if options precede the command, as in `coracle --log-level debug store`.
         Command::Store(_) => Err(exit::Usage(
-            "options of `coracle store` stand after `store`: it has etcd's, --log-level and \
-             --log-format too"
+            "put the options after `store`: it takes etcd's, which include --log-level and \
+             --log-format"
                 .to_owned(),
         )
         .into()),
         Command::Certs(_) => Err(exit::Usage(
-            "options of `coracle certs` stand after its command: it has CFSSL's, -loglevel among \
-             them"
+            "put the options after `certs COMMAND`: it takes CFSSL's, which include -loglevel"
                 .to_owned(),
         )
         .into()),
         Command::Ctl(arguments) => return run_ctl(*arguments),
+        Command::Apiserver(options) => apiserver::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
         Command::Token(arguments) => token::run(&arguments),
         Command::Image(arguments) => image::run(arguments),
+        Command::Clean(arguments) => clean::run(arguments),
         Command::Completion(arguments) => completion::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),
     };
     exit::of_result(result)
+}
+
+fn run_apiserver(arguments: Vec<OsString>) -> ExitCode {
+    let arguments = match apiserver::translate(arguments) {
+        Ok(arguments) => arguments,
+        Err(refusal) => return exit::of_result(Err(refusal.into())),
+    };
+    match apiserver::Cli::try_parse_from(arguments) {
+        Ok(cli) => {
+            logging::start(&cli.log);
+            exit::of_result(apiserver::run(&cli.options))
+        }
+        Err(error) => exit::of_usage(&error),
+    }
 }
 
 fn run_kubelet(arguments: Vec<OsString>) -> ExitCode {
@@ -109,7 +144,7 @@ fn run_ctl(arguments: ctl::Arguments) -> ExitCode {
     ctl::run(arguments, &ctl::Host { snapshots: &StoreSnapshots, default_data_dir })
 }
 
-/// The file name of the path that the program was called by.
+/// File name of `argv[0]`.
 fn called_name(path: &OsString) -> String {
     Path::new(path).file_name().unwrap_or_default().to_string_lossy().into_owned()
 }

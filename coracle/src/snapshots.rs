@@ -1,4 +1,4 @@
-//! What `ctl` needs of the store's own files.
+//! Implements `ctl`'s access to snapshot files with the store's functions.
 
 use std::path::Path;
 
@@ -20,8 +20,8 @@ impl SnapshotFiles for StoreSnapshots {
         })
     }
 
-    /// The store goes where `up --data-dir` or `store --data-dir` looks for it; certificates and
-    /// the rest are made at the first start.
+    /// Restores to the place where `up --data-dir` or `store --data-dir` expects the store. The first
+    /// start creates certificates and the rest.
     fn restore(&self, restore: &Restore, on_progress: &dyn Fn(Progress)) -> anyhow::Result<()> {
         let options = RestoreOptions {
             skip_hash_check: restore.skip_hash_check,
@@ -49,7 +49,7 @@ impl SnapshotFiles for StoreSnapshots {
             }
         };
         snapshot::restore(&restore.snapshot, dir, options, &|progress| {
-            on_progress(told(progress))
+            on_progress(convert_progress(progress))
         })?;
         Ok(())
     }
@@ -66,7 +66,7 @@ impl SnapshotFiles for StoreSnapshots {
             ctl::SnapshotFormat::Coracle => SnapshotFormat::Coracle,
             ctl::SnapshotFormat::Etcd => SnapshotFormat::Etcd,
         };
-        let on_progress = |progress| on_progress(told(progress));
+        let on_progress = |progress| on_progress(convert_progress(progress));
         snapshot::convert(from, to, format, !skip_hash_check, &on_progress)?;
         Ok(())
     }
@@ -88,7 +88,7 @@ impl SnapshotFiles for StoreSnapshots {
     }
 }
 
-fn told(progress: snapshot::Progress) -> Progress {
+fn convert_progress(progress: snapshot::Progress) -> Progress {
     let step = match progress.phase {
         Phase::Checking => "checking",
         Phase::Reading => "reading",

@@ -1,4 +1,4 @@
-//! What this binary is.
+//! `coracle version`: versions of the binary and of its APIs.
 
 use clap::ValueEnum;
 use serde_json::json;
@@ -10,10 +10,10 @@ enum Output {
     Json,
 }
 
-/// What `coracle version` is told. Its help text stands with the command, in `cli.rs`.
+/// Arguments of `coracle version`. Its help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// `text` for people, `json` for scripts
+    /// Output format
     #[arg(short, long, value_enum, default_value_t)]
     output: Output,
 }

@@ -1,6 +1,7 @@
-//! The command line from outside.
+//! Help, version, completion, and the names under which the binary runs.
 
-use std::process::{Command, Output};
+use std::os::unix::process::ExitStatusExt;
+use std::process::{Command, Output, Stdio};
 
 fn coracle(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_coracle")).args(args).output().expect("the binary runs")
@@ -12,7 +13,7 @@ fn text(bytes: &[u8]) -> String {
 
 #[test]
 fn version_is_for_people_and_for_scripts() {
-    assert!(text(&coracle(&["version"]).stdout).contains("Kubernetes API v1.35."));
+    assert!(text(&coracle(&["version"]).stdout).contains("Kubernetes API v1.37."));
     let json = coracle(&["version", "-o", "json"]);
     let version: serde_json::Value = serde_json::from_slice(&json.stdout).expect("JSON");
     assert_eq!(version["coracle"], env!("CARGO_PKG_VERSION"));
@@ -54,6 +55,37 @@ fn help_is_a_result_and_nonsense_is_not() {
     assert!(nonsense.stdout.is_empty() && text(&nonsense.stderr).contains("sideways"));
 }
 
+/// As in `coracle version | true`. The stock programs are ended by SIGPIPE then.
+#[test]
+fn commands_end_quietly_if_their_output_is_closed() {
+    let directory = tempfile::tempdir().expect("a temporary directory can be made");
+    let data_dir = directory.path().to_str().expect("UTF-8");
+    for args in [
+        &["version"][..],
+        &["version", "-o", "json"],
+        &["--help"],
+        &["up", "--help"],
+        &["completion", "bash"],
+        &["token", "generate"],
+        &["image", "list", "--data-dir", data_dir],
+        &["store", "--version"],
+        &["store", "--help"],
+        &["ctl", "version"],
+        &["ctl", "--help"],
+        &["ctl", "completion", "zsh"],
+        &["certs", "version"],
+        &["certs", "print-defaults", "csr"],
+    ] {
+        let (reader, writer) = std::io::pipe().expect("a pipe can be made");
+        drop(reader);
+        let mut command = Command::new(env!("CARGO_BIN_EXE_coracle"));
+        command.args(args).stdout(writer).stderr(Stdio::piped());
+        let output = command.output().expect("the binary runs");
+        assert_eq!(text(&output.stderr), "", "{args:?}");
+        assert_eq!(output.status.signal(), Some(13), "{args:?}: {}", output.status);
+    }
+}
+
 #[test]
 fn the_name_it_is_called_by_decides() {
     let directory = tempfile::tempdir().expect("a temporary directory can be made");
@@ -83,7 +115,8 @@ fn the_name_it_is_called_by_decides() {
     for suffix in ["ca.pem", "ca-key.pem", "ca.csr"] {
         assert!(directory.path().join(suffix).exists(), "{suffix}");
     }
-    let output = call("kube-apiserver", &["--help"]);
+    assert!(text(&call("kube-apiserver", &["--help"]).stdout).contains("--etcd-servers"));
+    let output = call("kube-scheduler", &["--help"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(text(&output.stderr).contains("kube-apiserver"));
+    assert!(text(&output.stderr).contains("kube-scheduler"));
 }

@@ -1,35 +1,29 @@
-//! `examples/etcd-pki`, as someone with such a script runs it: with this binary under the names
-//! `cfssl` and `cfssljson`, and with CloudFlare's. Three members on what comes out, and the stock
-//! etcdctl and openssl to judge it.
-
-// Other suites use the rest of it.
-#[allow(dead_code)]
-mod member;
+//! `examples/etcd-pki`, run with this binary under the names `cfssl` and `cfssljson`, and with CloudFlare's.
+//! Three members use the certificates; stock etcdctl and openssl verify them.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use member::{Member, free_ports, store};
+use crate::member::{Member, free_ports, store};
 
 const MEMBERS: [&str; 3] = ["a", "b", "c"];
 
-/// Runs `command`; it must succeed. What it printed.
-fn told(command: &mut Command) -> String {
+/// Runs `command`, which must succeed, and returns its output.
+fn output_of(command: &mut Command) -> String {
     let output = command.output().expect("the program runs");
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{command:?}: {error}");
     String::from_utf8(output.stdout).expect("text")
 }
 
-/// The PKI that the example makes in `directory`, by the `cfssl` and `cfssljson` that lie in
-/// `programs`, or are installed.
+/// Creates the example's PKI in `directory`, with `cfssl` and `cfssljson` from `programs` or PATH.
 fn make(directory: &Path, programs: Option<&Path>) -> PathBuf {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/etcd-pki").join("make.sh");
     let pki = directory.join("pki");
     let path = std::env::var("PATH").unwrap_or_default();
     let path = programs.map_or(path.clone(), |own| format!("{}:{path}", own.display()));
     let members = MEMBERS.map(|name| format!("{name}=127.0.0.1"));
-    told(Command::new(script).arg(&pki).args(members).env("PATH", path));
+    output_of(Command::new(script).arg(&pki).args(members).env("PATH", path));
     pki
 }
 
@@ -44,18 +38,7 @@ fn ours(directory: &Path) -> PathBuf {
     programs
 }
 
-/// Whether CloudFlare's is there; on the gate it must be.
-fn theirs() -> bool {
-    let found = Command::new("cfssl").arg("version").output();
-    let there = found.is_ok_and(|output| output.status.success());
-    assert!(there || std::env::var_os("CI").is_none(), "no cfssl: .ci/tools installs it");
-    if !there {
-        eprintln!("SKIPPED: no cfssl is installed (golang-cfssl)");
-    }
-    there
-}
-
-/// Three members with the certificates in `pki`, and the first one's client URL.
+/// Starts three members with the certificates in `pki`; returns them and the first one's client URL.
 fn start(directory: &Path, pki: &Path) -> (Vec<Member>, String) {
     let (clients, peers): ([u16; 3], [u16; 3]) = {
         let [a, b, c, d, e, f] = free_ports();
@@ -89,7 +72,7 @@ fn start(directory: &Path, pki: &Path) -> (Vec<Member>, String) {
     (members, format!("https://127.0.0.1:{}", clients[0]))
 }
 
-/// The stock etcdctl, with the certificate of that name.
+/// Runs stock etcdctl with the client certificate `certificate`.
 fn etcdctl(pki: &Path, endpoint: &str, certificate: Option<&str>, arguments: &[&str]) -> Output {
     let mut command = Command::new("etcdctl");
     command.env("ETCDCTL_API", "3").args(["--endpoints", endpoint, "--dial-timeout", "5s"]);
@@ -101,8 +84,8 @@ fn etcdctl(pki: &Path, endpoint: &str, certificate: Option<&str>, arguments: &[&
     command.args(arguments).output().expect("etcdctl runs")
 }
 
-/// What the profiles promise, by openssl's judgement.
-fn openssl_agrees(pki: &Path) {
+/// Verifies the key usages of the profiles with openssl.
+fn check_usages(pki: &Path) {
     let verify = |purpose: &str, name: &str| {
         let mut command = Command::new("openssl");
         command.args(["verify", "-x509_strict", "-purpose", purpose, "-CAfile"]);
@@ -117,7 +100,7 @@ fn openssl_agrees(pki: &Path) {
     }
 }
 
-fn serves_whom_it_should(directory: &Path, pki: &Path) {
+fn check_client_authentication(directory: &Path, pki: &Path) {
     let (_members, endpoint) = start(directory, pki);
     let put = etcdctl(pki, &endpoint, Some("client"), &["put", "greeting", "hello"]);
     assert!(put.status.success(), "{}", String::from_utf8_lossy(&put.stderr));
@@ -137,21 +120,21 @@ fn serves_whom_it_should(directory: &Path, pki: &Path) {
     }
 }
 
-/// What `certinfo` tells of a certificate.
-fn told_of(program: &Path, certificate: &Path) -> serde_json::Value {
-    let text = told(Command::new(program).args(["certinfo", "-cert"]).arg(certificate));
+/// Output of `certinfo` for a certificate.
+fn certinfo(program: &Path, certificate: &Path) -> serde_json::Value {
+    let text = output_of(Command::new(program).args(["certinfo", "-cert"]).arg(certificate));
     let mut value: serde_json::Value = serde_json::from_str(&text).expect("JSON");
     for id in ["authority_key_id", "subject_key_id"] {
-        // Releases of old leave out the first digit of bytes below 16.
+        // Old releases omit the leading zero of bytes below 16.
         let bytes = value[id].as_str().expect("text").split(':');
         value[id] = bytes.map(|byte| format!("{byte:0>2}")).collect::<Vec<_>>().join(":").into();
     }
     value
 }
 
-/// The fields in which two certificates of one request must be alike.
-fn described(program: &Path, certificate: &Path) -> serde_json::Value {
-    let mut value = told_of(program, certificate);
+/// The fields that must be equal in two certificates of the same request.
+fn comparable(program: &Path, certificate: &Path) -> serde_json::Value {
+    let mut value = certinfo(program, certificate);
     let fields = value.as_object_mut().expect("an object");
     // CloudFlare's writes an empty name where a request has an empty host.
     if fields.get("sans").is_some_and(|names| *names == serde_json::json!([""])) {
@@ -169,24 +152,24 @@ fn described(program: &Path, certificate: &Path) -> serde_json::Value {
 fn the_example_makes_a_cluster_with_our_cfssl() {
     let directory = tempfile::tempdir().expect("a directory");
     let pki = make(directory.path(), Some(&ours(directory.path())));
-    openssl_agrees(&pki);
-    serves_whom_it_should(directory.path(), &pki);
+    check_usages(&pki);
+    check_client_authentication(directory.path(), &pki);
 }
 
 #[test]
 fn the_example_makes_a_cluster_with_cloudflares_cfssl() {
-    if !theirs() {
+    if tests::find_tool(&["cfssl"]).is_none() {
         return;
     }
     let directory = tempfile::tempdir().expect("a directory");
     let pki = make(directory.path(), None);
-    openssl_agrees(&pki);
-    serves_whom_it_should(directory.path(), &pki);
+    check_usages(&pki);
+    check_client_authentication(directory.path(), &pki);
 }
 
 #[test]
 fn each_reads_what_the_other_wrote_and_both_say_the_same() {
-    if !theirs() {
+    if tests::find_tool(&["cfssl"]).is_none() {
         return;
     }
     let directory = tempfile::tempdir().expect("a directory");
@@ -198,9 +181,9 @@ fn each_reads_what_the_other_wrote_and_both_say_the_same() {
         let (ours, theirs) =
             (by_us.join(format!("{name}.pem")), by_them.join(format!("{name}.pem")));
         for certificate in [&ours, &theirs] {
-            let (by_us, by_them) = (told_of(&our, certificate), told_of(their, certificate));
+            let (by_us, by_them) = (certinfo(&our, certificate), certinfo(their, certificate));
             assert_eq!(by_us, by_them, "{}", certificate.display());
         }
-        assert_eq!(described(&our, &ours), described(&our, &theirs), "{name}");
+        assert_eq!(comparable(&our, &ours), comparable(&our, &theirs), "{name}");
     }
 }

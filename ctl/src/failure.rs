@@ -1,27 +1,27 @@
-//! How commands fail, and with which exit codes.
+//! Error types and exit codes.
 //!
-//! Under `coracle` a failure is 1 and wrong usage 2. As `etcdctl` and `etcdutl` the codes are those
-//! that scripts know from there.
+//! `coracle ctl` exits with 1 for failures and 2 for wrong usage; `etcdctl` and `etcdutl` with the codes
+//! of the stock programs.
 
-use crate::arguments::Called;
+use crate::arguments::ProgramName;
 
-/// A mistake in the arguments that the parser cannot see.
+/// A usage error that the argument parser cannot detect.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct Usage(pub String);
 
-/// What kind of failure it is; every other error is a plain one (1).
+/// Failures with an exit code of their own; all other errors exit with 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// The server could not be talked to, or refused what stock etcdctl counts so.
+    /// Connection failed, or a refusal that stock etcdctl reports with the same code.
     Connection,
-    /// What was read from standard input is wrong.
+    /// Invalid standard input.
     Input,
-    /// A valid flag with a value that is not supported.
+    /// Unsupported value of a valid flag.
     Feature,
-    /// Ended by the server.
+    /// Cancelled by the server.
     Interrupted,
-    /// A command that was run failed with this code.
+    /// A command run by `lock` failed with this code.
     Command(u8),
 }
 
@@ -38,24 +38,24 @@ impl Failure {
     }
 }
 
-/// Gives an error another exit code.
-pub fn kinded(kind: Kind) -> impl Fn(anyhow::Error) -> anyhow::Error {
+/// Wraps an error to give it the exit code of `kind`.
+pub fn with_kind(kind: Kind) -> impl Fn(anyhow::Error) -> anyhow::Error {
     move |error| Failure::new(kind, format!("{error:#}")).into()
 }
 
-/// Failed, and all has been said on standard error.
+/// The command failed and has already printed why.
 #[derive(Debug, thiserror::Error)]
 #[error("failed")]
-pub struct Told;
+pub struct AlreadyReported;
 
-pub fn exit_code(called: Called, error: &anyhow::Error) -> u8 {
+pub fn exit_code(called: ProgramName, error: &anyhow::Error) -> u8 {
     let kind = error.downcast_ref::<Failure>().map(|failure| failure.kind);
     let usage = error.is::<Usage>();
     match (called, kind) {
         (_, Some(Kind::Command(code))) => code,
-        (Called::Ctl, Some(Kind::Input | Kind::Feature)) => 2,
-        (Called::Ctl, Some(Kind::Connection | Kind::Interrupted)) => 1,
-        (Called::Ctl, None) => {
+        (ProgramName::Ctl, Some(Kind::Input | Kind::Feature)) => 2,
+        (ProgramName::Ctl, Some(Kind::Connection | Kind::Interrupted)) => 1,
+        (ProgramName::Ctl, None) => {
             if usage {
                 2
             } else {
@@ -76,23 +76,26 @@ pub fn exit_code(called: Called, error: &anyhow::Error) -> u8 {
     }
 }
 
-/// The exit code for a command line that the parser refused. Stock etcdctl counts positional
-/// arguments itself (128), leaves flags to its parser (1), and looks at the values of some flags
-/// only when it uses them (4).
-pub fn parse_exit_code(called: Called, error: &clap::Error) -> u8 {
+/// The exit code for a command line that the parser refused. Stock etcdctl exits with 128 for positional
+/// arguments, 1 for flags, and 4 for values of flags that it checks only when it uses them.
+pub fn parse_exit_code(called: ProgramName, error: &clap::Error) -> u8 {
     use clap::error::{ContextKind, ContextValue, ErrorKind};
     let argument = match error.get(ContextKind::InvalidArg) {
         Some(ContextValue::String(argument)) => argument.as_str(),
         Some(ContextValue::Strings(arguments)) => arguments.first().map_or("", String::as_str),
         _ => "",
     };
-    const LATE: [&str; 4] = ["--write-out", "--order", "--sort-by", "--consistency"];
+    const CHECKED_ON_USE: [&str; 4] = ["--write-out", "--order", "--sort-by", "--consistency"];
     match (called, error.kind()) {
         (_, ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) => 0,
-        (Called::Ctl, _) => 2,
+        (ProgramName::Ctl, _) => 2,
         (_, ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand) => 0,
         (_, ErrorKind::InvalidValue) if argument.starts_with("--load") => 4,
-        (_, ErrorKind::InvalidValue) if LATE.iter().any(|flag| argument.starts_with(flag)) => 4,
+        (_, ErrorKind::InvalidValue)
+            if CHECKED_ON_USE.iter().any(|flag| argument.starts_with(flag)) =>
+        {
+            4
+        }
         (_, ErrorKind::InvalidSubcommand | ErrorKind::MissingSubcommand) => 1,
         _ if ["--lease", "--cert", "--key", "--cacert"]
             .iter()
@@ -132,8 +135,8 @@ mod tests {
             ("--help", 0),
         ] {
             let words = std::iter::once("etcdctl").chain(line.split(' ')).map(Into::into);
-            let error = parse(Called::Etcdctl, words.collect()).expect_err(line);
-            assert_eq!(parse_exit_code(Called::Etcdctl, &error), code, "{line}: {error}");
+            let error = parse(ProgramName::Etcdctl, words.collect()).expect_err(line);
+            assert_eq!(parse_exit_code(ProgramName::Etcdctl, &error), code, "{line}: {error}");
         }
     }
 
@@ -147,8 +150,8 @@ mod tests {
             (Failure::new(Kind::Interrupted, "over").into(), 5, 1),
         ];
         for (error, etcdctl, ctl) in errors {
-            assert_eq!(exit_code(Called::Etcdctl, &error), etcdctl, "{error}");
-            assert_eq!(exit_code(Called::Ctl, &error), ctl, "{error}");
+            assert_eq!(exit_code(ProgramName::Etcdctl, &error), etcdctl, "{error}");
+            assert_eq!(exit_code(ProgramName::Ctl, &error), ctl, "{error}");
         }
     }
 }

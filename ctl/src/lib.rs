@@ -5,9 +5,9 @@
 //!                  └──────▶ output      (simple, table, json, fields, protobuf)
 //! ```
 //!
-//! Works against any etcd v3 endpoint. Told nothing, it finds the running cluster of this host by
-//! its `run.json`. Knows no storage format: whoever composes the binary hands in
-//! [`SnapshotFiles`].
+//! Works against any etcd v3 endpoint. Without `--endpoints` it uses the running cluster of this host,
+//! found by its `run.json`. Storage formats are behind the trait [`SnapshotFiles`], which the binary
+//! implements.
 
 mod arguments;
 mod command;
@@ -19,6 +19,7 @@ mod output;
 mod secret;
 mod signals;
 mod snapshot_files;
+mod stdin;
 mod text;
 mod txn;
 
@@ -28,44 +29,52 @@ use std::process::ExitCode;
 
 pub use arguments::Arguments;
 pub use output::Hash;
+pub use signals::end_by_sigpipe;
 pub use snapshot_files::{
     Progress, Restore, RestoredAs, SnapshotFiles, SnapshotFormat, SnapshotStatus,
 };
 
 pub(crate) use failure::Usage;
 
-use arguments::Called;
+use arguments::ProgramName;
 
-/// Names under which the binary is this program.
+/// Program names (`argv[0]`) that select this program.
 pub const NAMES: [&str; 3] = ["ctl", "etcdctl", "etcdutl"];
 
-/// What the binary around this program provides.
+/// Values that the binary provides to this crate.
 pub struct Host<'a> {
     pub snapshots: &'a dyn SnapshotFiles,
-    /// Where a cluster of this host lives unless told otherwise.
+    /// Default data directory of `coracle up`.
     pub default_data_dir: Option<PathBuf>,
 }
 
 /// Parses the command line of the program called by one of [`NAMES`].
 pub fn parse(name: &str, arguments: Vec<OsString>) -> Result<Arguments, clap::Error> {
-    arguments::parse(Called::named(name), arguments)
+    arguments::parse(ProgramName::named(name), arguments)
 }
 
-/// Tells of a command line that [`parse`] refused, or of the help that was asked for, and gives
-/// the exit code that goes with it under that name.
+/// Moves flags of a subcommand behind it, if they are given before it. `words` begins with `ctl`.
+pub fn reorder_flags(words: Vec<OsString>) -> Vec<OsString> {
+    arguments::reorder(&arguments::program(ProgramName::Ctl), words)
+}
+
+/// Prints a parse error or the requested help, and returns the exit code for the program `name`.
 pub fn refuse(name: &str, error: &clap::Error) -> ExitCode {
-    let code = failure::parse_exit_code(Called::named(name), error);
+    let code = failure::parse_exit_code(ProgramName::named(name), error);
     if code == 0 && error.use_stderr() {
-        print!("{}", error.render());
+        // Nothing is left to be done if that cannot be printed either.
+        let _ = output::write(error.render().to_string().as_bytes());
     } else {
-        // Nothing is left to be done when even that cannot be printed.
-        let _ = error.print();
+        let printed = error.print();
+        if printed.is_err() && !error.use_stderr() {
+            end_by_sigpipe();
+        }
     }
     code.into()
 }
 
-/// Runs one command and gives the process's exit code: 0 done, 1 failed, 2 wrong usage; those of
-/// etcdctl when called so.
+/// Runs one command and returns the exit code: 0 done, 1 failed, 2 wrong usage; as `etcdctl` and
+/// `etcdutl` those of the stock programs.
 pub fn run(arguments: Arguments, host: &Host<'_>) -> ExitCode {
     let called = arguments.called;
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
@@ -78,7 +87,7 @@ pub fn run(arguments: Arguments, host: &Host<'_>) -> ExitCode {
     match runtime.block_on(command::run(arguments, host)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            if !error.is::<failure::Told>() {
+            if !error.is::<failure::AlreadyReported>() {
                 eprintln!("Error: {error:#}");
             }
             failure::exit_code(called, &error).into()

@@ -1,11 +1,11 @@
-//! Passwords from the terminal, which does not show them.
+//! Password input, from the terminal without echo or from standard input.
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
 use nix::sys::termios::{LocalFlags, SetArg, tcgetattr, tcsetattr};
 
-/// Asks for one line without showing it. Fails where standard input is no terminal: a password
-/// that a script means to give has its own ways.
+/// Prompts for one line without echo. Fails if standard input is no terminal: scripts pass passwords by
+/// flags.
 pub fn ask(prompt: &str) -> io::Result<String> {
     let input = io::stdin();
     if !input.is_terminal() {
@@ -25,7 +25,7 @@ pub fn ask(prompt: &str) -> io::Result<String> {
 
 /// The first word of standard input, for `--interactive=false`.
 pub fn read() -> io::Result<String> {
-    let line = line_of(&mut io::stdin().lock())?;
+    let line = line_of(&mut crate::stdin::text()?)?;
     Ok(line.split_whitespace().next().unwrap_or_default().to_owned())
 }
 

@@ -1,10 +1,10 @@
-//! What this program needs of whoever knows the store's files.
+//! Interface to snapshot files, implemented by the binary on top of the store.
 
 use std::path::{Path, PathBuf};
 
 use crate::Hash;
 
-/// What a snapshot file is said to hold.
+/// Output of `snapshot status`.
 #[derive(Clone, Debug)]
 pub struct SnapshotStatus {
     pub hash: u32,
@@ -15,7 +15,7 @@ pub struct SnapshotStatus {
     pub version: String,
 }
 
-/// How a snapshot file is laid out.
+/// Format of a snapshot file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SnapshotFormat {
     /// The store's own.
@@ -24,7 +24,7 @@ pub enum SnapshotFormat {
     Etcd,
 }
 
-/// What is restored, where to, and as which member: etcdutl's flags of the same names.
+/// Arguments of `snapshot restore`, named as etcdutl's flags.
 #[derive(Clone, Debug)]
 pub struct Restore {
     pub snapshot: PathBuf,
@@ -34,24 +34,24 @@ pub struct Restore {
     pub member: RestoredAs,
 }
 
-/// Who will start on the restored directory.
+/// The command that the restored directory is for.
 #[derive(Clone, Debug)]
 pub enum RestoredAs {
-    /// The cluster of this host: `up --data-dir`.
+    /// `coracle up --data-dir`.
     Host,
-    /// A member of a cluster: `store --data-dir`, or `etcd --data-dir`.
+    /// A member of a store cluster: `coracle store --data-dir` or `etcd --data-dir`.
     Member {
         name: String,
         /// As on the command line: `a=http://10.0.0.1:2380,b=…`.
         initial_cluster: String,
         token: String,
         peer_urls: Vec<String>,
-        /// Where the log goes, if not into the data directory.
+        /// Directory of the write-ahead log, if not in the data directory.
         wal_dir: Option<PathBuf>,
     },
 }
 
-/// How far long work has come.
+/// Progress of a long operation.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress {
     pub step: &'static str,
@@ -60,10 +60,9 @@ pub struct Progress {
     pub total: u64,
 }
 
-/// Reading and writing snapshot files, which only the store knows how to do. Whoever is handed a
-/// `Progress` returns at once.
+/// Reads and writes snapshot files. Progress callbacks must not block.
 pub trait SnapshotFiles {
-    /// Checks a file, of either format, and tells what it holds.
+    /// Verifies a file of either format and describes it.
     fn status(&self, snapshot: &Path) -> anyhow::Result<SnapshotStatus>;
 
     /// Makes a data directory from a snapshot of either format; refuses one that is not empty.
@@ -79,7 +78,7 @@ pub trait SnapshotFiles {
         on_progress: &dyn Fn(Progress),
     ) -> anyhow::Result<()>;
 
-    /// Which format a file has.
+    /// Detects the format of a file.
     fn format(&self, snapshot: &Path) -> anyhow::Result<SnapshotFormat>;
 
     /// Hashes the history in a file up to a revision, 0 for the latest.

@@ -1,4 +1,4 @@
-//! Byte strings for people.
+//! Text forms of byte strings and sizes.
 
 /// As etcdctl's `--hex`: every byte as `\x6b`.
 pub fn hex(bytes: &[u8]) -> String {

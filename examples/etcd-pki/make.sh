@@ -3,14 +3,15 @@
 #
 #   ./make.sh DIRECTORY NAME=ADDRESS…        ./make.sh pki a=10.0.0.1 b=10.0.0.2 c=10.0.0.3
 #
-# Wants `cfssl` and `cfssljson` on PATH: coracle under these names (`ln -s coracle cfssl`), or
+# Needs `cfssl` and `cfssljson` on PATH: coracle under these names (`ln -s coracle cfssl`), or
 # CloudFlare's. In DIRECTORY: ca.pem, client.pem, and NAME-server.pem and NAME-peer.pem of each member,
-# each with its key beside it (X-key.pem, mode 0600). ca-key.pem belongs in a safe place.
+# each with its key beside it (X-key.pem, mode 0600). Keep ca-key.pem in a safe place. An existing
+# authority in DIRECTORY is kept, so that members can be added later.
 set -eu
 
 inputs=$(cd "$(dirname "$0")" && pwd)
 if [ $# -lt 2 ]; then
-    sed -n '2,9s/^# \{0,1\}//p' "$0" >&2
+    sed -n '2,10s/^# \{0,1\}//p' "$0" >&2
     exit 2
 fi
 mkdir -p "$1"
@@ -22,7 +23,9 @@ make() { # profile, request, name of the files, hosts
         -profile "$1" ${4:+-hostname "$4"} "$inputs/$2" | cfssljson -bare "$3"
 }
 
-cfssl gencert -initca "$inputs/ca-csr.json" | cfssljson -bare ca
+if [ ! -e ca.pem ]; then
+    cfssl gencert -initca "$inputs/ca-csr.json" | cfssljson -bare ca
+fi
 make client client-csr.json client
 for member in "$@"; do
     name=${member%%=*} address=${member#*=}

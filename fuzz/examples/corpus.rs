@@ -1,4 +1,4 @@
-//! Writes well-formed examples for all targets into `corpus/`, for a fuzzer to begin from.
+//! Writes the seed corpus: well-formed examples for all targets, into `corpus/`.
 
 fn main() -> std::io::Result<()> {
     for target in store::fuzzing::TARGETS {

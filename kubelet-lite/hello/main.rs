@@ -1,8 +1,8 @@
-//! The program inside the built-in image: a web server that tells which pod answered.
+//! The program of the built-in image `coracle/hello`: a web server that answers with its pod's name.
 //!
 //! It is linked statically and uses nothing but the standard library, so that the image is this one
-//! file. The same file is the pause process that holds a pod's namespaces. The smaller commands are
-//! for trying things out where no other image is at hand.
+//! file. The same file is the pause process that holds a pod's namespaces. The other commands are for
+//! tests, and for trying things out without another image.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
@@ -10,18 +10,21 @@ use std::process::exit;
 use std::time::Duration;
 
 const USAGE: &str = "usage: hello [serve [--port N]] | pause | sleep SECONDS [--ignore-term] \
-| exit CODE | print TEXT… | complain TEXT… | env | id | cat FILE… | write FILE TEXT | allocate MIB";
+| exit CODE | signal | print TEXT… | complain TEXT… | env | id | cat FILE… | list DIRECTORY | write FILE TEXT | mkdir DIRECTORY | allocate MIB";
 
 const DEFAULT_PORT: u16 = 8080;
-/// A request line and headers longer than this are refused.
+/// Longest request line with headers, in bytes.
 const REQUEST_LIMIT: u64 = 16 * 1024;
-/// A client that says nothing for so long is hung up on.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout for a client's request.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 const SIGINT: i32 = 2;
+const SIGPIPE: i32 = 13;
 const SIGTERM: i32 = 15;
 const SIGCHLD: i32 = 17;
+const SIG_DFL: usize = 0;
 const SIG_IGN: usize = 1;
+const LAST_SIGNAL: i32 = 64;
 
 unsafe extern "C" {
     fn signal(signum: i32, handler: usize) -> usize;
@@ -29,18 +32,26 @@ unsafe extern "C" {
     fn _exit(code: i32) -> !;
 }
 
-/// The first process of a PID namespace gets only signals that it has a handler for.
+/// Handler that exits: the first process of a PID namespace gets only signals that it handles.
 extern "C" fn leave(_: i32) {
     // SAFETY: `_exit` may be called from a signal handler.
     unsafe { _exit(0) }
 }
 
+/// Handler that exits with the number of the signal.
+extern "C" fn leave_with(signum: i32) {
+    // SAFETY: `_exit` may be called from a signal handler.
+    unsafe { _exit(signum) }
+}
+
 fn on_signal(signum: i32, handler: usize) {
-    // SAFETY: the handler is SIG_IGN or a function that does nothing but `_exit`.
+    // SAFETY: the handler is SIG_DFL, SIG_IGN or a function that does nothing but `_exit`.
     unsafe { signal(signum, handler) };
 }
 
 fn main() {
+    // Rust's runtime ignores it; `cat /proc/self/status` shall show what the container was given.
+    on_signal(SIGPIPE, SIG_DFL);
     for signum in [SIGINT, SIGTERM] {
         on_signal(signum, leave as *const () as usize);
     }
@@ -55,12 +66,15 @@ fn main() {
             on_signal(SIGTERM, SIG_IGN);
             sleep(number(seconds));
         }
+        ["signal"] => await_signal(),
         ["exit", code] => exit(number(code)),
         ["print", text @ ..] => println!("{}", text.join(" ")),
         ["complain", text @ ..] => eprintln!("{}", text.join(" ")),
         ["env"] => std::env::vars().for_each(|(name, value)| println!("{name}={value}")),
         ["id"] => identify(),
         ["cat", files @ ..] => files.iter().for_each(|file| cat(file)),
+        ["list", directory] => list(directory),
+        ["mkdir", directory] => check(directory, std::fs::create_dir(directory)),
         ["write", file, text] => check(file, std::fs::write(file, text)),
         ["allocate", mebibytes] => allocate(number(mebibytes)),
         _ => fail(USAGE),
@@ -73,14 +87,14 @@ fn serve(port: u16) {
     println!("{name} listens on port {port}");
     for stream in listener.incoming().flatten() {
         let name = name.clone();
-        // One that gets no thread is dropped: the client sees a closed connection.
+        // Without a thread the connection is closed.
         let _ =
             std::thread::Builder::new().stack_size(64 * 1024).spawn(move || answer(stream, &name));
     }
 }
 
 fn answer(mut stream: TcpStream, name: &str) {
-    let _ = stream.set_read_timeout(Some(PATIENCE));
+    let _ = stream.set_read_timeout(Some(TIMEOUT));
     let Some(request_line) = read_request(&stream) else {
         return;
     };
@@ -102,7 +116,7 @@ fn answer(mut stream: TcpStream, name: &str) {
     let _ = stream.write_all(format!("{head}{body}").as_bytes());
 }
 
-/// The first line of a request, once the empty line after its headers is there.
+/// Reads a request up to the empty line after its headers. Returns its first line.
 fn read_request(stream: &TcpStream) -> Option<String> {
     let mut lines = BufReader::new(stream.take(REQUEST_LIMIT)).lines();
     let first = lines.next()?.ok()?;
@@ -130,14 +144,22 @@ fn port_from_env() -> u16 {
     std::env::var("PORT").map_or(DEFAULT_PORT, |port| number(&port))
 }
 
-/// Holds the namespaces, and reaps what is orphaned into a shared PID namespace: with SIGCHLD
-/// ignored the kernel does it.
+/// Holds the pod's namespaces until it is killed. With SIGCHLD ignored, the kernel reaps orphans of a
+/// shared PID namespace.
 fn hold() {
     on_signal(SIGCHLD, SIG_IGN);
     loop {
         // SAFETY: `pause` takes nothing and returns after a signal.
         unsafe { pause() };
     }
+}
+
+/// Prints `ready`, then exits with the number of the first signal.
+fn await_signal() {
+    (1..=LAST_SIGNAL).for_each(|signum| on_signal(signum, leave_with as *const () as usize));
+    println!("ready");
+    // SAFETY: `pause` takes nothing and returns after a signal.
+    unsafe { pause() };
 }
 
 fn sleep(seconds: u64) {
@@ -148,7 +170,7 @@ fn identify() {
     let status = check("/proc/self/status", std::fs::read_to_string("/proc/self/status"));
     for line in status.lines() {
         let field = line.split(':').next().unwrap_or("");
-        if ["Uid", "Gid", "Groups", "CapEff", "CapBnd", "NoNewPrivs"].contains(&field) {
+        if ["Uid", "Gid", "Groups", "CapEff", "CapBnd", "NoNewPrivs", "Seccomp"].contains(&field) {
             println!("{line}");
         }
     }
@@ -159,7 +181,14 @@ fn cat(file: &str) {
     check("write", std::io::stdout().write_all(&bytes));
 }
 
-/// Takes memory and touches it, to see what a limit does.
+fn list(directory: &str) {
+    let entries = check(directory, std::fs::read_dir(directory)).flatten();
+    let mut names: Vec<_> = entries.map(|entry| entry.file_name()).collect();
+    names.sort();
+    names.iter().for_each(|name| println!("{}", name.display()));
+}
+
+/// Allocates memory and writes to it, to try a memory limit.
 fn allocate(mebibytes: usize) {
     let mut taken: Vec<Vec<u8>> = vec![];
     for _ in 0..mebibytes {

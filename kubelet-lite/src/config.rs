@@ -1,4 +1,4 @@
-//! What a kubelet is told by whoever starts it.
+//! Kubelet configuration.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -11,8 +11,8 @@ use crate::node::machine::Capacity;
 use crate::pod::time::{Clock, system_clock};
 use crate::runtime::{DnsConfig, Runtime};
 
-/// One node. Every kubelet needs a runtime of its own: pods in it that the API does not bind to
-/// this node are ended.
+/// Configuration of one node's kubelet. Every kubelet needs a runtime of its own: pods in it that
+/// the API does not bind to this node are stopped.
 #[derive(Clone)]
 pub struct KubeletConfig {
     pub node_name: String,
@@ -21,14 +21,14 @@ pub struct KubeletConfig {
     /// Holds `pods/` (volumes, etc-hosts) and `logs/`.
     pub root_dir: PathBuf,
     pub node_ip: IpAddr,
-    /// Where `KubeletServer` listens; told to the API as `daemonEndpoints.kubeletEndpoint.Port`.
+    /// Port of `KubeletServer`, published as `daemonEndpoints.kubeletEndpoint.Port`.
     pub kubelet_port: u16,
-    /// `spec.podCIDR` of the node; empty leaves it to whoever allocates ranges.
+    /// `spec.podCIDR` of the node; empty leaves it to the controller that allocates ranges.
     pub pod_cidr: String,
     /// Extra labels and taints that the node registers with.
     pub labels: BTreeMap<String, String>,
     pub taints: Vec<serde_json::Value>,
-    /// What the node offers. `Capacity::of_machine` reads it; hollow nodes may claim anything.
+    /// `Capacity::of_machine` reads the machine's; hollow nodes may claim anything.
     pub capacity: Capacity,
     /// DNS of pods with `ClusterFirst`. Without, they get the node's resolver.
     pub cluster_dns: Option<ClusterDns>,
@@ -43,7 +43,7 @@ pub struct ClusterDns {
 }
 
 impl ClusterDns {
-    /// What a pod of `namespace` resolves with, as upstream writes it.
+    /// Resolver configuration of a pod in `namespace`, as upstream writes it.
     pub fn config(&self, namespace: &str, host: &DnsConfig) -> DnsConfig {
         let domain = &self.domain;
         let mut searches =

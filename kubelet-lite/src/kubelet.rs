@@ -6,8 +6,8 @@
 //!                    one worker per pod uid ──► runtime, volumes, status
 //! ```
 //!
-//! This task alone adds handles and starts workers. It never acts on a pod: it tells the worker to
-//! look. Pods that the runtime has and the API does not are handles too, gone from the start.
+//! This task alone adds handles and starts workers. It never acts on a pod: it wakes the worker.
+//! Orphans, which the runtime has and the API does not, get a handle too, marked as gone.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,16 +24,17 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::KubeletConfig;
 use crate::layout::Layout;
-use crate::node::keeper::Keeper;
+use crate::node::registration::Registration;
 use crate::pod::handle::Handle;
-use crate::pod::references::References;
+use crate::pod::pull_records::PullRecords;
+use crate::pod::references::ReferenceCache;
 use crate::pod::service_cache::ServiceCache;
 use crate::pod::shared::Shared;
 use crate::pod::types::Pod;
 use crate::pod::worker::Worker;
 use crate::runtime::Runtime;
 
-/// How often pods that nobody wants are looked for, as a safety net.
+/// Interval of the search for orphaned pods, a safety net.
 const RELIST_EVERY: Duration = Duration::from_secs(30);
 
 /// The pods of one node, by uid. Read by the server, written by the kubelet alone.
@@ -57,19 +58,18 @@ impl Registry {
         self.lock().is_empty()
     }
 
-    /// The pod of that name. Of two (the old one still ends), the one that the API has.
-    pub fn find(&self, namespace: &str, name: &str) -> Option<Arc<Pod>> {
+    /// The pod of that name. If an old one is still terminating, the one that the API has.
+    pub fn find(&self, namespace: &str, name: &str) -> Option<Arc<Handle>> {
         let pods = self.lock();
         let named = |handle: &&Arc<Handle>| {
             let pod = handle.pod();
             pod.namespace() == namespace && pod.name() == name
         };
-        let found = pods.values().filter(named).min_by_key(|handle| handle.is_gone())?;
-        Some(found.pod())
+        pods.values().filter(named).min_by_key(|handle| handle.is_gone()).cloned()
     }
 }
 
-/// What the server needs to know of a node.
+/// A node as the server sees it.
 #[derive(Clone)]
 pub struct NodeHandle {
     pub name: String,
@@ -87,7 +87,7 @@ pub struct Kubelet {
 }
 
 impl Kubelet {
-    /// Nothing happens before `run`. Must be called within a tokio runtime.
+    /// Does nothing before `run`. Must be called within a tokio runtime.
     pub fn new(config: KubeletConfig) -> Self {
         let client = (config.connector)(Identity::node(&config.node_name));
         let registered = tokio::sync::watch::Sender::new(false);
@@ -104,21 +104,22 @@ impl Kubelet {
         }
     }
 
-    /// Turns true once the Node is in the API.
+    /// Becomes true once the Node is in the API.
     pub fn registered(&self) -> tokio::sync::watch::Receiver<bool> {
         self.registered.subscribe()
     }
 
-    /// Runs until cancelled. Containers go on running: `Runtime::shutdown` ends them.
+    /// Runs until cancelled. Containers keep running: `Runtime::shutdown` stops them.
     pub async fn run(self, cancel: CancellationToken) {
         let Self { config, client, registry, registered } = self;
         let events =
             EventRecorder::start(client.clone(), "kubelet", &config.node_name, cancel.clone());
-        let keeper = Keeper::new(config.clone(), client.clone(), events.clone());
+        let registration = Registration::new(config.clone(), client.clone(), events.clone());
         let version = config.runtime.version();
         let id_prefix = format!("{}://", version.split("://").next().unwrap_or(&version));
         let shared = Arc::new(Shared {
-            references: References::new(client.clone()),
+            references: ReferenceCache::new(client.clone()),
+            pull_records: PullRecords::new(&config.root_dir),
             services: ServiceCache::new(client.clone(), cancel.clone()),
             layout: Layout::new(&config.root_dir),
             node_ip: config.node_ip.to_string(),
@@ -135,7 +136,7 @@ impl Kubelet {
             owners: HashMap::new(),
             cancel: cancel.clone(),
         };
-        tokio::join!(keeper.run(cancel, registered), pods.run());
+        tokio::join!(registration.run(cancel, registered), pods.run());
     }
 }
 
@@ -143,7 +144,7 @@ struct Pods {
     shared: Arc<Shared>,
     registry: Registry,
     workers: JoinSet<()>,
-    /// Whose worker each task is.
+    /// Pod uid of each worker task.
     owners: HashMap<Id, String>,
     cancel: CancellationToken,
 }
@@ -167,9 +168,9 @@ impl Pods {
                     None => break,
                     Some(event) => {
                         let first = !synced;
-                        synced |= self.watched(event, &mut listed);
+                        synced |= self.apply_event(event, &mut listed);
                         if first && synced {
-                            self.end_strangers().await;
+                            self.end_orphans().await;
                         }
                     }
                 },
@@ -179,7 +180,7 @@ impl Pods {
                     }
                 }
                 _ = relist.tick() => if synced {
-                    self.end_strangers().await;
+                    self.end_orphans().await;
                 },
                 Some(done) = self.workers.join_next_with_id() => self.finished(done),
             }
@@ -188,7 +189,7 @@ impl Pods {
     }
 
     /// True at the end of a list, when every pod of the node is known.
-    fn watched(
+    fn apply_event(
         &mut self,
         event: watcher::Result<watcher::Event<Pod>>,
         listed: &mut Option<HashSet<String>>,
@@ -205,14 +206,14 @@ impl Pods {
                 let listed = listed.take().unwrap_or_default();
                 let handles: Vec<_> = self.registry.lock().clone().into_iter().collect();
                 for (_, handle) in handles.into_iter().filter(|(uid, _)| !listed.contains(uid)) {
-                    handle.vanish();
+                    handle.mark_gone();
                 }
                 return true;
             }
             Ok(watcher::Event::Apply(pod)) => self.upsert(pod),
             Ok(watcher::Event::Delete(pod)) => {
                 if let Some(handle) = self.registry.get(pod.uid()) {
-                    handle.vanish();
+                    handle.mark_gone();
                 }
             }
             Err(error) => {
@@ -225,7 +226,7 @@ impl Pods {
     fn upsert(&mut self, pod: Pod) {
         let pod = Arc::new(pod);
         match self.registry.get(pod.uid()) {
-            Some(handle) => handle.offer(pod),
+            Some(handle) => handle.update(pod),
             None => self.start(pod, false),
         }
     }
@@ -234,33 +235,33 @@ impl Pods {
         let uid = pod.uid().to_owned();
         let handle = Arc::new(Handle::new(pod, gone));
         self.registry.lock().insert(uid.clone(), handle.clone());
-        self.employ(uid, handle);
+        self.spawn_worker(uid, handle);
     }
 
-    fn employ(&mut self, uid: String, handle: Arc<Handle>) {
+    fn spawn_worker(&mut self, uid: String, handle: Arc<Handle>) {
         // Boxed: idle workers of hollow pods are what memory is spent on.
         let worker = Box::new(Worker::new(self.shared.clone(), handle));
         let task = self.workers.spawn(worker.run(self.cancel.clone()));
         self.owners.insert(task.id(), uid);
     }
 
-    /// A worker that panicked is replaced: it holds nothing that cannot be looked up again.
+    /// A worker that panicked is replaced: all its state can be read again.
     fn finished(&mut self, done: Result<(Id, ()), JoinError>) {
         let id = done.as_ref().map_or_else(JoinError::id, |(id, ())| *id);
         let Some(uid) = self.owners.remove(&id) else { return };
         if let Err(error) = done {
-            tracing::error!(uid, %error, "a pod worker ended early; another takes over");
+            tracing::error!(uid, %error, "a pod worker panicked; starting another");
             if let Some(handle) = self.registry.get(&uid) {
-                self.employ(uid, handle);
+                self.spawn_worker(uid, handle);
             }
             return;
         }
         self.registry.lock().remove(&uid);
     }
 
-    /// Ends what the runtime has of pods that the API does not bind to this node, and removes the
-    /// directories of pods that neither has.
-    async fn end_strangers(&mut self) {
+    /// Stops pods of the runtime that the API does not bind to this node, and removes directories of
+    /// pods that neither knows.
+    async fn end_orphans(&mut self) {
         let sandboxes = match self.shared.config.runtime.list_pod_sandboxes().await {
             Ok(sandboxes) => sandboxes,
             Err(error) => {
@@ -273,9 +274,9 @@ impl Pods {
                 tracing::info!(
                     pod = format!("{}/{}", sandbox.namespace, sandbox.name),
                     uid = sandbox.uid,
-                    "ending a pod that is not in the API"
+                    "stopping a pod that is not in the API"
                 );
-                self.start(stranger(&sandbox.namespace, &sandbox.name, &sandbox.uid), true);
+                self.start(orphan(&sandbox.namespace, &sandbox.name, &sandbox.uid), true);
             }
         }
         if self.shared.config.runtime.pretends() {
@@ -285,7 +286,7 @@ impl Pods {
         let names = tokio::task::spawn_blocking(move || names_in(&directory)).await;
         for uid in names.unwrap_or_default() {
             if self.registry.get(&uid).is_none() {
-                self.start(stranger("", "", &uid), true);
+                self.start(orphan("", "", &uid), true);
             }
         }
     }
@@ -296,8 +297,8 @@ fn names_in(directory: &std::path::Path) -> Vec<String> {
     entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
 }
 
-/// A pod of which only its identity is known.
-fn stranger(namespace: &str, name: &str, uid: &str) -> Arc<Pod> {
+/// A pod of which only the identity is known.
+fn orphan(namespace: &str, name: &str, uid: &str) -> Arc<Pod> {
     let metadata = ObjectMeta {
         namespace: Some(namespace.to_owned()),
         name: Some(name.to_owned()),

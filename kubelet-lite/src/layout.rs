@@ -1,8 +1,9 @@
-//! Where things lie below the kubelet's root directory.
+//! Paths below the kubelet's root directory.
 //!
 //! ```text
 //! pods/<uid>/volumes/<plugin>/<volume>       pods/<uid>/containers/<name>/<attempt>   (termination log)
 //! pods/<uid>/etc-hosts                       logs/pods/<namespace>_<name>_<uid>/<container>/<attempt>.log
+//! seccomp/                                   (profiles of type Localhost)
 //! ```
 
 use std::path::{Path, PathBuf};
@@ -34,6 +35,11 @@ impl Layout {
 
     pub fn volume(&self, uid: &str, volume: &Volume) -> PathBuf {
         self.volumes(uid).join(volume.plugin()).join(&volume.name)
+    }
+
+    /// Directory of `Localhost` seccomp profiles, as upstream's below its root directory.
+    pub fn seccomp_profiles(&self) -> PathBuf {
+        self.root.join("seccomp")
     }
 
     pub fn etc_hosts(&self, uid: &str) -> PathBuf {

@@ -1,4 +1,4 @@
-//! Requests for objects that are written rarely and as JSON: nodes, leases, a pod's status.
+//! JSON requests to the API for nodes, leases and pod status.
 //!
 //! Typed k8s-openapi objects would bring 200 KB of code for three writes.
 
@@ -44,7 +44,7 @@ pub async fn patch<T: DeserializeOwned>(
     client.request(request(Method::PATCH, path, kind.content_type(), encode(body)?)?).await
 }
 
-/// The answer may be the object or a Status: nobody reads it.
+/// The response, the object or a Status, is ignored.
 pub async fn delete(client: &Client, path: &str, options: &Value) -> kube::Result<()> {
     let request = request(Method::DELETE, path, "application/json", encode(options)?)?;
     client.request_text(request).await.map(|_| ())
@@ -73,7 +73,7 @@ pub fn is_not_found(error: &kube::Error) -> bool {
     code(error) == Some(404)
 }
 
-/// HTTP status of a refusal; `None` for anything else.
+/// HTTP status of an API error; `None` for any other error.
 pub fn code(error: &kube::Error) -> Option<u16> {
     match error {
         kube::Error::Api(status) => Some(status.code),

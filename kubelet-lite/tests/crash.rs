@@ -1,4 +1,4 @@
-//! What is left when the runtime, a shim or both are gone. Needs root.
+//! Tests of crashes of the runtime, a shim or both. They need root.
 
 mod support;
 
@@ -9,19 +9,19 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use support::{Node, eventually, get, processes_with, text_of};
 
-fn folder(node: &Node, sandbox: &Sandbox) -> PathBuf {
+fn directory(node: &Node, sandbox: &Sandbox) -> PathBuf {
     node.config.root.join("sandboxes").join(&sandbox.id)
 }
 
 fn shim_of(node: &Node, sandbox: &Sandbox) -> Pid {
-    let folder = folder(node, sandbox);
-    let pids = processes_with(folder.to_str().expect("text"));
-    assert_eq!(pids.len(), 1, "one shim for {}", folder.display());
+    let directory = directory(node, sandbox);
+    let pids = processes_with(directory.to_str().expect("text"));
+    assert_eq!(pids.len(), 1, "one shim for {}", directory.display());
     Pid::from_raw(pids[0])
 }
 
 fn pid_of(node: &Node, sandbox: &Sandbox, container: &str) -> Pid {
-    let path = folder(node, sandbox).join("containers").join(container).join("status.json");
+    let path = directory(node, sandbox).join("containers").join(container).join("status.json");
     let status: serde_json::Value =
         serde_json::from_slice(&std::fs::read(path).expect("a status")).expect("a document");
     Pid::from_raw(status["pid"].as_i64().expect("a pid") as i32)
@@ -41,7 +41,7 @@ async fn pods_live_on_without_the_runtime_and_are_adopted() {
     get(&address).await.expect("it answers without a runtime");
     kill(brief_pid, Signal::SIGKILL).unwrap();
     eventually("the shim has taken the end", || async {
-        let path = folder(&node, &sandbox).join("containers").join(&brief).join("status.json");
+        let path = directory(&node, &sandbox).join("containers").join(&brief).join("status.json");
         std::fs::read_to_string(path).ok()?.contains("Exited").then_some(())
     })
     .await;
@@ -70,7 +70,7 @@ async fn pods_live_on_without_the_runtime_and_are_adopted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pod_whose_shim_dies_is_shown_as_ended() {
+async fn a_pod_whose_shim_dies_is_reported_as_exited() {
     let node = Node::start().await;
     let sandbox = node.sandbox("orphan").await;
     let mut events = node.runtime.subscribe();
@@ -115,13 +115,36 @@ async fn a_dead_pod_is_found_at_the_next_start() {
     node.finish().await;
 }
 
+/// An older shim would ignore parts of a new container's confinement.
 #[tokio::test(flavor = "multi_thread")]
-async fn rubbish_with_our_name_is_swept() {
+async fn a_pod_of_an_earlier_version_runs_on_but_gets_no_new_container() {
+    let mut node = Node::start().await;
+    let sandbox = node.sandbox("earlier").await;
+    let id = node.run(&sandbox, node.container_config("main", &["sleep", "600"])).await;
+    node.crash().await;
+    let path = directory(&node, &sandbox).join("sandbox.json");
+    let mut record: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    record.as_object_mut().unwrap().remove("shim_version").expect("it is recorded");
+    std::fs::write(&path, record.to_string()).unwrap();
+
+    node.reopen().await;
+    assert_eq!(node.container(&id).await.state, ContainerState::Running);
+    let config = node.container_config("new", &[]);
+    let error = node.runtime.create_container(&sandbox.id, config).await.unwrap_err().to_string();
+    assert!(error.contains("of an earlier version"), "{error}");
+    let sandboxes = node.runtime.list_pod_sandboxes().await.unwrap();
+    assert_eq!(sandboxes[0].state, SandboxState::NotReady, "the kubelet replaces it");
+    node.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leftovers_of_this_cluster_are_removed() {
     let mut node = Node::start().await;
     let names = node.names();
     let healthy = node.sandbox("healthy").await;
     node.crash().await;
-    // What a crash leaves between a record and what it names, and a folder without a record.
+    // Resources without a record, and a sandbox directory with a damaged one.
     network::netns::create(&names.netns("deadbeef")).unwrap();
     let stray = format!("/sys/fs/cgroup/memory/{}/stray", names.cgroup());
     let stray = match std::path::Path::new("/sys/fs/cgroup/memory").exists() {
@@ -146,9 +169,11 @@ async fn rubbish_with_our_name_is_swept() {
 async fn a_sandbox_that_cannot_be_made_leaves_nothing() {
     let node = Node::start().await;
     let mut config = node.sandbox_config("impossible");
-    config.sysctls.insert("kernel.no_such_thing".into(), "1".into());
+    // The kernel refuses the value once everything else is there.
+    config.sysctls.insert("net.core.somaxconn".into(), "many".into());
     let error = node.runtime.run_pod_sandbox(config).await.unwrap_err().to_string();
     assert!(error.starts_with("create pod sandbox: "), "{error}");
+    assert!(error.contains("sysctl"), "{error}");
     assert!(node.runtime.list_pod_sandboxes().await.unwrap().is_empty());
     let left = network::leftovers(&node.names()).await.unwrap();
     assert_eq!(left.namespaces.len(), 0);

@@ -8,18 +8,17 @@ use rtnetlink::RouteMessageBuilder;
 use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute};
 
 use crate::Error;
+use crate::link::Netlink;
 
-/// What kubeadm and flannel users expect to see.
+/// The range that kubeadm's examples and flannel use.
 const FIRST_CHOICE: Ipv4Addr = Ipv4Addr::new(10, 244, 0, 0);
 
-/// Every destination that this machine has a route for, without the default route.
+/// Destinations of this machine's routes, without the default route.
 pub async fn host_routes() -> Result<Vec<Ipv4Net>, Error> {
-    let (connection, handle, _) =
-        rtnetlink::new_connection().map_err(Error::io("open", "netlink"))?;
-    let driver = tokio::spawn(connection);
+    let netlink = Netlink::open_here()?;
     let request = RouteMessageBuilder::<Ipv4Addr>::new().build();
-    let listed: Result<Vec<_>, _> = handle.route().get(request).execute().try_collect().await;
-    driver.abort();
+    let listed: Result<Vec<_>, _> =
+        netlink.handle.route().get(request).execute().try_collect().await;
     let routes = listed.map_err(Error::netlink("list", "routes"))?;
     Ok(routes
         .iter()
@@ -55,9 +54,13 @@ fn overlaps(a: &Ipv4Net, b: &Ipv4Net) -> bool {
     a.contains(&b.network()) || b.contains(&a.network())
 }
 
-/// The /24 of the node with this index out of a cluster's range, or `None` past its end.
-pub fn node_cidr(cluster: Ipv4Net, index: usize) -> Option<Ipv4Net> {
-    cluster.subnets(24.max(cluster.prefix_len())).ok()?.nth(index)
+/// A /24 of a cluster's range that overlaps none of `taken`: the first one from index `start` on,
+/// wrapping around.
+pub fn free_node_cidr(cluster: Ipv4Net, taken: &[Ipv4Net], start: usize) -> Option<Ipv4Net> {
+    let ranges: Vec<_> = cluster.subnets(24.max(cluster.prefix_len())).ok()?.collect();
+    let (before, from) = ranges.split_at(start % ranges.len());
+    let mut in_order = from.iter().chain(before).copied();
+    in_order.find(|range| !taken.iter().any(|other| overlaps(range, other)))
 }
 
 #[cfg(test)]
@@ -91,10 +94,18 @@ mod tests {
     }
 
     #[test]
-    fn nodes_get_successive_ranges() {
+    fn nodes_get_ranges_that_no_other_has() {
         let cluster: Ipv4Net = "10.244.0.0/16".parse().expect("a literal network");
-        let third = node_cidr(cluster, 3).map(|net| net.to_string());
-        assert_eq!(third.as_deref(), Some("10.244.3.0/24"));
-        assert_eq!(node_cidr(cluster, 256), None);
+        for (taken, start, expected) in [
+            (vec![], 0, Some("10.244.0.0/24")),
+            (nets(&["10.244.0.0/24", "10.128.0.0/24"]), 0, Some("10.244.1.0/24")),
+            (nets(&["10.244.0.0/24"]), 7, Some("10.244.7.0/24")),
+            (nets(&["10.244.0.0/24", "10.244.254.0/23"]), 254, Some("10.244.1.0/24")),
+            (nets(&["10.244.0.0/25"]), 256, Some("10.244.1.0/24")),
+            (nets(&["10.0.0.0/8"]), 0, None),
+        ] {
+            let free = free_node_cidr(cluster, &taken, start).map(|net| net.to_string());
+            assert_eq!(free.as_deref(), expected, "taken {taken:?}, from {start}");
+        }
     }
 }

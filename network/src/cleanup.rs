@@ -1,9 +1,12 @@
 //! Removal of everything that a cluster left in the kernel's network.
 
+use std::collections::BTreeSet;
+use std::fs;
+
 use crate::link::Netlink;
 use crate::{Error, Names, nat, netns};
 
-/// What of a cluster is there.
+/// Interfaces and namespaces of a cluster that exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Leftovers {
     pub links: Vec<String>,
@@ -14,6 +17,15 @@ impl Leftovers {
     pub fn is_empty(&self) -> bool {
         self.links.is_empty() && self.namespaces.is_empty()
     }
+}
+
+/// Tags of all clusters with an interface or a namespace here. Reads names alone, without netlink, because
+/// every start of a node asks.
+pub fn clusters() -> BTreeSet<String> {
+    let devices = fs::read_to_string("/proc/self/net/dev").unwrap_or_default();
+    let links = devices.lines().filter_map(|line| Some(line.split_once(':')?.0.trim().to_owned()));
+    let owners = links.chain(netns::list("cora-")).filter_map(|name| Names::owner_of(&name));
+    owners.map(|names| names.tag().to_owned()).collect()
 }
 
 /// Lists a cluster's interfaces and namespaces.
@@ -42,7 +54,7 @@ pub async fn cleanup(names: &Names) -> Result<(), Error> {
     for namespace in &found.namespaces {
         note(netns::delete(namespace));
     }
-    note(nat::remove_masquerade(names));
+    note(nat::remove_table(names));
     first_failure
 }
 

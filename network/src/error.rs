@@ -1,9 +1,9 @@
-//! What can go wrong on the way to the kernel.
+//! Errors of network operations.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
-/// A network operation that failed, named after what it was done to.
+/// A failed network operation and the object that it was for.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("{operation} {subject}: {source}")]
@@ -24,6 +24,12 @@ pub enum Error {
     CidrTooSmall { cidr: ipnet::Ipv4Net },
     #[error("nft refused the rules of table {table}: {reason}")]
     Nft { table: String, reason: String },
+    #[error("{field} {value:?} cannot be served: a port is 1 to 65535, an address is IPv4")]
+    InvalidHostPort { field: &'static str, value: String },
+    #[error("hostPort {port} is taken by another pod of this node")]
+    HostPortTaken { port: crate::HostPort },
+    #[error("hostPort needs the program nft, which is neither on PATH nor in /usr/sbin")]
+    HostPortNeedsNft,
     #[error("the thread that works in namespace {name} ended early")]
     WorkerLost { name: String },
 }
@@ -46,7 +52,7 @@ impl Error {
     }
 }
 
-/// Whether the kernel answered with this errno.
+/// True if the kernel answered with this errno.
 pub(crate) fn is_errno(error: &rtnetlink::Error, errno: nix::errno::Errno) -> bool {
     match error {
         rtnetlink::Error::NetlinkError(message) => message.raw_code() == -(errno as i32),

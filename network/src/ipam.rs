@@ -5,7 +5,7 @@
 //! It is not synced: what a power failure may lose are the addresses of pods that it ended too.
 //!
 //! Addresses go round: the next one after the last assigned is tried first, so that an address is
-//! reused as late as possible and clients with an old address meet nobody instead of a stranger.
+//! reused as late as possible, and clients with an old one get an error, not another pod.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
-/// The addresses of a node's range and who holds them.
+/// Addresses of a node's range and their holders.
 #[derive(Debug)]
 pub struct Ipam {
     path: PathBuf,
@@ -68,12 +68,12 @@ impl Ipam {
         Ok(address)
     }
 
-    /// Gives back what `holder` has. Idempotent.
+    /// Releases the address of `holder`. Idempotent.
     pub fn release(&mut self, holder: &str) -> Result<(), Error> {
         self.retain(|other| other != holder)
     }
 
-    /// Gives back every address whose holder is not wanted any more.
+    /// Releases the addresses of all other holders than the wanted ones.
     pub fn retain(&mut self, wanted: impl Fn(&str) -> bool) -> Result<(), Error> {
         let mut pool = self.pool.clone();
         pool.holders.retain(|_, holder| wanted(holder));

@@ -1,7 +1,7 @@
-//! Leaf functions for the network of a node: namespaces, links, addresses, address management.
+//! A node's pod network: namespaces, links, addresses, NAT and address management.
 //!
 //! Nothing here watches anything or keeps a task alive: every function does one thing to the
-//! kernel (or to one file) and returns. Who calls when is the business of the kubelet's runtime.
+//! kernel (or to one file) and returns. The kubelet's runtime decides when.
 //!
 //! Everything that is created carries a name derived from the cluster ([`Names`]), so that
 //! [`cleanup`] can remove all of one cluster's traces without a record of what was made, and two
@@ -13,17 +13,21 @@
 pub mod cidr;
 mod cleanup;
 mod error;
+mod host_port;
 pub mod ipam;
 mod link;
 mod names;
 pub mod nat;
 pub mod netns;
+pub mod node_netns;
 mod pod;
 
-pub use cidr::{choose_cluster_cidr, host_routes, node_cidr};
-pub use cleanup::{Leftovers, cleanup, delete_link, leftovers};
+pub use cidr::{choose_cluster_cidr, free_node_cidr, host_routes};
+pub use cleanup::{Leftovers, cleanup, clusters, delete_link, leftovers};
 pub use error::Error;
+pub use host_port::{HostPort, PodPorts, Protocol};
 pub use ipam::Ipam;
-pub use link::ensure_bridge;
+pub use link::{add_host_address, ensure_bridge};
 pub use names::Names;
+pub use nat::NatTable;
 pub use pod::{PodLink, attach_pod, detach_pod};

@@ -1,5 +1,6 @@
 //! Links and addresses by netlink.
 
+use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::RawFd;
 
@@ -13,18 +14,35 @@ use rtnetlink::{
 };
 
 use crate::error::is_errno;
-use crate::{Error, Names, ipam};
+use crate::{Error, Names, ipam, node_netns};
 
-/// A netlink socket of the calling thread's namespace. Its driver ends with the value.
+/// Interface of a namespace to itself.
+pub(crate) const LOOPBACK: &str = "lo";
+
+/// A netlink socket of one namespace. Its driver ends with the value.
 pub(crate) struct Netlink {
     pub(crate) handle: Handle,
     driver: tokio::task::JoinHandle<()>,
 }
 
 impl Netlink {
+    /// In the node's namespace.
     pub(crate) fn open() -> Result<Self, Error> {
-        let (connection, handle, _) =
-            rtnetlink::new_connection().map_err(Error::io("open", "netlink"))?;
+        let runtime = tokio::runtime::Handle::current();
+        let opened = node_netns::open(move || {
+            let _context = runtime.enter();
+            Self::connect()
+        });
+        opened.map_err(Error::io("open", "netlink"))
+    }
+
+    /// In the calling thread's namespace.
+    pub(crate) fn open_here() -> Result<Self, Error> {
+        Self::connect().map_err(Error::io("open", "netlink"))
+    }
+
+    fn connect() -> io::Result<Self> {
+        let (connection, handle, _) = rtnetlink::new_connection()?;
         Ok(Self { handle, driver: tokio::spawn(connection) })
     }
 
@@ -144,6 +162,11 @@ impl Drop for Netlink {
 /// port's, which changes as pods come and go, and every pod's neighbour entry with it.
 pub async fn ensure_bridge(names: &Names, cidr: Ipv4Net) -> Result<u32, Error> {
     let netlink = Netlink::open()?;
+    if node_netns::is_separate() {
+        // A new namespace's own addresses answer only then.
+        netlink.up(netlink.index(LOOPBACK).await?, LOOPBACK).await?;
+        node_netns::has_pods(cidr);
+    }
     let name = names.bridge();
     let gateway = ipam::gateway(cidr);
     let message = LinkBridge::new(&name).address(mac_of(gateway).to_vec()).build();
@@ -157,6 +180,13 @@ pub async fn ensure_bridge(names: &Names, cidr: Ipv4Net) -> Result<u32, Error> {
     netlink.address(index, gateway, cidr.prefix_len()).await?;
     netlink.up(index, &name).await?;
     Ok(index)
+}
+
+/// Makes an address of the host one of the node's own namespace too, so that pods find there what they look
+/// for at that address.
+pub async fn add_host_address(address: Ipv4Addr) -> Result<(), Error> {
+    let netlink = Netlink::open()?;
+    netlink.address(netlink.index(LOOPBACK).await?, address, 32).await
 }
 
 /// The locally administered hardware address that belongs to an IPv4 address: whoever gets the

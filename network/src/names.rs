@@ -8,22 +8,32 @@ pub struct Names {
     tag: String,
 }
 
-/// How much of a sandbox id goes into a name.
+/// Number of characters of a sandbox id that go into a name.
 const ID_DIGITS: usize = 8;
+const TAG_DIGITS: usize = 4;
 
 impl Names {
     /// Derives the tag from any cluster id; an id of four hex digits is its own tag.
     pub fn of(cluster_id: &str) -> Self {
-        let is_tag = cluster_id.len() == 4
-            && cluster_id
-                .bytes()
-                .all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte));
-        let tag = if is_tag {
+        let tag = if is_tag(cluster_id) {
             cluster_id.to_owned()
         } else {
             format!("{:04x}", fold(fnv1a(cluster_id.as_bytes())))
         };
         Self { tag }
+    }
+
+    /// The cluster that an interface, a namespace or a cgroup of this name belongs to.
+    pub fn owner_of(name: &str) -> Option<Self> {
+        let prefixes = ["cora-", "coracle-", "cv"];
+        let rest = prefixes.iter().find_map(|prefix| name.strip_prefix(prefix))?;
+        let tag = rest.get(..TAG_DIGITS).filter(|tag| is_tag(tag))?;
+        let names = Self { tag: tag.to_owned() };
+        let is_its_own = name == names.bridge()
+            || name == names.cgroup()
+            || name.starts_with(&names.veth_prefix())
+            || name.starts_with(&names.netns_prefix());
+        is_its_own.then_some(names)
     }
 
     pub fn tag(&self) -> &str {
@@ -34,7 +44,7 @@ impl Names {
         format!("cora-{}", self.tag)
     }
 
-    /// Every host end of a pod's interface pair begins so.
+    /// Prefix of the host ends of pods' interface pairs.
     pub fn veth_prefix(&self) -> String {
         format!("cv{}-", self.tag)
     }
@@ -43,7 +53,7 @@ impl Names {
         format!("{}{}", self.veth_prefix(), short(sandbox_id))
     }
 
-    /// Every network namespace of a pod begins so.
+    /// Prefix of pods' network namespaces.
     pub fn netns_prefix(&self) -> String {
         format!("cora-{}-", self.tag)
     }
@@ -56,10 +66,15 @@ impl Names {
         format!("coracle-{}", self.tag)
     }
 
-    /// The cgroup below which every pod of this cluster runs.
+    /// Parent of the cgroups of this cluster's pods.
     pub fn cgroup(&self) -> String {
         format!("coracle-{}", self.tag)
     }
+}
+
+fn is_tag(text: &str) -> bool {
+    let is_digit = |byte: u8| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte);
+    text.len() == TAG_DIGITS && text.bytes().all(is_digit)
 }
 
 fn short(id: &str) -> &str {
@@ -96,5 +111,18 @@ mod tests {
         assert_eq!(Names::of("abcd").bridge(), "cora-abcd");
         assert_ne!(Names::of("one"), Names::of("two"));
         assert_eq!(Names::of("one"), Names::of("one"));
+    }
+
+    #[test]
+    fn every_name_leads_back_to_its_cluster() {
+        let names = Names::of("0a1f");
+        let id = "f".repeat(64);
+        for name in [names.bridge(), names.cgroup(), names.veth(&id), names.netns(&id)] {
+            assert_eq!(Names::owner_of(&name).as_ref(), Some(&names), "{name}");
+        }
+        for other in ["", "eth0", "cora", "cora-0a1", "cora-0a1fe", "cora-0A1F", "cv0a1f", "cvé1f-"]
+        {
+            assert_eq!(Names::owner_of(other), None, "{other:?}");
+        }
     }
 }

@@ -1,5 +1,5 @@
 //! Named network namespaces, as `ip netns` keeps them: a file under `/run/netns` that a namespace
-//! is bound to, so that it lives without a process.
+//! is bound to, so that it lives without a process. Without root they are in a directory of the cluster's.
 //!
 //! A namespace is made on a thread of its own that unshares and ends. Forking instead is not
 //! open to a process with threads.
@@ -8,17 +8,23 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use nix::errno::Errno;
+use nix::fcntl::{Flock, FlockArg};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, setns, unshare};
 
-use crate::Error;
+use crate::{Error, node_netns};
 
-/// Where named namespaces are found.
+/// Directory of named namespaces.
 pub const DIRECTORY: &str = "/run/netns";
+
+fn directory() -> &'static Path {
+    node_netns::directory().unwrap_or(Path::new(DIRECTORY))
+}
 
 /// The file of a named namespace.
 pub fn path(name: &str) -> PathBuf {
-    Path::new(DIRECTORY).join(name)
+    directory().join(name)
 }
 
 /// Creates a namespace and binds it to its name. Fails if the name is taken.
@@ -30,7 +36,7 @@ pub fn create(name: &str) -> Result<(), Error> {
     })
 }
 
-/// Runs `work` on a thread inside the named namespace and returns what it says.
+/// Runs `work` on a thread inside the named namespace and returns its result.
 pub fn within<T: Send + 'static>(
     name: &str,
     work: impl FnOnce() -> T + Send + 'static,
@@ -50,8 +56,8 @@ pub fn delete(name: &str) -> Result<(), Error> {
     let path = path(name);
     match umount2(&path, MntFlags::MNT_DETACH) {
         // EINVAL: a file that nothing is bound to, which a crash between the two steps leaves.
-        Ok(()) | Err(nix::errno::Errno::EINVAL) => {}
-        Err(nix::errno::Errno::ENOENT) => return Ok(()),
+        Ok(()) | Err(Errno::EINVAL) => {}
+        Err(Errno::ENOENT) => return Ok(()),
         Err(errno) => return Err(Error::io("unbind namespace", name)(errno.into())),
     }
     match fs::remove_file(&path) {
@@ -64,7 +70,7 @@ pub fn delete(name: &str) -> Result<(), Error> {
 
 /// Names that begin with `prefix`.
 pub fn list(prefix: &str) -> Vec<String> {
-    let Ok(entries) = fs::read_dir(DIRECTORY) else {
+    let Ok(entries) = fs::read_dir(directory()) else {
         return vec![]; // Nobody has made a namespace on this machine.
     };
     entries
@@ -84,7 +90,12 @@ pub(crate) fn enter_new() -> Result<(), Error> {
 /// Binds the calling thread's namespace to a name.
 pub(crate) fn bind_current(name: &str) -> Result<(), Error> {
     let path = path(name);
-    fs::create_dir_all(DIRECTORY).map_err(Error::io("create", DIRECTORY))?;
+    let directory = directory();
+    fs::create_dir_all(directory).map_err(Error::io("create", directory.to_string_lossy()))?;
+    // That of a node without root is its own.
+    if directory == Path::new(DIRECTORY) {
+        share_directory().map_err(Error::io("mount", DIRECTORY))?;
+    }
     File::create_new(&path).map_err(Error::io("create namespace", name))?;
     let bound = mount(
         Some("/proc/thread-self/ns/net"),
@@ -97,6 +108,25 @@ pub(crate) fn bind_current(name: &str) -> Result<(), Error> {
         let _ = fs::remove_file(&path);
         Error::io("bind namespace", name)(errno.into())
     })
+}
+
+/// Makes the directory a shared mount, as the first `ip netns add` on a machine does. That would cover
+/// the namespaces that are bound already, and they could not be removed.
+fn share_directory() -> io::Result<()> {
+    let set = |source: Option<&str>, flags| {
+        mount(source, DIRECTORY, None::<&str>, flags | MsFlags::MS_REC, None::<&str>)
+    };
+    // `ip` takes the same lock.
+    let _lock = Flock::lock(File::open(DIRECTORY)?, FlockArg::LockExclusive)
+        .map_err(|(_, errno)| io::Error::from(errno))?;
+    match set(None, MsFlags::MS_SHARED) {
+        // Not a mount yet.
+        Err(Errno::EINVAL) => {
+            set(Some(DIRECTORY), MsFlags::MS_BIND)?;
+            Ok(set(None, MsFlags::MS_SHARED)?)
+        }
+        other => Ok(other?),
+    }
 }
 
 pub(crate) fn on_thread<T: Send + 'static>(

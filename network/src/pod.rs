@@ -1,18 +1,16 @@
-//! A pod's place in the network: its namespace and the pair of interfaces that joins it to the
-//! bridge.
+//! Attachment of a pod to the bridge: its network namespace and pair of interfaces.
 
 use std::fs::File;
 use std::net::Ipv4Addr;
 use std::os::fd::AsRawFd;
 
-use crate::link::{Netlink, mac_of};
+use crate::link::{LOOPBACK, Netlink, mac_of};
 use crate::{Error, netns};
 
-/// The interface that a pod sees.
+/// Name of the interface inside a pod.
 const POD_INTERFACE: &str = "eth0";
-const LOOPBACK: &str = "lo";
 
-/// What a pod's attachment needs to know.
+/// Parameters of a pod's attachment.
 #[derive(Clone, Debug)]
 pub struct PodLink {
     /// Name of the namespace, see [`crate::Names::netns`].
@@ -46,7 +44,7 @@ pub fn attach_pod(link: PodLink) -> Result<(), Error> {
 }
 
 /// Runs on a thread of its own: it stays in the pod's namespace. A socket belongs to the namespace
-/// that it was opened in, so the host's is opened before.
+/// that it was opened in, so the node's is opened before.
 async fn attach(link: PodLink) -> Result<(), Error> {
     let host = Netlink::open()?;
     netns::enter_new()?;
@@ -56,7 +54,7 @@ async fn attach(link: PodLink) -> Result<(), Error> {
     host.veth(&link.veth, link.bridge, POD_INTERFACE, mac_of(link.address), here.as_raw_fd())
         .await?;
 
-    let pod = Netlink::open()?;
+    let pod = Netlink::open_here()?;
     pod.up(pod.index(LOOPBACK).await?, LOOPBACK).await?;
     let eth0 = pod.index(POD_INTERFACE).await?;
     pod.address(eth0, link.address, link.prefix_len).await?;

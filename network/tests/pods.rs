@@ -4,8 +4,8 @@ use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 
-use network::{Ipam, Names, PodLink, attach_pod, cleanup, detach_pod, ensure_bridge, leftovers};
-use network::{nat, netns};
+use network::{Error, HostPort, Ipam, Names, NatTable, PodLink, PodPorts};
+use network::{attach_pod, cleanup, detach_pod, ensure_bridge, leftovers, nat, netns};
 
 fn require_root() {
     assert!(
@@ -91,14 +91,100 @@ fn rules_come_and_go_where_nft_is() {
     let names = Names::of(&format!("network-nat-{}", std::process::id()));
     let pods = "198.51.100.0/24".parse().expect("a literal network");
     // Twice, since a restart replaces what a crash left. Without nft both say so.
-    let first = nat::install_masquerade(&names, pods, pods).unwrap();
-    assert_eq!(nat::install_masquerade(&names, pods, pods).unwrap(), first);
-    nat::remove_masquerade(&names).unwrap();
-    nat::remove_masquerade(&names).unwrap();
+    let table = NatTable::new(names.clone(), pods, pods);
+    let first = table.install().unwrap();
+    assert_eq!(table.install().unwrap(), first);
+    nat::remove_table(&names).unwrap();
+    nat::remove_table(&names).unwrap();
+}
+
+/// The node is a namespace of its own, so that no firewall of this machine has a say.
+#[test]
+fn a_host_port_leads_to_its_pod() {
+    require_root();
+    let node = std::thread::spawn(|| {
+        nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        runtime.block_on(async {
+            let (connection, handle, _) = rtnetlink::new_connection().unwrap();
+            tokio::spawn(connection);
+            let loopback = rtnetlink::LinkUnspec::new_with_index(1).up().build();
+            handle.link().set(loopback).execute().await.unwrap();
+            nat::enable_forwarding().unwrap();
+            host_port_leads_to_its_pod().await;
+        });
+    });
+    node.join().unwrap();
+}
+
+/// Where nft is missing, the port is refused by that name.
+async fn host_port_leads_to_its_pod() {
+    let names = Names::of(&format!("network-port-{}", std::process::id()));
+    let cidr: ipnet::Ipv4Net = "203.0.113.0/24".parse().expect("a literal network");
+    let bridge = ensure_bridge(&names, cidr).await.unwrap();
+    let (address, neighbour) = (Ipv4Addr::new(203, 0, 113, 2), Ipv4Addr::new(203, 0, 113, 3));
+    for (id, address) in [("dddddddd", address), ("eeeeeeee", neighbour)] {
+        let link = PodLink {
+            netns: names.netns(id),
+            veth: names.veth(id),
+            bridge,
+            address,
+            prefix_len: cidr.prefix_len(),
+            gateway: network::ipam::gateway(cidr),
+        };
+        tokio::task::spawn_blocking(move || attach_pod(link)).await.unwrap().unwrap();
+    }
+    let server = netns::within(&names.netns("dddddddd"), || TcpListener::bind("0.0.0.0:8080"));
+    let server = server.unwrap().unwrap();
+    std::thread::spawn(move || {
+        for stream in server.incoming() {
+            let _ = stream.expect("a connection").write_all(b"hello");
+        }
+    });
+
+    // A port that is free now.
+    let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = HostPort::parse("", free.into(), 8080, "TCP").unwrap();
+    let ports = PodPorts { address, ports: vec![port] };
+    let table = NatTable::new(names.clone(), cidr, cidr);
+    match table.install().unwrap() {
+        nat::Masquerade::NoNft => {
+            let refused = table.open_ports("dddddddd", ports).unwrap_err();
+            assert!(matches!(refused, Error::HostPortNeedsNft), "{refused}");
+        }
+        nat::Masquerade::Installed => {
+            table.open_ports("dddddddd", ports.clone()).unwrap();
+            let restored = ports.clone();
+            let taken = table.open_ports("eeeeeeee", ports).unwrap_err();
+            assert!(matches!(taken, Error::HostPortTaken { .. }), "{taken}");
+            let gateway = network::ipam::gateway(cidr);
+            assert_eq!(ask_at((Ipv4Addr::LOCALHOST, free).into()), "hello");
+            assert_eq!(ask_at((gateway, free).into()), "hello");
+            for id in ["dddddddd", "eeeeeeee"] {
+                let from_pod = move || ask_at((gateway, free).into());
+                assert_eq!(netns::within(&names.netns(id), from_pod).unwrap(), "hello", "{id}");
+            }
+            table.close_ports("dddddddd").unwrap();
+            table.close_ports("dddddddd").unwrap();
+            let is_open = || TcpStream::connect((Ipv4Addr::LOCALHOST, free)).is_ok();
+            assert!(!is_open(), "the port is closed with its pod");
+
+            // After a restart: first with the pod adopted, then without it.
+            let table = NatTable::new(names.clone(), cidr, cidr);
+            table.restore([("dddddddd".to_owned(), restored)].into()).unwrap();
+            assert_eq!(ask_at((Ipv4Addr::LOCALHOST, free).into()), "hello");
+            NatTable::new(names.clone(), cidr, cidr).restore([].into()).unwrap();
+            assert!(!is_open(), "the port of a pod that is gone is closed");
+        }
+    }
+    cleanup(&names).await.unwrap();
 }
 
 fn ask(address: Ipv4Addr) -> String {
-    let address = SocketAddr::from((address, 8080));
+    ask_at((address, 8080).into())
+}
+
+fn ask_at(address: SocketAddr) -> String {
     let mut stream =
         TcpStream::connect_timeout(&address, Duration::from_secs(5)).expect("the pod answers");
     let mut answer = String::new();

@@ -1,7 +1,8 @@
-//! Tries to make the store lose a write or tell a lie, and judges what it saw.
+//! Robustness tests of the store: fault injection, and checkers for the recorded histories.
 //!
 //! [`simulation`] runs whole clusters in one thread from a seed; [`chaos`] runs real processes and
-//! does to them what happens to machines. Both record a [`history`], which [`check`] judges.
+//! injects faults into their disks, network and machines. Both record a [`history`], which
+//! [`check`] verifies.
 
 pub mod chaos;
 pub mod check;

@@ -6,7 +6,7 @@ use clap::{Parser, Subcommand};
 use robustness::{chaos, check, simulation};
 
 #[derive(Parser)]
-#[command(about = "Tries to make the store lose a write or tell a lie, and judges what it saw")]
+#[command(about = "Tests the store under faults and checks the recorded histories")]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -14,11 +14,11 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Judge a recorded history
+    /// Check a recorded history
     Check(check::Arguments),
-    /// Run whole clusters in one thread each, from seeds
+    /// Simulate whole clusters, one thread each, from seeds
     Simulate(simulation::Arguments),
-    /// Run real members under faults, and judge what their clients saw
+    /// Run real members under faults, and check the history of their clients
     Chaos(chaos::Arguments),
 }
 

@@ -1,7 +1,6 @@
-//! Chaos with real members, as CI has it: each fault at least once, and proof that the judges would
-//! notice.
+//! Chaos tests with real members: each fault at least once, and a check that data loss is detected.
 //!
-//! Runs are processes of the binary, for a run enters namespaces of its own before it has threads.
+//! Each run is a process, because it must enter its namespaces before it has threads.
 
 use std::collections::BTreeSet;
 use std::process::{Command, Output};
@@ -34,7 +33,7 @@ fn violations(report: &Value) -> Vec<&Value> {
 }
 
 #[test]
-fn members_survive_every_fault_and_neither_lose_nor_lie() {
+fn members_survive_every_fault_without_violations() {
     let _alone = alone();
     let kept = tempfile::tempdir().expect("a directory");
     let keep = kept.path().to_str().expect("text");
@@ -61,10 +60,9 @@ fn members_survive_every_fault_and_neither_lose_nor_lie() {
     assert!(again.is_fine(), "{again}");
 }
 
-/// The same cluster, told not to sync, is convicted after a loss of power that this seed makes
-/// total.
+/// The same cluster without syncs loses writes in a power loss, which must be detected.
 #[test]
-fn members_that_do_not_sync_are_found_guilty() {
+fn data_loss_without_fsync_is_detected() {
     let _alone = alone();
     let kept = tempfile::tempdir().expect("a directory");
     let keep = kept.path().to_str().expect("text");
@@ -74,13 +72,13 @@ fn members_that_do_not_sync_are_found_guilty() {
     assert_eq!(output.status.code(), Some(1), "{report:#}\n{log}");
     let found: BTreeSet<&str> =
         violations(&report).iter().filter_map(|violation| violation["kind"].as_str()).collect();
-    // A write that is lost shows as such, or as what took its revision, or as a read without it.
+    // A lost write may be reported as one of these.
     let loss = ["lost-write", "revision-claimed-twice", "stale-read"];
     assert!(loss.iter().any(|kind| found.contains(kind)), "only {found:?}: {report:#}\n{log}");
 }
 
 #[test]
-fn wrong_usage_is_told() {
+fn usage_errors_are_reported() {
     for (arguments, told) in [
         (&["--faults", "flood"][..], "\"flood\" is no fault; there are kill"),
         (&["--members", "2"], "2 is not in 3..=7"),

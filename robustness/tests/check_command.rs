@@ -1,4 +1,4 @@
-//! `robustness check`, as a process: what it prints and how it exits.
+//! Tests of `robustness check`: output and exit codes.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -40,7 +40,7 @@ fn a_fine_history_exits_with_0() {
 }
 
 #[test]
-fn a_violation_exits_with_1_and_is_told_in_json_too() {
+fn a_violation_exits_with_1_also_with_json_output() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("wrong.jsonl");
     put_and_read(&file, 2);

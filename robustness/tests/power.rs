@@ -1,4 +1,4 @@
-//! What a member has made durable, seen by the fault library alone: no namespaces are needed.
+//! Test of durability with the fault library alone, which needs no namespaces.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -8,8 +8,8 @@ use robustness::chaos::cluster::Binary;
 use robustness::chaos::disk::{Controls, FaultLibrary, Name, unsynced_names};
 
 /// Longer than a member takes on the busiest machine.
-const PATIENCE: Duration = Duration::from_secs(90);
-const LOOK: Duration = Duration::from_millis(20);
+const TIMEOUT: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The binary under test, built by the same cargo run.
 fn coracle() -> Binary {
@@ -27,8 +27,8 @@ impl Drop for Killed {
     }
 }
 
-/// A member that serves has nothing to lose of how its directory came to be: no loss of power takes
-/// the directories that lead to it, nor those in it that hold the truth.
+/// Once a member serves, a power loss cannot remove its data directory, the directories above it,
+/// or the log and snapshot directories in it.
 #[test]
 fn the_directories_of_a_new_member_are_durable_before_it_serves() {
     let directory = tempfile::tempdir().expect("a directory");
@@ -53,11 +53,11 @@ fn the_directories_of_a_new_member_are_durable_before_it_serves() {
         .stderr(std::fs::File::create(&log).expect("made"))
         .spawn();
     let member = Killed(member.expect("it starts"));
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let told = || std::fs::read_to_string(&log).expect("readable");
     while !told().contains("ready to serve client requests") {
         assert!(Instant::now() < deadline, "{}", told());
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL_INTERVAL);
     }
     drop(member);
     let names = journal.join("names");

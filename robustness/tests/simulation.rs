@@ -1,27 +1,40 @@
-//! The simulation: it repeats itself, it finds nothing in the store, and it finds every deliberate
+//! Tests of the simulation: it is deterministic, finds no violation, and finds every deliberate
 //! bug.
 
 use std::process::{Command, Output};
 
-/// Seeds that are run in a test, which an unoptimized build takes its time for. `.ci/run` runs
-/// more.
-const SEEDS: &str = "4";
+/// Seeds in a test, few because an unoptimized build is slow. `.ci/run` runs more.
+const SEEDS: &str = "3";
 const SEEDS_RUN_TWICE: &str = "1";
 /// Seeds within which each bug must be found.
 const SEEDS_FOR_A_BUG: &str = "400";
 
-/// Where to begin with bugs that the first seeds do not show. Others would be found as well from 1
-/// on, and take longer.
-const SHOWN_BY: [(&str, &str); 5] = [
-    ("acknowledge-before-sync", "21"),
-    ("leader-restored", "58"),
-    ("cache-believed", "16"),
-    ("segments-removed-together", "14"),
-    ("stale-leader-read", "20"),
+/// First seeds for bugs that the lowest seeds do not show. Saves time: all bugs are found from seed
+/// 1 on.
+const SHOWN_BY: [(&str, &str); 15] = [
+    ("acknowledge-before-sync", "2"),
+    ("leader-restored", "8"),
+    ("cache-believed", "33"),
+    ("segments-removed-together", "297"),
+    ("vote-not-written", "3"),
+    ("torn-record-believed", "5"),
+    ("apply-out-of-order", "2"),
+    ("resume-one-late", "2"),
+    ("progress-before-start", "2"),
+    ("stale-leader-read", "28"),
+    ("stale-follower-read", "3"),
+    ("read-index-not-awaited", "2"),
+    ("follower-expires-leases", "5"),
+    ("proposed-twice", "2"),
+    ("compaction-too-eager", "2"),
 ];
 
+/// An optimized build to use instead of this one, which takes ten times as long.
+const OPTIMIZED: &str = "ROBUSTNESS_OPTIMIZED";
+
 fn simulate(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_robustness"))
+    let program = std::env::var_os(OPTIMIZED);
+    Command::new(program.unwrap_or_else(|| env!("CARGO_BIN_EXE_robustness").into()))
         .arg("simulate")
         .args(arguments)
         .output()
@@ -34,13 +47,13 @@ fn text(output: &Output) -> String {
 }
 
 #[test]
-fn nothing_is_found() {
+fn no_seed_has_a_violation() {
     let output = simulate(&["--seeds", SEEDS]);
     assert!(output.status.success(), "{}", text(&output));
 }
 
 #[test]
-fn the_same_seed_does_the_same() {
+fn a_seed_is_deterministic() {
     let output = simulate(&["--start", "5000", "--seeds", SEEDS_RUN_TWICE, "--twice"]);
     assert!(output.status.success(), "{}", text(&output));
     let digest = |seed: &str| {

@@ -1,4 +1,5 @@
-//! One scheduling cycle of one pod: which node, or why none. Pure but for the given randomness.
+//! One scheduling cycle of one pod: selects a node or explains why none fits. Deterministic for a
+//! given random generator.
 
 use std::collections::BTreeSet;
 
@@ -10,32 +11,33 @@ use crate::framework::{
     CycleState, Events, Filter, Nodes, PostFilterResult, Profile, Rejection, Relevance, Score,
 };
 
-/// Below this many nodes all are looked at, and never fewer feasible ones are scored.
+/// Up to this many nodes all are evaluated; in larger clusters at least this many feasible ones are
+/// scored.
 const MIN_FEASIBLE: usize = 100;
 
-/// A large cluster scores at least this share, in percent.
+/// Minimum share of nodes that a large cluster scores, in percent.
 const MIN_PERCENT: usize = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Decision {
     pub node: NodeId,
-    /// Nodes that were looked at.
+    /// Number of nodes evaluated.
     pub evaluated: usize,
     pub feasible: usize,
 }
 
-/// A failed cycle: the reasons, and what may be done about it.
+/// A failed cycle: the reasons, and the result of the PostFilter plug-ins.
 #[derive(Debug)]
 pub struct Refusal {
     pub error: FitError,
     pub remedy: PostFilterResult,
 }
 
-/// What one decision leaves for the next.
+/// State carried from one cycle to the next.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Cursor {
-    /// Index of the node to begin at: as only a sample is looked at, each cycle begins where the
-    /// last one stopped, so that every node gets its turn.
+    /// Index of the first node to evaluate. Only a sample of the nodes is evaluated, so each cycle
+    /// begins where the last one stopped and every node gets its turn.
     start: usize,
     /// Share of nodes to find feasible, in percent. 0 adapts it to the number of nodes.
     pub percentage: u8,
@@ -47,8 +49,9 @@ impl Cursor {
     }
 }
 
-/// Chooses the node of a pod. Of the best nodes one is taken at random, so that equal nodes fill
-/// evenly; the same state and randomness give the same node. Changes nothing but the cursor.
+/// Chooses the node of a pod. Among the nodes with the best score one is taken at random, so that
+/// equal nodes fill evenly; the same state and randomness give the same node. Changes nothing but
+/// the cursor.
 pub fn decide(
     profile: &Profile,
     cluster: &Cluster,
@@ -68,12 +71,12 @@ pub fn decide(
         Err((plugin, rejection)) => {
             diagnosis.pre_filter = Some(rejection.reasons.join(", "));
             diagnosis.waits_for = plugin;
-            return Err(refuse(profile, cluster, pod, &state, diagnosis));
+            return Err(fail(profile, cluster, pod, &state, diagnosis));
         }
     };
     let found = find_feasible(cluster, pod, &state, &filters, cursor, &mut diagnosis);
     match found.feasible[..] {
-        [] => Err(refuse(profile, cluster, pod, &state, diagnosis)),
+        [] => Err(fail(profile, cluster, pod, &state, diagnosis)),
         [node] => Ok(Decision { node, evaluated: found.evaluated, feasible: 1 }),
         ref feasible => {
             let node = choose(profile, cluster, pod, &mut state, feasible, rng);
@@ -82,11 +85,11 @@ pub fn decide(
     }
 }
 
-/// What to filter by, and which nodes.
+/// The Filter plug-ins to run, and the nodes to run them on.
 struct Filters<'a> {
     plugins: Vec<&'a dyn Filter>,
     named: Option<BTreeSet<String>>,
-    /// The plug-ins that named nodes.
+    /// The plug-ins that restricted the nodes by name.
     named_by: Vec<&'static str>,
     named_events: Events,
 }
@@ -130,7 +133,7 @@ struct Found {
     evaluated: usize,
 }
 
-/// Looks at nodes until enough are feasible, and notes why the others are not.
+/// Evaluates nodes until enough are feasible, and records why the others are not.
 fn find_feasible(
     cluster: &Cluster,
     pod: &PodInfo,
@@ -152,7 +155,7 @@ fn find_feasible(
         diagnosis.left_out = Some((nodes.len() - candidates.len(), filters.named_by.clone()));
         diagnosis.waits_for = diagnosis.waits_for | filters.named_events;
     }
-    let wanted = feasible_wanted(candidates.len(), cursor.percentage);
+    let wanted = feasible_nodes_to_find(candidates.len(), cursor.percentage);
     let (tail, head) = (&candidates[start..], &candidates[..start]);
     let mut found = Found { feasible: Vec::with_capacity(wanted), evaluated: 0 };
     for id in tail.iter().chain(head) {
@@ -160,7 +163,7 @@ fn find_feasible(
             break;
         }
         found.evaluated += 1;
-        match judge(cluster.node(*id), pod, state, filters) {
+        match run_filters(cluster.node(*id), pod, state, filters) {
             Ok(()) => found.feasible.push(*id),
             Err((events, rejection)) => {
                 diagnosis.waits_for = diagnosis.waits_for | events;
@@ -174,8 +177,8 @@ fn find_feasible(
     found
 }
 
-/// The first filter that says no decides.
-fn judge(
+/// Runs the filters in order; the first rejection decides.
+fn run_filters(
     node: &NodeInfo,
     pod: &PodInfo,
     state: &CycleState,
@@ -186,9 +189,9 @@ fn judge(
     })
 }
 
-/// How many feasible nodes are enough, as upstream: all of up to 100; of more 50 % less one for
-/// every 125 nodes, at least 5 % and at least 100 nodes.
-fn feasible_wanted(nodes: usize, percentage: u8) -> usize {
+/// Number of feasible nodes after which the search stops, as upstream: all of up to 100; of more,
+/// 50 % less one for every 125 nodes, at least 5 % and at least 100 nodes.
+fn feasible_nodes_to_find(nodes: usize, percentage: u8) -> usize {
     if nodes < MIN_FEASIBLE || percentage >= 100 {
         return nodes;
     }
@@ -239,7 +242,7 @@ fn add_scores(
     }
 }
 
-/// One of the nodes with the highest total, each with the same chance.
+/// One of the nodes with the highest total, each with the same probability.
 fn best(feasible: &[NodeId], totals: &[i64], rng: &mut impl Rng) -> NodeId {
     let max = totals.iter().max().copied().unwrap_or_default();
     let ties = totals.iter().filter(|total| **total == max).count();
@@ -249,7 +252,7 @@ fn best(feasible: &[NodeId], totals: &[i64], rng: &mut impl Rng) -> NodeId {
     *node
 }
 
-fn refuse(
+fn fail(
     profile: &Profile,
     cluster: &Cluster,
     pod: &PodInfo,

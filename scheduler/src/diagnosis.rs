@@ -1,4 +1,4 @@
-//! Why a pod fits nowhere, and how a user reads it.
+//! Reasons why a pod fits on no node, and the message that users read.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,16 +6,17 @@ use std::fmt;
 use crate::cluster::NodeId;
 use crate::framework::{Events, Rejection};
 
-/// The verdicts of one cycle.
+/// The filter results of one cycle.
 #[derive(Clone, Debug, Default)]
 pub struct Diagnosis {
     pub nodes: Vec<(NodeId, Rejection)>,
-    /// Nodes that were not looked at, because these plug-ins named others.
+    /// Number of nodes that were not evaluated, because these plug-ins restricted the nodes by
+    /// name.
     pub left_out: Option<(usize, Vec<&'static str>)>,
-    /// A plug-in rejected the pod before any node.
+    /// Set if a PreFilter plug-in rejected the pod before any node was evaluated.
     pub pre_filter: Option<String>,
     pub post_filter: String,
-    /// What may help, by what the rejecting plug-ins wait for.
+    /// Events that may make the pod schedulable, collected from the rejecting plug-ins.
     pub waits_for: Events,
 }
 
@@ -34,7 +35,7 @@ impl FitError {
     }
 }
 
-/// Upstream's words: `0/3 nodes are available: 1 Insufficient cpu, 2 node(s) were unschedulable.
+/// Upstream's message: `0/3 nodes are available: 1 Insufficient cpu, 2 node(s) were unschedulable.
 /// preemption: …`, the counted reasons sorted as text.
 impl fmt::Display for FitError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -60,7 +61,7 @@ impl Diagnosis {
         let mut counts = BTreeMap::new();
         for (_, rejection) in &self.nodes {
             for reason in &rejection.reasons {
-                // The map's key is made only for a reason not seen yet: there are few of them.
+                // Allocates the key only for a new reason; there are few of them.
                 match counts.get_mut(&**reason) {
                     Some(count) => *count += 1,
                     None => drop(counts.insert(reason.to_string(), 1)),
@@ -75,7 +76,7 @@ impl Diagnosis {
     }
 }
 
-/// ` 1 this, 2 that.`; nothing without reasons.
+/// Writes ` 1 this, 2 that.`; nothing without reasons.
 pub fn write_reasons(f: &mut impl fmt::Write, reasons: &BTreeMap<String, usize>) -> fmt::Result {
     let mut lines: Vec<String> =
         reasons.iter().map(|(reason, count)| format!("{count} {reason}")).collect();

@@ -1,4 +1,4 @@
-//! Decides on which node each pod runs.
+//! The scheduler: assigns pods to nodes.
 //!
 //! ```text
 //! caches ──► cluster (nodes, what is placed on them) ◄── assume ──┐
@@ -12,11 +12,11 @@
 //!             bind (a task of its own): PreBind, Bind, PostBind
 //! ```
 //!
-//! `cluster`, `queue` and `decide` are synchronous and know neither clock nor client; `run`
-//! performs. One mutex guards the first two together: a cache's handler changes them at once and
-//! wakes the loop, so there is no queue of changes and a decision always sees a consistent state
-//! without a snapshot being copied. It is held for one change or one decision (microseconds), and
-//! never across an await.
+//! `cluster`, `queue` and `decide` are synchronous and use neither clock nor client; `run` does the
+//! IO. One mutex guards the first two together: the event handlers of the caches update them
+//! directly and wake the loop, so there is no queue of changes, and a decision always sees a
+//! consistent state without copying a snapshot. The mutex is held for one change or one decision
+//! (microseconds), and never across an await.
 
 pub mod cluster;
 pub mod decide;

@@ -1,6 +1,7 @@
-//! What the store takes in process, without gRPC: `inside puts|wal|memory|watch [N] [SECONDS]`.
+//! In-process throughput of the store, without gRPC: `inside puts|wal|memory|watch [N] [SECONDS]`.
 //!
-//! `$INSIDE_NO_HOME=1` keeps no write-behind home. The directory is `$INSIDE_DIR`, else a temporary one; `$INSIDE_MEMORY=1` keeps no files.
+//! `$INSIDE_NO_HOME=1` turns the write-behind database off. The directory is `$INSIDE_DIR`, else a
+//! temporary one; `$INSIDE_MEMORY=1` keeps no files.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -80,7 +81,7 @@ fn rss() -> String {
     format!("{} {}", line("VmRSS"), line("VmHWM"))
 }
 
-async fn told<T>(what: &str, length: Duration, work: impl Future<Output = (u64, T)>) -> T {
+async fn measured<T>(what: &str, length: Duration, work: impl Future<Output = (u64, T)>) -> T {
     let (began, before) = (Instant::now(), cpu());
     let (count, rest) = work.await;
     let (took, used) = (began.elapsed().max(length), cpu() - before);
@@ -103,8 +104,10 @@ async fn puts(dir: &std::path::Path, tasks: usize, length: Duration) -> Outcome 
             }
         }
     };
-    told(&format!("puts by {tasks}"), length, async { (repeat(tasks, length, once).await, ()) })
-        .await;
+    measured(&format!("puts by {tasks}"), length, async {
+        (repeat(tasks, length, once).await, ())
+    })
+    .await;
     store.shutdown().await;
     Ok(())
 }
@@ -121,7 +124,7 @@ async fn wal(dir: &std::path::Path, tasks: usize, length: Duration) -> Outcome {
             async move { wal.append(entry).await.expect("an append") }
         }
     };
-    told(&format!("log alone by {tasks}"), length, async {
+    measured(&format!("log alone by {tasks}"), length, async {
         (repeat(tasks, length, once).await, ())
     })
     .await;
@@ -159,7 +162,7 @@ async fn memory(dir: &std::path::Path, number: usize) -> Outcome {
         (total, ())
     };
     println!("at first {started}");
-    told(&format!("{total} puts of 1 KiB"), Duration::ZERO, work).await;
+    measured(&format!("{total} puts of 1 KiB"), Duration::ZERO, work).await;
     tokio::time::sleep(Duration::from_secs(4)).await;
     println!("later {}", rss());
     store.shutdown().await;
@@ -192,7 +195,7 @@ async fn watch(dir: &std::path::Path, watchers: usize, length: Duration) -> Outc
         }
     };
     let counted = Arc::clone(&events);
-    told(&format!("events to {watchers} watchers"), length, async {
+    measured(&format!("events to {watchers} watchers"), length, async {
         let puts = repeat(16, length, once).await;
         while counted.load(Ordering::Relaxed) < puts * watchers as u64 {
             tokio::time::sleep(Duration::from_millis(1)).await;

@@ -1,15 +1,15 @@
-//! Alarms: what members have found to be wrong, replicated so that every member knows.
+//! Alarms of members, replicated to all.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-/// What is wrong.
+/// The type of an alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum AlarmKind {
-    /// The quota is used up: what takes space is refused until some is free.
+    /// The space quota is exceeded: requests that take space are refused until some is freed.
     NoSpace,
-    /// The member's content differs from that of the others.
+    /// The member's data differs from that of the others.
     Corrupt,
 }
 
@@ -20,17 +20,17 @@ pub struct Alarm {
     pub member_id: u64,
 }
 
-/// The alarms that are raised.
+/// The set of active alarms.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarms(BTreeSet<Alarm>);
 
 impl Alarms {
-    /// Raises an alarm; whether it was not raised before.
+    /// Raises an alarm. Returns true if it was not active before.
     pub fn raise(&mut self, alarm: Alarm) -> bool {
         self.0.insert(alarm)
     }
 
-    /// Takes an alarm back; whether it was raised.
+    /// Disarms an alarm. Returns true if it was active.
     pub fn clear(&mut self, alarm: Alarm) -> bool {
         self.0.remove(&alarm)
     }
@@ -39,7 +39,7 @@ impl Alarms {
         self.0.iter().copied()
     }
 
-    /// Whether this very alarm is raised.
+    /// True if this alarm is active on this member.
     pub fn has(&self, alarm: Alarm) -> bool {
         self.0.contains(&alarm)
     }
@@ -48,7 +48,7 @@ impl Alarms {
         self.0.is_empty()
     }
 
-    /// Whether any member has raised it.
+    /// True if the alarm is active on any member.
     pub fn any(&self, kind: AlarmKind) -> bool {
         self.iter().any(|alarm| alarm.kind == kind)
     }

@@ -1,4 +1,4 @@
-//! Time as the store sees it: injected, so that tests and simulation own it.
+//! The store's clock. It is injected, so that tests and the simulation control time.
 
 use std::fmt;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ impl Instant {
     }
 }
 
-/// Tells the time and waits for it.
+/// A source of time and timers.
 pub trait Clock: fmt::Debug + Send + Sync + 'static {
     fn now(&self) -> Instant;
 
@@ -38,7 +38,7 @@ pub struct TokioClock {
     start: tokio::time::Instant,
 }
 
-/// Longest single sleep; a later deadline is slept towards in steps.
+/// Longest single sleep; longer waits take several sleeps.
 const LONGEST_SLEEP: Duration = Duration::from_secs(24 * 3600);
 
 impl TokioClock {

@@ -1,4 +1,4 @@
-//! What is proposed to Raft: every change of the store as one self-contained value.
+//! Commands: the changes of the store that are replicated through Raft, and their encoding.
 //!
 //! A command is encoded once, when it is proposed. The same bytes go to the WAL, to other members,
 //! and to the state machine, whose keys and values are slices of them.
@@ -20,8 +20,8 @@ const FORMAT_ENVELOPE: u8 = 2;
 /// First byte of an encoded command with an envelope that names a user.
 const FORMAT_USER: u8 = 3;
 
-/// First byte of an encoded command of a client, from a time when users did not matter: an envelope
-/// that takes no room.
+/// First byte of a client's command that was proposed while authentication was off: stands for an
+/// envelope without storing one.
 const FORMAT_CLIENT: u8 = 4;
 
 /// Deepest nesting of transactions that decodes, a bound on recursion. Above what 128 operations
@@ -45,7 +45,7 @@ pub enum Command {
     LeaseRevoke {
         id: i64,
     },
-    /// What leases have left, as the leader's clock has it.
+    /// Remaining TTLs of leases by the leader's clock.
     LeaseCheckpoint(Vec<LeaseCheckpoint>),
     Alarm {
         raise: bool,
@@ -53,13 +53,13 @@ pub enum Command {
     },
     /// Boxed: rare, and much larger than the others would be.
     Auth(Box<auth::Change>),
-    /// Members are to be replaced by those of an older version (`3.5.0`), or are no longer.
+    /// Starts or cancels a downgrade to an older version (`3.5.0`).
     Downgrade {
         target: Option<Box<str>>,
     },
 }
 
-/// What one lease has left.
+/// The remaining TTL of one lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseCheckpoint {
     pub id: i64,
@@ -67,18 +67,19 @@ pub struct LeaseCheckpoint {
     pub remaining_ttl: i64,
 }
 
-/// A command with what its proposer says of it.
+/// A command with its metadata: request id and permission.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
-    /// Told apart by its proposer, which waits for it to be applied here; 0 if nobody waits.
+    /// Identifies the request for its proposer, which waits until it has applied the command; 0 if
+    /// nobody waits.
     pub request_id: u64,
-    /// The revision of users and roles at which the proposer had this command permitted; 0 if
-    /// nothing needed permission.
+    /// The auth revision at which the proposer checked the permissions of this command; 0 if it
+    /// needs none.
     ///
-    /// [`auth::ANONYMOUS`] if its proposer is a client and users did not matter.
+    /// [`auth::ANONYMOUS`] for a client's command that was proposed while authentication was off.
     pub auth_revision: u64,
-    /// The user whose right to the keys of a lease is looked at again at apply; empty if that makes
-    /// no difference.
+    /// The user whose permission on a lease's keys is checked again at apply; empty if no such
+    /// check is needed.
     pub user: Arc<str>,
     pub command: Command,
 }
@@ -90,7 +91,7 @@ impl From<Command> for Envelope {
 }
 
 impl Envelope {
-    /// A command with the permit of the scope that this runs in.
+    /// Wraps a command with the permit of the current task's scope.
     pub fn of(command: Command) -> Self {
         let auth::Permit { auth_revision, user } = auth::Permit::current();
         Self { request_id: 0, auth_revision, user, command }
@@ -161,7 +162,7 @@ impl Command {
         out.freeze()
     }
 
-    /// What it is, for logs.
+    /// The command's name, for logs.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Put(_) => "put",
@@ -368,7 +369,7 @@ fn txn(out: &mut BytesMut, txn_: &Txn) {
     }
 }
 
-/// Takes a command apart.
+/// Decoder of commands.
 struct Reader {
     input: Bytes,
     copies: bool,
@@ -451,7 +452,8 @@ impl Reader {
         std::str::from_utf8(&bytes).map(Arc::from).map_err(|_| DecodeError::Malformed)
     }
 
-    /// A count of items of at least one byte each, so that a wrong one allocates nothing.
+    /// An item count. It is checked against the remaining bytes, so that a wrong count cannot cause
+    /// a large allocation.
     fn count(&mut self) -> Result<usize, DecodeError> {
         let count = self.u32()?;
         self.need(count)?;

@@ -1,16 +1,17 @@
-//! How a member is set up.
+//! Configuration of a member.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
-use rustls::pki_types::CertificateDer;
+/// TLS of connections to peers, and of listeners. Looked up for each connection, so that certificate
+/// files can be replaced while the member runs.
+pub use certs::{LiveClient as ClientTls, LiveServer as ServerTls};
 
 use crate::auth::{DEFAULT_BCRYPT_COST, DEFAULT_TOKEN_TTL, TokenSpec};
-use crate::care;
 use crate::clock::{Clock, TokioClock};
 use crate::disk::{Disk, OsDisk};
+use crate::maintenance;
 use crate::wal::SEGMENT_BYTES;
 
 /// etcd's limit on a request, 1.5 MiB.
@@ -25,64 +26,19 @@ pub const DEFAULT_WATCH_PROGRESS_NOTIFY_INTERVAL: Duration = Duration::from_secs
 /// etcd's limit on learners.
 pub const DEFAULT_MAX_LEARNERS: usize = 1;
 
-/// How applied state is written behind.
+/// Settings of the write-behind database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WriteBehind {
-    /// How long after the start the home is opened when it was not needed for it, so that the start
-    /// has the machine to itself.
+    /// Delay after the start before the database is opened, if the start did not need it. Keeps the
+    /// start fast.
     pub open_delay: Duration,
-    /// Entries to replay from which on reading the home at start is quicker.
+    /// Number of log entries above which the start reads the database instead of replaying them.
     pub read_from_entries: u64,
 }
 
 impl Default for WriteBehind {
     fn default() -> Self {
         Self { open_delay: Duration::from_secs(1), read_from_entries: 10_000 }
-    }
-}
-
-/// What a client presents to the peers it calls, asked anew for each connection, so that files may
-/// change under a running member.
-#[derive(Clone)]
-pub struct ClientTls(pub Arc<dyn Fn() -> Arc<rustls::ClientConfig> + Send + Sync>);
-
-/// What a listener presents and demands.
-#[derive(Clone)]
-pub struct ServerTls {
-    /// Asked anew for each connection.
-    pub config: Arc<dyn Fn() -> Arc<rustls::ServerConfig> + Send + Sync>,
-    /// Ends connections that exist; `None` where none ends for its certificate.
-    pub revoked: Option<Revoked>,
-}
-
-/// Tells when a client that is let in must go: the future ends once one of its certificates is
-/// revoked.
-#[derive(Clone)]
-pub struct Revoked(
-    pub Arc<dyn Fn(Arc<[CertificateDer<'static>]>) -> BoxFuture<'static, ()> + Send + Sync>,
-);
-
-impl std::fmt::Debug for ClientTls {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("ClientTls")
-    }
-}
-
-impl std::fmt::Debug for ServerTls {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("ServerTls")
-    }
-}
-
-impl From<Arc<rustls::ServerConfig>> for ServerTls {
-    fn from(config: Arc<rustls::ServerConfig>) -> Self {
-        Self { config: Arc::new(move || Arc::clone(&config)), revoked: None }
-    }
-}
-
-impl From<Arc<rustls::ClientConfig>> for ClientTls {
-    fn from(config: Arc<rustls::ClientConfig>) -> Self {
-        Self(Arc::new(move || Arc::clone(&config)))
     }
 }
 
@@ -103,24 +59,24 @@ pub enum InitialState {
     Existing,
 }
 
-/// How a member finds the others, and how it waits for them. Matters to a member of a cluster;
-/// where `initial` is empty the member founds a cluster of its own.
+/// Cluster membership and timers. If `initial` is empty, the member bootstraps a cluster of its
+/// own.
 #[derive(Clone, Debug)]
 pub struct Cluster {
-    /// The founding members, this one among them. Only read by the first start.
+    /// The initial members, this one included. Only read at the first start.
     pub initial: Vec<InitialMember>,
     pub state: InitialState,
     /// Mixed into ids, so that clusters founded with the same URLs stay apart.
     pub token: String,
     pub heartbeat_interval: Duration,
-    /// How long a follower waits for a heartbeat before it stands for election.
+    /// How long a follower waits for a heartbeat before it starts an election.
     pub election_timeout: Duration,
     pub pre_vote: bool,
-    /// Refuses changes of the members that would cost the quorum.
+    /// Refuses membership changes that would lose the quorum.
     pub strict_reconfig: bool,
     /// Greatest number of learners.
     pub max_learners: usize,
-    /// Starts as the only member with the data that is there, and forgets the others.
+    /// Starts with the existing data as the only member and drops the others.
     pub force_new: bool,
     /// `None` calls peers without TLS.
     pub peer_tls: Option<ClientTls>,
@@ -146,9 +102,9 @@ impl Default for Cluster {
 /// Settings of [`crate::Embedded::open`].
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Where the member keeps its files; `None` keeps everything in memory and no file at all.
+    /// The data directory; `None` keeps everything in memory.
     pub data_dir: Option<PathBuf>,
-    /// Where the log lies when it has a disk of its own; otherwise with the rest.
+    /// A separate directory for the write-ahead log; `None` keeps it in the data directory.
     pub wal_dir: Option<PathBuf>,
     /// The member's name, shown by `member list`.
     pub name: String,
@@ -161,21 +117,21 @@ pub struct Config {
     pub max_txn_ops: usize,
     /// Size of a WAL segment, in bytes.
     pub wal_segment_bytes: usize,
-    /// Whether writes wait for the disk. Off, a crash of the machine (not of the process alone)
-    /// loses what was acknowledged shortly before.
+    /// Sync each write to disk before it is acknowledged. If off, a crash of the machine (not of
+    /// the process alone) loses recent writes.
     pub fsync: bool,
     pub write_behind: WriteBehind,
-    /// The store's care of itself: compaction, quota, checks.
-    pub care: care::Settings,
-    /// How the tokens of users are made.
+    /// Maintenance: compaction, quota, checks.
+    pub maintenance: maintenance::Settings,
+    /// Type of authentication tokens.
     pub auth_token: TokenSpec,
     /// How long a simple token lives after its last use.
     pub auth_token_ttl: Duration,
-    /// What hashing a password costs: 2 to this power rounds.
+    /// Cost of password hashes: 2 to this power rounds.
     pub bcrypt_cost: u32,
-    /// Whether the common name of a verified client certificate names a user.
+    /// Authenticate clients by the common name of their verified certificate.
     pub client_cert_auth: bool,
-    /// How often a watch that asked for it is told the revision while nothing happens.
+    /// Interval of progress notifications to idle watches that asked for them.
     pub watch_progress_notify_interval: Duration,
     pub clock: Arc<dyn Clock>,
     pub disk: Arc<dyn Disk>,
@@ -195,7 +151,7 @@ impl Default for Config {
             wal_segment_bytes: SEGMENT_BYTES,
             fsync: true,
             write_behind: WriteBehind::default(),
-            care: care::Settings::default(),
+            maintenance: maintenance::Settings::default(),
             auth_token: TokenSpec::default(),
             auth_token_ttl: DEFAULT_TOKEN_TTL,
             bcrypt_cost: DEFAULT_BCRYPT_COST,

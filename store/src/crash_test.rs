@@ -1,6 +1,6 @@
-//! A member killed by SIGKILL in the middle of writes keeps all that it acknowledged.
+//! Crash test: acknowledged writes survive SIGKILL.
 //!
-//! The test runs itself again as a child, which writes and prints what was acknowledged.
+//! The test runs itself again as a child process, which writes and prints each acknowledged write.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use crate::*;
 
-/// Names the directory in which a child is to write.
+/// Environment variable that tells the child its data directory.
 const CHILD: &str = "CORACLE_STORE_CRASH_DIR";
 
 /// Writers in the child, so that groups hold several entries when the kill comes.
@@ -50,7 +50,7 @@ fn child_that_writes_until_killed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn acknowledged_writes_survive_sigkill() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let data_dir = dir.path().join("store");
     let mut acknowledged: Vec<(i64, String, String)> = Vec::new();
     for lines in [1, 300, 1500] {

@@ -1,4 +1,4 @@
-//! The member's directory: who holds it, whose it is, and what lies where.
+//! The data directory of a member: layout, lock and identity.
 //!
 //! ```text
 //!  LOCK           flocked while a process runs the member; holds its pid
@@ -6,16 +6,20 @@
 //!                 without it that holds other files is not ours
 //!  wal/  snap/    truth: the log, and snapshots that cover what the log no longer holds; `wal` is a
 //!                 link where the log has a disk of its own
-//!  wal.synced     how far the log is synced, told from outside it
+//!  wal.synced     how far the log is synced
+//!  member         keeps etcd from starting here: it would need a directory of this name, and begin
+//!                 an empty cluster in it
 //!  sled/          applied state, disposable
-//!  restoring/     a restore that is under way, or was cut off
+//!  restoring/     a restore in progress, or an interrupted one
 //! ```
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use rustix::fs::FlockOperation;
+use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 
 use crate::disk::{Disk, OsDisk, sync_above};
@@ -26,13 +30,19 @@ const FORMAT: u32 = 1;
 const LOCK: &str = "LOCK";
 const MEMBER: &str = "member.json";
 const WAL: &str = "wal";
+const ETCD_GUARD: &str = "member";
+/// Content of the file, for people who open it.
+const ETCD_GUARD_TEXT: &str = "\
+This is the data directory of a Coracle store. This file keeps etcd from starting here, where it
+would begin an empty cluster. Use `coracle store`; data moves to etcd with `etcdctl snapshot save`.
+";
 
-/// Where a restore works until it is finished.
+/// Working directory of a restore until it is finished.
 pub(crate) const RESTORING: &str = "restoring";
 
-/// Names that a directory of ours may hold besides `member.json` while it is being created.
-/// `fixtures` holds certificates that the member made for itself.
-const BEGINNINGS: [&str; 4] = [LOCK, "member.json.tmp", WAL, "fixtures"];
+/// Names that a data directory may contain before `member.json` is written. `fixtures` holds
+/// self-signed certificates.
+const INITIAL_FILES: [&str; 4] = [LOCK, "member.json.tmp", WAL, "fixtures"];
 
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -64,7 +74,7 @@ impl MemberFile {
     }
 }
 
-/// A directory that this process holds. Dropping it lets go.
+/// A data directory locked by this process. Dropping it unlocks it.
 #[derive(Debug)]
 pub struct DataDir {
     path: PathBuf,
@@ -73,8 +83,8 @@ pub struct DataDir {
 }
 
 impl DataDir {
-    /// Takes hold of `path`, creating it with a new identity from `choose` if there is nothing. The
-    /// log is kept in `wal` where one is named.
+    /// Locks the data directory `path`, creating it with a new identity from `choose` if there is
+    /// none. The log is kept in `wal` if that is given.
     pub fn open(
         disk: &dyn Disk,
         path: &Path,
@@ -91,7 +101,7 @@ impl DataDir {
         let identity = match std::fs::read(&member) {
             Ok(bytes) => parse(&member, &bytes)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                // Else a loss of power could take the directory, with all that was put into it.
+                // Otherwise a power loss could remove the directory with all its content.
                 sync_above(path).map_err(io_error("sync the directories above", path))?;
                 let identity = choose();
                 write_member_on(disk, path, identity)?;
@@ -99,17 +109,18 @@ impl DataDir {
             }
             Err(source) => return Err(io_error("read", &member)(source)),
         };
-        // Left by a restore that was cut off when all was done.
+        // Left by a restore that was interrupted after its last step.
         let _ = std::fs::remove_dir(path.join(RESTORING));
         let dir = Self { path: path.to_owned(), lock, identity };
         for sub in [dir.wal(), dir.snapshots()] {
             std::fs::create_dir_all(&sub).map_err(io_error("create directory", &sub))?;
         }
+        guard_from_etcd(path);
         disk.sync_dir(path).map_err(io_error("sync directory", path))?;
         Ok(dir)
     }
 
-    /// Whether a member lives in `path` already.
+    /// True if `path` is a member's data directory already.
     pub fn is_known(path: &Path) -> bool {
         path.join(MEMBER).exists()
     }
@@ -118,7 +129,7 @@ impl DataDir {
         self.path.join(WAL)
     }
 
-    /// The file that tells how far the log is synced.
+    /// The file that records how far the log is synced.
     pub fn wal_mark(&self) -> PathBuf {
         self.path.join("wal.synced")
     }
@@ -131,7 +142,7 @@ impl DataDir {
         self.path.join("sled")
     }
 
-    /// Lets another process take the directory.
+    /// Unlocks the directory for another process.
     pub fn release(&self) {
         if let Err(error) = rustix::fs::flock(&self.lock, FlockOperation::Unlock) {
             tracing::warn!(%error, "cannot unlock {}", self.path.display());
@@ -139,12 +150,24 @@ impl DataDir {
     }
 }
 
-/// Where snapshots lie in the data directory `path`.
+/// Creates the file that keeps etcd out. A directory that cannot take it is still usable.
+pub fn guard_from_etcd(path: &Path) {
+    let guard = path.join(ETCD_GUARD);
+    let created = OpenOptions::new().write(true).create_new(true).open(&guard);
+    match created.and_then(|mut file| file.write_all(ETCD_GUARD_TEXT.as_bytes())) {
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {
+            tracing::warn!(%error, "cannot create {}, which keeps etcd out", guard.display());
+        }
+        Ok(()) | Err(_) => {}
+    }
+}
+
+/// The snapshot directory in the data directory `path`.
 pub fn snapshots_in(path: &Path) -> PathBuf {
     path.join("snap")
 }
 
-/// What makes the data directory `path` a member's.
+/// The identity file in the data directory `path`.
 pub fn member_in(path: &Path) -> PathBuf {
     path.join(MEMBER)
 }
@@ -170,8 +193,8 @@ fn write_member_on(disk: &dyn Disk, path: &Path, identity: Identity) -> Result<(
     write().map_err(io_error("write", &target))
 }
 
-/// Reads `member.json`. A file that is no such thing at all is someone else's; one that nearly is,
-/// or does not match its checksum, is damaged.
+/// Reads `member.json`. A file of another kind is foreign; one that is nearly right, or does not
+/// match its checksum, is damaged.
 fn parse(path: &Path, bytes: &[u8]) -> Result<Identity, OpenError> {
     let damaged = |offset: usize, reason: String| OpenError::DamagedMember {
         path: path.to_owned(),
@@ -180,11 +203,11 @@ fn parse(path: &Path, bytes: &[u8]) -> Result<Identity, OpenError> {
     };
     let member = match serde_json::from_slice::<MemberFile>(bytes) {
         Ok(member) => member,
-        // Of a later version, which may have more to tell.
+        // A later version may have more fields.
         Err(_) if let Some(format) = format_of(bytes).filter(|format| *format > FORMAT.into()) => {
             return Err(OpenError::UnknownFormat { path: path.to_owned(), format });
         }
-        Err(_) if !bytes.windows(MARKS.len()).any(|window| window == MARKS) => {
+        Err(_) if !bytes.windows(IDENTITY_FIELD.len()).any(|window| window == IDENTITY_FIELD) => {
             return Err(OpenError::Foreign { path: path.to_owned() });
         }
         Err(error) => {
@@ -206,15 +229,15 @@ fn parse(path: &Path, bytes: &[u8]) -> Result<Identity, OpenError> {
     Ok(Identity { cluster_id: id(&member.cluster_id)?, member_id: id(&member.member_id)? })
 }
 
-/// By this a file is told to be a member's, damaged or not.
-const MARKS: &[u8] = b"_id\"";
+/// Text by which an identity file is recognized even if it is damaged.
+const IDENTITY_FIELD: &[u8] = b"_id\"";
 
 fn format_of(bytes: &[u8]) -> Option<u64> {
     serde_json::from_slice::<serde_json::Value>(bytes).ok()?.get("format")?.as_u64()
 }
 
-/// Has the log of the member in `path` lie in `wal`. A link remembers it, so that a later start
-/// that does not name the directory cannot take the member for one without a log.
+/// Places the log of the member in `path` into `wal`. A symbolic link records it, so that a later
+/// start without that option still finds the log.
 fn place_wal(path: &Path, wal: &Path) -> Result<(), OpenError> {
     std::fs::create_dir_all(wal).map_err(io_error("create directory", wal))?;
     let wal = wal.canonicalize().map_err(io_error("find", wal))?;
@@ -243,7 +266,7 @@ fn refuse_foreign(path: &Path) -> Result<(), OpenError> {
             return Ok(());
         }
         unfinished |= name == RESTORING;
-        if !BEGINNINGS.iter().any(|ours| name == *ours) {
+        if !INITIAL_FILES.iter().any(|ours| name == *ours) {
             stranger = Some(entry.path());
         }
     }
@@ -262,22 +285,36 @@ fn lock(dir: &Path) -> Result<File, OpenError> {
         .truncate(false)
         .open(&path)
         .map_err(io_error("open", &path))?;
-    match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {
-        Ok(()) => {}
-        Err(rustix::io::Errno::WOULDBLOCK) => {
+    match lock_exclusively(&file) {
+        Ok(true) => {}
+        Ok(false) => {
             let mut pid = String::new();
-            // Who holds it is a courtesy; that it is held is the answer.
+            // The pid is only informative.
             let _ = file.read_to_string(&mut pid);
             let pid = pid.trim();
             let pid = if pid.is_empty() { "unknown" } else { pid }.to_owned();
             return Err(OpenError::Locked { dir: dir.to_owned(), pid });
         }
-        Err(error) => return Err(io_error("lock", &path)(error.into())),
+        Err(error) => return Err(io_error("lock", &path)(error)),
     }
     file.set_len(0)
         .and_then(|()| writeln!(file, "{}", std::process::id()))
         .map_err(io_error("write", &path))?;
     Ok(file)
+}
+
+/// Locks a file of a data directory; false if another process keeps it. A process that was killed a moment
+/// ago may still have it, so this tries for a second.
+pub fn lock_exclusively(file: &File) -> io::Result<bool> {
+    const ATTEMPTS: u32 = 50;
+    for _ in 0..ATTEMPTS {
+        match rustix::fs::flock(file, FlockOperation::NonBlockingLockExclusive) {
+            Ok(()) => return Ok(true),
+            Err(Errno::WOULDBLOCK) => std::thread::sleep(Duration::from_millis(20)),
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(false)
 }
 
 pub fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> OpenError {
@@ -297,7 +334,7 @@ mod tests {
     }
 
     fn written() -> Vec<u8> {
-        let dir = tempfile::tempdir().expect("a temporary directory");
+        let dir = crate::scratch::in_memory();
         write_member(dir.path(), IDENTITY).expect("the file is written");
         std::fs::read(dir.path().join(MEMBER)).expect("the file is readable")
     }
@@ -311,7 +348,7 @@ mod tests {
                 let mut bytes = whole.clone();
                 bytes[at] ^= 1 << bit;
                 match parsed(&bytes) {
-                    // White space may be any.
+                    // White space is not checked.
                     Ok(identity) => assert_eq!(identity, IDENTITY, "bit {bit} of byte {at}"),
                     Err(error @ OpenError::DamagedMember { .. }) => {
                         let told = error.to_string();
@@ -327,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn files_of_other_versions_and_of_others_are_told_apart() {
+    fn newer_formats_and_foreign_files_are_distinguished() {
         let earlier = br#"{"format": 1, "cluster_id": "123456789abcdef0", "member_id": "fe"}"#;
         assert_eq!(parsed(earlier).expect("it is known"), IDENTITY);
         let later = br#"{"format": 2, "cluster_id": "1", "member_id": "fe", "more": []}"#;
@@ -339,10 +376,28 @@ mod tests {
         }
     }
 
-    /// What the lock holds is for people; that it is held is what counts.
+    /// etcd creates `member/snap` and `member/wal`, which fails where `member` is a file.
     #[test]
-    fn a_lock_may_hold_anything() {
-        let dir = tempfile::tempdir().expect("a temporary directory");
+    fn etcd_cannot_start_in_a_data_directory() {
+        let dir = crate::scratch::in_memory();
+        let open = || DataDir::open(&OsDisk, dir.path(), None, || IDENTITY);
+        drop(open().expect("it is created"));
+        assert!(std::fs::create_dir_all(dir.path().join("member/snap")).is_err());
+        // Directories of earlier versions get the file, too.
+        std::fs::remove_file(dir.path().join("member")).expect("the file is removed");
+        drop(open().expect("it is opened"));
+        assert!(std::fs::create_dir_all(dir.path().join("member/snap")).is_err());
+        // A directory of etcd's is still refused.
+        let etcd = crate::scratch::in_memory();
+        std::fs::create_dir_all(etcd.path().join("member/snap")).expect("it is created");
+        let outcome = DataDir::open(&OsDisk, etcd.path(), None, || IDENTITY);
+        assert!(matches!(outcome, Err(OpenError::Foreign { .. })), "{outcome:?}");
+    }
+
+    /// The content of the lock file is only informative.
+    #[test]
+    fn a_lock_file_may_contain_anything() {
+        let dir = crate::scratch::in_memory();
         let open = || DataDir::open(&OsDisk, dir.path(), None, || IDENTITY);
         drop(open().expect("it is created"));
         for content in [&b"\xff\xfe\x00"[..], b"", &[b'9'; 100_000]] {

@@ -1,8 +1,8 @@
-//! The disk as those who write to it see it: injected, so that tests can make it fail and
-//! simulation can take from it what was not synced.
+//! The disk interface for writing. It is injected, so that tests can make writes fail and the
+//! simulation can lose unsynced data.
 //!
-//! What is truth goes through here: the log, the snapshots, the member's identity. Reading does
-//! not: it finds the files where they are.
+//! The log, the snapshots and the member's identity are written through it. Reads go to the file
+//! system directly.
 
 use std::fmt;
 use std::fs::{File, OpenOptions};
@@ -11,8 +11,8 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::Arc;
 
-/// Changes files and directories. What a method does not call durable may be gone after a crash of
-/// the machine, wholly or in part.
+/// Changes files and directories. Unless a method says that its effect is durable, a crash of the
+/// machine may undo it wholly or in part.
 pub trait Disk: fmt::Debug + Send + Sync + 'static {
     /// Creates a file of `length` zero bytes whose space is reserved, durable with its directory
     /// entry when this returns. Fails if it exists.
@@ -24,14 +24,14 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
     /// Removes a file. Durable once the directory is synced.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// Makes sure that what is read of the file from now on is on stable storage. What a process
-    /// wrote before it died may sit in the system's cache alone; and after a sync that failed, what
-    /// the cache holds may be what the disk will never have.
+    /// Syncs a file, so that what is read from it afterwards is on stable storage. What an earlier
+    /// process wrote may be in the page cache only; and after a failed sync the cache may hold data
+    /// that will never reach the disk.
     fn settle(&self, path: &Path) -> io::Result<()> {
         let file = OpenOptions::new().write(true).open(path)?;
         file.sync_data()?;
-        // What is clean is dropped and read anew. Advice: where it is not taken, a sync that failed
-        // in a process before this one is not noticed.
+        // Drops clean pages, so that they are read from disk again. This is advice to the kernel:
+        // where it is ignored, a failed sync of an earlier process goes unnoticed.
         let _ = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed);
         Ok(())
     }
@@ -44,7 +44,7 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
         Ok(Box::new(file))
     }
 
-    /// Gives a file another name, whose file is replaced. Durable once the directory is synced.
+    /// Renames a file, replacing an existing one. Durable once the directory is synced.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         std::fs::rename(from, to)
     }
@@ -118,8 +118,8 @@ pub fn sync_dir(dir: &Path) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }
 
-/// Makes the way to `dir` durable: its own entry and those of the directories above it, any of
-/// which may just have been made. One that may not be read was made by somebody else.
+/// Syncs the directories above `dir`, any of which may just have been created, so that `dir` itself
+/// is durable. Unreadable ones are skipped: they were not created here.
 pub fn sync_above(dir: &Path) -> io::Result<()> {
     for above in dir.canonicalize()?.ancestors().skip(1) {
         match sync_dir(above) {

@@ -1,18 +1,19 @@
-//! This process's own member of the store.
+//! The embedded member: a cluster member that runs in this process.
 //!
-//! [`open`] brings it up, [`propose`] and [`read`] serve requests on whichever member they arrive,
-//! [`leadership`] knows who leads, [`succession`] sees that somebody does, [`leases`] asks it, and
-//! [`tasks`] are what runs beside.
+//! [`open`] starts it, [`propose`] and [`read`] serve writes and reads on any member,
+//! [`leadership`] tracks the leader, [`fast_failover`] replaces a leader whose process has ended,
+//! [`leases`] forwards lease requests to the leader, and [`tasks`] holds the background tasks.
 
 mod contact;
+mod fast_failover;
 mod leadership;
 mod leases;
 mod open;
 mod propose;
 mod read;
-mod succession;
 mod tasks;
 
+use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
@@ -22,41 +23,53 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::behind::Behind;
-use crate::care::Proposals;
+use crate::auto_traits::Checked;
 use crate::config::Config;
 use crate::data_dir::DataDir;
 use crate::error::Error;
+use crate::maintenance::Proposals;
 use crate::peer::{Forwarder, Links};
 use crate::published::Published;
 use crate::raft::log::LogStore;
 use crate::raft::machine::StateMachine;
 use crate::raft::types::TypeConfig;
-use crate::snapshot::{self, Home, SnapshotFormat, SnapshotReader};
+use crate::snapshot::{self, SnapshotDir, SnapshotFormat, SnapshotReader};
 use crate::wal::{SyncTimes, Wal};
+use crate::write_behind::BackgroundWriter;
 
 pub(crate) use contact::Contact;
 pub use leadership::Leadership;
 
 /// A running member. Share it behind an [`Arc`]; stop it with [`Embedded::shutdown`].
-pub struct Embedded {
+pub struct Embedded(Checked<Member>);
+
+impl Deref for Embedded {
+    type Target = Member;
+
+    fn deref(&self) -> &Member {
+        &self.0
+    }
+}
+
+/// The parts of a running member.
+pub struct Member {
     pub(crate) config: Config,
     pub(crate) published: Arc<Published>,
     pub(crate) raft: Raft<TypeConfig, StateMachine>,
     pub(crate) proposals: Proposals,
-    /// The ways to the other members.
+    /// Connections to the other members.
     pub(crate) links: Arc<Links>,
     forwarder: Forwarder,
     rounds: read::Rounds,
     contact: Arc<Contact>,
     leadership: watch::Sender<Leadership>,
-    /// When this member learnt of the leader that it knows.
+    /// When this member learnt of the current leader.
     led_since: Mutex<Option<Instant>>,
-    /// Whether Raft's clock runs.
+    /// True while Raft's timers run.
     ticking: AtomicBool,
-    /// Whether this member has been seen in its own membership.
+    /// True once this member has been part of the membership.
     belonged: AtomicBool,
-    /// Whether the cluster knows this member's name and addresses.
+    /// True once the cluster knows this member's name and client URLs.
     ready: watch::Sender<bool>,
     /// Held while members are changed: one change at a time.
     pub(crate) changes: tokio::sync::Mutex<()>,
@@ -64,7 +77,7 @@ pub struct Embedded {
     pub(crate) changing: AtomicUsize,
     /// Log index of the last change made here.
     pub(crate) changed: AtomicU64,
-    /// Whether a member that has joined is being promoted.
+    /// True while a joined member is being promoted.
     pub(crate) promoting: AtomicBool,
     failed: watch::Sender<Option<String>>,
     stop: CancellationToken,
@@ -72,16 +85,16 @@ pub struct Embedded {
     pub(crate) log: LogStore,
     /// `None` for a member in memory.
     pub(crate) disk: Option<OnDisk>,
-    this: Weak<Self>,
+    this: Weak<Embedded>,
 }
 
-/// What a member with files holds.
+/// The files of a member with a data directory.
 pub(crate) struct OnDisk {
     pub(crate) dir: DataDir,
-    pub(crate) snapshots: Home,
+    pub(crate) snapshots: SnapshotDir,
     pub(crate) wal: Wal,
-    /// The write-behind home, unless this disk does not take one.
-    pub(crate) behind: OnceLock<Behind>,
+    /// The writer of the write-behind database; unset if the database cannot be opened.
+    pub(crate) write_behind: OnceLock<BackgroundWriter>,
 }
 
 impl std::fmt::Debug for Embedded {
@@ -111,10 +124,11 @@ impl Embedded {
         snapshot::stream(format, meta, state).await.map_err(failed)
     }
 
-    /// Stops in order: no new requests, leadership to another, Raft, watches. Safe to call again.
+    /// Shuts down in order: refuses new requests, hands leadership over, stops Raft, ends watches.
+    /// Can be called again.
     pub async fn shutdown(&self) {
         if !self.stop.is_cancelled() {
-            self.hand_over().await;
+            self.transfer_leadership().await;
         }
         self.stop.cancel();
         self.tasks.wait().await;
@@ -124,14 +138,15 @@ impl Embedded {
         self.published.hub.close();
         if let Some(disk) = &self.disk {
             disk.wal.stop().await;
-            if let Some(behind) = disk.behind.get() {
-                behind.stop().await;
+            if let Some(write_behind) = disk.write_behind.get() {
+                write_behind.stop().await;
             }
             disk.dir.release();
         }
     }
 
-    /// Ends the member as a crash would, but for its threads: nothing is handed over or finished.
+    /// Stops the member as a crash would: nothing is handed over or finished. Only its threads are
+    /// ended properly.
     #[cfg(test)]
     pub(crate) async fn crash(&self) {
         self.stop.cancel();
@@ -140,8 +155,8 @@ impl Embedded {
         self.published.hub.close();
         if let Some(disk) = &self.disk {
             disk.wal.stop().await;
-            if let Some(behind) = disk.behind.get() {
-                behind.stop().await;
+            if let Some(write_behind) = disk.write_behind.get() {
+                write_behind.stop().await;
             }
             disk.dir.release();
         }
@@ -151,11 +166,11 @@ impl Embedded {
     #[cfg(test)]
     pub(crate) fn disk_bytes(&self) -> Option<u64> {
         let disk = self.disk.as_ref()?;
-        let behind = disk.behind.get().map_or(0, Behind::bytes);
-        Some(disk.wal.bytes() + disk.snapshots.bytes() + behind)
+        let write_behind = disk.write_behind.get().map_or(0, BackgroundWriter::bytes);
+        Some(disk.wal.bytes() + disk.snapshots.bytes() + write_behind)
     }
 
-    /// How long syncs of the log took, `None` for a member in memory.
+    /// Histogram of log sync times, `None` for a member in memory.
     pub(crate) fn sync_times(&self) -> Option<SyncTimes> {
         self.disk.as_ref().map(|disk| disk.wal.sync_times())
     }
@@ -187,19 +202,19 @@ impl Embedded {
         self.stop.clone()
     }
 
-    /// Notes who is heard from.
+    /// Times of the last contact with the leader.
     pub(crate) fn contact(&self) -> Arc<Contact> {
         Arc::clone(&self.contact)
     }
 
-    /// Where snapshots are kept, `None` for a member in memory.
+    /// The snapshot directory, `None` for a member in memory.
     pub(crate) fn snapshot_dir(&self) -> Option<std::path::PathBuf> {
         self.disk.as_ref().map(|disk| disk.dir.snapshots())
     }
 }
 
 impl Drop for Embedded {
-    /// A member that was not shut down leaves as if it had crashed: its tasks end, its files stay.
+    /// A member that was not shut down ends as if it had crashed: its tasks end, its files stay.
     fn drop(&mut self) {
         self.stop.cancel();
         self.published.hub.close();

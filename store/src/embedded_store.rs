@@ -1,20 +1,20 @@
-//! The [`Store`] face of the embedded member.
+//! The [`Store`] trait for the embedded member.
 
 use async_trait::async_trait;
 
 use crate::command::Command;
 use crate::embedded::Embedded;
 use crate::error::Error;
-use crate::face::{Store, Watcher};
 use crate::lease::min_ttl;
 use crate::mvcc::{check_delete, check_put, check_txn, is_read_only, read_only_txn, read_range};
 use crate::reply::Reply;
+use crate::store::{Store, Watcher};
 use crate::types::*;
 
 /// The etcd version whose behaviour is served. kube-apiserver asks for progress from 3.6 on.
 pub const ETCD_VERSION: &str = "3.6.0";
 
-/// Takes the one kind of reply that a command can have.
+/// Unwraps the kind of reply that a command has.
 macro_rules! reply {
     ($reply:expr, $kind:path) => {
         match $reply {
@@ -29,7 +29,7 @@ impl Embedded {
         self.published.header(self.published.state.load().revision)
     }
 
-    /// A lease id that no one else is likely to pick; positive, as etcd's are.
+    /// A random lease id; positive, as etcd's are.
     fn choose_lease_id() -> i64 {
         (rand::random::<u64>() >> 1).max(1) as i64
     }
@@ -50,7 +50,11 @@ impl Store for Embedded {
     async fn txn(&self, txn: Txn) -> Result<TxnResponse, Error> {
         check_txn(&txn, self.config.max_txn_ops)?;
         if is_read_only(&txn) {
-            self.linearize().await?;
+            if txn.is_serializable() {
+                self.check_running()?;
+            } else {
+                self.linearize().await?;
+            }
             let state = self.published.state.load_full();
             return read_only_txn(&state, self.published.header(state.revision), &txn);
         }
@@ -116,7 +120,8 @@ impl Store for Embedded {
 
     async fn leases(&self) -> Result<Vec<i64>, Error> {
         self.linearize().await?;
-        Ok(self.published.state.load().leases().map(|(id, _)| id).collect())
+        let leases = self.published.state.load().leases().map(|(id, _)| id).collect();
+        Ok(self.published.lessor.by_expiry(leases))
     }
 
     async fn members(&self) -> Result<Vec<Member>, Error> {

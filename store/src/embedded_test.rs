@@ -1,4 +1,4 @@
-//! The embedded member as a whole.
+//! Tests of the embedded member as a whole.
 
 use std::sync::Arc;
 
@@ -64,7 +64,7 @@ async fn progress_follows_the_events_before_it() {
 }
 
 #[tokio::test]
-async fn a_stopped_store_says_so() {
+async fn a_stopped_store_returns_its_error() {
     let store = in_memory().await;
     let request = WatchRequest { range: KeyRange::prefix(""), start_revision: 0 };
     let mut watcher = store.watch(request.clone()).await.expect("a watch is accepted");

@@ -1,12 +1,12 @@
-//! What a store operation may refuse, in etcd's words.
+//! Errors of store operations, with etcd's texts.
 //!
-//! Clients match these texts to the letter, so they are written once, here. The gRPC services map
-//! each to its status code.
+//! Clients match these texts exactly, so they are written once, here. The gRPC services map each
+//! error to its status code.
 
 use crate::auth::Refusal;
 use crate::membership;
 
-/// A refused or failed store operation.
+/// A failed store operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("etcdserver: mvcc: required revision has been compacted")]
@@ -27,7 +27,7 @@ pub enum Error {
     TooManyOps,
     #[error("etcdserver: request is too large")]
     RequestTooLarge,
-    /// More requests wait for the disk than are kept waiting.
+    /// The queue of writes is full.
     #[error("etcdserver: too many requests")]
     TooManyRequests,
     #[error("etcdserver: requested lease not found")]
@@ -40,7 +40,7 @@ pub enum Error {
     NoSpace,
     #[error("etcdserver: corrupt cluster")]
     Corrupt,
-    /// Refused for the sake of users and roles.
+    /// An error of authentication or authorization.
     #[error(transparent)]
     Auth(#[from] Refusal),
     #[error("etcdserver: no leader")]
@@ -49,18 +49,18 @@ pub enum Error {
     LeaderChanged,
     #[error("etcdserver: request timed out")]
     TimedOut,
-    /// As it timed out, the leader had changed.
+    /// Timed out while the leader changed.
     #[error("etcdserver: request timed out, possibly due to previous leader failure")]
     TimedOutLeaderFailed,
-    /// Refused for the sake of the cluster's members.
+    /// An error of a membership change.
     #[error(transparent)]
     Membership(#[from] membership::Refusal),
     #[error("etcdserver: server stopped")]
     Stopped,
-    /// The member's disk or Raft core failed; it accepts nothing more.
+    /// The member's disk or Raft core failed; it accepts no more requests.
     #[error("store failed: {reason}")]
     Fatal { reason: String },
-    /// A remote endpoint answered with something that is none of the above.
+    /// Any other error of a remote endpoint.
     #[error("{message}")]
     Remote { code: i32, message: String },
 }

@@ -1,13 +1,12 @@
-//! Everything that reads what it did not write, for fuzzers: one function for each kind of input,
-//! which takes any bytes, and panics if what it checks does not hold. Not in the product.
+//! Fuzz targets: one function for each kind of untrusted input. It takes any bytes and panics if a
+//! check fails. Not in the product.
 //!
-//! Each reads as the product does, and asserts what can be said whatever the input is: it ends, it
-//! does not panic, and what was read is written so that the same is read again. Where checksums
-//! would keep all but whole input from getting anywhere, a second target puts the right ones around
-//! the bytes.
+//! Each target uses the product's own parser and asserts that it ends, does not panic, and that
+//! parsed data survives a round trip. Where checksums would stop nearly all input early, a second
+//! target adds valid checksums to the bytes.
 //!
 //! The same functions run in two places: under cargo-fuzz (`fuzz/`), and as property tests with
-//! mutated examples in `hostile_test`, where memory is counted too.
+//! mutated examples in `fuzz_targets_test`, where memory is counted too.
 
 use crate::{peer, server, snapshot, wal};
 
@@ -15,59 +14,67 @@ use crate::{peer, server, snapshot, wal};
 pub struct Target {
     pub name: &'static str,
     pub run: fn(&[u8]),
-    /// Examples that are well formed, to begin from.
+    /// Well-formed examples as the seed corpus.
     pub examples: fn() -> Vec<Vec<u8>>,
 }
 
-/// All of them. `fuzz/fuzz_targets` has a file for each.
+/// All targets. `fuzz/fuzz_targets` has a file for each.
 pub const TARGETS: &[Target] = &[
-    Target { name: "wal_segment", run: wal::hostile::segment, examples: wal::hostile::segments },
-    Target { name: "wal_records", run: wal::hostile::records, examples: wal::hostile::bodies },
+    Target {
+        name: "wal_segment",
+        run: wal::fuzz_targets::segment,
+        examples: wal::fuzz_targets::segments,
+    },
+    Target {
+        name: "wal_records",
+        run: wal::fuzz_targets::records,
+        examples: wal::fuzz_targets::bodies,
+    },
     Target {
         name: "snapshot_file",
-        run: snapshot::hostile::own,
-        examples: snapshot::hostile::files,
+        run: snapshot::fuzz_targets::own,
+        examples: snapshot::fuzz_targets::files,
     },
     Target {
         name: "snapshot_items",
-        run: snapshot::hostile::items,
-        examples: snapshot::hostile::frames,
+        run: snapshot::fuzz_targets::items,
+        examples: snapshot::fuzz_targets::frames,
     },
     Target {
         name: "bbolt_import",
-        run: snapshot::hostile::bolt,
-        examples: snapshot::hostile::databases,
+        run: snapshot::fuzz_targets::bolt,
+        examples: snapshot::fuzz_targets::databases,
     },
     Target {
         name: "grpc_messages",
-        run: server::hostile::messages,
-        examples: server::hostile::examples,
+        run: server::fuzz_targets::messages,
+        examples: server::fuzz_targets::examples,
     },
     Target {
         name: "grpc_frames",
-        run: server::hostile::frames,
-        examples: server::hostile::example_frames,
+        run: server::fuzz_targets::frames,
+        examples: server::fuzz_targets::example_frames,
     },
     Target {
         name: "log_commands",
-        run: server::hostile::commands,
-        examples: server::hostile::example_commands,
+        run: server::fuzz_targets::commands,
+        examples: server::fuzz_targets::example_commands,
     },
     Target {
         name: "peer_messages",
-        run: peer::hostile::messages,
-        examples: peer::hostile::examples,
+        run: peer::fuzz_targets::messages,
+        examples: peer::fuzz_targets::examples,
     },
-    Target { name: "peer_snapshot", run: peer::hostile::snapshot, examples: peer_snapshots },
+    Target { name: "peer_snapshot", run: peer::fuzz_targets::snapshot, examples: peer_snapshots },
     Target {
         name: "json_gateway",
-        run: server::hostile::gateway::bodies,
-        examples: server::hostile::gateway::examples,
+        run: server::fuzz_targets::gateway::bodies,
+        examples: server::fuzz_targets::gateway::examples,
     },
 ];
 
 fn peer_snapshots() -> Vec<Vec<u8>> {
-    peer::hostile::example_snapshots(snapshot::hostile::files())
+    peer::fuzz_targets::example_snapshots(snapshot::fuzz_targets::files())
 }
 
 /// Runs the target `name`.

@@ -1,13 +1,12 @@
-//! A Raft-replicated MVCC key-value store that speaks etcd v3. Knows no Kubernetes kind.
+//! A Raft-replicated MVCC key-value store with etcd's v3 API. Knows no Kubernetes kind.
 
 #[macro_use]
-mod planted;
+mod failpoint;
 
 mod alarm;
 pub mod auth;
-mod behind;
+mod auto_traits;
 mod bolt;
-pub mod care;
 mod clock;
 mod command;
 mod config;
@@ -17,15 +16,17 @@ mod disk;
 mod embedded;
 mod embedded_store;
 mod error;
-mod face;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
+mod histogram;
 mod lease;
+pub mod maintenance;
 pub mod membership;
 mod meters;
 mod mvcc;
 mod open_error;
 mod peer;
+mod prefixed;
 mod published;
 mod raft;
 pub mod remote;
@@ -35,22 +36,26 @@ pub mod server;
 pub mod simulation;
 pub mod snapshot;
 mod start;
+mod store;
 mod types;
 mod wal;
 mod watch;
 mod work;
+mod write_behind;
 
 pub use alarm::{Alarm, AlarmKind, Alarms};
-pub use care::KvHash;
 pub use clock::{Clock, Instant, TokioClock};
 pub use config::*;
+pub use data_dir::lock_exclusively;
 pub use disk::{Disk, DiskFile, OsDisk};
 pub use embedded::{Embedded, Leadership};
 pub use embedded_store::ETCD_VERSION;
 pub use error::Error;
-pub use face::{Store, WATCH_CHANNEL_CAPACITY, Watcher};
+pub use maintenance::KvHash;
 pub use open_error::OpenError;
+pub use prefixed::Prefixed;
 pub use remote::Remote;
+pub use store::{Store, WATCH_CHANNEL_CAPACITY, WatchItems, Watcher};
 pub use types::*;
 pub use wal::{WalError, WalProbe};
 pub use watch::Progress;
@@ -60,7 +65,9 @@ mod crash_test;
 #[cfg(test)]
 mod embedded_test;
 #[cfg(test)]
-mod hostile_test;
+mod format_test;
+#[cfg(test)]
+mod fuzz_targets_test;
 #[cfg(test)]
 mod restart_test;
 #[cfg(test)]

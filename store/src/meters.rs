@@ -1,13 +1,14 @@
-//! Counts of what this member did since its start, for `/metrics`.
+//! Counters since the start of this member, for `/metrics`.
 //!
-//! Each is one addition where the thing happens; nobody waits, nothing is written to disk.
+//! Each count is one atomic addition: no locks, no disk.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::mvcc::Changes;
 use crate::types::EventType;
 
-/// The counts. What is counted at apply, every member counts; the rest is this member's own.
+/// The counters. Those of applied changes are equal on all members; the others are this member's
+/// own.
 #[derive(Debug, Default)]
 pub struct Meters {
     pub puts: AtomicU64,
@@ -16,15 +17,15 @@ pub struct Meters {
     pub deletes: AtomicU64,
     /// Revisions made: transactions that changed something.
     pub txns: AtomicU64,
-    /// Ranges that clients asked this member for.
+    /// Range requests of this member's clients.
     pub ranges: AtomicU64,
     pub leases_granted: AtomicU64,
     pub leases_revoked: AtomicU64,
     /// Leases that ran out while this member led.
     pub leases_expired: AtomicU64,
-    /// Renewals that clients asked this member for.
+    /// Lease renewals of this member's clients.
     pub leases_renewed: AtomicU64,
-    /// Times that another leader was seen.
+    /// Observed changes of the leader.
     pub leader_changes: AtomicU64,
     /// Events handed to watchers.
     pub events: AtomicU64,
@@ -32,13 +33,13 @@ pub struct Meters {
     pub watch_streams: AtomicU64,
 }
 
-/// One more.
+/// Increments a counter.
 pub fn count(counter: &AtomicU64) {
     counter.fetch_add(1, Ordering::Relaxed);
 }
 
 impl Meters {
-    /// A revision was applied.
+    /// Counts an applied revision.
     pub fn changed(&self, changes: &Changes) {
         let (mut puts, mut bytes, mut deletes) = (0, 0, 0);
         for event in changes.events.iter() {

@@ -1,4 +1,4 @@
-//! Why a store did not open.
+//! Errors of opening a store.
 
 use std::io;
 use std::path::PathBuf;
@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use crate::snapshot::SnapshotError;
 use crate::wal::WalError;
 
-/// What to do about a member whose files are damaged.
+/// Advice for a member with damaged files.
 pub(crate) const WAY_OUT: &str = "restore the data directory from a snapshot, or, where other \
     members have the data, remove this one from the cluster and add it anew with an empty directory";
 
-/// Each tells what is wrong with which file, and what to do.
+/// Each error names the file, the problem and the way out.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     #[error(
@@ -65,7 +65,7 @@ pub enum OpenError {
         dir = .dir.display()
     )]
     MissingSnapshot { dir: PathBuf, purged: u64 },
-    /// What is configured of the cluster contradicts itself, or the cluster that runs.
+    /// The cluster configuration is contradictory, or does not match the running cluster.
     #[error("{reason}")]
     Cluster { reason: String },
     #[error("store did not start: {reason}")]

@@ -1,4 +1,4 @@
-//! What the state machine shows to everyone else.
+//! The published state: what the state machine shares with the rest of the member.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -7,60 +7,61 @@ use arc_swap::ArcSwap;
 use tokio::sync::{Notify, watch};
 
 use crate::auth::Tokens;
-use crate::behind::{Mailbox, View};
-use crate::care::Space;
-use crate::lease::Keeper;
+use crate::lease::Lessor;
+use crate::maintenance::Space;
 use crate::meters::Meters;
 use crate::mvcc::{Identity, State};
 use crate::raft::types::{LogId, StoredMembership, term_of};
 use crate::raft::waiters::Waiters;
 use crate::types::*;
 use crate::watch::Hub;
+use crate::write_behind::{Mailbox, View};
 
-/// The latest applied state with what belongs to it. Written by the state machine alone, read by
-/// anyone without waiting.
+/// The latest applied state and related data. Written only by the state machine, read without
+/// locks.
 #[derive(Debug)]
 pub struct Published {
     pub identity: Identity,
     pub state: Arc<ArcSwap<State>>,
     pub membership: ArcSwap<StoredMembership>,
     pub hub: Arc<Hub>,
-    pub keeper: Arc<Keeper>,
+    pub lessor: Arc<Lessor>,
     pub meters: Meters,
-    /// The simple tokens that this member knows.
+    /// Simple authentication tokens of this member.
     pub tokens: Tokens,
-    /// Where the write-behind home looks, if there is one.
+    /// Mailbox of the write-behind thread, if there is one.
     pub mailbox: OnceLock<Arc<Mailbox>>,
-    /// Told when the state machine wants a snapshot taken.
+    /// Notified when a snapshot is due.
     pub snapshot_due: Notify,
-    /// How much the store takes.
+    /// Space accounting.
     pub space: Space,
     /// Proposals that this member forwarded and answers once it has applied them.
     pub waiters: Waiters,
-    /// Whether this member is the only one and leads: then what is published holds all that was
-    /// ever acknowledged. Cleared before a change that adds a member is proposed.
+    /// True if this member is the only one and leads: then the published state contains every
+    /// acknowledged write. Cleared before a change that adds a member is proposed.
     pub alone: AtomicBool,
-    /// Whether this member leads, as far as it knows.
+    /// True if this member leads, as far as it knows.
     pub leads: AtomicBool,
-    /// The greatest term that is known.
+    /// The greatest known term.
     term: AtomicU64,
-    /// The term of the last applied entry. Told after the waiters of earlier entries are answered.
+    /// The term of the last applied entry. Updated after the waiters of earlier entries are
+    /// answered.
     applied_term: watch::Sender<u64>,
     applied_index: AtomicU64,
     applied_moved: Notify,
-    /// How many wait for `applied_moved`, so that nobody is told where nobody waits.
+    /// Number of waiters for `applied_moved`; 0 skips the notification.
     applied_waiters: AtomicUsize,
 }
 
 impl Published {
-    pub fn new(identity: Identity, keeper: Arc<Keeper>, tokens: Tokens) -> Self {
+    pub fn new(identity: Identity, lessor: Arc<Lessor>, tokens: Tokens) -> Self {
         let state = Arc::new(ArcSwap::from_pointee(State::default()));
         Self {
             identity,
             hub: Hub::new(Arc::clone(&state)),
             state,
             membership: ArcSwap::default(),
-            keeper,
+            lessor,
             meters: Meters::default(),
             tokens,
             mailbox: OnceLock::new(),
@@ -94,8 +95,8 @@ impl Published {
         }
     }
 
-    /// Tells that entries of `term` have been applied, and that the waiters of all entries before
-    /// them are answered.
+    /// Records that entries of `term` have been applied, and that the waiters of all earlier
+    /// entries are answered.
     pub fn applied_in(&self, term: u64) {
         if *self.applied_term.borrow() >= term {
             return;
@@ -118,7 +119,7 @@ impl Published {
             return;
         }
         self.applied_waiters.fetch_add(1, Ordering::SeqCst);
-        let _leaves = Leaves(&self.applied_waiters);
+        let _leaves = WaiterGuard(&self.applied_waiters);
         loop {
             let mut moved = std::pin::pin!(self.applied_moved.notified());
             moved.as_mut().enable();
@@ -129,12 +130,12 @@ impl Published {
         }
     }
 
-    /// The term is at least this.
+    /// Raises the known term.
     pub fn note_term(&self, term: u64) {
         self.term.fetch_max(term, Ordering::Relaxed);
     }
 
-    /// A header for an answer from `revision`.
+    /// A response header for `revision`.
     pub fn header(&self, revision: i64) -> Header {
         self.identity.header(revision, self.term.load(Ordering::Relaxed))
     }
@@ -144,10 +145,10 @@ impl Published {
     }
 }
 
-/// One waiter less when dropped.
-struct Leaves<'a>(&'a AtomicUsize);
+/// Guard of a registered waiter.
+struct WaiterGuard<'a>(&'a AtomicUsize);
 
-impl Drop for Leaves<'_> {
+impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::SeqCst);
     }

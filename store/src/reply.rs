@@ -1,8 +1,8 @@
-//! What applying a command answers to its proposer.
+//! Replies of the state machine to the proposer of a command.
 
 use crate::types::*;
 
-/// The answer of an applied command.
+/// The reply to an applied command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
     Put(PutResponse),

@@ -1,4 +1,4 @@
-//! What a member with files keeps over restarts, and what it refuses to open.
+//! Tests of restarts: data that a member keeps, and directories that it refuses.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ async fn all_at(store: &Embedded, revision: i64) -> Result<Vec<KeyValue>, Error>
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_member_on_disk_conforms() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     for (at, case) in conformance::cases().into_iter().enumerate() {
         eprintln!("case {}", case.name);
         let store = open(&dir.path().join(at.to_string())).await;
@@ -47,7 +47,7 @@ async fn the_member_on_disk_conforms() {
 
 #[tokio::test]
 async fn everything_is_there_after_a_restart() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let store = open(dir.path()).await;
     store.lease_grant(7, 100).await.expect("a lease is granted");
     let leased = PutRequest { key: "leased".into(), lease: 7, ..PutRequest::default() };
@@ -84,7 +84,7 @@ async fn everything_is_there_after_a_restart() {
 
 #[tokio::test]
 async fn a_directory_in_use_is_refused_with_its_pid() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let store = open(dir.path()).await;
     let error = Embedded::open(config(dir.path())).await.expect_err("the directory is locked");
     assert!(
@@ -96,7 +96,7 @@ async fn a_directory_in_use_is_refused_with_its_pid() {
 
 #[tokio::test]
 async fn a_foreign_directory_is_refused() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let path = dir.path().join("store");
     std::fs::create_dir(&path).expect("the directory is created");
     let stranger = path.join("family-photos.tar");
@@ -108,7 +108,7 @@ async fn a_foreign_directory_is_refused() {
 
 #[tokio::test]
 async fn an_unknown_format_is_refused() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     open(dir.path()).await.shutdown().await;
     let member = dir.path().join("store/member.json");
     std::fs::write(&member, r#"{"format":99}"#).expect("the file is written");

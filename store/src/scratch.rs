@@ -1,8 +1,8 @@
-//! Directories for tests that write the same small files many thousand times.
+//! In-memory temporary directories, for tests that would otherwise wait for the disk.
 
 use std::path::Path;
 
-/// A temporary directory, in memory where that can be: what is damaged in it needs no disk.
+/// A temporary directory, in memory if possible.
 pub(crate) fn in_memory() -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");
     let made = match memory.is_dir() {

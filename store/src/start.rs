@@ -1,8 +1,7 @@
-//! What a member on disk starts from: the newer of its write-behind home and its snapshot.
+//! Initial state of a member on disk: the newer of its write-behind database and its snapshot.
 
 use std::sync::Arc;
 
-use crate::behind::{self, Behind, Home, Mailbox};
 use crate::config::WriteBehind;
 use crate::embedded::OnDisk;
 use crate::open_error::OpenError;
@@ -12,12 +11,13 @@ use crate::raft::machine::Start;
 use crate::raft::types::log_id;
 use crate::snapshot::{Meta, SnapshotError, check, load};
 use crate::work;
+use crate::write_behind::{self, BackgroundWriter, Database, Mailbox};
 
-/// Reads what the member starts from (`None`: nothing yet), and starts writing behind.
+/// Reads the initial state (`None`: there is none yet), and starts the write-behind thread.
 ///
-/// The log decides: it must continue whatever is started from. A home that it does not continue is
-/// in doubt and not used; a snapshot that it does not continue is an error. So is a damaged
-/// snapshot, used or not: without it the log is not enough, and a home may be lost any time.
+/// The log must continue from the initial state. A database that does not fit the log is not used;
+/// a snapshot that does not fit is an error. So is a damaged snapshot, used or not: without it the
+/// log is incomplete, and the database is disposable.
 pub(crate) fn prepare(
     disk: &OnDisk,
     log: &LogStore,
@@ -37,13 +37,13 @@ pub(crate) fn prepare(
         return Err(OpenError::MissingSnapshot { dir: disk.dir.wal(), purged });
     }
     let first = reaches.map_or(0, |(_, index)| index + 1);
-    let (home, held) = if log.entries_from(first) < tuning.read_from_entries {
+    let (database, held) = if log.entries_from(first) < tuning.read_from_entries {
         (Some(unopened(log, reaches, tuning)), None)
     } else {
-        let (engine, held) = behind::open(&disk.dir.sled(), disk.dir.identity);
+        let (engine, held) = write_behind::open(&disk.dir.sled(), disk.dir.identity);
         let held = held.filter(|held| continues(log, reaches, &held.meta));
         let state = held.as_ref().map(|held| (held.meta.clone(), held.state.clone()));
-        (engine.map(|engine| Home::Open(engine, held.map(Box::new))), state)
+        (engine.map(|engine| Database::Open(engine, held.map(Box::new))), state)
     };
     let newer = held.filter(|(meta, _)| meta.last_log > reaches);
     let snapshot = newest.as_ref().map(|(path, meta)| (meta.raft_meta(), path.clone()));
@@ -61,39 +61,39 @@ pub(crate) fn prepare(
         }
         (None, None) => None,
     };
-    if let Some(home) = home
+    if let Some(database) = database
         && !work::is_in_line()
     {
-        start_behind(disk, published, home);
+        start_write_behind(disk, published, database);
     }
     Ok(start)
 }
 
-/// A home that is not needed for the start: the thread opens it later.
-fn unopened(log: &LogStore, snapshot: Option<(u64, u64)>, tuning: WriteBehind) -> Home {
+/// A database that the start does not need: the thread opens it later.
+fn unopened(log: &LogStore, snapshot: Option<(u64, u64)>, tuning: WriteBehind) -> Database {
     let log = log.clone();
-    Home::Unopened(Box::new(move |meta| continues(&log, snapshot, meta)), tuning.open_delay)
+    Database::Unopened(Box::new(move |meta| continues(&log, snapshot, meta)), tuning.open_delay)
 }
 
-/// Whether the home holds a state that this log went through.
-fn continues(log: &LogStore, snapshot: Option<(u64, u64)>, home: &Meta) -> bool {
-    let Some((term, index)) = home.last_log else { return false };
+/// True if the database holds a state from the history of this log.
+fn continues(log: &LogStore, snapshot: Option<(u64, u64)>, database: &Meta) -> bool {
+    let Some((term, index)) = database.last_log else { return false };
     let continues = log.may_have_held(&log_id(term, index))
         || snapshot.is_some_and(|reaches| (term, index) <= reaches);
     if !continues {
-        tracing::warn!(term, index, "state on disk is ahead of the log and is written anew");
+        tracing::warn!(term, index, "state on disk is ahead of the log and is rewritten");
     }
     continues
 }
 
-fn start_behind(disk: &OnDisk, published: &Published, home: Home) {
+fn start_write_behind(disk: &OnDisk, published: &Published, database: Database) {
     let mailbox = Arc::new(Mailbox::default());
     let identity = disk.dir.identity;
-    match Behind::start(disk.dir.sled(), identity, home, Arc::clone(&mailbox)) {
-        Ok(behind) => {
-            // Set once: a member starts once.
+    match BackgroundWriter::start(disk.dir.sled(), identity, database, Arc::clone(&mailbox)) {
+        Ok(write_behind) => {
+            // Set only once: a member starts once.
             let _ = published.mailbox.set(mailbox);
-            let _ = disk.behind.set(behind);
+            let _ = disk.write_behind.set(write_behind);
         }
         Err(error) => tracing::warn!(%error, "applied state is not kept on disk"),
     }

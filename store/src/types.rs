@@ -1,13 +1,13 @@
-//! The vocabulary of the store: etcd's messages as plain Rust types.
+//! Requests, responses and events of the store: etcd's messages as plain Rust types.
 //!
-//! Keys and values are [`Bytes`]: reference-counted and handed out without copying. Names and
-//! meanings are etcd v3's; where a field is absent here the upstream default applies.
+//! Keys and values are [`Bytes`], shared without copying. Names and meanings are etcd v3's; a field
+//! that is missing here has its upstream default.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-/// A key with its latest (or requested) value and etcd's bookkeeping.
+/// A key-value pair with etcd's metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyValue {
     pub key: Bytes,
@@ -22,8 +22,8 @@ pub struct KeyValue {
     pub lease: i64,
 }
 
-/// `[key, range_end)` with etcd's conventions: an empty `end` is the single key, an `end` of one
-/// zero byte is "every key from `key` on".
+/// `[key, end)` with etcd's conventions: an empty `end` means the single key, an `end` of one zero
+/// byte means every key from `key` on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct KeyRange {
     pub key: Bytes,
@@ -52,12 +52,12 @@ impl KeyRange {
         Self { key, end: Bytes::from_static(b"\0") }
     }
 
-    /// Whether this names exactly one key.
+    /// True if this is a single key.
     pub fn is_single(&self) -> bool {
         self.end.is_empty()
     }
 
-    /// Whether `key` lies in the range.
+    /// True if `key` is in the range.
     pub fn contains(&self, key: &[u8]) -> bool {
         if self.end.is_empty() {
             return key == self.key;
@@ -108,9 +108,9 @@ pub struct RangeRequest {
 pub struct RangeResponse {
     pub header: Header,
     pub kvs: Vec<KeyValue>,
-    /// Whether the limit cut the answer.
+    /// True if there are more keys than `limit`.
     pub more: bool,
-    /// Number of keys in the range, whatever the limit and filters.
+    /// Number of keys in the range, regardless of limit and filters.
     pub count: i64,
 }
 
@@ -185,12 +185,22 @@ pub enum ResponseOp {
     Txn(TxnResponse),
 }
 
-/// If every compare holds then `success` else `failure`, atomically and at one revision.
+/// Runs `success` if every compare holds, else `failure`, atomically and at one revision.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Txn {
     pub compare: Vec<Compare>,
     pub success: Vec<RequestOp>,
     pub failure: Vec<RequestOp>,
+}
+
+impl Txn {
+    /// True if it consists of serializable ranges alone, which are served without a quorum, as in
+    /// etcd. (There, a transaction without any operation counts as well, and compares stale keys.)
+    pub fn is_serializable(&self) -> bool {
+        let mut ops = self.success.iter().chain(&self.failure).peekable();
+        ops.peek().is_some()
+            && ops.all(|op| matches!(op, RequestOp::Range(range) if range.serializable))
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -200,7 +210,7 @@ pub struct TxnResponse {
     pub responses: Vec<ResponseOp>,
 }
 
-/// What every answer carries: who answered, and at which revision the store was.
+/// The header of every response: the member that answered, and the store's revision.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Header {
     pub cluster_id: u64,
@@ -221,8 +231,8 @@ pub enum EventType {
 pub struct Event {
     pub event_type: EventType,
     pub kv: Arc<KeyValue>,
-    /// The value before the change; absent for a creation, or when that revision is compacted.
-    /// Always filled by the embedded store; a server drops it unless the client asked.
+    /// The previous value; `None` for a new key, or if that revision is compacted. The embedded
+    /// store always sets it; a server drops it unless the client asked.
     pub prev_kv: Option<Arc<KeyValue>>,
 }
 
@@ -233,14 +243,14 @@ pub struct WatchRequest {
     pub start_revision: i64,
 }
 
-/// What a watcher receives, in revision order. A revision is never split over two items.
+/// An item of a watch, in revision order. A revision is never split over two items.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WatchItem {
     /// All of one revision's changes inside the watched range, in transaction order.
     Events { revision: i64, events: Arc<[Event]> },
     /// Everything up to and including `revision` has been delivered.
     Progress { revision: i64 },
-    /// The start revision is older than the compaction; the watch is over.
+    /// The start revision is compacted; the watch has ended.
     Compacted { compact_revision: i64 },
 }
 
@@ -272,11 +282,11 @@ pub struct Member {
     pub is_learner: bool,
 }
 
-/// What `Maintenance.Status` tells.
+/// The status of a member, as in `Maintenance.Status`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
     pub header: Header,
-    /// The etcd version whose behaviour is served, e.g. `3.6.0`.
+    /// The compatible etcd version, e.g. `3.6.0`.
     pub version: String,
     /// Bytes on disk (or in memory, for a store without files).
     pub db_size: i64,

@@ -1,21 +1,20 @@
-//! Work that would hold up a runtime's thread: done on threads of its own or, in a simulation, in
-//! line.
+//! Blocking work: runs on separate threads or, in simulation and tests, in line.
 //!
-//! A simulated cluster lives in one thread, and the same seed must do the same. There, work is done
-//! where it is asked for, after a pause that stands for the time it takes.
+//! A simulated cluster runs in one thread and must be deterministic. There, blocking work runs in
+//! the calling task, after a pause that stands for its duration.
 
 use std::io;
-#[cfg(feature = "simulation")]
+#[cfg(any(test, feature = "simulation"))]
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
-/// Runs `work` where it may block.
+/// Runs blocking `work`.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
-    #[cfg(feature = "simulation")]
+    #[cfg(any(test, feature = "simulation"))]
     if let Some(takes) = in_line::pause() {
         tokio::time::sleep(takes).await;
         return Ok(work());
@@ -23,23 +22,23 @@ pub(crate) async fn blocking<T: Send + 'static>(
     tokio::task::spawn_blocking(work).await.map_err(io::Error::other)
 }
 
-/// As [`blocking`], for work that fails as IO does.
+/// Like [`blocking`], for work that returns an IO error.
 pub(crate) async fn blocking_io<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     blocking(work).await?
 }
 
-/// Takes a piece from whoever makes them. Fails when nobody listens any more.
+/// Consumer of produced pieces. Fails once the receiver is gone.
 pub(crate) type TakePiece<'t> = dyn FnMut(Bytes) -> io::Result<()> + 't;
 
-/// Runs `produce` where it may block, and hands on what it makes, of which up to `queue` pieces
-/// wait for a slow reader. Its error comes as the last piece.
+/// Runs the blocking `produce` and returns its pieces as a stream. Up to `queue` pieces wait for a
+/// slow reader. An error comes as the last piece.
 pub(crate) fn pieces(
     queue: usize,
     produce: impl FnOnce(&mut TakePiece<'_>) -> io::Result<()> + Send + 'static,
 ) -> mpsc::Receiver<io::Result<Bytes>> {
-    #[cfg(feature = "simulation")]
+    #[cfg(any(test, feature = "simulation"))]
     if in_line::pause().is_some() {
         return in_line::pieces(produce);
     }
@@ -48,39 +47,59 @@ pub(crate) fn pieces(
         let gone = |_| io::Error::new(io::ErrorKind::BrokenPipe, "the reader is gone");
         let outcome = produce(&mut |piece| sender.blocking_send(Ok(piece)).map_err(gone));
         if let Err(error) = outcome {
-            // Nobody listens any more if the reader is what failed.
+            // The receiver may be gone.
             let _ = sender.blocking_send(Err(error));
         }
     });
     pieces
 }
 
-/// Whether the work of this thread's members is done in line.
+/// True if blocking work of this thread is done in line.
 pub(crate) fn is_in_line() -> bool {
-    #[cfg(feature = "simulation")]
+    #[cfg(any(test, feature = "simulation"))]
     return in_line::pause().is_some();
-    #[cfg(not(feature = "simulation"))]
+    #[cfg(not(any(test, feature = "simulation")))]
     false
 }
 
-#[cfg(feature = "simulation")]
+#[cfg(any(test, feature = "simulation"))]
 pub(crate) mod in_line {
-    //! A thread whose work is all its own.
+    //! In-line execution of blocking work, for the simulation.
 
     use std::cell::RefCell;
 
     use super::*;
 
-    /// Tells how long a piece of work takes.
+    /// Draws the simulated duration of a piece of work.
     pub type Pace = Box<dyn FnMut() -> Duration>;
 
     thread_local! {
         static PACE: RefCell<Option<Pace>> = const { RefCell::new(None) };
     }
 
-    /// From now on this thread does all work in line, each piece after `pace`.
+    /// Makes this thread run all blocking work in line, each piece after `pace`.
     pub fn begin(pace: Pace) {
         PACE.set(Some(pace));
+    }
+
+    /// Runs all blocking work of this thread in line until dropped, so that a test whose members
+    /// have files can use a paused clock.
+    #[cfg(test)]
+    pub(crate) struct InLine;
+
+    #[cfg(test)]
+    impl InLine {
+        pub fn begin(takes: Duration) -> Self {
+            begin(Box::new(move || takes));
+            Self
+        }
+    }
+
+    #[cfg(test)]
+    impl Drop for InLine {
+        fn drop(&mut self) {
+            PACE.set(None);
+        }
     }
 
     pub(crate) fn pause() -> Option<Duration> {

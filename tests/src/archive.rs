@@ -1,4 +1,4 @@
-//! An image of the test's own, as a file.
+//! Writes container images as OCI archives.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -75,7 +75,7 @@ fn blob_path(bytes: &[u8]) -> String {
     format!("blobs/sha256/{}", hex(bytes))
 }
 
-/// This machine's, as images name it.
+/// This machine's architecture, as named in images.
 fn architecture() -> &'static str {
     match std::env::consts::ARCH {
         "x86_64" => "amd64",

@@ -1,4 +1,4 @@
-//! Running stock clients.
+//! Runs stock clients: kubectl, etcdctl, openssl.
 
 use std::ffi::OsStr;
 use std::io::Write;
@@ -8,9 +8,10 @@ use std::sync::mpsc;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::wait::PATIENCE;
+use crate::tools;
+use crate::wait::TIMEOUT;
 
-/// What a program printed, and whether it succeeded.
+/// Output and exit status of a program.
 #[derive(Clone, Debug)]
 pub struct Answer {
     pub code: Option<i32>,
@@ -56,7 +57,7 @@ impl Answer {
 /// Runs a command with `input` on its standard input.
 ///
 /// # Panics
-/// If it has not ended when patience does.
+/// If it has not ended within [`TIMEOUT`].
 #[track_caller]
 pub fn run(command: &mut Command, input: &str) -> Answer {
     let shown = format!("{command:?}");
@@ -69,13 +70,13 @@ pub fn run(command: &mut Command, input: &str) -> Answer {
     let pid = Pid::from_raw(child.id().try_into().expect("pids are small"));
     let (ended, watched) = mpsc::channel::<()>();
     let watchdog = std::thread::spawn(move || {
-        let hangs = watched.recv_timeout(PATIENCE) == Err(mpsc::RecvTimeoutError::Timeout);
+        let hangs = watched.recv_timeout(TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout);
         if hangs {
             let _ = kill(pid, Signal::SIGKILL);
         }
         hangs
     });
-    // Taken, so that it closes; a program that does not read its input is no failure.
+    // Taken, so that it is closed. A program that does not read its input is no error.
     if let Some(mut stdin) = child.stdin.take() {
         let _ = stdin.write_all(input.as_bytes());
     }
@@ -83,17 +84,13 @@ pub fn run(command: &mut Command, input: &str) -> Answer {
     drop(ended);
     let answer = Answer::of(output);
     let hung = watchdog.join().expect("the watchdog does not panic");
-    assert!(!hung, "{shown} did not end within {PATIENCE:?}: {answer:?}");
+    assert!(!hung, "{shown} did not end within {TIMEOUT:?}: {answer:?}");
     answer
 }
 
-/// A command for a program that must be on PATH.
+/// A command for a program that must be installed.
 fn stock(program: &str) -> Command {
-    let found = std::env::var_os("PATH").is_some_and(|path| {
-        std::env::split_paths(&path).any(|directory| directory.join(program).is_file())
-    });
-    assert!(found, "{program} is not on PATH: run .ci/tools, which installs it");
-    Command::new(program)
+    Command::new(tools::require_tool(program))
 }
 
 /// Stock kubectl, with a cache of its own so that tests do not share discovery.

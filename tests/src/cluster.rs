@@ -1,7 +1,7 @@
-//! A cluster of the test's own: started, asked, killed, removed.
+//! Starts, queries, kills and removes a cluster for a test.
 
 use std::ffi::OsStr;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
@@ -15,11 +15,12 @@ use nix::unistd::{Pid, Uid, chown, geteuid};
 use tempfile::TempDir;
 
 use crate::client::{self, Answer};
-use crate::traces::{tag, traces};
-use crate::wait::PATIENCE;
+use crate::leftovers::{leftovers, tag};
+use crate::user::{NOBODY, as_nobody};
+use crate::wait::TIMEOUT;
 
-/// Between two looks whether a cluster has ended.
-const LOOK: Duration = Duration::from_millis(5);
+/// Polling interval for the end of a cluster.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The binary under test, built by the same cargo run.
 pub fn coracle() -> Command {
@@ -27,45 +28,72 @@ pub fn coracle() -> Command {
     let profile = test.parent().and_then(Path::parent).expect("target/<profile>/deps/<test>");
     let binary = profile.join("coracle");
     assert!(binary.is_file(), "{} is missing: cargo build -p coracle", binary.display());
-    Command::new(binary)
+    let mut command = Command::new(binary);
+    // With it, the kubeconfig would also go to the user behind sudo.
+    command.env_remove("SUDO_UID");
+    command
 }
 
-/// An account without any right.
-const NOBODY: u32 = 65534;
+/// Puts the binary into a directory and returns its path: the target directory may be closed to other users.
+pub fn install(directory: &Path) -> PathBuf {
+    let (built, installed) = (coracle(), directory.join("coracle"));
+    let linked = fs::hard_link(built.get_program(), &installed);
+    linked.or_else(|_| fs::copy(built.get_program(), &installed).map(drop)).expect("readable");
+    installed
+}
 
-/// Makes the account without rights the owner of a directory.
+/// Makes `nobody` the owner of a directory.
 pub fn give_to_nobody(directory: &Path) {
     assert!(geteuid().is_root(), "run as root: it becomes somebody else");
     chown(directory, Some(Uid::from_raw(NOBODY)), None).expect("root may");
 }
 
-/// How to start a cluster. Loopback and free ports, always.
+/// Options of a cluster to start. It listens on free ports, and on loopback unless told otherwise.
 #[derive(Clone, Debug)]
 pub struct Up {
     runtime: &'static str,
+    address: &'static str,
+    /// Path of the binary for `nobody`, who runs the cluster then.
+    rootless: Option<PathBuf>,
     extra: Vec<String>,
 }
 
 impl Up {
-    /// Pods only pretend.
+    fn with(runtime: &'static str) -> Self {
+        Self { runtime, address: "127.0.0.1", rootless: None, extra: Vec::new() }
+    }
+
+    /// Simulated pods.
     pub fn hollow() -> Self {
-        Self { runtime: "hollow", extra: Vec::new() }
+        Self::with("hollow")
     }
 
     /// Real containers.
     pub fn containers() -> Self {
         assert!(geteuid().is_root(), "run as root: real containers need it");
-        Self { runtime: "containers", extra: Vec::new() }
+        Self::with("containers")
     }
 
-    /// Whatever this machine can do.
+    /// Containers if possible, else simulated pods.
     pub fn auto() -> Self {
-        Self { runtime: "auto", extra: Vec::new() }
+        Self::with("auto")
     }
 
     /// No node.
     pub fn bare() -> Self {
-        Self { runtime: "none", extra: Vec::new() }
+        Self::with("none")
+    }
+
+    /// As `nobody`, with a binary in a directory that this user can reach.
+    pub fn as_nobody(mut self, binary: PathBuf) -> Self {
+        self.rootless = Some(binary);
+        self
+    }
+
+    /// Listens on all addresses: for tests in a network of their own.
+    pub fn on_all_addresses(mut self) -> Self {
+        self.address = "0.0.0.0";
+        self
     }
 
     pub fn arg(mut self, argument: impl Into<String>) -> Self {
@@ -75,9 +103,16 @@ impl Up {
 
     /// The command, for a test that wants it to fail.
     pub fn command(&self, data_dir: &Path) -> Command {
-        let mut command = coracle();
+        let mut command = match &self.rootless {
+            None => coracle(),
+            Some(binary) => {
+                let mut command = as_nobody(binary);
+                command.env_clear();
+                command
+            }
+        };
         command
-            .args(["up", "--bind-address", "127.0.0.1", "--runtime", self.runtime])
+            .args(["up", "--bind-address", self.address, "--runtime", self.runtime])
             .args(["--secure-port", "0", "--client-port", "0", "--peer-port", "0"])
             .arg("--data-dir")
             .arg(data_dir)
@@ -85,13 +120,13 @@ impl Up {
         command
     }
 
-    /// The command as a user without rights, who need not reach the binary's own directory.
+    /// The command as `nobody`, who may lack access to the binary's directory.
     pub fn command_as_nobody(&self, data_dir: &Path) -> Command {
         let configured = self.command(data_dir);
         let binary = File::open(configured.get_program()).expect("readable");
         let mut command = Command::new(format!("/proc/self/fd/{}", binary.as_raw_fd()));
         command.args(configured.get_args()).uid(NOBODY).gid(NOBODY);
-        // It closes when the binary runs, so it has to be open until then.
+        // The file must stay open until the binary is executed.
         let keep = move || {
             let _ = &binary;
             Ok(())
@@ -105,6 +140,9 @@ impl Up {
     pub fn start(&self) -> Cluster {
         let directory = tempfile::Builder::new().prefix("coracle-e2e-").tempdir();
         let directory = directory.expect("a temporary directory can be made");
+        if self.rootless.is_some() {
+            give_to_nobody(directory.path());
+        }
         let data_dir = directory.path().join("data");
         self.start_on(data_dir, Some(directory))
     }
@@ -123,14 +161,14 @@ impl Up {
     }
 }
 
-/// A running cluster. Dropping it stops it, and fails the test if something of it stays.
+/// A running cluster. Dropping it stops it, and fails the test if it leaves anything behind.
 pub struct Cluster {
     up: Up,
     pub data_dir: PathBuf,
     directory: Option<TempDir>,
     cache: TempDir,
     process: Option<(Child, Arc<Mutex<String>>)>,
-    /// The line that said it is ready.
+    /// The line `ready in …`.
     pub ready: Option<String>,
 }
 
@@ -168,7 +206,7 @@ impl Cluster {
         self.data_dir.join("admin.kubeconfig")
     }
 
-    /// What it has logged so far.
+    /// The log so far.
     pub fn log(&self) -> String {
         let (_, log) = self.process.as_ref().expect("running");
         log.lock().expect("no reader panics").clone()
@@ -180,7 +218,7 @@ impl Cluster {
 
     /// `run.json`.
     pub fn addresses(&self) -> serde_json::Value {
-        let text = std::fs::read(self.data_dir.join("run.json")).expect("a running cluster");
+        let text = fs::read(self.data_dir.join("run.json")).expect("a running cluster");
         serde_json::from_slice(&text).expect("JSON")
     }
 
@@ -227,7 +265,7 @@ impl Cluster {
         client::run(&mut command, input)
     }
 
-    /// Sends a signal and waits for the end. The log and the exit code are the answer.
+    /// Sends a signal and waits for the end; returns the log and the exit code.
     fn signal(&mut self, signal: Signal) -> Answer {
         let (mut child, log) = self.process.take().expect("running");
         let pid = Pid::from_raw(child.id().try_into().expect("pids are small"));
@@ -239,7 +277,7 @@ impl Cluster {
             None => {
                 let _ = child.kill();
                 let _ = child.wait();
-                panic!("not ended {PATIENCE:?} after {signal}, log:\n{stderr}")
+                panic!("not ended {TIMEOUT:?} after {signal}, log:\n{stderr}")
             }
         }
     }
@@ -260,27 +298,27 @@ impl Cluster {
         self.boot().unwrap_or_else(|reason| panic!("{reason}"));
     }
 
-    /// What of it is on the machine: processes, mounts, interfaces, namespaces, cgroups.
-    pub fn traces(&self) -> Vec<String> {
-        tag(&self.data_dir).map(|tag| traces(&self.data_dir, &tag)).unwrap_or_default()
+    /// Processes, mounts, interfaces, namespaces and cgroups of the cluster.
+    pub fn leftovers(&self) -> Vec<String> {
+        tag(&self.data_dir).map(|tag| leftovers(&self.data_dir, &tag)).unwrap_or_default()
     }
 }
 
 /// Waits for the end of a process.
 fn ended(child: &mut Child) -> Option<ExitStatus> {
     let start = Instant::now();
-    while start.elapsed() < PATIENCE {
+    while start.elapsed() < TIMEOUT {
         if let Some(status) = child.try_wait().expect("our own child") {
             return Some(status);
         }
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL_INTERVAL);
     }
     None
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        // Killed, what its pods have left is taken up and ended by one more start.
+        // After a kill its pods still run: another start adopts them, and its stop ends them.
         let is_up = self.process.is_some()
             || self.up.runtime == "containers" && self.data_dir.exists() && self.boot().is_ok();
         let stopped = is_up.then(|| self.stop());
@@ -290,7 +328,7 @@ impl Drop for Cluster {
             }
             return;
         }
-        assert_eq!(self.traces(), [""; 0], "of {}: {stopped:?}", self.data_dir.display());
+        assert_eq!(self.leftovers(), [""; 0], "of {}: {stopped:?}", self.data_dir.display());
         if let Some(directory) = self.directory.take() {
             directory.close().expect("nothing is in its way");
         }

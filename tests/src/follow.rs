@@ -1,12 +1,12 @@
-//! Programs that go on talking: `logs -f`, `get -w`, `watch`.
+//! Reads the output of long-running programs: `logs -f`, `get -w`, `watch`.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 
-use crate::wait::PATIENCE;
+use crate::wait::TIMEOUT;
 
-/// Lines that nobody took yet. More than any test leaves lying.
+/// Queue of unread lines, longer than any test needs.
 const BACKLOG: usize = 1024;
 
 /// A running program whose output is read line by line. Dropping it kills it.
@@ -37,17 +37,17 @@ impl Follow {
     /// The next line, `None` once the program has closed its output.
     ///
     /// # Panics
-    /// If there is none within the usual patience.
+    /// If there is none within [`TIMEOUT`].
     #[track_caller]
     pub fn next_line(&self) -> Option<String> {
-        match self.lines.recv_timeout(PATIENCE) {
+        match self.lines.recv_timeout(TIMEOUT) {
             Ok(line) => Some(line),
             Err(RecvTimeoutError::Disconnected) => None,
-            Err(RecvTimeoutError::Timeout) => panic!("no line within {PATIENCE:?}"),
+            Err(RecvTimeoutError::Timeout) => panic!("no line within {TIMEOUT:?}"),
         }
     }
 
-    /// A line that is there already.
+    /// The next line, if it has already arrived.
     pub fn try_line(&self) -> Option<String> {
         self.lines.try_recv().ok()
     }

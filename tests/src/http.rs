@@ -1,4 +1,4 @@
-//! A request over plain TCP: to pods, and to the API through `kubectl proxy`.
+//! HTTP requests over plain TCP, to pods and to the API through `kubectl proxy`.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use crate::cluster::Cluster;
 use crate::follow::Follow;
-use crate::wait::PATIENCE;
+use crate::wait::TIMEOUT;
 
 const CONNECT: Duration = Duration::from_secs(5);
 
-/// What a server answered.
+/// Status code and body of an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Response {
     pub code: u16,
@@ -41,7 +41,7 @@ pub fn request(
 ) -> io::Result<Response> {
     let target = address.parse().map_err(io::Error::other)?;
     let mut stream = TcpStream::connect_timeout(&target, CONNECT)?;
-    stream.set_read_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
     let mut head = format!("{method} {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n");
     for (name, value) in headers {
         head.push_str(&format!("{name}: {value}\r\n"));
@@ -84,7 +84,7 @@ fn join_chunks(mut rest: &[u8]) -> Option<Vec<u8>> {
 /// `kubectl proxy`: the API over plain HTTP, so that a test decides on every byte of a request.
 pub struct Proxy {
     address: String,
-    /// Behind a lock that nobody takes, so that threads can share the proxy.
+    /// The lock only makes the proxy shareable between threads.
     _process: Mutex<Follow>,
 }
 
@@ -103,7 +103,7 @@ impl Proxy {
             .unwrap_or_else(|error| panic!("{method} {path}: {error}"))
     }
 
-    /// The same, for when the cluster may be gone.
+    /// The same, but returns an error if the cluster does not answer.
     pub fn try_send(
         &self,
         method: &str,

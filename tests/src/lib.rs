@@ -1,23 +1,27 @@
 //! End-to-end tests: the `coracle` binary from outside, through stock kubectl and etcdctl.
 //!
 //! Each test starts clusters of its own on free ports of loopback, in a temporary data directory.
-//! A test waits on a predicate, never for a time, and no wait is without an end. A cluster that runs
-//! containers is held to leave nothing behind, by every test that starts one.
+//! Tests wait on predicates, never for a fixed time, and every wait has a timeout. Every test that starts a
+//! cluster also checks that it leaves nothing behind.
 
 mod archive;
 mod client;
 mod cluster;
 mod follow;
 mod http;
+mod leftovers;
 mod node;
-mod traces;
+mod tools;
+mod user;
 mod wait;
 
 pub use archive::{Content, hello_program, write_oci};
 pub use client::{Answer, etcdctl, kubectl, openssl, run};
-pub use cluster::{Cluster, Up, coracle, give_to_nobody};
+pub use cluster::{Cluster, Up, coracle, give_to_nobody, install};
 pub use follow::Follow;
 pub use http::{Proxy, Response, get};
+pub use leftovers::{container_processes, leftovers, sharing_users_with, shims, tag};
 pub use node::Node;
-pub use traces::{container_processes, shims, tag, traces};
+pub use tools::{find_etcd, find_tool, find_tool_that, require_tool};
+pub use user::{as_nobody, users_can_create_namespaces};
 pub use wait::{eventually, until};

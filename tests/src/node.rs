@@ -1,4 +1,4 @@
-//! `coracle kubelet`: a node alone, which joins a cluster of the test.
+//! Runs `coracle kubelet` as a node that joins a test cluster.
 
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use crate::client::{self, Answer};
 use crate::cluster::{Cluster, coracle};
 
-/// A node with hollow pods, in a directory of its own. Dropping it kills it.
+/// A node with simulated pods, in its own directory. Killed when dropped.
 pub struct Node {
     name: String,
     directory: TempDir,
@@ -75,7 +75,7 @@ impl Node {
         child.wait().expect("our own child");
     }
 
-    /// The pair that it asks the API with, or the one that it serves with.
+    /// Path of the `client` or the `server` certificate.
     pub fn certificate(&self, kind: &str) -> PathBuf {
         self.path("pki").join(format!("kubelet-{kind}-current.pem"))
     }
@@ -84,7 +84,7 @@ impl Node {
         self.path("kubelet.conf")
     }
 
-    /// What it has logged, over all its starts.
+    /// The log of all its starts.
     pub fn log(&self) -> String {
         std::fs::read_to_string(self.path("log")).unwrap_or_default()
     }

@@ -1,24 +1,24 @@
-//! Waiting for something to become true.
+//! Polls until a condition is true.
 
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
-/// Between two looks.
+/// Polling interval.
 const INTERVAL: Duration = Duration::from_millis(20);
-/// Far beyond what anything here takes on a busy two-core machine; only a broken test gets there.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
+/// Far longer than anything takes on a busy two-core machine; only a failing test reaches it.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Waits until `look` gives a value.
+/// Polls until `look` returns a value.
 ///
 /// # Panics
-/// With what the last look said, when patience ends.
+/// After [`TIMEOUT`], with the last error.
 pub fn until<T, E: Debug>(what: &str, mut look: impl FnMut() -> Result<T, E>) -> T {
     let start = Instant::now();
     loop {
         match look() {
             Ok(value) => return value,
-            Err(last) if start.elapsed() > PATIENCE => {
-                panic!("waited {PATIENCE:?} for {what}; last: {last:?}")
+            Err(last) if start.elapsed() > TIMEOUT => {
+                panic!("waited {TIMEOUT:?} for {what}; last: {last:?}")
             }
             Err(_) => std::thread::sleep(INTERVAL),
         }

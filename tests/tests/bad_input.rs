@@ -1,5 +1,4 @@
-//! Requests that no client of good manners sends: each is refused with a Status that names the
-//! fault, nothing is half done, and the server goes on.
+//! Invalid API requests: each is refused with a Status that names the error, and changes nothing.
 
 use serde_json::{Value, json};
 use tests::{Cluster, Proxy, Response, Up};
@@ -16,7 +15,7 @@ fn config_map(name: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"k": "v"}})
 }
 
-/// Holds that an answer is a failure Status, and says what is in it.
+/// Asserts that an answer is a failure Status with these fields.
 #[track_caller]
 fn refused(answer: &Response, code: u16, reason: &str, part: &str) {
     let status = answer.json();
@@ -80,7 +79,7 @@ fn a_body_over_the_limit_is_refused_whole() {
     large["data"]["k"] = json!("x".repeat(3 << 20));
     let answer = proxy.send("POST", CONFIG_MAPS, JSON, large.to_string().as_bytes());
     refused(&answer, 413, "RequestEntityTooLarge", "limit is 3145728");
-    // What the transport takes may still be more than a ConfigMap holds.
+    // Below the limit of a request, but above that of a ConfigMap.
     large["data"]["k"] = json!("x".repeat(2 << 20));
     let answer = proxy.send("POST", CONFIG_MAPS, JSON, large.to_string().as_bytes());
     refused(&answer, 422, "Invalid", "Too long: may not be more than 1048576 bytes");
@@ -153,7 +152,10 @@ fn patches_and_updates_that_cannot_be_done_change_nothing() {
     let by_patch = proxy.send("PATCH", &path, MERGE, stale.to_string().as_bytes());
     refused(&by_patch, 409, "Conflict", "the object has been modified");
     stale["metadata"]["resourceVersion"] = json!("many");
-    refused(&put(&stale), 422, "Invalid", "metadata.resourceVersion");
+    // Upstream's code too, although the client is at fault.
+    let unread = put(&stale);
+    assert_eq!(unread.code, 500, "{unread:?}");
+    assert!(unread.body.contains("metadata.resourceVersion"), "{unread:?}");
     let mut renamed = first.clone();
     renamed["metadata"]["name"] = json!("other");
     refused(&put(&renamed), 400, "BadRequest", "name");
@@ -171,21 +173,21 @@ fn patches_and_updates_that_cannot_be_done_change_nothing() {
     refused(&proxy.send("PATCH", &path, YAML, b"{}"), 415, "UnsupportedMediaType", "");
     refused(
         &proxy.send("PATCH", &path, "application/apply-patch+yaml", b"{}"),
-        415,
-        "UnsupportedMediaType",
-        "",
+        422,
+        "Invalid",
+        "fieldManager: Required value",
     );
 
     let precondition = br#"{"preconditions":{"uid":"00000000-0000-0000-0000-000000000000"}}"#;
     let kept = proxy.send("DELETE", &path, JSON, precondition);
-    refused(&kept, 409, "Conflict", "Precondition failed");
+    refused(&kept, 409, "Conflict", "the UID in the precondition");
     let now = proxy.send("GET", &path, JSON, b"").json();
     assert_eq!(now["metadata"]["resourceVersion"], first["metadata"]["resourceVersion"]);
     assert_eq!(now["data"], json!({"k": "v"}));
 }
 
 #[test]
-fn questions_that_make_no_sense_get_answers_that_do() {
+fn invalid_queries_get_clear_errors() {
     let cluster = Up::bare().start();
     let proxy = Proxy::start(&cluster);
     let cases = [
@@ -196,7 +198,7 @@ fn questions_that_make_no_sense_get_answers_that_do() {
         ("GET", format!("{CONFIG_MAPS}?fieldSelector=data.k=v"), 400, "BadRequest"),
         ("GET", format!("{CONFIG_MAPS}?limit=few"), 400, "BadRequest"),
         ("GET", format!("{CONFIG_MAPS}?continue=nonsense"), 400, "BadRequest"),
-        ("GET", format!("{CONFIG_MAPS}?watch=true&resourceVersion=x"), 422, "Invalid"),
+        ("GET", format!("{CONFIG_MAPS}?watch=true&resourceVersion=x"), 400, "BadRequest"),
         ("PUT", CONFIG_MAPS.to_owned(), 405, "MethodNotAllowed"),
         ("PATCH", CONFIG_MAPS.to_owned(), 405, "MethodNotAllowed"),
         ("POST", format!("{CONFIG_MAPS}/c"), 405, "MethodNotAllowed"),

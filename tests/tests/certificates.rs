@@ -1,4 +1,4 @@
-//! Requests for certificates, by stock kubectl and openssl; a node that joins by them.
+//! CertificateSigningRequests with stock kubectl and openssl, bootstrap tokens, and joining nodes.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -7,7 +7,7 @@ use tests::{Cluster, Node, Up, coracle, eventually, openssl, run};
 
 const TOKEN: &str = "abcdef.0123456789abcdef";
 
-/// A request of openssl: two organizations, and an extension that nobody knows.
+/// A request made by openssl, with two organizations and an unknown extension.
 fn request(directory: &Path) -> String {
     let config = "
 [req]
@@ -97,7 +97,7 @@ fn a_request_is_approved_and_another_denied() {
 
     let path = |name: &str| directory.path().join(name).to_str().expect("UTF-8").to_owned();
     std::fs::write(path("jane.crt"), pem).expect("writable");
-    // With the certificate alone: a kubeconfig's own would come first.
+    // Without a kubeconfig, whose certificate would take precedence.
     let server = cluster.addresses()["apiserver"].as_str().expect("an API").to_owned();
     let authority = cluster.data_dir.join("pki/ca.crt");
     let authority = authority.to_str().expect("UTF-8");
@@ -184,7 +184,7 @@ fn a_node_joins_and_renews_its_certificates() {
         row.contains("kube-apiserver-client-kubelet") && row.contains("system:node:joiner")
     }));
 
-    // Requests of certificates that have ended are removed, so the node's log has to tell.
+    // Requests of expired certificates are deleted, so the node's log is checked.
     let joins = |node: &Node| node.log().matches("joining server").count();
     node.kill();
     let renewed = serial(&client);
@@ -203,7 +203,7 @@ fn a_node_joins_and_renews_its_certificates() {
 }
 
 #[test]
-fn a_wrong_token_is_told_at_once() {
+fn a_wrong_token_fails_at_once() {
     let cluster = Up::bare().start();
     make_token(&cluster);
     let node = Node::of(&cluster, "stranger", "abcdef.aaaaaaaaaaaaaaaa");

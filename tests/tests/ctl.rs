@@ -1,4 +1,4 @@
-//! `coracle ctl`: our own etcdctl, and the way of a backup.
+//! `coracle ctl` against a running cluster: output, transactions, backup and restore.
 
 use std::fs;
 
@@ -47,7 +47,7 @@ fn a_transaction_is_read_from_standard_input() {
 }
 
 #[test]
-fn tables_are_drawn_for_people() {
+fn tables_are_formatted_like_etcdctls() {
     let cluster = Up::bare().start();
     let status = cluster.ctl(&["endpoint", "status", "-w", "table"]).ok();
     for heading in ["ENDPOINT", "DB SIZE", "IS LEADER", "RAFT APPLIED INDEX"] {
@@ -104,7 +104,7 @@ fn a_damaged_backup_is_refused() {
 }
 
 #[test]
-fn mistakes_say_what_to_do() {
+fn usage_errors_name_the_remedy() {
     let missing = tempfile::tempdir().expect("a temporary directory can be made");
     let directory = missing.path().to_str().expect("UTF-8");
     let answer = run(coracle().args(["ctl", "--cluster-dir", directory, "get", "k"]), "");

@@ -1,4 +1,4 @@
-//! Stock etcdctl against the store's port.
+//! Stock etcdctl against a cluster's store.
 
 use tests::{Follow, Up, run};
 
@@ -75,7 +75,7 @@ fn a_lease_takes_its_keys_with_it() {
 }
 
 #[test]
-fn members_and_endpoints_tell_of_themselves() {
+fn members_and_endpoints_report_their_status() {
     let cluster = Up::bare().start();
     let members = cluster.etcdctl(&["member", "list", "-w", "json"]).json();
     let member = &members["members"][0];
@@ -103,7 +103,7 @@ fn a_saved_snapshot_is_whole() {
 }
 
 #[test]
-fn strangers_are_not_let_in() {
+fn clients_without_a_certificate_are_refused() {
     let cluster = Up::bare().start();
     let refusals = [
         // No certificate at all.

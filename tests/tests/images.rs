@@ -1,4 +1,4 @@
-//! Images from archives: import, use, removal, and archives that are none. Needs root.
+//! `coracle image`: import, use and removal of images, and invalid archives. Needs root.
 
 use std::fs;
 use std::path::Path;
@@ -21,7 +21,7 @@ fn references(cluster: &Cluster) -> Vec<String> {
     references.map(str::to_owned).collect()
 }
 
-/// A cluster that has unpacked the built-in image, which it does with the first pod that needs it.
+/// A cluster that has unpacked the built-in image, which the first pod that uses it does.
 fn unpacked() -> Cluster {
     let cluster = Up::containers().start();
     let seed = ["run", "seed", "--image=coracle/hello:1", "--restart=Never", "--", "print", "x"];
@@ -119,7 +119,7 @@ fn an_imported_image_runs_until_it_is_removed() {
 }
 
 #[test]
-fn archives_that_are_none_leave_the_store_as_it_was() {
+fn invalid_archives_change_nothing() {
     let cluster = unpacked();
     let before = references(&cluster);
     let file = |name: &str| cluster.data_dir.with_file_name(name);

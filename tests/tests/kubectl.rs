@@ -1,4 +1,4 @@
-//! Stock kubectl, verb by verb, on pods that only pretend.
+//! Stock kubectl, verb by verb, with simulated pods.
 
 use tests::{Cluster, Follow, Up, eventually, run};
 
@@ -130,7 +130,7 @@ fn a_watch_prints_changes_as_rows() {
 }
 
 #[test]
-fn describe_tells_the_story_of_a_pod() {
+fn describe_shows_the_events_of_a_pod() {
     let cluster = deployed();
     let pods = cluster.kubectl(&["get", "pods", "-o", "name"]).ok();
     let pod = pods.lines().next().expect("a pod");
@@ -214,7 +214,7 @@ fn a_node_is_drained() {
 }
 
 #[test]
-fn a_namespace_goes_with_all_that_is_in_it() {
+fn deleting_a_namespace_deletes_its_content() {
     let cluster = Up::hollow().start();
     cluster.kubectl(&["create", "namespace", "shop"]).ok();
     cluster.kubectl_with(&["apply", "-n", "shop", "-f", "-"], DEPLOYMENT).ok();
@@ -237,7 +237,7 @@ fn the_kubernetes_service_comes_back() {
 }
 
 #[test]
-fn the_api_tells_of_itself() {
+fn discovery_and_openapi_are_served() {
     let cluster = Up::bare().start();
     let resources = cluster.kubectl(&["api-resources"]).ok();
     for row in ["configmaps", "deployments", "endpointslices", "leases", "replicationcontrollers"] {
@@ -250,7 +250,7 @@ fn the_api_tells_of_itself() {
     assert!(cluster.kubectl(&["cluster-info"]).ok().contains("control plane"));
     let version = cluster.kubectl(&["version", "-o", "json"]).json();
     let server = version["serverVersion"]["gitVersion"].as_str().expect("a version");
-    assert!(server.starts_with("v1.35.") && server.ends_with("+coracle"), "{server}");
+    assert!(server.starts_with("v1.37.") && server.ends_with("+coracle"), "{server}");
     for path in ["/", "/healthz", "/healthz/etcd", "/livez", "/readyz?verbose", "/metrics"] {
         assert!(!cluster.kubectl(&["get", "--raw", path]).ok().is_empty(), "{path}");
     }
@@ -258,7 +258,7 @@ fn the_api_tells_of_itself() {
 }
 
 #[test]
-fn bad_input_is_refused_in_words() {
+fn bad_input_gets_a_clear_error() {
     let cluster = Up::bare().start();
     let create = |text: &str| cluster.kubectl_with(&["create", "-f", "-"], text).err();
     let refusals = [

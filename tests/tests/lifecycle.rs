@@ -1,10 +1,10 @@
-//! Start, stop, crash, and what refuses to start.
+//! Start, stop, crash and restart of a cluster, and refusals to start.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
-use tests::{Proxy, Up, coracle, eventually, give_to_nobody, run};
+use tests::{Follow, Proxy, Up, coracle, eventually, give_to_nobody, run};
 
 #[test]
 fn a_cluster_says_where_it_is_and_stops_cleanly() {
@@ -21,6 +21,24 @@ fn a_cluster_says_where_it_is_and_stops_cleanly() {
     let stopped = cluster.stop();
     assert_eq!(stopped.code, Some(0), "{stopped:?}");
     assert!(!cluster.data_dir.join("run.json").exists());
+}
+
+/// The data directory of root is closed to the user who ran `sudo coracle up`.
+#[test]
+fn the_user_behind_sudo_gets_a_kubeconfig() {
+    let home = tempfile::tempdir().expect("a temporary directory can be made");
+    give_to_nobody(home.path());
+    let data_dir = home.path().join("data");
+    let mut command = Up::bare().arg("--memory").command(&data_dir);
+    command.env("SUDO_UID", "65534").env("SUDO_GID", "65534").env("SUDO_HOME", home.path());
+    let cluster = Follow::start(command);
+    assert!(cluster.next_line().expect("a line").starts_with("ready in"));
+    let export = cluster.next_line().expect("a line");
+    let path = export.strip_prefix("export KUBECONFIG=").expect("a path");
+    assert!(Path::new(path).starts_with(home.path().join(".kube")), "{path}");
+    let file = fs::metadata(path).expect("written");
+    assert_eq!((file.permissions().mode() & 0o777, file.uid(), file.gid()), (0o600, 65534, 65534));
+    assert_eq!(fs::read(path).ok(), fs::read(data_dir.join("admin.kubeconfig")).ok());
 }
 
 #[test]
@@ -90,14 +108,14 @@ fn what_was_acknowledged_under_load_survives_kill_9() {
 }
 
 #[test]
-fn a_torn_end_of_the_log_is_no_obstacle() {
+fn a_torn_end_of_the_log_is_dropped() {
     let mut cluster = Up::bare().start();
     cluster.kubectl(&["create", "configmap", "kept"]).ok();
     cluster.kill();
     let wal = first_log_segment(&cluster.data_dir.join("store"));
     let mut bytes = fs::read(&wal).expect("readable");
-    // As a power failure leaves a write that was under way: one sector of a record, behind all that
-    // was acknowledged, which may itself end with zeros.
+    // As left by a power failure during a write: one sector of a record, after everything acknowledged,
+    // which may itself end with zeros.
     let end = bytes.iter().rposition(|byte| *byte != 0).expect("records") + 1;
     let begun = end.next_multiple_of(512) + 512;
     bytes[begun..begun + 100].fill(0x5a);
@@ -137,7 +155,7 @@ fn memory_keeps_no_store_on_disk() {
     assert!(!cluster.data_dir.join("store").exists());
 }
 
-/// What a start that must fail says.
+/// Standard error of a start that must fail.
 fn refusal(up: &Up, data_dir: &Path) -> String {
     let answer = run(&mut up.command(data_dir), "");
     assert_eq!(answer.code, Some(1), "{answer:?}");
@@ -215,6 +233,26 @@ fn a_directory_that_cannot_be_used_is_named() {
 }
 
 #[test]
+fn the_store_of_a_cluster_runs_alone_only_with_certificates() {
+    let mut cluster = Up::bare().start();
+    cluster.stop();
+    let mut member = coracle();
+    member.arg("store").arg("--data-dir").arg(cluster.data_dir.join("store"));
+    member
+        .args(["--listen-client-urls=http://127.0.0.1:0", "--listen-peer-urls=http://127.0.0.1:0"]);
+    let refusal = run(&mut member, "").err();
+    assert!(refusal.contains("Secrets"), "{refusal}");
+    // The command that the refusal proposes, on free ports.
+    let (_, command) = refusal.rsplit_once("`coracle ").expect("a command");
+    let command = command.split('`').next().expect("split gives one part at least");
+    let command = command.replace(":2379", ":0").replace(":2380", ":0");
+    let mut member = coracle();
+    member.args(command.split_whitespace()).args(["--log-outputs", "stdout"]);
+    let member = Follow::start(member);
+    while !member.next_line().expect("it goes on").contains("ready to serve client requests") {}
+}
+
+#[test]
 fn damaged_certificates_are_named_and_kept() {
     let mut cluster = Up::bare().start();
     cluster.stop();
@@ -226,7 +264,7 @@ fn damaged_certificates_are_named_and_kept() {
 }
 
 #[test]
-fn clients_of_a_cluster_that_died_are_told() {
+fn clients_of_a_dead_cluster_get_a_clear_error() {
     let mut cluster = Up::bare().start();
     let before = cluster.addresses();
     cluster.kill();

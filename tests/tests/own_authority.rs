@@ -1,5 +1,5 @@
-//! `coracle up` under authorities that the user brings, made with openssl: a root, an intermediate,
-//! and one whose key stays elsewhere.
+//! `coracle up` with the user's own authorities, made with openssl: a root, an intermediate, and one whose
+//! key is on another host.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ use std::process::Command;
 
 use tests::{Up, coracle};
 
-/// openssl's authorities, in a directory of their own beside a data directory.
+/// Authorities made with openssl, beside a data directory.
 struct Authorities {
     directory: tempfile::TempDir,
 }
@@ -48,14 +48,14 @@ impl Authorities {
     }
 
     fn openssl(&self, line: &str) {
-        let mut command = Command::new("openssl");
+        let mut command = Command::new(tests::require_tool("openssl"));
         let command = command.args(line.split_whitespace()).current_dir(self.directory.path());
-        let output = command.output().expect("openssl is there: run .ci/tools");
+        let output = command.output().expect("openssl runs");
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "openssl {line}: {errors}");
     }
 
-    /// Puts files together as one under `pki`.
+    /// Concatenates files into one under `pki`.
     fn put(&self, sources: &[&str], place: &str) {
         let read = |name: &&str| fs::read(self.directory.path().join(name)).expect(name);
         let text: Vec<u8> = sources.iter().flat_map(read).collect();
@@ -84,7 +84,7 @@ impl Authorities {
 }
 
 #[test]
-fn a_root_of_one_s_own() {
+fn a_user_provided_root() {
     let authorities = Authorities::new();
     for place in ["ca", "etcd/ca"] {
         authorities.put(&["corporate.crt"], &format!("{place}.crt"));
@@ -107,7 +107,7 @@ fn an_intermediate() {
 }
 
 #[test]
-fn one_whose_key_is_elsewhere() {
+fn an_authority_without_its_key() {
     let authorities = Authorities::new();
     authorities.put(&["cluster.crt", "corporate.crt"], "ca.crt");
     authorities.root("store", "ec -pkeyopt ec_paramgen_curve:P-256");

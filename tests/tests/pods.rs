@@ -1,11 +1,11 @@
-//! Real containers, from the README's example to every way a pod can end. Needs root.
+//! Pods with real containers: the example, configuration, exit codes, restarts, images, probes. Needs root.
 
 use std::path::Path;
 
 use serde_json::{Value, json};
 use tests::{Cluster, Follow, Up, container_processes, eventually, get, until};
 
-/// Long enough that nothing but SIGTERM explains why a container ended.
+/// Grace period so long that a container that ended got SIGTERM, not SIGKILL.
 const FOREVER: i64 = 3600;
 
 /// A pod of one container `main` of the built-in image.
@@ -42,7 +42,7 @@ fn container(cluster: &Cluster, name: &str) -> Value {
     status(cluster, name)["containerStatuses"][0].take()
 }
 
-/// What `kubectl get pod` shows as READY, STATUS and RESTARTS.
+/// READY, STATUS and RESTARTS of `kubectl get pod`.
 fn row(cluster: &Cluster, name: &str) -> Vec<String> {
     let table = cluster.kubectl(&["get", "pod", name, "--no-headers"]).ok();
     table.split_whitespace().skip(1).take(3).map(str::to_owned).collect()
@@ -187,7 +187,7 @@ fn a_container_gets_what_its_pod_says() {
 }
 
 #[test]
-fn every_end_has_its_code_and_reason() {
+fn every_termination_has_its_exit_code_and_reason() {
     let cluster = Up::containers().start();
     let mut hungry = pod("hungry", &["allocate", "256"], "Never");
     hungry["spec"]["containers"][0]["resources"] = json!({"limits": {"memory": "32Mi"}});
@@ -226,7 +226,7 @@ fn every_end_has_its_code_and_reason() {
 }
 
 #[test]
-fn what_crashes_is_restarted_ever_later() {
+fn crashing_containers_restart_with_back_off() {
     let cluster = Up::containers().start();
     create(&cluster, &pod("crash", &["exit", "1"], "Always"));
     until("CrashLoopBackOff", || {
@@ -250,7 +250,7 @@ fn what_crashes_is_restarted_ever_later() {
         let found = container(&cluster, "crash");
         (found["restartCount"].as_i64() >= Some(2)).then_some(()).ok_or(found)
     });
-    // What it leaves to talk of is the last run that there was.
+    // `--previous` is the log of the run before the current one.
     create(&cluster, &pod("talker", &["print", "again"], "Always"));
     eventually("a log of the run before", || {
         let previous = cluster.kubectl(&["logs", "talker", "--previous"]);
@@ -307,7 +307,7 @@ fn a_deleted_pod_gets_its_time_to_end() {
 }
 
 #[test]
-fn images_that_cannot_be_had_are_waited_for() {
+fn missing_images_are_retried() {
     let cluster = Up::containers().start();
     let with_image = |name: &str, image: &str, policy: &str| {
         let mut pod = pod(name, &[], "Always");
@@ -348,7 +348,7 @@ fn images_that_cannot_be_had_are_waited_for() {
 }
 
 #[test]
-fn probes_decide_over_readiness_and_restarts() {
+fn probes_control_readiness_and_restarts() {
     let cluster = Up::containers().start();
     let mut served = pod("served", &[], "Always");
     served["spec"]["containers"][0]["readinessProbe"] =

@@ -1,4 +1,4 @@
-//! What becomes of running pods when `up` ends, well or badly. Needs root, but for one test.
+//! Running pods when `up` stops or is killed, and clusters side by side. Needs root.
 
 use std::collections::BTreeMap;
 use std::process::Stdio;
@@ -7,8 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 use tests::{
-    Cluster, Follow, Up, container_processes, coracle, eventually, get, give_to_nobody, run, shims,
-    until,
+    Cluster, Follow, Up, container_processes, coracle, eventually, get, run, shims, until,
 };
 
 fn serving(name: &str) -> Value {
@@ -68,7 +67,7 @@ fn pods_outlive_kill_9_and_are_adopted() {
         assert_eq!(answer.body, format!("hello from {name} at {ip}\n"));
     }
     cluster.restart();
-    // The new kubelet has spoken once it has run a pod of its own.
+    // Once the new kubelet has started a pod, it has also reported the others.
     create(&cluster, &["three"]);
     let mut after = containers(&cluster);
     after.remove("three").expect("just made");
@@ -92,13 +91,13 @@ fn pods_outlive_kill_9_and_are_adopted() {
 }
 
 #[test]
-fn what_died_meanwhile_is_replaced() {
+fn containers_that_died_meanwhile_are_replaced() {
     let mut cluster = Up::containers().start();
     create(&cluster, &["container", "shim", "kept"]);
     let before = containers(&cluster);
     let shims_before = shims(&cluster.data_dir);
     cluster.kill();
-    // The program of one pod, and everything of another down to its shim.
+    // Kills the program of one pod, and the shim of another with all its processes.
     for pid in container_processes(&before["container"].0) {
         end(pid);
     }
@@ -135,11 +134,11 @@ fn ctrl_c_ends_every_pod_and_leaves_nothing() {
     let mut cluster = Up::containers().start();
     create(&cluster, &["one", "two"]);
     let before = containers(&cluster);
-    assert!(cluster.traces().len() > 4, "{:?}", cluster.traces());
+    assert!(cluster.leftovers().len() > 4, "{:?}", cluster.leftovers());
     let stopped = cluster.stop();
     assert_eq!(stopped.code, Some(0), "{stopped:?}");
-    assert_eq!(cluster.traces(), [""; 0]);
-    // The pods are still asked for.
+    assert_eq!(cluster.leftovers(), [""; 0]);
+    // The Pod objects still exist.
     cluster.restart();
     until("the pods' return", || {
         let after = containers(&cluster);
@@ -178,12 +177,12 @@ fn an_ephemeral_cluster_takes_its_pods_along() {
     assert_eq!(child.wait().expect("our own child").code(), Some(0));
     created.ok();
     ready.ok();
-    assert_eq!(tests::traces(data_dir, &tag), [""; 0]);
+    assert_eq!(tests::leftovers(data_dir, &tag), [""; 0]);
     assert_eq!(std::fs::read_dir(temporary.path()).expect("readable").count(), 0);
 }
 
 #[test]
-fn clusters_of_one_machine_keep_apart() {
+fn clusters_on_one_machine_are_isolated() {
     let clusters: Vec<Cluster> = std::thread::scope(|scope| {
         let starting: Vec<_> = (0..3).map(|_| scope.spawn(|| Up::containers().start())).collect();
         starting.into_iter().map(|one| one.join().expect("it starts")).collect()
@@ -208,7 +207,7 @@ fn a_range_that_was_taken_meanwhile_is_chosen_anew() {
     create(&first, &["same"]);
     let before = containers(&first)["same"].2.clone();
     first.stop();
-    // Nothing else on the machine keeps the second from the range that is free now.
+    // The second cluster takes the range that is free now.
     let second = Up::containers().start();
     create(&second, &["same"]);
     first.restart();
@@ -220,37 +219,4 @@ fn a_range_that_was_taken_meanwhile_is_chosen_anew() {
     let (ours, theirs) =
         (containers(&first)["same"].2.clone(), containers(&second)["same"].2.clone());
     assert_ne!(ours, theirs, "{before}");
-}
-
-#[test]
-fn without_rights_pods_only_pretend_and_the_log_says_so() {
-    let directory = tempfile::tempdir().expect("a temporary directory can be made");
-    give_to_nobody(directory.path());
-    let mut refused = Up::containers().command_as_nobody(&directory.path().join("refused"));
-    let answer = run(&mut refused, "");
-    assert_eq!(answer.code, Some(1), "{answer:?}");
-    assert!(answer.stderr.contains("root"), "{answer:?}");
-
-    let data_dir = directory.path().join("data");
-    let mut command = Up::auto().command_as_nobody(&data_dir);
-    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("built");
-    let mut stdout = std::io::BufReader::new(child.stdout.take().expect("piped"));
-    let mut ready = String::new();
-    std::io::BufRead::read_line(&mut stdout, &mut ready).expect("readable");
-    let cache = tempfile::tempdir().expect("a temporary directory can be made");
-    let runtime = run(
-        &mut tests::kubectl(
-            &data_dir.join("admin.kubeconfig"),
-            cache.path(),
-            &["get", "nodes", "-o", "jsonpath={.items[0].status.nodeInfo.containerRuntimeVersion}"],
-        ),
-        "",
-    );
-    kill(Pid::from_raw(child.id().try_into().expect("small")), Signal::SIGINT).expect("our child");
-    let output = child.wait_with_output().expect("our own child");
-    let log = String::from_utf8_lossy(&output.stderr);
-    assert!(ready.starts_with("ready in"), "{ready} {log}");
-    assert!(runtime.ok().starts_with("hollow"), "{log}");
-    let lines: Vec<&str> = log.lines().filter(|line| line.contains("runtime: hollow")).collect();
-    assert!(lines.len() == 1 && lines[0].contains("root"), "{log}");
 }

@@ -1,6 +1,6 @@
-//! Holds the workspace to its dependency direction: which room may use which.
+//! Check of the allowed dependencies between the workspace's crates.
 //!
-//! Only what ends up in the product counts; a crate's tests may use what they like.
+//! Only dependencies of the product are checked; a crate's tests may use any crate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -8,21 +8,27 @@ use std::process::Command;
 use anyhow::{Context, bail};
 use serde::Deserialize;
 
-/// Each crate with the crates of this workspace that it may use. `ARCHITECTURE.md` says why.
-const MAY_USE: [(&str, &[&str]); 18] = [
+/// Each crate with the workspace crates that it may use. `ARCHITECTURE.md` gives the reasons.
+const MAY_USE: [(&str, &[&str]); 24] = [
+    ("textfile", &[]),
     ("api", &[]),
+    ("cel", &["api"]),
     ("store-proto", &[]),
     ("base2histogram", &[]),
-    ("store", &["store-proto"]),
-    ("certs", &[]),
-    ("certs-tool", &["certs", "store-proto"]),
+    ("display-more", &[]),
+    ("rust-criu", &[]),
+    ("zstd", &[]),
+    ("store", &["certs", "http-server", "store-proto", "textfile"]),
+    ("certs", &["textfile"]),
+    ("http-server", &["certs"]),
+    ("certs-tool", &["certs", "http-server", "store-proto", "textfile"]),
     ("network", &[]),
-    ("client", &["api", "certs"]),
-    ("apiserver", &["api", "certs", "store"]),
+    ("client", &["api", "certs", "textfile"]),
+    ("apiserver", &["api", "certs", "http-server", "store", "textfile"]),
     ("controller-manager", &["api", "certs", "client"]),
     ("scheduler", &["api", "client"]),
-    ("kubelet-lite", &["api", "certs", "client", "network"]),
-    ("ctl", &["store-proto"]),
+    ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
+    ("ctl", &["certs", "store-proto", "textfile"]),
     (
         "coracle",
         &[
@@ -37,6 +43,7 @@ const MAY_USE: [(&str, &[&str]); 18] = [
             "network",
             "scheduler",
             "store",
+            "textfile",
         ],
     ),
     ("tests", &[]),
@@ -59,7 +66,7 @@ struct Package {
 #[derive(Deserialize)]
 struct Dependency {
     name: String,
-    /// `dev` or `build`; none for a normal dependency.
+    /// `dev` or `build`; `None` for a normal dependency.
     kind: Option<String>,
     path: Option<String>,
 }

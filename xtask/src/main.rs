@@ -1,4 +1,4 @@
-//! Chores of this repository that are not part of the product.
+//! Development tasks of this repository that are not part of the product.
 
 mod layers;
 mod schema;
@@ -14,7 +14,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Chore {
-    /// Check that no crate uses one that it must not
+    /// Check that no crate depends on one that it must not use
     Layers,
     /// Regenerate the schema table of the api crate from public packages
     Schema(schema::Arguments),

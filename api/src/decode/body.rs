@@ -1,4 +1,4 @@
-//! The entry: picks the decoder.
+//! Decoding of request bodies by media type.
 
 use serde_json::Value;
 
@@ -9,20 +9,20 @@ use crate::protobuf;
 pub enum Format {
     Json,
     Yaml,
-    /// The `k8s\0` envelope around a message of a built-in kind.
+    /// The `k8s\0` envelope around a protobuf message of a built-in kind.
     Protobuf,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Decoded {
-    /// Of any JSON type: a JSON patch is an array.
+    /// Any JSON type, not only objects: a JSON patch is an array.
     pub object: Value,
-    /// Paths of fields that occur again (`spec.replicas`, `spec.containers[0].image`), in the
-    /// order met. The last value is the one kept, as Go does.
+    /// Paths of repeated fields (`spec.replicas`, `spec.containers[0].image`), in document order.
+    /// The last value is kept, as in Go.
     pub duplicate_fields: Vec<String>,
 }
 
-/// Reads one body. A body of more than one YAML document is refused rather than cut off.
+/// Decodes one body. A body with more than one YAML document is refused, not truncated.
 pub fn decode(format: Format, body: &[u8]) -> Result<Decoded, DecodeError> {
     match format {
         Format::Json => json::decode(body),

@@ -1,11 +1,13 @@
-//! Request bodies to JSON values: JSON, YAML, and protobuf in Kubernetes' envelope.
+//! Decoders for request bodies: JSON, YAML, and protobuf in Kubernetes' envelope, all into JSON
+//! values.
 //!
-//! Whatever the format, the result is what the object's JSON would give, within the same bounds:
-//! nesting to `MAX_DEPTH`, `MAX_VALUES` values. The bounds are on values rather than bytes because
-//! two bytes of a body can become hundreds in memory. Kinds are not known here (except to the
-//! protobuf decoder, which cannot do without): types and unknown fields are the schema's to check.
+//! The result is the same for all formats, within the same limits: nesting to `MAX_DEPTH`,
+//! `MAX_VALUES` values. The limits count values, not bytes, because two bytes of a body can become
+//! hundreds in memory. Only the protobuf decoder knows kinds; types and unknown fields are checked
+//! by the schema.
 
 mod body;
+mod encoding;
 mod error;
 mod json;
 mod tree;
@@ -15,6 +17,8 @@ mod yaml;
 mod tests;
 
 pub use body::{Decoded, Format, decode};
+pub use encoding::json_text;
 pub use error::DecodeError;
 pub(crate) use json::json_within;
 pub(crate) use tree::{Budget, MAX_DEPTH, MAX_VALUES};
+pub use yaml::{Duplicate, decode_first};

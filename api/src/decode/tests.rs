@@ -1,7 +1,9 @@
+//! Tests of the decoders: equal results for all formats, limits, error texts.
+
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::{DecodeError, Decoded, Format, decode};
+use super::{DecodeError, Decoded, Format, decode, decode_first};
 
 fn yaml(text: &str) -> Decoded {
     decode(Format::Yaml, text.as_bytes()).expect("well-formed YAML")
@@ -78,6 +80,19 @@ fn yaml_anchors_merge_and_a_document_may_be_marked() {
 }
 
 #[test]
+fn the_first_document_may_be_taken_alone() {
+    for text in ["a: 1\n---\nb: 2\n", "# note\n---\na: 1\n...\nb: 2", "a: 1\n--- {b: 2}\n"] {
+        assert_eq!(decode_first(text.as_bytes()).unwrap().0.object, json!({"a": 1}), "{text}");
+    }
+    let text = "a: |\n  ---\n  x\nb:\n  c: 1\n  c: 2\n";
+    let (decoded, duplicate) = decode_first(text.as_bytes()).unwrap();
+    assert_eq!(decoded.object, json!({"a": "---\nx\n", "b": {"c": 2}}));
+    assert_eq!(duplicate.unwrap().to_string(), "line 6: key \"c\" already set in map");
+    let (_, duplicate) = decode_first(b"{\"a\": 1, \"a\": 2}").unwrap();
+    assert_eq!(duplicate.unwrap().to_string(), "line 1: key \"a\" already set in map");
+}
+
+#[test]
 fn refusals_are_clear() {
     for format in [Format::Json, Format::Yaml] {
         assert_eq!(refusal(format, b""), "the body is empty; an object is expected");
@@ -106,7 +121,7 @@ fn nesting_is_bounded() {
         let nested = |depth: usize| format!("{}{}", "[".repeat(depth), "]".repeat(depth));
         assert!(decode(format, nested(60).as_bytes()).is_ok());
         assert!(decode(format, nested(200).as_bytes()).is_err());
-        // A bomb of brackets must not exhaust the stack.
+        // Deep nesting must not exhaust the stack.
         assert!(decode(format, "[".repeat(1_000_000).as_bytes()).is_err());
         assert!(decode(format, "{\"a\":".repeat(300_000).as_bytes()).is_err());
     }

@@ -1,4 +1,5 @@
-//! Builds a JSON value from any serde format, counting values and noting duplicate fields.
+//! Builder of a JSON value from any serde format, with a limit on values and a list of duplicate
+//! fields.
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -6,16 +7,16 @@ use std::fmt;
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 
-/// Levels of objects and lists. Built-in kinds nest some 20 deep; the schema of a custom resource
-/// takes two levels for each of its own.
+/// Maximum nesting of objects and lists. Built-in kinds nest some 20 deep; the schema of a custom
+/// resource takes two levels for each of its own.
 pub(crate) const MAX_DEPTH: usize = 128;
 
-/// Values in one body. The largest real objects within the 3 MiB limit on bodies (Endpoints of a
-/// thousand addresses, the schemas of custom resources) hold some ten thousand; each value can cost
-/// hundreds of bytes once it has its defaults: 200 MiB for a body of empty containers.
+/// Maximum number of values in one body. The largest real objects within the 3 MiB limit on bodies
+/// (Endpoints of a thousand addresses, schemas of custom resources) hold some ten thousand. With
+/// its defaults a value can cost hundreds of bytes: 200 MiB for a body of empty containers.
 pub(crate) const MAX_VALUES: usize = 250_000;
 
-/// What is left of `MAX_VALUES`.
+/// Number of values that may still be read.
 pub(crate) struct Budget {
     left: Cell<usize>,
 }
@@ -27,7 +28,7 @@ impl Default for Budget {
 }
 
 impl Budget {
-    /// Takes one value's share; false when none is left.
+    /// Counts one value; false when the limit is reached.
     pub(crate) fn take(&self) -> bool {
         let left = self.left.get();
         self.left.set(left.saturating_sub(1));
@@ -35,7 +36,7 @@ impl Budget {
     }
 }
 
-/// What one reading of a body keeps track of.
+/// State of reading one body.
 pub(super) struct Reader<'a> {
     budget: &'a Budget,
     depth: Cell<usize>,

@@ -1,22 +1,76 @@
-//! YAML bodies: one document, YAML 1.1's scalars as Go's library reads them (`yes` is a boolean,
-//! `0644` is octal).
+//! Decoder for YAML bodies: one document, with YAML 1.1 scalars as Go's library reads them (`yes`
+//! is a boolean, `0644` is octal).
 
 use serde::de::DeserializeSeed;
 use serde_saphyr::options::{DuplicateKeyPolicy, Options};
 
-use super::json::text;
+use super::encoding::yaml_text;
 use super::tree::{Budget, MAX_VALUES, Reader, Tree};
 use super::{DecodeError, Decoded, json};
 
-/// Less than JSON's bound, for the parser takes some 10 KiB of stack a level.
+/// Lower than JSON's limit: the parser takes some 10 KiB of stack for each level.
 const MAX_DEPTH: usize = 64;
 
-/// JSON is YAML, and clients send it as such (kubectl's server-side apply): it is read as JSON
-/// where it can be.
+/// A key that an object has twice, with upstream's text.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line}: key {key:?} already set in map")]
+pub struct Duplicate {
+    key: String,
+    /// Of the second one.
+    line: u64,
+}
+
+/// Decodes the first document of a body; the others are ignored. Returns also the first key that an
+/// object has twice.
+pub fn decode_first(body: &[u8]) -> Result<(Decoded, Option<Duplicate>), DecodeError> {
+    let text = yaml_text(body)?;
+    let text = first_document(&text);
+    let decoded = decode_text(text)?;
+    let duplicate = match decoded.duplicate_fields[..] {
+        [] => None,
+        _ => first_duplicate(text),
+    };
+    Ok((decoded, duplicate))
+}
+
+/// The text up to the end of its first document.
+fn first_document(text: &str) -> &str {
+    let mut has_begun = false;
+    let mut position = 0;
+    for line in text.split_inclusive('\n') {
+        let is_mark = |mark| {
+            let rest: Option<&str> = line.strip_prefix(mark);
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([' ', '\t', '\r', '\n']))
+        };
+        if has_begun && (is_mark("---") || is_mark("...")) {
+            return &text[..position];
+        }
+        has_begun |= is_mark("---") || !(line.trim().is_empty() || line.starts_with(['#', '%']));
+        position += line.len();
+    }
+    text
+}
+
+fn first_duplicate(text: &str) -> Option<Duplicate> {
+    let mut options = options();
+    options.duplicate_keys = DuplicateKeyPolicy::Error;
+    let value = serde_saphyr::from_str_with_options::<serde::de::IgnoredAny>(text, options);
+    match value.err()? {
+        serde_saphyr::Error::DuplicateMappingKey { key, location } => {
+            Some(Duplicate { key: key?, line: location.line() })
+        }
+        _ => None,
+    }
+}
+
+/// Clients also send JSON as YAML (kubectl's server-side apply), so JSON is tried first.
 pub(super) fn decode(body: &[u8]) -> Result<Decoded, DecodeError> {
-    let text = text(body)?;
+    decode_text(&yaml_text(body)?)
+}
+
+fn decode_text(text: &str) -> Result<Decoded, DecodeError> {
     if text.trim_ascii_start().starts_with('{')
-        && let Ok(decoded) = json::decode(body)
+        && let Ok(decoded) = json::decode_text(text)
     {
         return Ok(decoded);
     }
@@ -32,10 +86,10 @@ pub(super) fn decode(body: &[u8]) -> Result<Decoded, DecodeError> {
 fn options() -> Options {
     let mut options = Options::default();
     options.legacy_octal_numbers = true;
-    // The tree reports duplicates itself, with their paths.
+    // `Tree` reports duplicates itself, with their paths.
     options.duplicate_keys = DuplicateKeyPolicy::LastWins;
     options.with_snippet = false;
-    // The parser's own bounds hold before the tree has anything to count.
+    // The parser's own limits apply before `Tree` counts anything.
     let mut budget = serde_saphyr::Budget::default();
     budget.max_depth = MAX_DEPTH;
     budget.max_nodes = 2 * MAX_VALUES; // Keys are nodes too.

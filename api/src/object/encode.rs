@@ -1,18 +1,24 @@
-//! The canonical encoder.
+//! Canonical JSON encoding of stored objects.
 
 use serde_json::{Map, Value};
 
+/// Encodes an object without `managedFields`, as [`encode_with`].
+pub fn encode(object: &Value) -> Vec<u8> {
+    encode_with(object, "")
+}
+
 /// Encodes an object for the store: apiVersion, kind and metadata first, the other keys (and all
-/// keys below) sorted, `metadata.resourceVersion` and `metadata.managedFields` left out.
+/// keys below) sorted, `metadata.resourceVersion` left out. The JSON text `managed` ends the
+/// metadata as its `managedFields`, as upstream; an empty one is none.
 ///
 /// Equal objects encode to equal bytes, whatever the order of the client's keys, so "this update
 /// changes nothing" is a comparison of bytes.
 ///
 /// # Panics
-/// If `object` is no JSON object; the registry has checked the envelope before.
-pub fn encode(object: &Value) -> Vec<u8> {
+/// If `object` is not a JSON object; the registry has checked the envelope before.
+pub fn encode_with(object: &Value, managed: &str) -> Vec<u8> {
     let map = object.as_object().expect("the registry encodes only JSON objects");
-    let mut out = Vec::with_capacity(1024);
+    let mut out = Vec::with_capacity(1024 + managed.len());
     out.extend_from_slice(b"{\"apiVersion\":");
     scalar(&mut out, map.get("apiVersion").unwrap_or(&Value::Null));
     out.extend_from_slice(b",\"kind\":");
@@ -21,6 +27,11 @@ pub fn encode(object: &Value) -> Vec<u8> {
     let empty = Map::new();
     let metadata = map.get("metadata").and_then(Value::as_object).unwrap_or(&empty);
     members(&mut out, metadata, |key| key != "resourceVersion" && key != "managedFields");
+    if !managed.is_empty() {
+        out.pop(); // The metadata's brace.
+        let comma = if out.ends_with(b"{") { "" } else { "," };
+        out.extend_from_slice(format!("{comma}\"managedFields\":{managed}}}").as_bytes());
+    }
     let rest = sorted(map, |key| !matches!(key, "apiVersion" | "kind" | "metadata"));
     for (key, value) in rest {
         out.push(b',');
@@ -30,7 +41,7 @@ pub fn encode(object: &Value) -> Vec<u8> {
     out
 }
 
-/// Removes members that are null, at every depth: to a typed server a null is an absent field.
+/// Removes null members at every depth: to a typed server null means absent.
 pub fn drop_nulls(value: &mut Value) {
     match value {
         Value::Object(map) => {
@@ -76,7 +87,7 @@ fn member(out: &mut Vec<u8>, key: &str, value: &Value) {
     write(out, value);
 }
 
-/// Sorts, because serde_json's map keeps insertion order when another crate of the build asks it to.
+/// Sorts the keys, because serde_json's map keeps insertion order if another crate enables that.
 fn sorted(map: &Map<String, Value>, keep: impl Fn(&str) -> bool) -> Vec<(&String, &Value)> {
     let mut entries: Vec<_> = map.iter().filter(|(key, _)| keep(key)).collect();
     if !entries.is_sorted_by_key(|(key, _)| *key) {
@@ -110,6 +121,10 @@ mod tests {
             String::from_utf8(encode(&object)).unwrap(),
             r#"{"apiVersion":"v1","kind":"Pod","metadata":{"name":"n","uid":"u"},"spec":{"a":"q\"uote","b":[1,{"x":2,"y":1}]},"zeta":1}"#
         );
+        let managed = String::from_utf8(encode_with(&object, "[1]")).unwrap();
+        assert!(managed.contains(r#""metadata":{"name":"n","uid":"u","managedFields":[1]},"#));
+        let empty = encode_with(&json!({"metadata": {}}), "[1]");
+        assert!(empty.ends_with(b"\"metadata\":{\"managedFields\":[1]}}"));
     }
 
     #[test]

@@ -1,16 +1,17 @@
-//! Objects as bytes: the stored form, the spliced resourceVersion, the light metadata.
+//! Stored form of objects: canonical encoding, insertion of the resourceVersion, indexed metadata.
 //!
-//! A stored object is canonical JSON that begins
-//! `{"apiVersion":"…","kind":"…","metadata":{` and holds no resourceVersion: that is the store's
-//! revision of the key, known only after the write. Readers splice `"resourceVersion":"N",` in
-//! right after the metadata's brace, so answering a GET, LIST or WATCH is copying three slices.
-//! The alternative, to store the version and rewrite the value, would cost a second write or a
-//! parse per read.
+//! A stored object is canonical JSON that begins `{"apiVersion":"…","kind":"…","metadata":{` and
+//! holds no resourceVersion: that is the store's revision of the key, known only after the write.
+//! Readers insert `"resourceVersion":"N",` right after the metadata's brace, so answering a GET,
+//! LIST or WATCH is copying three slices. Storing the version and rewriting the value would cost a
+//! second write or a parse per read.
 
+mod decode;
 mod encode;
-mod light;
+mod indexed;
 mod splice;
 
-pub use encode::{drop_nulls, encode};
-pub use light::{Light, LightError, OwnerReference};
-pub use splice::{Spliced, splice, splice_offset};
+pub use decode::decode;
+pub use encode::{drop_nulls, encode, encode_with};
+pub use indexed::{IndexedMetadata, IndexedMetadataError, OwnerReference};
+pub use splice::{Spliced, is_stored_form, splice, splice_offset};

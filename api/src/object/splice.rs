@@ -1,13 +1,13 @@
-//! Putting the resourceVersion into stored bytes.
+//! Insertion of the resourceVersion into stored bytes.
 
 use bytes::Bytes;
 
 const METADATA: &[u8] = b"\"metadata\":{";
 
-/// How far into the value the metadata may begin: apiVersion and kind are two short names.
+/// Latest position in the value where the metadata may begin: apiVersion and kind are short names.
 const HEADER_LIMIT: usize = 1024;
 
-/// A stored object with its version, as the three slices a reader copies.
+/// A stored object with its version, as three slices to copy.
 #[derive(Clone, Debug)]
 pub struct Spliced {
     pub head: Bytes,
@@ -15,8 +15,8 @@ pub struct Spliced {
     pub tail: Bytes,
 }
 
-/// Where `"resourceVersion":"N",` goes: just behind the brace of the metadata. `None` if the value
-/// is not in the stored form.
+/// Position for `"resourceVersion":"N",`: after the brace of the metadata. `None` if the value is
+/// not in the stored form.
 pub fn splice_offset(value: &[u8]) -> Option<usize> {
     let header = &value[..value.len().min(HEADER_LIMIT)];
     if !header.starts_with(b"{\"apiVersion\":") {
@@ -25,7 +25,13 @@ pub fn splice_offset(value: &[u8]) -> Option<usize> {
     memchr::memmem::find(header, METADATA).map(|start| start + METADATA.len())
 }
 
-/// The text to insert at `offset`, with the comma that the following member needs.
+/// True if the value is in the stored form, or close enough to be served as it is.
+pub fn is_stored_form(value: &[u8]) -> bool {
+    // Upstream ends its JSON with a line break, which would end a watch event too early.
+    value.ends_with(b"}") && splice_offset(value).is_some()
+}
+
+/// The text to insert at `offset`, with a comma if members follow.
 fn version_member(value: &[u8], offset: usize, revision: i64) -> String {
     let comma = if value.get(offset) == Some(&b'}') { "" } else { "," };
     format!("\"resourceVersion\":\"{revision}\"{comma}")
@@ -33,7 +39,7 @@ fn version_member(value: &[u8], offset: usize, revision: i64) -> String {
 
 impl Spliced {
     /// Shares `value`; only the version's text is allocated. A value that is not in the stored form
-    /// (written by someone else) is passed on as it is.
+    /// (written by another program) is passed on unchanged.
     pub fn new(value: &Bytes, revision: i64) -> Self {
         match splice_offset(value) {
             Some(offset) => Self {
@@ -118,5 +124,8 @@ mod tests {
         let foreign = Bytes::from_static(b"k8s\0\x0a\x09");
         assert_eq!(splice_offset(&foreign), None);
         assert_eq!(splice(&foreign, 3), foreign);
+        let stored = br#"{"apiVersion":"v1","kind":"Pod","metadata":{"name":"a"}}"#;
+        assert!(is_stored_form(stored) && !is_stored_form(&foreign));
+        assert!(!is_stored_form(&[stored, &b"\n"[..]].concat()));
     }
 }

@@ -1,4 +1,4 @@
-//! Definitions as JSON schemas, with whatever they refer to.
+//! OpenAPI schemas of the definitions that a document refers to.
 
 use std::collections::BTreeSet;
 
@@ -14,8 +14,10 @@ const API_EXTENSIONS: &str = "apiextensions-apiserver.pkg.apis.apiextensions.v1"
 pub(super) struct Components {
     group: String,
     version: String,
+    /// Schemas are written for clients of OpenAPI v2.
+    is_v2: bool,
     schemas: Map<String, Value>,
-    /// Named by a definition but not written yet.
+    /// Referred to by a definition, but not written yet.
     pending: BTreeSet<&'static str>,
 }
 
@@ -24,12 +26,28 @@ impl Components {
         Components {
             group: group.to_owned(),
             version: version.to_owned(),
+            is_v2: false,
             schemas: Map::new(),
             pending: BTreeSet::new(),
         }
     }
 
-    /// A reference to the definition of a kind; any object when no built-in kind is meant.
+    pub(super) fn for_v2(self) -> Self {
+        Self { is_v2: true, ..self }
+    }
+
+    pub(super) fn is_v2(&self) -> bool {
+        self.is_v2
+    }
+
+    /// Adds a schema that is in no table; returns a reference to it.
+    pub(super) fn add(&mut self, name: String, schema: Value) -> Value {
+        let reference = json!({"$ref": format!("#/components/schemas/{name}")});
+        self.schemas.insert(name, schema);
+        reference
+    }
+
+    /// A reference to the definition of a kind; any object if there is no such built-in kind.
     pub(super) fn kind(&mut self, group: &str, version: &str, kind: &str) -> Value {
         match lookup(group, version, kind) {
             Some(schema) => self.refer(schema),
@@ -37,7 +55,7 @@ impl Components {
         }
     }
 
-    /// A reference to a definition of `meta/v1`.
+    /// A reference to a definition in `meta/v1`.
     pub(super) fn meta(&mut self, name: &str) -> Value {
         match definition(&format!("{META}.{name}")) {
             Some(schema) => self.refer(schema),
@@ -45,7 +63,7 @@ impl Components {
         }
     }
 
-    /// A reference to the body of a PATCH, whose form is the media type's.
+    /// A reference to the body of a PATCH, whose form depends on the media type.
     pub(super) fn patch(&mut self) -> Value {
         self.special(&format!("{META}.Patch"), json!({"type": "object"}))
     }
@@ -105,7 +123,7 @@ impl Components {
         let mut written = self.value(&field.kind);
         let Value::Object(members) = &mut written else { return written };
         if let Some(reference) = members.remove("$ref") {
-            // Beside `$ref` other members would not count.
+            // Members beside `$ref` would be ignored.
             members.insert("allOf".into(), json!([{ "$ref": reference }]));
         }
         let default = field.default.as_ref().filter(|default| default.condition.is_none());
@@ -178,7 +196,7 @@ impl Components {
         self.special(&format!("{API_EXTENSIONS}.{name}"), json!({}))
     }
 
-    /// A reference to a definition that the schema table has as a type of its own.
+    /// A reference to a definition that is a type of its own in the schema table.
     fn special(&mut self, name: &str, schema: Value) -> Value {
         self.schemas.entry(format!("{PREFIX}{name}")).or_insert(schema);
         reference(name)

@@ -1,4 +1,4 @@
-//! One operation: what it takes and what it answers.
+//! OpenAPI operations: parameters, request bodies and responses.
 
 use serde_json::{Map, Value, json};
 
@@ -22,7 +22,7 @@ const PATCH_TYPES: [&str; 4] = [
     "application/apply-patch+yaml",
 ];
 
-/// Group, version and kind that an operation is about.
+/// Group, version and kind of an operation.
 pub(super) struct Kind<'a> {
     pub(super) group: &'a str,
     pub(super) version: &'a str,
@@ -34,7 +34,7 @@ pub(super) struct Operation {
 }
 
 impl Operation {
-    /// `action` is upstream's word: `list`, `get`, `post`, `put`, `patch`, `delete`,
+    /// `action` as upstream names it: `list`, `get`, `post`, `put`, `patch`, `delete`,
     /// `deletecollection`, `connect`.
     pub(super) fn new(action: &str, id: String, tag: &str, kind: &Kind<'_>) -> Self {
         let mut members = Map::new();
@@ -67,7 +67,7 @@ impl Operation {
         self
     }
 
-    /// Answers `schema` with each of these codes.
+    /// Adds a response with `schema` for each of these codes.
     pub(super) fn answers(self, codes: &[u16], schema: &Value) -> Self {
         let content = content(&OBJECT_TYPES, schema);
         self.answers_content(codes, content)

@@ -1,4 +1,4 @@
-//! Parameters of the operations.
+//! Query and path parameters of the operations.
 
 use serde_json::{Value, json};
 
@@ -41,7 +41,7 @@ pub(super) const DELETE_COLLECTION: [(&str, &str); 12] = [
     ("timeoutSeconds", "integer"),
 ];
 
-/// Of POST and PUT.
+/// Query parameters of POST and PUT.
 pub(super) const WRITE: [(&str, &str); 3] =
     [("dryRun", "string"), ("fieldManager", "string"), ("fieldValidation", "string")];
 
@@ -74,7 +74,7 @@ pub(super) fn query(parameters: &[(&str, &str)]) -> Vec<Value> {
         .collect()
 }
 
-/// A parameter within the path.
+/// A path parameter.
 pub(super) fn path(name: &str) -> Value {
     json!({
         "name": name,

@@ -1,15 +1,16 @@
-//! The paths of a group and version, from the rows of the resource table.
+//! OpenAPI paths of a group and version, from the rows of the resource table.
 
 use serde_json::{Map, Value, json};
 
 use super::components::Components;
+use super::custom;
 use super::operations::{Kind, Operation};
 use super::parameters as parameter;
 use crate::resource::{Resource, Subresource, Verb};
 
 pub(super) type Paths = Map<String, Value>;
 
-/// The path that lists the group and version's resources.
+/// The discovery path of the group and version.
 pub(super) fn discovery(group: &str, version: &str, components: &mut Components) -> Paths {
     let list = components.meta("APIResourceList");
     let kind = Kind { group: "", version: "v1", kind: "APIResourceList" };
@@ -50,7 +51,7 @@ pub(super) fn add_resource(paths: &mut Paths, resource: &Resource, components: &
     }
 }
 
-/// Adds a path unless nothing answers there.
+/// Adds a path unless it has no operations.
 fn add(paths: &mut Paths, path: String, within: &[&str], operations: Vec<(&str, Value)>) {
     if operations.is_empty() {
         return;
@@ -63,7 +64,7 @@ fn add(paths: &mut Paths, path: String, within: &[&str], operations: Vec<(&str, 
     paths.insert(path, item.into());
 }
 
-/// A resource with what its operations have in common.
+/// A resource and what its operations share.
 struct Row<'a> {
     resource: &'a Resource,
     tag: String,
@@ -76,13 +77,14 @@ struct Row<'a> {
 impl<'a> Row<'a> {
     fn new(resource: &'a Resource, components: &mut Components) -> Self {
         let (group, version) = (&resource.group, &resource.version);
-        Row {
-            resource,
-            tag: tag(group, version),
-            title: title(group, version),
-            object: components.kind(group, version, &resource.kind),
-            list: components.kind(group, version, &resource.list_kind()),
-        }
+        let (object, list) = match &resource.custom {
+            Some(kind) => custom::add(components, resource, kind),
+            None => (
+                components.kind(group, version, &resource.kind),
+                components.kind(group, version, &resource.list_kind()),
+            ),
+        };
+        Row { resource, tag: tag(group, version), title: title(group, version), object, list }
     }
 
     fn has(&self, verb: Verb) -> bool {
@@ -181,7 +183,10 @@ impl<'a> Row<'a> {
             Some((group, version, kind)) => Kind { group, version, kind },
             None => self.kind(),
         };
-        let schema = components.kind(kind.group, kind.version, kind.kind);
+        let schema = match subresource.response_kind {
+            Some(_) => components.kind(kind.group, kind.version, kind.kind),
+            None => self.object.clone(),
+        };
         let operation = |action: &str, verb: &str| {
             let id = format!("{}{}", self.id(verb), capitalised(&subresource.name));
             Operation::new(action, id, &self.tag, &kind)
@@ -222,7 +227,7 @@ impl<'a> Row<'a> {
                         .answers(&[200, 202], &components.meta("Status"));
                     ("delete", delete.build())
                 }
-                // A subresource is of one object.
+                // Subresources have no collections.
                 Verb::DeleteCollection | Verb::List | Verb::Watch => continue,
             });
         }

@@ -1,3 +1,5 @@
+//! Tests of the OpenAPI documents: references resolve, and kubectl finds what it reads.
+
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
@@ -52,7 +54,7 @@ fn the_whole_schema_table_can_be_written() {
     assert!(components.into_schemas().len() > 700);
 }
 
-/// What kubectl's apply reads to decide on a strategic merge patch and on server-side validation.
+/// kubectl's apply decides by these on strategic merge patch and server-side validation.
 #[test]
 fn patch_operations_tell_kubectl_what_it_asks() {
     let document = document("apps", "v1");
@@ -170,7 +172,52 @@ fn the_v2_document_says_the_same() {
     assert!(kinds.len() > 2, "every version has its DeleteOptions: {kinds:?}");
 }
 
-/// The protobuf's fields, read with the reader of request bodies.
+type Fields = Vec<(u32, Vec<u8>)>;
+
+/// Decodes a message of messages and strings with the reader of request bodies.
+fn fields(message: &[u8]) -> Fields {
+    crate::protobuf::fields(message)
+        .map(|field| {
+            let (number, wire) = field.expect("well formed");
+            (number, wire.bytes().expect("only messages and strings").to_vec())
+        })
+        .collect()
+}
+
+/// Fields of the first nested message with this number.
+fn nested(message: &Fields, number: u32) -> Fields {
+    fields(&message.iter().find(|(found, _)| *found == number).expect("written").1)
+}
+
+/// Names of a map's entries, each a message of name and value.
+fn entry_names(map: &Fields) -> BTreeSet<String> {
+    map.iter()
+        .map(|(_, entry)| String::from_utf8(fields(entry)[0].1.clone()).expect("a name"))
+        .collect()
+}
+
+fn keys(object: &Value) -> BTreeSet<String> {
+    object.as_object().expect("an object").keys().cloned().collect()
+}
+
+#[test]
+fn the_v3_document_has_a_protobuf_form() {
+    let table = builtin();
+    let resources: Vec<&Resource> = table.iter().map(AsRef::as_ref).collect();
+    let written = fields(&super::v3_document_protobuf("apps", "v1", &resources));
+    let json = document("apps", "v1");
+    assert_eq!(written[0], (1, b"3.0.0".to_vec()));
+    assert_eq!(entry_names(&nested(&written, 4)), keys(&json["paths"]));
+    let schemas = nested(&nested(&written, 5), 1);
+    assert_eq!(entry_names(&schemas), keys(&json["components"]["schemas"]));
+    let deployment = schemas.iter().map(|(_, entry)| fields(entry));
+    let deployment = deployment.into_iter().find(|entry| entry[0].1.ends_with(b".v1.Deployment"));
+    // The entry's value is a choice, of which 1 is the schema; its properties are field 31.
+    let properties = nested(&nested(&nested(&deployment.expect("written"), 2), 1), 31);
+    let expected = &json["components"]["schemas"]["io.k8s.api.apps.v1.Deployment"]["properties"];
+    assert_eq!(entry_names(&properties), keys(expected));
+}
+
 #[test]
 fn the_v2_document_has_a_protobuf_form() {
     let table = builtin();
@@ -178,27 +225,8 @@ fn the_v2_document_has_a_protobuf_form() {
     let bytes = super::v2_document_protobuf(&resources);
     let json: Value =
         serde_json::from_slice(&super::v2_document(&resources)).expect("the document is JSON");
-    let fields = |message: &[u8]| -> Vec<(u32, Vec<u8>)> {
-        crate::protobuf::fields(message)
-            .map(|field| {
-                let (number, wire) = field.expect("well formed");
-                (number, wire.bytes().expect("only messages and strings").to_vec())
-            })
-            .collect()
-    };
     let document = fields(&bytes);
     assert_eq!(document[0], (1, b"2.0".to_vec()));
-    let names = |number: u32, entry: u32| -> BTreeSet<String> {
-        let (_, message) = document.iter().find(|(found, _)| *found == number).expect("written");
-        fields(message)
-            .into_iter()
-            .filter(|(found, _)| *found == entry)
-            .map(|(_, named)| String::from_utf8(fields(&named)[0].1.clone()).expect("a name"))
-            .collect()
-    };
-    let keys = |member: &str| -> BTreeSet<String> {
-        json[member].as_object().expect(member).keys().cloned().collect()
-    };
-    assert_eq!(names(8, 2), keys("paths"));
-    assert_eq!(names(9, 1), keys("definitions"));
+    assert_eq!(entry_names(&nested(&document, 8)), keys(&json["paths"]));
+    assert_eq!(entry_names(&nested(&document, 9)), keys(&json["definitions"]));
 }

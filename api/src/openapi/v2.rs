@@ -1,5 +1,7 @@
-//! The OpenAPI v2 document of everything, for clients that know no v3: kubectl before 1.27, and
-//! libraries of that age. Rewritten from the v3 parts, so that the two cannot disagree.
+//! OpenAPI v2 document of all groups, for clients that do not know v3: kubectl before 1.27 and
+//! libraries of that age. Converted from the v3 documents, so that both agree.
+
+use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
@@ -11,24 +13,71 @@ use crate::resource::Resource;
 
 /// The document for `/openapi/v2` as JSON.
 pub fn v2_document(resources: &[&Resource]) -> Vec<u8> {
-    document(resources).to_string().into_bytes()
+    let (mut paths, mut definitions) = (String::new(), String::new());
+    for_each_part(resources, &mut |part| {
+        for (text, field) in [(&mut paths, "paths"), (&mut definitions, "definitions")] {
+            let members = part[field].to_string();
+            let members = &members[1..members.len() - 1];
+            if !text.is_empty() && !members.is_empty() {
+                text.push(',');
+            }
+            text.push_str(members);
+        }
+    });
+    let info = info();
+    format!(
+        "{{\"swagger\":\"2.0\",\"info\":{info},\"paths\":{{{paths}}},\"definitions\":{{{definitions}}}}}"
+    )
+    .into_bytes()
 }
 
 /// The same in the protobuf form that client-go asks for
 /// (`application/com.github.proto-openapi.spec.v2@v1.0+protobuf`).
 pub fn v2_document_protobuf(resources: &[&Resource]) -> Vec<u8> {
-    gnostic::document(&document(resources))
+    let mut document = Vec::new();
+    // Readers of protobuf merge messages that follow each other.
+    for_each_part(resources, &mut |part| document.extend(gnostic::v2::document(part)));
+    document
+}
+
+fn info() -> Value {
+    json!({"title": "Kubernetes", "version": VERSION})
+}
+
+/// Makes a document of all built-in resources, and one of each version of a custom group with what
+/// the earlier ones do not have. As values, the schemas of many custom resources take several times
+/// the memory of their text, so they are never there together.
+fn for_each_part(resources: &[&Resource], take: &mut dyn FnMut(&Value)) {
+    let (custom, built_in): (Vec<&Resource>, Vec<&Resource>) =
+        resources.iter().copied().partition(|resource| resource.custom.is_some());
+    let first = document(&built_in);
+    take(&first);
+    let names = first["definitions"].as_object().into_iter().flat_map(Map::keys).cloned();
+    let mut known: BTreeSet<String> = names.collect();
+    drop(first);
+    for version in versions(&custom) {
+        let in_version: Vec<&Resource> = custom
+            .iter()
+            .copied()
+            .filter(|resource| (&*resource.group, &*resource.version) == version)
+            .collect();
+        let mut part = document(&in_version);
+        if let Some(definitions) = part["definitions"].as_object_mut() {
+            definitions.retain(|name, _| known.insert(name.clone()));
+        }
+        take(&part);
+    }
+}
+
+fn versions<'a>(resources: &[&'a Resource]) -> BTreeSet<(&'a str, &'a str)> {
+    resources.iter().map(|resource| (&*resource.group, &*resource.version)).collect()
 }
 
 fn document(resources: &[&Resource]) -> Value {
     let mut paths = Paths::new();
     let mut schemas = Map::new();
-    let mut versions: Vec<(&str, &str)> =
-        resources.iter().map(|resource| (&*resource.group, &*resource.version)).collect();
-    versions.sort_unstable();
-    versions.dedup();
-    for (group, version) in versions {
-        let mut components = Components::new(group, version);
+    for (group, version) in versions(resources) {
+        let mut components = Components::new(group, version).for_v2();
         paths.extend(paths::discovery(group, version, &mut components));
         for resource in resources {
             if resource.group == group && resource.version == version {
@@ -43,15 +92,11 @@ fn document(resources: &[&Resource]) -> Value {
         schemas.into_iter().map(|(name, schema)| (name, downgrade_schema(schema))).collect();
     let paths: Map<String, Value> =
         paths.into_iter().map(|(path, item)| (path, downgrade_item(item))).collect();
-    json!({
-        "swagger": "2.0",
-        "info": {"title": "Kubernetes", "version": VERSION},
-        "paths": paths,
-        "definitions": definitions,
-    })
+    json!({"swagger": "2.0", "info": info(), "paths": paths, "definitions": definitions})
 }
 
-/// Definitions of two versions are the same but for the kinds of those that serve every version.
+/// Definitions of two versions are equal except for kinds that every group serves
+/// (`DeleteOptions`).
 fn merge_schema(schemas: &mut Map<String, Value>, name: String, schema: Value) {
     const KINDS: &str = "x-kubernetes-group-version-kind";
     let Some(present) = schemas.get_mut(&name) else {
@@ -75,14 +120,14 @@ fn downgrade_schema(schema: Value) -> Value {
             "$ref" => {
                 written.insert(name, downgrade_reference(&value));
             }
-            // A reference with something beside it; v2's readers look at both.
+            // A reference with members beside it; v2's readers look at both.
             "allOf" => {
                 let reference = value.get(0).and_then(|first| first.get("$ref"));
                 written.extend(
                     reference.map(|reference| ("$ref".to_owned(), downgrade_reference(reference))),
                 );
             }
-            // v2 has no alternatives: quantities and such are shown as strings.
+            // v2 has no alternatives: quantities and the like become strings.
             "oneOf" => {
                 written.insert("type".into(), "string".into());
             }
@@ -157,7 +202,7 @@ fn downgrade_parameters(parameters: Value) -> Vec<Value> {
     parameters
         .into_iter()
         .map(|mut parameter| {
-            // v2 has a parameter's schema among its own members.
+            // In v2 a parameter's schema is among its own members.
             if let Some(Value::Object(schema)) =
                 parameter.as_object_mut().and_then(|p| p.remove("schema"))
                 && let Some(members) = parameter.as_object_mut()

@@ -1,17 +1,26 @@
-//! The OpenAPI v3 document of one group and version.
+//! OpenAPI v3 document of one group and version.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::components::Components;
-use super::paths;
+use super::{gnostic, paths};
 use crate::resource::Resource;
 
-/// The version of the API that the documents describe.
-pub(super) const VERSION: &str = "v1.35.0";
+/// Kubernetes version that the documents describe.
+pub(super) const VERSION: &str = "v1.37.0";
 
-/// The JSON document for `/openapi/v3/api/v1` or `/openapi/v3/apis/<group>/<version>`: paths of
-/// those of `resources` that are in this group and version, and the definitions they use.
+/// JSON document for `/openapi/v3/api/v1` or `/openapi/v3/apis/<group>/<version>`: the paths of the
+/// `resources` in this group and version, and the definitions that they use.
 pub fn v3_document(group: &str, version: &str, resources: &[&Resource]) -> Vec<u8> {
+    document(group, version, resources).to_string().into_bytes()
+}
+
+/// The same in the protobuf form (`application/com.github.proto-openapi.spec.v3@v1.0+protobuf`).
+pub fn v3_document_protobuf(group: &str, version: &str, resources: &[&Resource]) -> Vec<u8> {
+    gnostic::v3::document(&document(group, version, resources))
+}
+
+fn document(group: &str, version: &str, resources: &[&Resource]) -> Value {
     let mut components = Components::new(group, version);
     let mut paths = paths::discovery(group, version, &mut components);
     for resource in resources {
@@ -19,7 +28,7 @@ pub fn v3_document(group: &str, version: &str, resources: &[&Resource]) -> Vec<u
             paths::add_resource(&mut paths, resource, &mut components);
         }
     }
-    let document = json!({
+    json!({
         "openapi": "3.0.0",
         "info": {"title": "Kubernetes", "version": VERSION},
         "paths": paths,
@@ -34,6 +43,5 @@ pub fn v3_document(group: &str, version: &str, resources: &[&Resource]) -> Vec<u
                 },
             },
         },
-    });
-    document.to_string().into_bytes()
+    })
 }

@@ -1,61 +1,200 @@
-//! JSON patch (RFC 6902).
+//! JSON patch (RFC 6902), as leniently as upstream applies it.
+//!
+//! What is missing in an object counts as null, for `replace`, `copy` and `test`; so does a missing
+//! `value`. Negative indices count from the end of a list. The first segment of a path is skipped, even
+//! if no slash comes before it.
 
-use json_patch::{Patch, PatchErrorKind, PatchOperation};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::PatchError;
+use crate::golang;
 
-/// Upstream's limit.
+/// Maximum number of operations, as upstream.
 pub(super) const MAX_OPERATIONS: usize = 10_000;
 
-/// Bytes of JSON that the `copy` operations of one patch may add: the limit on a request's body,
-/// for what is copied doubles with every operation otherwise.
+/// Maximum bytes of JSON that the `copy` operations of one patch may add: the limit on request
+/// bodies. Without it, each operation could double the object.
 const MAX_COPIED: usize = 3 * 1024 * 1024;
 
-/// Applies a patch document to a copy of `target`. All operations apply or none does.
-pub fn json(target: &Value, patch: &[u8]) -> Result<Value, PatchError> {
-    let malformed = |error: serde_json::Error| PatchError::MalformedJsonPatch(error.to_string());
-    let Patch(operations) = serde_json::from_slice(patch).map_err(malformed)?;
+/// Applies a patch, a list of operations, to a copy of `target`. All of them apply or none does.
+pub fn json(target: &Value, patch: &Value) -> Result<Value, PatchError> {
+    let Value::Array(operations) = patch else {
+        return Err(PatchError::NoOperations { found: golang::json_name(patch) });
+    };
     if operations.len() > MAX_OPERATIONS {
         return Err(PatchError::TooManyOperations(operations.len()));
     }
-    let mut result = target.clone();
-    let mut copied = 0;
+    let mut document = Document { root: target.clone(), copied: 0 };
     for (index, operation) in operations.iter().enumerate() {
-        if let PatchOperation::Copy(copy) = operation {
-            let source = result.pointer(copy.from.as_str());
-            copied += source.map_or(0, json_length);
-            if copied > MAX_COPIED {
-                return Err(PatchError::TooLarge);
+        let text = |field| operation.get(field).and_then(Value::as_str).unwrap_or_default();
+        document.apply(operation).map_err(|problem| match problem {
+            Problem::TooLarge => PatchError::TooLarge,
+            Problem::TestFailed => {
+                PatchError::TestFailed { operation: index, path: text("path").to_owned() }
+            }
+            problem => PatchError::Operation {
+                operation: index,
+                name: text("op").to_owned(),
+                path: text("path").to_owned(),
+                problem: problem.to_string(),
+            },
+        })?;
+    }
+    Ok(document.root)
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+enum Problem {
+    #[error("there is no such operation")]
+    UnknownOperation,
+    #[error("the operation has no path")]
+    NoPath,
+    #[error("the operation has no path to take the value from")]
+    NoSource,
+    #[error("path is invalid")]
+    NoSuchPath,
+    #[error("the list has no such item")]
+    NoSuchItem,
+    #[error("only an object or a list can replace the whole")]
+    NotADocument,
+    #[error("the value is another")]
+    TestFailed,
+    #[error("the copies are too large")]
+    TooLarge,
+}
+
+struct Document {
+    root: Value,
+    /// Bytes that were copied so far.
+    copied: usize,
+}
+
+impl Document {
+    fn apply(&mut self, operation: &Value) -> Result<(), Problem> {
+        let text = |field| operation.get(field).and_then(Value::as_str);
+        let path = text("path").ok_or(Problem::NoPath)?;
+        let source = || text("from").ok_or(Problem::NoSource);
+        let value = operation.get("value").unwrap_or(&Value::Null);
+        match text("op").unwrap_or_default() {
+            "add" => self.find(path)?.add(value.clone()),
+            "remove" => self.find(path)?.remove().map(drop),
+            "replace" if path.is_empty() => {
+                if !value.is_object() && !value.is_array() {
+                    return Err(Problem::NotADocument);
+                }
+                self.root = value.clone();
+                Ok(())
+            }
+            "replace" => self.find(path)?.replace(value.clone()),
+            "move" => {
+                let value = self.find(source()?)?.remove()?;
+                self.find(path)?.add(value)
+            }
+            "copy" => {
+                let value = self.find(source()?)?.get()?.clone();
+                self.copied += json_length(&value);
+                if self.copied > MAX_COPIED {
+                    return Err(Problem::TooLarge);
+                }
+                self.find(path)?.add(value)
+            }
+            "test" => {
+                let is_equal = self.find(path)?.get()? == value;
+                if is_equal { Ok(()) } else { Err(Problem::TestFailed) }
+            }
+            _ => Err(Problem::UnknownOperation),
+        }
+    }
+
+    /// The place that a path names. Its parents must exist.
+    fn find(&mut self, path: &str) -> Result<Place<'_>, Problem> {
+        let (parents, key) = path.rsplit_once('/').ok_or(Problem::NoSuchPath)?;
+        let mut parent = &mut self.root;
+        for name in parents.split('/').skip(1) {
+            parent = match parent {
+                Value::Object(members) => members.get_mut(&unescape(name)),
+                Value::Array(items) => index(name, items.len()).and_then(|at| items.get_mut(at)),
+                _ => None,
+            }
+            .ok_or(Problem::NoSuchPath)?;
+        }
+        match parent {
+            Value::Object(members) => Ok(Place::Member(members, unescape(key))),
+            Value::Array(items) => Ok(Place::Item(items, key.to_owned())),
+            _ => Err(Problem::NoSuchPath),
+        }
+    }
+}
+
+/// A member of an object or an item of a list, which may not be there yet.
+enum Place<'d> {
+    Member(&'d mut Map<String, Value>, String),
+    Item(&'d mut Vec<Value>, String),
+}
+
+impl Place<'_> {
+    fn get(&self) -> Result<&Value, Problem> {
+        match self {
+            Place::Member(members, key) => Ok(members.get(key).unwrap_or(&Value::Null)),
+            Place::Item(items, key) => {
+                let item = index(key, items.len()).and_then(|at| items.get(at));
+                item.ok_or(Problem::NoSuchItem)
             }
         }
-        json_patch::patch(&mut result, std::slice::from_ref(operation))
-            .map_err(|error| explain(index, operation, &error.kind))?;
     }
-    Ok(result)
+
+    fn add(self, value: Value) -> Result<(), Problem> {
+        match self {
+            Place::Member(members, key) => {
+                members.insert(key, value);
+            }
+            Place::Item(items, key) if key == "-" => items.push(value),
+            Place::Item(items, key) => {
+                // A new item may stand behind the last.
+                let at = index(&key, items.len() + 1).ok_or(Problem::NoSuchItem)?;
+                items.insert(at, value);
+            }
+        }
+        Ok(())
+    }
+
+    fn replace(self, value: Value) -> Result<(), Problem> {
+        match self {
+            Place::Member(members, key) => {
+                members.insert(key, value);
+            }
+            Place::Item(items, key) => {
+                let at = index(&key, items.len()).ok_or(Problem::NoSuchItem)?;
+                items[at] = value;
+            }
+        }
+        Ok(())
+    }
+
+    fn remove(self) -> Result<Value, Problem> {
+        match self {
+            Place::Member(members, key) => members.remove(&key).ok_or(Problem::NoSuchPath),
+            Place::Item(items, key) => {
+                let at = index(&key, items.len()).ok_or(Problem::NoSuchItem)?;
+                Ok(items.remove(at))
+            }
+        }
+    }
 }
 
-fn explain(index: usize, operation: &PatchOperation, kind: &PatchErrorKind) -> PatchError {
-    let path = operation.path().to_string();
-    match kind {
-        PatchErrorKind::TestFailed => PatchError::TestFailed { operation: index, path },
-        other => PatchError::Operation {
-            operation: index,
-            name: match operation {
-                PatchOperation::Add(_) => "add",
-                PatchOperation::Remove(_) => "remove",
-                PatchOperation::Replace(_) => "replace",
-                PatchOperation::Move(_) => "move",
-                PatchOperation::Copy(_) => "copy",
-                PatchOperation::Test(_) => "test",
-            },
-            path,
-            problem: other.to_string(),
-        },
-    }
+/// The position that a key names in a list of this length.
+fn index(key: &str, length: usize) -> Option<usize> {
+    let number: i64 = key.parse().ok()?;
+    let length = i64::try_from(length).ok()?;
+    let position = if number < 0 { number.checked_add(length)? } else { number };
+    (0..length).contains(&position).then(|| usize::try_from(position).ok())?
 }
 
-/// Roughly the length of the value's JSON.
+fn unescape(segment: &str) -> String {
+    segment.replace("~1", "/").replace("~0", "~")
+}
+
+/// Approximate length of the value's JSON.
 fn json_length(value: &Value) -> usize {
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => 8,

@@ -1,4 +1,4 @@
-//! Strategic merge of lists: by merge key, of scalars, and in the order a patch gives.
+//! Strategic merge of lists: by merge key, of scalars, and ordered by the patch.
 
 use std::collections::HashSet;
 
@@ -8,13 +8,14 @@ use super::PatchError;
 use super::order::{Identity, Positions, arrange};
 use super::strategic::merge_objects;
 use super::walk::{
-    DIRECTIVE, Knowledge, Path, SET_ELEMENT_ORDER, unknown_directive, without_directives,
+    DIRECTIVE, MemberTypes, Path, SET_ELEMENT_ORDER, unknown_directive, without_directives,
 };
+use crate::golang;
 use crate::schema::MergeStrategy;
 
-/// Merges the lists that have a `$setElementOrder` and takes both out of the patch.
+/// Merges the lists that have a `$setElementOrder` and removes both from the patch.
 pub(super) fn merge_ordered_lists(
-    known: Knowledge<'_>,
+    types: MemberTypes<'_>,
     original: &mut Map<String, Value>,
     patch: &mut Map<String, Value>,
     path: &mut Path,
@@ -24,18 +25,18 @@ pub(super) fn merge_ordered_lists(
     for directive in directives {
         let Some(order) = patch.remove(&directive) else { continue };
         let name = &directive[SET_ELEMENT_ORDER.len()..];
-        // A null list in the patch deletes, whatever its order.
+        // A null in the patch deletes the list, whatever `$setElementOrder` says.
         if patch.get(name).is_some_and(Value::is_null) {
             continue;
         }
         let changes = patch.remove(name);
-        path.within(name, |path| merge_ordered_list(known, original, name, changes, order, path))?;
+        path.within(name, |path| merge_ordered_list(types, original, name, changes, order, path))?;
     }
     Ok(())
 }
 
 fn merge_ordered_list(
-    known: Knowledge<'_>,
+    types: MemberTypes<'_>,
     original: &mut Map<String, Value>,
     name: &str,
     changes: Option<Value>,
@@ -50,7 +51,7 @@ fn merge_ordered_list(
     let order = list(Some(order), path)?.unwrap_or_default();
     let changes = list(changes, path)?;
     let live = list(original.get(name).cloned(), path)?;
-    let (known, strategy) = known.member(name);
+    let (types, strategy) = types.member(name);
     let identity = Identity(strategy.and_then(|strategy| strategy.key));
     check_order(changes.as_deref().unwrap_or_default(), &order, identity, path)?;
 
@@ -63,7 +64,7 @@ fn merge_ordered_list(
         (Some(live), Some(changes)) => {
             let merged = match strategy {
                 Some(strategy) if strategy.merges() => {
-                    merge_lists(known, strategy, live.clone(), changes, path)?
+                    merge_lists(types, strategy, live.clone(), changes, path)?
                 }
                 Some(_) | None => changes,
             };
@@ -76,7 +77,7 @@ fn merge_ordered_list(
     Ok(())
 }
 
-/// The patch's elements, deletions aside, must come in the order that `$setElementOrder` gives.
+/// The patch's elements, except deletions, must be in the order of `$setElementOrder`.
 fn check_order(
     changes: &[Value],
     order: &[Value],
@@ -92,13 +93,14 @@ fn check_order(
     for change in changes.iter().filter(|change| change.get(DIRECTIVE).is_none()) {
         let id = identity.of(change);
         if !rest.any(|element| identity.of(element) == id) {
-            return Err(PatchError::ElementOrder { path: path.here() });
+            let (changes, order) = (golang::format(&changes.into()), golang::format(&order.into()));
+            return Err(PatchError::ElementOrder { path: path.here(), changes, order });
         }
     }
     Ok(())
 }
 
-/// With a merge key every element is an object that has it (but for a `$patch: replace`).
+/// With a merge key, every element must be an object that has the key (except `$patch: replace`).
 fn check_elements(
     elements: &[Value],
     identity: Identity<'_>,
@@ -110,7 +112,8 @@ fn check_elements(
             Value::Object(members) if members.contains_key(key) => {}
             Value::Object(members) if members.get(DIRECTIVE).is_some_and(|d| d == "replace") => {}
             Value::Object(_) => {
-                return Err(PatchError::NoMergeKey { path: path.here(), key: key.to_owned() });
+                let (path, map) = (path.here(), golang::format(element));
+                return Err(PatchError::NoMergeKey { path, key: key.to_owned(), map });
             }
             other => return Err(path.wrong_type("an object", other)),
         }
@@ -119,7 +122,7 @@ fn check_elements(
 }
 
 pub(super) fn merge_lists(
-    known: Knowledge<'_>,
+    types: MemberTypes<'_>,
     strategy: MergeStrategy,
     original: Vec<Value>,
     patch: Vec<Value>,
@@ -139,7 +142,7 @@ pub(super) fn merge_lists(
     check_elements(&original, identity, path)?;
     check_elements(&patch, identity, path)?;
     let (original, patch) = apply_element_directives(original, patch, identity, path)?;
-    let merged = merge_elements(known, original.clone(), patch.clone(), identity, path)?;
+    let merged = merge_elements(types, original.clone(), patch.clone(), identity, path)?;
     Ok(arrange(merged, &patch, &original, identity))
 }
 
@@ -157,7 +160,8 @@ fn merge_scalars(original: Vec<Value>, patch: &[Value]) -> Vec<Value> {
     arrange(merged, patch, &original, identity)
 }
 
-/// Carries out `$patch` on elements: returns what is left of the original, and of the patch.
+/// Applies the `$patch` directives of elements. Returns what remains of the original and of the
+/// patch.
 fn apply_element_directives(
     mut original: Vec<Value>,
     patch: Vec<Value>,
@@ -175,7 +179,7 @@ fn apply_element_directives(
             Some(directive) if directive == "merge" => {
                 return Err(PatchError::MergeInList { path: path.here() });
             }
-            Some(directive) => return Err(unknown_directive(directive, path)),
+            Some(_) => return Err(unknown_directive(&element, path)),
         }
     }
     if replace {
@@ -188,7 +192,7 @@ fn apply_element_directives(
 }
 
 fn merge_elements(
-    known: Knowledge<'_>,
+    types: MemberTypes<'_>,
     mut merged: Vec<Value>,
     patch: Vec<Value>,
     identity: Identity<'_>,
@@ -203,7 +207,7 @@ fn merge_elements(
                 let (Value::Object(present), Value::Object(change)) = (present, change) else {
                     continue; // Checked before: every element is an object.
                 };
-                let result = merge_objects(known, present, change, path)?;
+                let result = merge_objects(types, present, change, path)?;
                 merged[position] = Value::Object(result);
             }
             None => {

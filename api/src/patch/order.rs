@@ -1,13 +1,13 @@
-//! The order of merged lists.
+//! Order of merged lists.
 //!
-//! A patch orders the elements it names; the others keep the order of the live list among
-//! themselves, and slip in before the first named element that they preceded there.
+//! Elements named by the patch take the patch's order. The others keep the order of the live list,
+//! each before the first named element that it preceded there.
 
 use std::collections::HashMap;
 
 use serde_json::Value;
 
-/// What identifies a list's elements: the values of a merge key, or the elements themselves.
+/// Identity of a list's elements: the value of the merge key, or the element itself.
 #[derive(Clone, Copy)]
 pub(super) struct Identity<'a>(pub(super) Option<&'a str>);
 
@@ -21,7 +21,7 @@ impl Identity<'_> {
     }
 }
 
-/// First positions of a list's elements by identity.
+/// First position of each element, by identity.
 pub(super) struct Positions(HashMap<String, usize>);
 
 impl Positions {
@@ -44,7 +44,7 @@ impl Positions {
     }
 }
 
-/// Orders `merged`: elements that `named` has in its order, the others in `live`'s.
+/// Orders `merged`: elements in `named` by its order, the others by the order in `live`.
 pub(super) fn arrange(
     merged: Vec<Value>,
     named: &[Value],

@@ -1,4 +1,4 @@
-//! Strategic merge patch: a merge patch that knows which lists merge and by which key.
+//! Strategic merge patch: a merge patch that merges lists by the keys that the schema gives.
 //!
 //! Directives within the patch: `$patch: delete|replace` on an object or on an element of a merged
 //! list; `$retainKeys: […]` drops an object's other fields; `$setElementOrder/x: […]` orders the
@@ -11,13 +11,13 @@ use serde_json::{Map, Value};
 use super::PatchError;
 use super::lists::{delete_from_list, merge_lists, merge_ordered_lists};
 use super::walk::{
-    DELETE_FROM_LIST, DIRECTIVE, Knowledge, Path, RETAIN_KEYS, SET_ELEMENT_ORDER, type_name,
+    DELETE_FROM_LIST, DIRECTIVE, MemberTypes, Path, RETAIN_KEYS, SET_ELEMENT_ORDER, type_name,
     unknown_directive, without_directives,
 };
 use crate::schema::{MergeStrategy, Schema};
 
 /// Applies `patch` to a copy of `target`, an object of the kind that `schema` describes. Fields
-/// that the schema does not know merge as JSON merge patch would.
+/// that are not in the schema merge as in a JSON merge patch.
 pub fn strategic(schema: &Schema, target: &Value, patch: &Value) -> Result<Value, PatchError> {
     let Value::Object(patch) = patch else {
         return Err(PatchError::NotAnObject(type_name(patch)));
@@ -27,11 +27,11 @@ pub fn strategic(schema: &Schema, target: &Value, patch: &Value) -> Result<Value
         _ => Map::new(),
     };
     let mut path = Path(String::new());
-    merge_objects(Knowledge::Fields(schema), target, patch.clone(), &mut path).map(Value::Object)
+    merge_objects(MemberTypes::Fields(schema), target, patch.clone(), &mut path).map(Value::Object)
 }
 
 pub(super) fn merge_objects(
-    known: Knowledge<'_>,
+    types: MemberTypes<'_>,
     mut original: Map<String, Value>,
     mut patch: Map<String, Value>,
     path: &mut Path,
@@ -40,19 +40,22 @@ pub(super) fn merge_objects(
         None => {}
         Some(Value::String(directive)) if directive == "replace" => return Ok(patch),
         Some(Value::String(directive)) if directive == "delete" => return Ok(Map::new()),
-        Some(directive) => return Err(unknown_directive(&directive, path)),
+        Some(directive) => {
+            patch.insert(DIRECTIVE.to_owned(), directive);
+            return Err(unknown_directive(&patch.into(), path));
+        }
     }
     if let Some(keys) = patch.remove(RETAIN_KEYS) {
         retain_keys(&mut original, &patch, &keys, path)?;
     }
-    merge_ordered_lists(known, &mut original, &mut patch, path)?;
+    merge_ordered_lists(types, &mut original, &mut patch, path)?;
     for (name, value) in patch {
         match name.strip_prefix(DELETE_FROM_LIST) {
             Some(list) => {
                 path.within(list, |path| delete_from_list(original.get_mut(list), value, path))?
             }
             None => {
-                path.within(&name, |path| merge_member(known, &mut original, &name, value, path))?;
+                path.within(&name, |path| merge_member(types, &mut original, &name, value, path))?;
             }
         }
     }
@@ -60,7 +63,7 @@ pub(super) fn merge_objects(
 }
 
 fn merge_member(
-    known: Knowledge<'_>,
+    types: MemberTypes<'_>,
     original: &mut Map<String, Value>,
     name: &str,
     patch: Value,
@@ -70,19 +73,19 @@ fn merge_member(
         original.remove(name);
         return Ok(());
     }
-    let (known, strategy) = known.member(name);
+    let (types, strategy) = types.member(name);
     let present = original.get_mut(name).map(Value::take);
     let merged = match (present, patch) {
         (Some(Value::Object(present)), Value::Object(patch)) => {
             if strategy.is_some_and(MergeStrategy::replaces) {
                 Some(Value::Object(patch))
             } else {
-                Some(Value::Object(merge_objects(known, present, patch, path)?))
+                Some(Value::Object(merge_objects(types, present, patch, path)?))
             }
         }
         (Some(Value::Array(present)), Value::Array(patch)) => match strategy {
             Some(strategy) if strategy.merges() => {
-                Some(Value::Array(merge_lists(known, strategy, present, patch, path)?))
+                Some(Value::Array(merge_lists(types, strategy, present, patch, path)?))
             }
             Some(_) | None => Some(Value::Array(patch)),
         },
@@ -95,7 +98,7 @@ fn merge_member(
     Ok(())
 }
 
-/// Drops the members of `original` that `keys` does not list; the patch may set listed ones only.
+/// Drops the members of `original` that `keys` does not list; the patch may set only listed ones.
 fn retain_keys(
     original: &mut Map<String, Value>,
     patch: &Map<String, Value>,

@@ -1,7 +1,9 @@
+//! Tests of the patch types, above all of strategic merge.
+
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::{PatchError, json as json_patch, merge, strategic};
+use super::{PatchError, json as apply_operations, merge, strategic};
 use crate::schema::{Schema, lookup};
 
 fn kind(group: &str, kind: &str) -> &'static Schema {
@@ -11,6 +13,10 @@ fn kind(group: &str, kind: &str) -> &'static Schema {
 /// Applies a patch to a Pod.
 fn patched(target: Value, patch: Value) -> Value {
     strategic(kind("", "Pod"), &target, &patch).expect("the patch applies")
+}
+
+fn json_patch(target: &Value, patch: &[u8]) -> Result<Value, PatchError> {
+    apply_operations(target, &serde_json::from_slice(patch).expect("JSON"))
 }
 
 fn refused(target: Value, patch: Value) -> String {
@@ -81,7 +87,7 @@ fn set_element_order_orders_the_list() {
     };
     let merged = patched(pod(&["a", "b", "c"]), order(&["c", "b", "a"]));
     assert_eq!(names(&merged), ["c", "b", "a"]);
-    // An element that only the server has stays before what it preceded.
+    // An element that only the live list has stays before the one it preceded.
     let merged = patched(pod(&["a", "sidecar", "b"]), order(&["b", "a"]));
     assert_eq!(names(&merged), ["sidecar", "b", "a"]);
     let merged = patched(pod(&["a", "b", "sidecar"]), order(&["b", "a"]));
@@ -137,7 +143,7 @@ fn volumes_retain_the_keys_they_name() {
         {"name": "other", "emptyDir": {}},
         {"name": "new", "secret": {"secretName": "s"}},
     ]}});
-    // `other` follows `cache` in the live list, but nothing named follows it there.
+    // `other` follows `cache` in the live list, but no named element follows it there.
     let mut merged = patched(target, patch);
     let volumes = merged["spec"]["volumes"].as_array_mut().expect("volumes");
     volumes.swap(1, 2);
@@ -273,11 +279,11 @@ fn refusals_name_the_place() {
     let cases = [
         (
             json!({"metadata": {"labels": {"$patch": "shred"}}}),
-            r#"metadata.labels: unknown patch type: "shred""#,
+            "unknown patch type: shred in map: map[$patch:shred] (metadata.labels)",
         ),
         (
             json!({"spec": {"containers": [{"image": "x"}]}}),
-            "spec.containers: the list element does not contain declared merge key: name",
+            "map: map[image:x] does not contain declared merge key: name (spec.containers)",
         ),
         (
             json!({"spec": {"containers": ["x"]}}),
@@ -289,11 +295,11 @@ fn refusals_name_the_place() {
         ),
         (
             json!({"spec": {"containers": [{"$patch": "merge", "name": "a"}]}}),
-            "spec.containers: merging lists cannot yet be specified in the patch",
+            "merging lists cannot yet be specified in the patch (spec.containers)",
         ),
         (
             json!({"spec": {"$retainKeys": ["a"], "hostname": "x"}}),
-            "spec: $retainKeys does not list \"hostname\", which the patch sets",
+            "invalid patch format of retainKeys: spec: \"hostname\" is set, but not listed",
         ),
         (json!({"spec": {"$retainKeys": "a"}}), "spec: expected a list, but received a string"),
         (
@@ -301,7 +307,8 @@ fn refusals_name_the_place() {
                 "$setElementOrder/containers": [{"name": "a"}, {"name": "b"}],
                 "containers": [{"name": "b"}, {"name": "a"}],
             }}),
-            "spec.containers: the order of the patch does not match its $setElementOrder",
+            "The order in patch list:\n[map[name:b] map[name:a]]\n doesn't match $setElementOrder \
+             list:\n[map[name:a] map[name:b]]\n (spec.containers)",
         ),
         (
             json!({"$deleteFromPrimitiveList/spec": "a"}),
@@ -361,6 +368,30 @@ fn json_patch_operations() {
 }
 
 #[test]
+fn json_patches_are_applied_leniently() {
+    let target = json!({"data": {"a": "1"}, "list": [1, 2]});
+    for (patch, expected) in [
+        (json!({"op": "replace", "path": "/data/q", "value": "9"}), json!({"a": "1", "q": "9"})),
+        (json!({"op": "copy", "path": "/data/c", "from": "/data/q"}), json!({"a": "1", "c": null})),
+        (json!({"op": "add", "path": "/data/a"}), json!({"a": null})),
+        (json!({"op": "test", "path": "/data/q", "value": null}), json!({"a": "1"})),
+    ] {
+        let patched = json_patch(&target, json!([patch]).to_string().as_bytes()).unwrap();
+        assert_eq!(patched["data"], expected, "{patch}");
+    }
+    for (path, expected) in [("/list/-1", json!([1, 2, 3])), ("/list/-3", json!([3, 1, 2]))] {
+        let patch = json!([{"op": "add", "path": path, "value": 3}]).to_string();
+        assert_eq!(json_patch(&target, patch.as_bytes()).unwrap()["list"], expected, "{path}");
+    }
+    let patch = br#"[{"op": "add", "path": "data/a", "value": 1}]"#;
+    assert_eq!(json_patch(&target, patch).unwrap()["a"], 1);
+    for path in ["", "/", "/list/3", "/list/-4", "/list/x", "/none/a", "/data/a/b", "/data/q"] {
+        let patch = json!([{"op": "remove", "path": path}]).to_string();
+        assert!(json_patch(&target, patch.as_bytes()).is_err(), "{path}");
+    }
+}
+
+#[test]
 fn json_patch_refusals() {
     let target = json!({"spec": {"replicas": 1}});
     let refusal = |patch: &str| json_patch(&target, patch.as_bytes()).expect_err("refused");
@@ -375,21 +406,30 @@ fn json_patch_refusals() {
         .to_string(),
         "operation 1 of the JSON patch: remove \"/spec/replicas\": path is invalid"
     );
-    assert!(matches!(refusal(r#"{"spec": {}}"#), PatchError::MalformedJsonPatch(_)));
-    assert!(matches!(
-        refusal(r#"[{"op": "burn", "path": "/"}]"#),
-        PatchError::MalformedJsonPatch(_)
-    ));
-    assert!(matches!(refusal(r#"[{"op": "add"#), PatchError::MalformedJsonPatch(_)));
+    assert_eq!(
+        refusal(r#"{"spec": {}}"#).to_string(),
+        "json: cannot unmarshal object into Go value of type []handlers.jsonPatchOp"
+    );
+    for (operation, problem) in [
+        (r#"{"op": "burn", "path": "/"}"#, "burn \"/\": there is no such operation"),
+        (r#"{"op": "add"}"#, "add \"\": the operation has no path"),
+        (
+            r#"{"op": "move", "path": "/a"}"#,
+            "move \"/a\": the operation has no path to take the value from",
+        ),
+    ] {
+        let expected = format!("operation 0 of the JSON patch: {problem}");
+        assert_eq!(refusal(&format!("[{operation}]")).to_string(), expected);
+    }
     let many = vec![r#"{"op":"test","path":"/spec/replicas","value":1}"#; 10_001].join(",");
     assert_eq!(refusal(&format!("[{many}]")), PatchError::TooManyOperations(10_001));
 }
 
 #[test]
 fn copies_cannot_grow_without_bound() {
-    let target = json!({"a": "x".repeat(1024)});
+    let target = json!({"a": {"b": "x".repeat(1024)}});
     let doubling: Vec<String> =
-        (0..40).map(|step| format!(r#"{{"op":"copy","from":"","path":"/c{step}"}}"#)).collect();
+        (0..40).map(|step| format!(r#"{{"op":"copy","from":"/a","path":"/a/c{step}"}}"#)).collect();
     let patch = format!("[{}]", doubling.join(","));
     assert_eq!(json_patch(&target, patch.as_bytes()), Err(PatchError::TooLarge));
 }

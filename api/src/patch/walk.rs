@@ -1,8 +1,9 @@
-//! What a strategic merge knows of where it is.
+//! State of a strategic merge: path and schema types at the current position.
 
 use serde_json::Value;
 
 use super::PatchError;
+use crate::golang;
 use crate::schema::{MergeStrategy, Schema, Type};
 
 pub(super) const DIRECTIVE: &str = "$patch";
@@ -10,39 +11,39 @@ pub(super) const RETAIN_KEYS: &str = "$retainKeys";
 pub(super) const SET_ELEMENT_ORDER: &str = "$setElementOrder/";
 pub(super) const DELETE_FROM_LIST: &str = "$deleteFromPrimitiveList/";
 
-/// What is known of an object's members.
+/// Types of an object's members.
 #[derive(Clone, Copy)]
-pub(super) enum Knowledge<'a> {
+pub(super) enum MemberTypes<'a> {
     Fields(&'a Schema),
-    /// A map: every member is of this type.
+    /// A map: every member has this type.
     Values(&'a Type),
-    Nothing,
+    Unknown,
 }
 
-impl<'a> Knowledge<'a> {
-    /// What is known of the member `name`, and how it merges.
-    pub(super) fn member(self, name: &str) -> (Knowledge<'a>, Option<MergeStrategy>) {
+impl<'a> MemberTypes<'a> {
+    /// Type and merge strategy of the member `name`.
+    pub(super) fn member(self, name: &str) -> (MemberTypes<'a>, Option<MergeStrategy>) {
         match self {
-            Knowledge::Fields(schema) => match schema.field(name) {
-                Some(field) => (Knowledge::of(&field.kind), field.merge),
-                None => (Knowledge::Nothing, None),
+            MemberTypes::Fields(schema) => match schema.field(name) {
+                Some(field) => (MemberTypes::of(&field.kind), field.merge),
+                None => (MemberTypes::Unknown, None),
             },
-            Knowledge::Values(kind) => (Knowledge::of(kind), None),
-            Knowledge::Nothing => (Knowledge::Nothing, None),
+            MemberTypes::Values(kind) => (MemberTypes::of(kind), None),
+            MemberTypes::Unknown => (MemberTypes::Unknown, None),
         }
     }
 
     fn of(kind: &'a Type) -> Self {
         match kind {
-            Type::Object(entry) => Knowledge::Fields(entry.schema()),
-            Type::List(element) => Knowledge::of(element),
-            Type::Map(value) => Knowledge::Values(value),
-            _ => Knowledge::Nothing,
+            Type::Object(entry) => MemberTypes::Fields(entry.schema()),
+            Type::List(element) => MemberTypes::of(element),
+            Type::Map(value) => MemberTypes::Values(value),
+            _ => MemberTypes::Unknown,
         }
     }
 }
 
-/// Where the merge is, for errors.
+/// Current path, for errors.
 pub(super) struct Path(pub(super) String);
 
 impl Path {
@@ -66,8 +67,8 @@ impl Path {
     }
 }
 
-/// What a patch sets where there was nothing to merge with: directives and nulls mean nothing
-/// there. `None` when the value itself is a directive.
+/// A value from the patch for which there is nothing to merge with: without directives and nulls.
+/// `None` if the value itself is a directive.
 pub(super) fn without_directives(value: Value) -> Option<Value> {
     match value {
         Value::Object(members) if members.contains_key(DIRECTIVE) => None,
@@ -89,8 +90,10 @@ pub(super) fn without_directives(value: Value) -> Option<Value> {
     }
 }
 
-pub(super) fn unknown_directive(directive: &Value, path: &Path) -> PatchError {
-    PatchError::UnknownDirective { path: path.here(), directive: directive.to_string() }
+/// The error about a part of a patch with an unknown `$patch`.
+pub(super) fn unknown_directive(part: &Value, path: &Path) -> PatchError {
+    let directive = golang::format(part.get(DIRECTIVE).unwrap_or(&Value::Null));
+    PatchError::UnknownDirective { path: path.here(), directive, map: golang::format(part) }
 }
 
 pub(super) fn type_name(value: &Value) -> &'static str {

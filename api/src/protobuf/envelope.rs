@@ -1,4 +1,4 @@
-//! The envelope: `k8s\0`, then a `runtime.Unknown` with the kind and the message.
+//! Kubernetes' protobuf envelope: `k8s\0`, then a `runtime.Unknown` with the kind and the message.
 
 use serde_json::{Map, Value};
 
@@ -6,9 +6,10 @@ use super::DecodeError;
 use super::error::Problem;
 use super::message::{Context, Fault};
 use super::wire::fields;
-use crate::schema;
+use crate::schema::{self, Schema};
 
-const MAGIC: &[u8] = b"k8s\0";
+/// Beginning of every object in this form.
+pub(crate) const MAGIC: &[u8] = b"k8s\0";
 const CONTENT_TYPE: &str = "application/vnd.kubernetes.protobuf";
 
 /// `runtime.Unknown`.
@@ -21,9 +22,9 @@ struct Unknown<'a> {
     content_type: &'a str,
 }
 
-/// Reads an enveloped message of a built-in kind into the JSON that Go would write for it, with
-/// `apiVersion` and `kind` from the envelope. Field numbers that the kind does not have are passed
-/// over, as protobuf demands.
+/// Decodes an enveloped message of a built-in kind into the JSON that Go would write for it, with
+/// `apiVersion` and `kind` from the envelope. Unknown field numbers are skipped, as protobuf
+/// demands.
 pub fn decode(body: &[u8]) -> Result<Value, DecodeError> {
     let unknown = body.strip_prefix(MAGIC).ok_or(DecodeError::NoMagic)?;
     let unknown = read_unknown(unknown)
@@ -38,12 +39,11 @@ pub fn decode(body: &[u8]) -> Result<Value, DecodeError> {
         return Err(DecodeError::NoKind);
     }
     let (api_version, kind) = (unknown.api_version, unknown.kind);
-    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    let schema = schema::lookup(group, version, kind).ok_or_else(|| DecodeError::UnknownKind {
+    let schema = schema_of(api_version, kind).ok_or_else(|| DecodeError::UnknownKind {
         api_version: api_version.to_owned(),
         kind: kind.to_owned(),
     })?;
-    if schema.fields.iter().all(|field| field.numbers.is_empty()) {
+    if !schema.has_protobuf() {
         let (api_version, kind) = (api_version.to_owned(), kind.to_owned());
         return Err(DecodeError::NoForm { api_version, kind });
     }
@@ -53,6 +53,13 @@ pub fn decode(body: &[u8]) -> Result<Value, DecodeError> {
     object.insert("apiVersion".into(), api_version.into());
     object.insert("kind".into(), kind.into());
     Ok(Value::Object(object))
+}
+
+/// The definition of an enveloped kind. The answers at /api and /apis name no version.
+pub(super) fn schema_of(api_version: &str, kind: &str) -> Option<&'static Schema> {
+    let api_version = if api_version.is_empty() { "v1" } else { api_version };
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    schema::lookup(group, version, kind)
 }
 
 fn read_unknown(message: &[u8]) -> Result<Unknown<'_>, Problem> {

@@ -1,4 +1,4 @@
-//! Why a protobuf body cannot be read.
+//! Errors of decoding a protobuf body.
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {

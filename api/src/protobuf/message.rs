@@ -1,4 +1,4 @@
-//! A message into an object, by its definition.
+//! Decoder of a protobuf message into a JSON object, by its definition in the schema table.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -13,7 +13,7 @@ use crate::schema::{
     Field, Numbered, Numbers, Presence, Schema, Type, format_micros, format_seconds, is_zero, zero,
 };
 
-/// A problem and the way to it, innermost step first.
+/// A problem and its path, innermost step first.
 pub(super) struct Fault {
     steps: Vec<String>,
     problem: Problem,
@@ -46,7 +46,7 @@ impl From<Problem> for Fault {
     }
 }
 
-/// What one decoding keeps track of.
+/// State of decoding one body.
 #[derive(Default)]
 pub(super) struct Context {
     pub(super) budget: Budget,
@@ -54,7 +54,7 @@ pub(super) struct Context {
 }
 
 impl Context {
-    /// Reads `bytes` into `members`. Zero values that Go's JSON leaves out are left out.
+    /// Decodes `bytes` into `members`. Zero values that Go's JSON omits are omitted.
     pub(super) fn message(
         &mut self,
         schema: &Schema,
@@ -64,8 +64,7 @@ impl Context {
         self.nested(|context| context.embedded(schema, Numbers::default(), bytes, members))
     }
 
-    /// Reads the message that `prefix` leads to from the definition's own: JSON has its fields
-    /// among the definition's.
+    /// Decodes the nested message at `prefix`, whose fields are the definition's own in JSON.
     fn embedded(
         &mut self,
         schema: &Schema,
@@ -110,7 +109,7 @@ impl Context {
             kind => {
                 let value = self.value(kind, wire)?;
                 let is_omitted = field.presence == Presence::OmitZero && is_zero(kind, &value);
-                // Of a field that occurs twice the last counts.
+                // If a field occurs twice, the last one counts.
                 if value.is_null() || is_omitted {
                     members.remove(field.name);
                 } else {
@@ -149,7 +148,7 @@ impl Context {
                 (1, wire) => key = wire.text()?,
                 (2, wire) => {
                     value = Some(match kind {
-                        // Lists within maps travel in a message of their own.
+                        // Lists within maps are wrapped in a message of their own.
                         Type::List(element) => self.wrapped_list(element, wire),
                         kind => self.value(kind, wire),
                     });

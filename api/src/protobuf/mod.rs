@@ -1,20 +1,26 @@
-//! Protobuf bodies, as typed Go clients send them, into the JSON that the same object would have.
+//! Kubernetes' protobuf, as typed Go clients send and read it, to and from the JSON of the same
+//! object.
 //!
-//! The schema table holds the field numbers, and for each field whether Go's type is a pointer:
+//! The schema table holds the field numbers, and for each field whether Go's type is a pointer.
 //! gogo's encoder writes every value field, set or not, so an empty `resourceVersion` or a
-//! `generation` of 0 says nothing and is left out, while a pointer's zero (`replicas: 0`) was meant.
-//! Rejected: prost messages for every kind (a megabyte of code, and that distinction lost).
+//! `generation` of 0 means absent and is left out, while the zero of a pointer (`replicas: 0`) is
+//! kept. Rejected: prost messages for every kind (a megabyte of code, without that distinction).
 
+mod encode;
 mod envelope;
 mod error;
 mod message;
 mod well_known;
 mod wire;
+mod writer;
 
 #[cfg(test)]
 mod tests;
 
+pub use encode::{EncodeError, List, encode, has_form, watch_event};
+pub(crate) use envelope::MAGIC;
 pub use envelope::decode;
 pub use error::DecodeError;
 #[cfg(test)]
 pub(crate) use wire::fields;
+pub(crate) use writer::Writer;

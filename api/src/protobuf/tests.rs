@@ -1,4 +1,4 @@
-//! `testdata/typed.txt` holds pairs of lines: an object as the protobuf serializer of
+//! Tests of the protobuf decoder. `testdata/typed.txt` holds pairs of lines: an object as the protobuf serializer of
 //! k8s.io/apimachinery v0.35.0 encodes it (base64), and as Go's encoding/json does. The objects are
 //! sparse on purpose: it is unset fields that the two encodings treat differently.
 
@@ -11,7 +11,7 @@ use super::error::Problem;
 use super::{DecodeError, decode};
 use crate::schema;
 
-fn vectors() -> Vec<(Vec<u8>, Value)> {
+pub(super) fn vectors() -> Vec<(Vec<u8>, Value)> {
     let mut lines = include_str!("testdata/typed.txt").lines();
     let mut vectors = Vec::new();
     while let (Some(protobuf), Some(json)) = (lines.next(), lines.next()) {
@@ -54,7 +54,7 @@ fn a_body_is_defaulted_alike_in_both_formats() {
         let api_version = json["apiVersion"].as_str().expect("every object has a version");
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
         let kind = json["kind"].as_str().expect("every object has a kind");
-        let schema = schema::lookup(group, version, kind).expect("a kind of 1.35");
+        let schema = schema::lookup(group, version, kind).expect("a kind of 1.37");
         schema.check_types(&decoded).expect("the decoder's types are the schema's");
         assert_eq!(schema.unknown_fields(&decoded), [""; 0]);
         schema.default(&mut decoded);

@@ -1,4 +1,4 @@
-//! Messages whose JSON is not an object of their fields.
+//! Decoders for messages whose JSON is not an object of their fields.
 
 use jiff::Timestamp;
 use serde_json::{Map, Value};
@@ -12,7 +12,7 @@ use crate::schema::{Type, json_schema};
 /// Seconds of Go's zero time, 0001-01-01T00:00:00Z.
 const GO_ZERO_TIME: i64 = -62_135_596_800;
 
-/// `Time {seconds = 1, nanos = 2}`; null for Go's zero time, which travels as an empty message.
+/// `Time {seconds = 1, nanos = 2}`; null for Go's zero time, which is sent as an empty message.
 pub(super) fn time(message: &[u8], format: fn(Timestamp) -> String) -> Result<Value, Problem> {
     if message.is_empty() {
         return Ok(Value::Null);

@@ -1,4 +1,4 @@
-//! The wire format: fields of one message, in their order.
+//! Protobuf wire format: reader of a message's fields in order.
 
 use super::error::Problem;
 
@@ -46,7 +46,7 @@ impl<'a> Wire<'a> {
     }
 }
 
-/// The fields of a message. Ends after the first error.
+/// Iterator over the fields of a message. Ends after the first error.
 pub(crate) struct Fields<'a>(&'a [u8]);
 
 pub(crate) fn fields(message: &[u8]) -> Fields<'_> {
@@ -83,7 +83,7 @@ impl<'a> Fields<'a> {
                 Wire::Bytes(self.take(usize::try_from(length).map_err(|_| Problem::Truncated)?)?)
             }
             5 => Wire::Fixed32(u32::from_le_bytes(self.array()?)),
-            // 3 and 4 are groups, which no Kubernetes type has.
+            // 3 and 4 are groups, which no Kubernetes type uses.
             other => return Err(Problem::WireType(other as u8)),
         };
         Ok((number, wire))
@@ -102,7 +102,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// Reads a varint off the front.
+/// Reads a varint and advances `bytes`.
 pub(crate) fn varint(bytes: &mut &[u8]) -> Result<u64, Problem> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {

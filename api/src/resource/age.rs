@@ -1,4 +1,4 @@
-//! Times as tables show them: `5m`, `3h12m`, `2d4h`.
+//! Ages and durations in tables: `5m`, `3h12m`, `2d4h`.
 
 use serde_json::Value;
 
@@ -13,12 +13,12 @@ pub fn unix_seconds(time: &str) -> Option<i64> {
     time.parse::<jiff::Timestamp>().ok().map(|time| time.as_second())
 }
 
-/// The age of the object at `now` (Unix seconds); `<unknown>` before it is created.
+/// The age of the object at `now` (Unix seconds); `<unknown>` without a creationTimestamp.
 pub fn age(object: &Value, now: i64) -> String {
     since(text(object, "metadata.creationTimestamp"), now)
 }
 
-/// Time from `time` (RFC 3339) to `now`, or `<unknown>` where there is no time.
+/// Time from `time` (RFC 3339) to `now`; `<unknown>` if `time` cannot be read.
 pub fn since(time: &str, now: i64) -> String {
     match unix_seconds(time) {
         Some(then) => human_duration(now - then),
@@ -26,8 +26,8 @@ pub fn since(time: &str, now: i64) -> String {
     }
 }
 
-/// Seconds as upstream's `HumanDuration`: two to three digits of precision, from seconds up to
-/// years. Clocks may differ by a second; what lies further in the future is `<invalid>`.
+/// Formats seconds as upstream's `HumanDuration`: two to three digits of precision, from seconds up
+/// to years. One second in the future is taken for clock skew; more than that is `<invalid>`.
 pub fn human_duration(seconds: i64) -> String {
     let pair = |count: i64, unit: char, rest: i64, rest_unit: char| match rest {
         0 => format!("{count}{unit}"),

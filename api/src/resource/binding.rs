@@ -1,8 +1,8 @@
-//! Bindings: the old way to bind a pod, still in the API. Only created, never stored.
+//! Binding: the older resource for assigning a pod to a node. Only created, never stored.
 
 use super::plain::Plain;
 use super::{Resource, Verb};
 
 pub fn row() -> Resource {
-    Resource::row("Binding", "bindings", Plain).verbs(&[Verb::Create]).columns(Plain::columns())
+    Resource::row("Binding", "bindings", Plain).verbs(&[Verb::Create])
 }

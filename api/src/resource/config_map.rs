@@ -1,4 +1,4 @@
-//! Config maps.
+//! Row and strategy of ConfigMaps.
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ use super::fields::{at, flag, map, text};
 use super::{Column, Resource, Strategy};
 use crate::validation::{FieldError, names};
 
-/// Upper bound of the data of one ConfigMap or Secret, as upstream's.
+/// Maximum size of the data of one ConfigMap or Secret, as upstream.
 pub(super) const MAX_DATA_BYTES: usize = 1024 * 1024;
 pub(super) const IMMUTABLE: &str = "field is immutable when `immutable` is set";
 
@@ -23,15 +23,15 @@ struct ConfigMapStrategy;
 
 impl Strategy for ConfigMapStrategy {
     fn validate(&self, config_map: &Value) -> Vec<FieldError> {
-        let mut errors = validate_keys(config_map, "data", "binaryData");
-        errors.extend(validate_keys(config_map, "binaryData", "data"));
+        let mut errors = validate_keys(config_map, "data");
+        errors.extend(validate_keys(config_map, "binaryData"));
         let plain: usize = map(config_map, "data")
             .into_iter()
             .flatten()
             .map(|(_, value)| value.as_str().map_or(0, str::len))
             .sum();
         if plain + base64_bytes(config_map, "binaryData") > MAX_DATA_BYTES {
-            // Upstream names the whole object so.
+            // Upstream uses this path for the whole object.
             errors.push(FieldError::too_long("[]", MAX_DATA_BYTES));
         }
         errors
@@ -43,17 +43,18 @@ impl Strategy for ConfigMapStrategy {
         errors
     }
 
-    fn cells(&self, config_map: &Value, now: i64) -> Vec<Value> {
+    fn cells(&self, config_map: &Value, now: i64) -> Option<Vec<Value>> {
         let keys = |field| map(config_map, field).map_or(0, serde_json::Map::len);
-        vec![
+        Some(vec![
             text(config_map, "metadata.name").into(),
             (keys("data") + keys("binaryData")).into(),
             age(config_map, now).into(),
-        ]
+        ])
     }
 }
 
-fn validate_keys(object: &Value, field: &str, other: &str) -> Vec<FieldError> {
+/// A key in both maps is refused once, for `data`.
+fn validate_keys(object: &Value, field: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for key in map(object, field).into_iter().flatten().map(|(key, _)| key) {
         let path = format!("{field}[{key}]");
@@ -62,18 +63,16 @@ fn validate_keys(object: &Value, field: &str, other: &str) -> Vec<FieldError> {
                 .into_iter()
                 .map(|fault| FieldError::invalid(&path, key.as_str(), fault)),
         );
-        if map(object, other).is_some_and(|other| other.contains_key(key)) {
-            errors.push(FieldError::invalid(
-                path,
-                key.as_str(),
-                format!("duplicate of key present in {other}"),
-            ));
+        let binary = map(object, "binaryData");
+        if field == "data" && binary.is_some_and(|binary| binary.contains_key(key)) {
+            let detail = "duplicate of key present in binaryData";
+            errors.push(FieldError::invalid(path, key.as_str(), detail));
         }
     }
     errors
 }
 
-/// Bytes that the base64 values of the map at `field` stand for.
+/// Number of decoded bytes of the base64 values in the map at `field`.
 pub(super) fn base64_bytes(object: &Value, field: &str) -> usize {
     map(object, field)
         .into_iter()
@@ -83,7 +82,7 @@ pub(super) fn base64_bytes(object: &Value, field: &str) -> usize {
         .sum()
 }
 
-/// An object once marked `immutable` keeps its data and the mark.
+/// An object marked `immutable` keeps its data and the mark.
 pub(super) fn validate_frozen(object: &Value, old: &Value, fields: &[&str]) -> Vec<FieldError> {
     if !flag(old, "immutable") {
         return Vec::new();
@@ -113,7 +112,7 @@ mod tests {
     #[test]
     fn counts_keys() {
         let config_map = json!({"data": {"a": "", "b": ""}, "binaryData": {"c": ""}});
-        assert_eq!(ConfigMapStrategy.cells(&config_map, 0)[1], 3);
+        assert_eq!(ConfigMapStrategy.cells(&config_map, 0).expect("cells")[1], 3);
     }
 
     #[test]

@@ -1,19 +1,21 @@
-//! Deployments.
+//! Row and strategy of Deployments.
 
 use serde_json::{Value, json};
 
 use super::age::age;
-use super::fields::{at, ensure, has, number, set_default, text};
+use super::fields::{at, at_mut, ensure, has, number, restore, same_at, set_default, text};
 use super::labels::{NONE, container_cells, format_selector};
 use super::{Column, Resource, Strategy, pod_spec, workload};
 use crate::validation::FieldError;
 
 pub fn row() -> Resource {
     Resource::row("Deployment", "deployments", DeploymentStrategy)
+        .with_generation()
         .in_group("apps")
         .short_names(&["deploy"])
         .in_all()
         .status()
+        .status_keeps(&["labels"])
         .scale()
         .columns(vec![
             Column::object_name(),
@@ -30,14 +32,6 @@ pub fn row() -> Resource {
 struct DeploymentStrategy;
 
 impl Strategy for DeploymentStrategy {
-    fn has_generation(&self) -> bool {
-        true
-    }
-
-    fn has_status(&self) -> bool {
-        true
-    }
-
     fn default(&self, deployment: &mut Value) {
         ensure(deployment, "spec.template.spec");
         set_default(deployment, "spec", "replicas", 1);
@@ -57,12 +51,35 @@ impl Strategy for DeploymentStrategy {
         deployment["status"] = json!({});
     }
 
+    /// As upstream, annotations count too, since they become those of the ReplicaSets.
+    fn prepare_for_update(&self, deployment: &mut Value, old: &Value) {
+        let is_annotated = !same_at(deployment, old, "metadata.annotations");
+        if is_annotated
+            && same_at(deployment, old, "spec")
+            && let Some(metadata) = ensure(deployment, "metadata")
+        {
+            let next = number(old, "metadata.generation") + 1;
+            metadata.insert("generation".to_owned(), next.into());
+        }
+    }
+
+    /// Labels cannot change through `/status`.
+    fn prepare_for_status_update(&self, deployment: &mut Value, old: &Value) {
+        if let Some(metadata) = at_mut(deployment, "metadata") {
+            restore(metadata, &old["metadata"], "labels");
+        }
+    }
+
     fn validate(&self, deployment: &Value) -> Vec<FieldError> {
         let mut errors = Vec::new();
         errors.extend(workload::validate_not_negative(deployment, "spec.replicas"));
         let (selector, faults) = workload::validate_selector(deployment, "deployment");
         errors.extend(faults);
-        errors.extend(workload::validate_template(deployment, selector.as_ref(), "Deployment"));
+        // As upstream, the template is checked with the selector, not without.
+        if selector.is_some() {
+            let kind = "ReplicaSet";
+            errors.extend(workload::validate_template(deployment, selector.as_ref(), kind));
+        }
         errors.extend(validate_strategy(deployment));
         errors.extend(workload::validate_not_negative(deployment, "spec.minReadySeconds"));
         errors.extend(workload::validate_not_negative(deployment, "spec.revisionHistoryLimit"));
@@ -88,16 +105,16 @@ impl Strategy for DeploymentStrategy {
         validate_status(deployment)
     }
 
-    fn cells(&self, deployment: &Value, now: i64) -> Vec<Value> {
+    fn cells(&self, deployment: &Value, now: i64) -> Option<Vec<Value>> {
         let [containers, images] = container_cells(deployment, "spec.template.spec");
         let (ready, desired) =
             (number(deployment, "status.readyReplicas"), number(deployment, "spec.replicas"));
-        // Unlike replica sets, upstream prints nothing at all for an empty selector here.
+        // Unlike for ReplicaSets, upstream prints an empty cell for an empty selector.
         let selector = match format_selector(deployment, "spec.selector") {
             selector if selector == NONE => String::new(),
             selector => selector,
         };
-        vec![
+        Some(vec![
             text(deployment, "metadata.name").into(),
             format!("{ready}/{desired}").into(),
             number(deployment, "status.updatedReplicas").into(),
@@ -106,7 +123,7 @@ impl Strategy for DeploymentStrategy {
             containers,
             images,
             selector.into(),
-        ]
+        ])
     }
 }
 
@@ -125,9 +142,9 @@ fn validate_strategy(deployment: &Value) -> Vec<FieldError> {
             "this should be defaulted and never be nil",
         )],
         ("RollingUpdate", Some(rolling)) => validate_rolling(rolling),
-        (other, _) => vec![FieldError::not_supported(
-            format!("{STRATEGY}.type"),
-            other,
+        _ => vec![FieldError::not_supported(
+            STRATEGY,
+            at(deployment, STRATEGY).cloned().unwrap_or_default(),
             &["Recreate", "RollingUpdate"],
         )],
     }
@@ -138,13 +155,7 @@ fn validate_rolling(rolling: &Value) -> Vec<FieldError> {
     for field in ["maxUnavailable", "maxSurge"] {
         let path = format!("{STRATEGY}.rollingUpdate.{field}");
         let value = at(rolling, field).cloned().unwrap_or_else(|| 0.into());
-        match share(&value) {
-            Err(detail) => errors.push(FieldError::invalid(path, value, detail)),
-            Ok(Share::Percent(percent)) if percent > 100 && field == "maxUnavailable" => {
-                errors.push(FieldError::invalid(path, value, "must not be greater than 100%"));
-            }
-            Ok(_) => {}
-        }
+        errors.extend(validate_share(&value, field == "maxUnavailable", &path));
     }
     let nothing = |field| {
         at(rolling, field)
@@ -160,13 +171,24 @@ fn validate_rolling(rolling: &Value) -> Vec<FieldError> {
     errors
 }
 
-enum Share {
+/// Validates a count or a percentage; `of_all` if it cannot be above 100 %.
+pub(super) fn validate_share(value: &Value, of_all: bool, path: &str) -> Option<FieldError> {
+    match share(value) {
+        Err(detail) => Some(FieldError::invalid(path, value.clone(), detail)),
+        Ok(Share::Percent(percent)) if percent > 100 && of_all => {
+            Some(FieldError::invalid(path, value.clone(), "must not be greater than 100%"))
+        }
+        Ok(_) => None,
+    }
+}
+
+pub(super) enum Share {
     Count(i64),
     Percent(i64),
 }
 
 /// A count or a percentage.
-fn share(value: &Value) -> Result<Share, &'static str> {
+pub(super) fn share(value: &Value) -> Result<Share, &'static str> {
     if let Some(count) = value.as_i64() {
         return if count < 0 {
             Err("must be greater than or equal to 0")
@@ -181,7 +203,7 @@ fn share(value: &Value) -> Result<Share, &'static str> {
         .and_then(|digits| digits.parse().ok())
         .map(Share::Percent)
         .ok_or(
-            "a valid percent string must be a numeric followed by an ending '%' (e.g. '1%',  or \
+            "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or \
              '93%', regex used for validation is '[0-9]+%')",
         )
 }
@@ -305,7 +327,7 @@ mod tests {
             (
                 |spec| spec["strategy"]["rollingUpdate"]["maxSurge"] = json!("x"),
                 "spec.strategy.rollingUpdate.maxSurge: Invalid value: \"x\": a valid percent \
-                 string must be a numeric followed by an ending '%' (e.g. '1%',  or '93%', regex \
+                 string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex \
                  used for validation is '[0-9]+%')",
             ),
             (

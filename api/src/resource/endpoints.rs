@@ -1,18 +1,19 @@
-//! Endpoints.
+//! Row and strategy of Endpoints.
 
 use serde_json::Value;
 
 use super::age::age;
-use super::fields::{items, items_mut, number, set_default, text};
+use super::fields::{at, items, items_mut, number, set_default, text};
 use super::labels::NONE;
 use super::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names};
+use crate::validation::{FieldError, ip, names, values};
 
-/// How many addresses the table shows.
+/// Number of addresses shown in the table.
 const SHOWN: usize = 3;
 
 pub fn row() -> Resource {
     Resource::row("Endpoints", "endpoints", EndpointsStrategy)
+        .creating_on_update()
         .short_names(&["ep"])
         .deprecated("v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice")
         .stored_at("/registry/services/endpoints")
@@ -26,10 +27,6 @@ pub fn row() -> Resource {
 struct EndpointsStrategy;
 
 impl Strategy for EndpointsStrategy {
-    fn allows_create_on_update(&self) -> bool {
-        true
-    }
-
     fn default(&self, endpoints: &mut Value) {
         for subset in items_mut(endpoints, "subsets") {
             for port in items_mut(subset, "ports") {
@@ -46,12 +43,12 @@ impl Strategy for EndpointsStrategy {
             .collect()
     }
 
-    fn cells(&self, endpoints: &Value, now: i64) -> Vec<Value> {
-        vec![
+    fn cells(&self, endpoints: &Value, now: i64) -> Option<Vec<Value>> {
+        Some(vec![
             text(endpoints, "metadata.name").into(),
             format_subsets(items(endpoints, "subsets")).into(),
             age(endpoints, now).into(),
-        ]
+        ])
     }
 }
 
@@ -74,16 +71,17 @@ fn validate_subset(subset: &Value, path: &str) -> Vec<FieldError> {
 }
 
 fn validate_address(address: &Value, path: &str) -> Vec<FieldError> {
-    let ip = text(address, "ip");
-    let mut errors: Vec<FieldError> = names::ip_address(ip)
-        .into_iter()
-        .map(|fault| FieldError::invalid(format!("{path}.ip"), ip, fault))
-        .collect();
-    if let Ok(parsed) = ip.parse::<std::net::IpAddr>() {
-        errors.extend(
-            unusable(parsed).map(|fault| FieldError::invalid(format!("{path}.ip"), ip, fault)),
-        );
+    let text_ip = text(address, "ip");
+    let mut faults = ip::address(text_ip);
+    match text_ip.parse::<std::net::IpAddr>() {
+        Ok(parsed) => faults.extend(unusable(parsed).map(str::to_owned)),
+        // Upstream says it twice.
+        Err(_) if !ip::looks_like_address(text_ip) => {
+            faults.push("must be a valid IP address".to_owned());
+        }
+        Err(_) => {}
     }
+    let mut errors = FieldError::each(&format!("{path}.ip"), text_ip, faults);
     let hostname = text(address, "hostname");
     if !hostname.is_empty() {
         errors.extend(
@@ -92,10 +90,13 @@ fn validate_address(address: &Value, path: &str) -> Vec<FieldError> {
                 .map(|fault| FieldError::invalid(format!("{path}.hostname"), hostname, fault)),
         );
     }
+    if let Some(node) = at(address, "nodeName").and_then(Value::as_str) {
+        errors.extend(values::form(format!("{path}.nodeName"), node, names::dns1123_subdomain));
+    }
     errors
 }
 
-/// Addresses that would lead traffic to the node itself or to nobody in particular.
+/// The reason why an address cannot be an endpoint: loopback, link-local, multicast, unspecified.
 pub(super) fn unusable(ip: std::net::IpAddr) -> Option<&'static str> {
     let link_local = match ip {
         std::net::IpAddr::V4(ip) => ip.is_link_local(),
@@ -168,7 +169,7 @@ fn format_subsets(subsets: &[Value]) -> String {
     shorten(&all)
 }
 
-/// The first few joined by commas, and how many more there are.
+/// The first few joined by commas, and the number of the others.
 pub(super) fn shorten(all: &[String]) -> String {
     match all.len().checked_sub(SHOWN) {
         None | Some(0) => all.join(","),
@@ -186,7 +187,9 @@ mod tests {
     #[test]
     fn cell() {
         let shown = |subsets: Value| {
-            EndpointsStrategy.cells(&json!({"subsets": subsets}), 0)[1].as_str().map(str::to_owned)
+            EndpointsStrategy.cells(&json!({"subsets": subsets}), 0).expect("cells")[1]
+                .as_str()
+                .map(str::to_owned)
         };
         let addresses = |count: usize| -> Value {
             (1..=count).map(|n| json!({"ip": format!("10.0.0.{n}")})).collect()
@@ -218,7 +221,9 @@ mod tests {
             aggregate(&EndpointsStrategy.validate(&endpoints)),
             "[subsets[0].addresses[0].ip: Invalid value: \"127.0.0.1\": may not be in the loopback \
              range (127.0.0.0/8, ::1/128), subsets[0].addresses[1].ip: Invalid value: \"x\": must \
-             be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff), subsets[0].ports[0].port: \
+             be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff), \
+             subsets[0].addresses[1].ip: Invalid value: \"x\": must be a valid IP address, \
+             subsets[0].ports[0].port: \
              Invalid value: 0: must be between 1 and 65535, inclusive, subsets[0].ports[1].name: \
              Required value, subsets[0].ports[1].protocol: Unsupported value: \"X\": supported \
              values: \"SCTP\", \"TCP\", \"UDP\", subsets[1]: Required value: must specify \

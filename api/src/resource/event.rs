@@ -1,14 +1,22 @@
-//! Events of the core group.
+//! Row and strategy of Events of the core group.
 
 use serde_json::Value;
 
 use super::age::since;
-use super::fields::{at, number, text};
+use super::fields::{at, has, number, text};
 use super::{Column, Resource, Strategy};
-use crate::validation::FieldError;
+use crate::validation::{FieldError, names, values};
+
+/// Limits of events with an `eventTime`, as upstream.
+const MAX_LENGTH: usize = 128;
+const MAX_MESSAGE_LENGTH: usize = 1024;
 
 pub fn row() -> Resource {
     Resource::row("Event", "events", EventStrategy)
+        // The name of the object, with a suffix, must fit.
+        .named_by(names::path_segment)
+        .creating_on_update()
+        .expiring()
         .short_names(&["ev"])
         .selectable(&[
             "involvedObject.kind",
@@ -20,51 +28,44 @@ pub fn row() -> Resource {
             "involvedObject.fieldPath",
             "reason",
             "reportingComponent",
-            "source",
             "type",
+            "source",
         ])
-        .columns(vec![
-            Column::new("Last Seen", "string", "Time since it happened last."),
-            Column::new("Type", "string", "Normal or Warning."),
-            Column::new("Reason", "string", "Why it happened, in one word."),
-            Column::new("Object", "string", "Kind and name of what it happened to."),
-            Column::wide("Subobject", "string", "Part of the object."),
-            Column::wide("Source", "string", "Who reported it."),
-            Column::new("Message", "string", "What happened."),
-            Column::wide("First Seen", "string", "Time since it happened first."),
-            Column::wide("Count", "string", "How often it happened."),
-            Column { priority: 1, ..Column::object_name() },
-        ])
+        .columns(columns())
 }
 
-struct EventStrategy;
+/// Also used by events.k8s.io.
+pub(super) fn columns() -> Vec<Column> {
+    vec![
+        Column::new("Last Seen", "string", "Time since it happened last."),
+        Column::new("Type", "string", "Normal or Warning."),
+        Column::new("Reason", "string", "Why it happened, in one word."),
+        Column::new("Object", "string", "Kind and name of what it happened to."),
+        Column::wide("Subobject", "string", "Part of the object."),
+        Column::wide("Source", "string", "Who reported it."),
+        Column::new("Message", "string", "What happened."),
+        Column::wide("First Seen", "string", "Time since it happened first."),
+        Column::wide("Count", "string", "How often it happened."),
+        Column { priority: 1, ..Column::object_name() },
+    ]
+}
+
+pub(super) struct EventStrategy;
 
 impl Strategy for EventStrategy {
-    fn allows_create_on_update(&self) -> bool {
-        true
-    }
-
-    /// As upstream, an event about a cluster-scoped object lives in `default`.
+    /// As upstream, only events with an `eventTime` need a reporter.
     fn validate(&self, event: &Value) -> Vec<FieldError> {
-        let namespace = text(event, "metadata.namespace");
-        let involved = text(event, "involvedObject.namespace");
-        let agrees = match involved {
-            "" => namespace == "default",
-            involved => involved == namespace,
-        };
-        if agrees {
-            return Vec::new();
+        let is_timed = has(event, "eventTime");
+        let mut errors: Vec<FieldError> = validate_namespace(event, is_timed).into_iter().collect();
+        if is_timed {
+            errors.extend(validate_reporter(event));
         }
-        vec![FieldError::invalid(
-            "involvedObject.namespace",
-            involved,
-            "does not match event.namespace",
-        )]
+        errors
     }
 
-    fn selectable_values(&self, event: &Value) -> Vec<String> {
+    fn selectable_values(&self, event: &Value) -> Option<Vec<String>> {
         let involved = |field: &str| text(event, &format!("involvedObject.{field}")).to_owned();
-        vec![
+        Some(vec![
             involved("kind"),
             involved("namespace"),
             involved("name"),
@@ -74,12 +75,12 @@ impl Strategy for EventStrategy {
             involved("fieldPath"),
             text(event, "reason").to_owned(),
             text(event, "reportingComponent").to_owned(),
-            first(text(event, "source.component"), text(event, "reportingComponent")).to_owned(),
             text(event, "type").to_owned(),
-        ]
+            first(text(event, "source.component"), text(event, "reportingComponent")).to_owned(),
+        ])
     }
 
-    fn cells(&self, event: &Value, now: i64) -> Vec<Value> {
+    fn cells(&self, event: &Value, now: i64) -> Option<Vec<Value>> {
         let first_seen = first(text(event, "firstTimestamp"), text(event, "eventTime"));
         let mut last_seen = first(text(event, "lastTimestamp"), first_seen);
         let mut count = number(event, "count").max(1);
@@ -87,7 +88,7 @@ impl Strategy for EventStrategy {
             last_seen = text(series, "lastObservedTime");
             count = number(series, "count");
         }
-        vec![
+        Some(vec![
             since(last_seen, now).into(),
             text(event, "type").into(),
             text(event, "reason").into(),
@@ -98,8 +99,43 @@ impl Strategy for EventStrategy {
             since(first_seen, now).into(),
             count.into(),
             text(event, "metadata.name").into(),
-        ]
+        ])
     }
+}
+
+/// An event is in the namespace of its object; one about a cluster-scoped object is in `default`.
+fn validate_namespace(event: &Value, is_timed: bool) -> Option<FieldError> {
+    let namespace = text(event, "metadata.namespace");
+    let involved = text(event, "involvedObject.namespace");
+    let agrees = match involved {
+        "" => namespace == "default" || is_timed && namespace == "kube-system",
+        involved => involved == namespace || is_timed,
+    };
+    let detail = "does not match event.namespace";
+    (!agrees).then(|| FieldError::invalid("involvedObject.namespace", involved, detail))
+}
+
+fn validate_reporter(event: &Value) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    let component = text(event, "reportingComponent");
+    if component.is_empty() {
+        errors.push(FieldError::required("reportingComponent", ""));
+    }
+    errors.extend(values::form("reportingComponent", component, names::qualified_name));
+    for field in ["reportingInstance", "action", "reason"] {
+        let value = text(event, field);
+        if value.is_empty() {
+            errors.push(FieldError::required(field, ""));
+        }
+        errors.extend(too_long(field, value, MAX_LENGTH));
+    }
+    errors.extend(too_long("message", text(event, "message"), MAX_MESSAGE_LENGTH));
+    errors
+}
+
+fn too_long(field: &str, value: &str, limit: usize) -> Option<FieldError> {
+    let detail = format!("can have at most {limit} characters");
+    (value.len() > limit).then(|| FieldError::invalid(field, "", detail))
 }
 
 fn first<'a>(one: &'a str, other: &'a str) -> &'a str {
@@ -159,7 +195,7 @@ mod tests {
     fn newer_events_have_a_time_and_a_series() {
         let event = json!({"eventTime": "2026-01-01T00:08:00.000001Z",
             "reportingComponent": "scheduler", "involvedObject": {"kind": "Node"}});
-        let cells = EventStrategy.cells(&event, NOW);
+        let cells = EventStrategy.cells(&event, NOW).expect("cells");
         assert_eq!(
             (&cells[0], &cells[3], &cells[5]),
             (&json!("2m"), &json!("node"), &json!("scheduler"))
@@ -167,7 +203,7 @@ mod tests {
         assert_eq!(cells[8], 1);
         let event = json!({"eventTime": "2026-01-01T00:08:00Z",
             "series": {"count": 9, "lastObservedTime": "2026-01-01T00:09:55.5Z"}});
-        let cells = EventStrategy.cells(&event, NOW);
+        let cells = EventStrategy.cells(&event, NOW).expect("cells");
         assert_eq!((&cells[0], &cells[7], &cells[8]), (&json!("5s"), &json!("2m"), &json!(9)));
     }
 
@@ -180,5 +216,20 @@ mod tests {
             EventStrategy.validate(&event("a", "b"))[0].to_string(),
             "involvedObject.namespace: Invalid value: \"b\": does not match event.namespace"
         );
+    }
+
+    #[test]
+    fn events_with_a_time_need_a_reporter() {
+        let mut event = json!({"metadata": {"namespace": "a"},
+            "involvedObject": {"namespace": "b"}, "eventTime": "2026-01-01T00:00:00.000000Z",
+            "reportingComponent": "example.com/ctl", "reportingInstance": "ctl-1",
+            "action": "Start", "reason": "Started"});
+        assert_eq!(EventStrategy.validate(&event), []);
+        event["action"] = "".into();
+        event["reason"] = "x".repeat(129).into();
+        let errors = crate::validation::aggregate(&EventStrategy.validate(&event));
+        let expected = "[action: Required value, reason: Invalid value: \"\": can have at most 128 \
+                        characters]";
+        assert_eq!(errors, expected);
     }
 }

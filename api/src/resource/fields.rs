@@ -1,13 +1,12 @@
-//! Reading JSON objects by dotted paths.
+//! Accessors for JSON objects by dotted paths.
 //!
-//! Absent, null and wrongly typed fields read as the zero value, as a decoded Go struct would
-//! have them: types have been checked by the schema before anything here runs. Paths hold field
-//! names only (`spec.template.spec`); keys of maps, which may hold dots, are looked up by
-//! `entry`.
+//! Absent, null and wrongly typed fields read as the zero value, as in a decoded Go struct: the
+//! schema has checked the types before. Paths hold field names only (`spec.template.spec`); keys of
+//! maps, which may contain dots, are read by `entry`.
 
 use serde_json::{Map, Value};
 
-/// The value at `path`, if it is there and not null. An empty path is the value itself.
+/// The value at `path`, unless absent or null. An empty path is the value itself.
 pub fn at<'a>(value: &'a Value, path: &str) -> Option<&'a Value> {
     let mut here = value;
     if !path.is_empty() {
@@ -42,12 +41,12 @@ pub fn map<'a>(value: &'a Value, path: &str) -> Option<&'a Map<String, Value>> {
     at(value, path).and_then(Value::as_object)
 }
 
-/// The string under `key` of the map at `path`; `key` may hold dots.
+/// The string under `key` of the map at `path`; `key` may contain dots.
 pub fn entry<'a>(value: &'a Value, path: &str, key: &str) -> Option<&'a str> {
     map(value, path)?.get(key)?.as_str()
 }
 
-/// The text at `path`, or `fallback` where there is none.
+/// The text at `path`, or `fallback` if there is none.
 pub fn text_or<'a>(value: &'a Value, path: &str, fallback: &'static str) -> &'a str {
     match text(value, path) {
         "" => fallback,
@@ -55,8 +54,8 @@ pub fn text_or<'a>(value: &'a Value, path: &str, fallback: &'static str) -> &'a 
     }
 }
 
-/// The object at `path`, made of empty objects where something is absent or null. `None` if
-/// something on the way is no object.
+/// The object at `path`; absent or null parents are created as empty objects. `None` if a parent is
+/// not an object.
 pub fn ensure<'a>(value: &'a mut Value, path: &str) -> Option<&'a mut Map<String, Value>> {
     let mut here = value;
     if !path.is_empty() {
@@ -70,7 +69,7 @@ pub fn ensure<'a>(value: &'a mut Value, path: &str) -> Option<&'a mut Map<String
     here.as_object_mut()
 }
 
-/// The mutable value at `path`, if it is there and not null.
+/// The mutable value at `path`, unless absent or null.
 pub fn at_mut<'a>(value: &'a mut Value, path: &str) -> Option<&'a mut Value> {
     let mut here = value;
     if !path.is_empty() {
@@ -85,7 +84,7 @@ pub fn items_mut<'a>(value: &'a mut Value, path: &str) -> &'a mut [Value] {
     at_mut(value, path).and_then(Value::as_array_mut).map_or(&mut [], Vec::as_mut_slice)
 }
 
-/// Sets `field` of the object at `path` unless it has a value. Makes no parents.
+/// Sets `field` of the object at `path` unless it has a value. Creates no parents.
 pub fn set_default(value: &mut Value, path: &str, field: &str, default: impl Into<Value>) {
     if let Some(Value::Object(parent)) = at_mut(value, path)
         && parent.get(field).is_none_or(Value::is_null)
@@ -107,8 +106,7 @@ pub fn restore(object: &mut Value, old: &Value, field: &str) {
     }
 }
 
-/// Whether two values say the same: what is null, empty or absent counts alike, as upstream's
-/// semantic equality has it.
+/// True if two values are semantically equal, as in upstream: null, empty and absent are the same.
 pub fn same(a: &Value, b: &Value) -> bool {
     match (a, b) {
         (Value::Object(a), Value::Object(b)) => {

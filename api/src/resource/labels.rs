@@ -1,4 +1,4 @@
-//! Labels and selectors in the cells of tables.
+//! Formatting of labels, selectors and containers in table cells.
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ use crate::selector::LabelSelector;
 
 pub(super) const NONE: &str = "<none>";
 
-/// A map of labels as `a=b,c=d`, sorted by key; `<none>` where there are none.
+/// A map of labels as `a=b,c=d`, sorted by key; `<none>` if empty.
 pub(super) fn format_labels(object: &Value, path: &str) -> String {
     let Some(labels) = map(object, path).filter(|labels| !labels.is_empty()) else {
         return NONE.to_owned();

@@ -1,4 +1,4 @@
-//! Leases.
+//! Row and strategy of Leases.
 
 use serde_json::Value;
 
@@ -8,23 +8,34 @@ use super::{Column, Resource, Strategy};
 use crate::validation::FieldError;
 
 pub fn row() -> Resource {
-    Resource::row("Lease", "leases", LeaseStrategy).in_group("coordination.k8s.io").columns(vec![
-        Column::object_name(),
-        Column::new("Holder", "string", "Who holds the lease."),
-        Column::age(),
-    ])
+    Resource::row("Lease", "leases", LeaseStrategy)
+        .creating_on_update()
+        .updating_known_versions()
+        .in_group("coordination.k8s.io")
+        .columns(vec![
+            Column::object_name(),
+            Column::new("Holder", "string", "Who holds the lease."),
+            Column::age(),
+        ])
 }
 
 struct LeaseStrategy;
 
+/// As upstream, unless coordinated leader election is turned on.
+fn drop_election(lease: &mut Value) {
+    if let Some(spec) = lease.get_mut("spec").and_then(Value::as_object_mut) {
+        spec.remove("strategy");
+        spec.remove("preferredHolder");
+    }
+}
+
 impl Strategy for LeaseStrategy {
-    fn allows_create_on_update(&self) -> bool {
-        true
+    fn prepare_for_create(&self, lease: &mut Value) {
+        drop_election(lease);
     }
 
-    /// Two holders must never overwrite each other unseen.
-    fn allows_unconditional_update(&self) -> bool {
-        false
+    fn prepare_for_update(&self, lease: &mut Value, _old: &Value) {
+        drop_election(lease);
     }
 
     fn validate(&self, lease: &Value) -> Vec<FieldError> {
@@ -47,12 +58,12 @@ impl Strategy for LeaseStrategy {
         errors
     }
 
-    fn cells(&self, lease: &Value, now: i64) -> Vec<Value> {
-        vec![
+    fn cells(&self, lease: &Value, now: i64) -> Option<Vec<Value>> {
+        Some(vec![
             text(lease, "metadata.name").into(),
             text(lease, "spec.holderIdentity").into(),
             age(lease, now).into(),
-        ]
+        ])
     }
 }
 
@@ -68,6 +79,10 @@ mod tests {
         let lease = json!({"metadata": {"name": "n"}, "spec": {"holderIdentity": "me"}});
         assert_eq!(Value::from(LeaseStrategy.cells(&lease, 0)), json!(["n", "me", "<unknown>"]));
         assert_eq!(LeaseStrategy.validate(&lease), []);
+        let mut elected = json!({"spec": {"holderIdentity": "a", "strategy": "OldestEmulationVersion",
+            "preferredHolder": "b"}});
+        LeaseStrategy.prepare_for_create(&mut elected);
+        assert_eq!(elected, json!({"spec": {"holderIdentity": "a"}}));
         let bad = json!({"spec": {"leaseDurationSeconds": 0, "leaseTransitions": -1}});
         assert_eq!(
             aggregate(&LeaseStrategy.validate(&bad)),

@@ -1,12 +1,13 @@
-//! Nodes.
+//! Row and strategy of Nodes.
 
 use std::collections::BTreeSet;
 
 use serde_json::Value;
 
 use super::age::age;
-use super::fields::{flag, items, map, restore, text, text_or};
+use super::fields::{at, at_mut, flag, items, map, restore, text, text_or};
 use super::labels::NONE;
+use super::resources::{quantity, validate_quantity};
 use super::{Column, Resource, Strategy};
 use crate::validation::{FieldError, names};
 
@@ -38,24 +39,24 @@ pub fn row() -> Resource {
 struct NodeStrategy;
 
 impl Strategy for NodeStrategy {
-    fn has_status(&self) -> bool {
-        true
-    }
-
-    fn allows_create_on_update(&self) -> bool {
-        false
-    }
-
     fn default(&self, node: &mut Value) {
         link_pod_cidrs(node);
-        super::resources::canonicalize(node, "status.capacity");
-        // As upstream, what a node can give is what it has unless it says otherwise.
+        // As upstream, allocatable defaults to capacity.
         if map(node, "status.allocatable").is_none_or(serde_json::Map::is_empty)
             && let Some(capacity) = map(node, "status.capacity").cloned()
         {
             node["status"]["allocatable"] = capacity.into();
         }
-        super::resources::canonicalize(node, "status.allocatable");
+    }
+
+    fn prepare_for_create(&self, node: &mut Value) {
+        drop_config_source(node);
+    }
+
+    fn prepare_for_update(&self, node: &mut Value, old: &Value) {
+        if at(old, "spec.configSource").is_none() {
+            drop_config_source(node);
+        }
     }
 
     fn prepare_for_status_update(&self, node: &mut Value, old: &Value) {
@@ -73,19 +74,16 @@ impl Strategy for NodeStrategy {
     }
 
     fn validate_status_update(&self, node: &Value, _old: &Value) -> Vec<FieldError> {
-        ["status.capacity", "status.allocatable"]
-            .iter()
-            .flat_map(|path| super::resources::validate_quantities(node, path))
-            .collect()
+        validate_status(node)
     }
 
-    fn selectable_values(&self, node: &Value) -> Vec<String> {
-        vec![flag(node, "spec.unschedulable").to_string()]
+    fn selectable_values(&self, node: &Value) -> Option<Vec<String>> {
+        Some(vec![flag(node, "spec.unschedulable").to_string()])
     }
 
-    fn cells(&self, node: &Value, now: i64) -> Vec<Value> {
+    fn cells(&self, node: &Value, now: i64) -> Option<Vec<Value>> {
         let info = |field: &str| text_or(node, &format!("status.nodeInfo.{field}"), UNKNOWN);
-        vec![
+        Some(vec![
             text(node, "metadata.name").into(),
             status(node).into(),
             roles(node).into(),
@@ -96,7 +94,7 @@ impl Strategy for NodeStrategy {
             info("osImage").into(),
             info("kernelVersion").into(),
             info("containerRuntimeVersion").into(),
-        ]
+        ])
     }
 }
 
@@ -137,6 +135,37 @@ fn validate_spec(node: &Value) -> Vec<FieldError> {
     errors
 }
 
+/// Kubelets no longer take their configuration from the API.
+fn drop_config_source(node: &mut Value) {
+    if let Some(Value::Object(spec)) = at_mut(node, "spec") {
+        spec.remove("configSource");
+    }
+}
+
+fn validate_status(node: &Value) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    let addresses = items(node, "status.addresses");
+    for (index, address) in addresses.iter().enumerate() {
+        if addresses[..index].contains(address) {
+            errors
+                .push(FieldError::duplicate(format!("status.addresses[{index}]"), address.clone()));
+        }
+    }
+    for field in ["status.capacity", "status.allocatable"] {
+        for (name, amount) in map(node, field).into_iter().flatten() {
+            // Upstream's path.
+            let path = format!("{field}.{name}");
+            errors.extend(validate_quantity(amount, &path));
+            let is_whole = quantity(amount).is_none_or(|amount| amount.milli_value() % 1000 == 0);
+            if !is_whole && (name == "pods" || name.contains('/')) {
+                let shown = quantity(amount).map(|amount| amount.to_string());
+                errors.push(FieldError::invalid(path, shown, "must be an integer"));
+            }
+        }
+    }
+    errors
+}
+
 fn is_cidr(text: &str) -> bool {
     let Some((address, length)) = text.split_once('/') else { return false };
     let limit = match address.parse::<std::net::IpAddr>() {
@@ -151,7 +180,8 @@ fn validate_taints(node: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
     for (index, taint) in items(node, "spec.taints").iter().enumerate() {
-        let path = format!("spec.taints[{index}]");
+        // Upstream's path.
+        let path = format!("metadata.taints[{index}]");
         let (key, value, effect) =
             (text(taint, "key"), text(taint, "value"), text(taint, "effect"));
         let faults = names::qualified_name(key);
@@ -180,7 +210,7 @@ fn validate_taints(node: &Value) -> Vec<FieldError> {
     errors
 }
 
-/// What is set once stays: the pod network of the node and the cloud's name for it.
+/// Fields that can be set once: pod CIDRs and provider id.
 fn validate_immutable(node: &Value, old: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let before = items(old, "spec.podCIDRs");
@@ -190,11 +220,18 @@ fn validate_immutable(node: &Value, old: &Value) -> Vec<FieldError> {
             "node updates may not change podCIDR except from \"\" to valid",
         ));
     }
-    let before = text(old, "spec.providerID");
-    if !before.is_empty() && text(node, "spec.providerID") != before {
-        errors.push(FieldError::forbidden(
+    let (before, now) = (text(old, "spec.providerID"), text(node, "spec.providerID"));
+    if !before.is_empty() && now.is_empty() {
+        errors.push(FieldError::invalid(
             "spec.providerID",
-            "node updates may not change providerID except from \"\" to valid",
+            Value::Null,
+            "field cannot be cleared once set",
+        ));
+    } else if !before.is_empty() && now != before {
+        errors.push(FieldError::invalid(
+            "spec.providerID",
+            Value::Null,
+            "field cannot be modified once set",
         ));
     }
     errors
@@ -276,9 +313,12 @@ mod tests {
             ])
         );
         let bare = json!({"metadata": {"name": "n"}});
-        assert_eq!(NodeStrategy.cells(&bare, 0)[1..3], [json!("Unknown"), json!("<none>")]);
+        assert_eq!(
+            NodeStrategy.cells(&bare, 0).expect("cells")[1..3],
+            [json!("Unknown"), json!("<none>")]
+        );
         let down = json!({"status": {"conditions": [{"type": "Ready", "status": "Unknown"}]}});
-        assert_eq!(NodeStrategy.cells(&down, 0)[1], "NotReady");
+        assert_eq!(NodeStrategy.cells(&down, 0).expect("cells")[1], "NotReady");
     }
 
     #[test]
@@ -289,9 +329,9 @@ mod tests {
                        {"key": "a", "effect": "NoSchedule"}]}});
         let errors = aggregate(&NodeStrategy.validate(&node));
         for wanted in [
-            "spec.taints[1].effect: Unsupported value: \"Never\": supported values: \
-             \"NoExecute\", \"NoSchedule\", \"PreferNoSchedule\"",
-            "spec.taints[2]: Duplicate value: {\"effect\":\"NoSchedule\",\"key\":\"a\"}: taints \
+            "metadata.taints[1].effect: Unsupported value: \"Never\": supported values: \
+             \"NoSchedule\", \"PreferNoSchedule\", \"NoExecute\"",
+            "metadata.taints[2]: Duplicate value: {\"effect\":\"NoSchedule\",\"key\":\"a\"}: taints \
              must be unique by key and effect pair",
             "spec.podCIDRs[1]: Invalid value: \"10.1.0.0/33\": must be a valid CIDR value, (e.g. \
              10.9.8.0/24 or 2001:db8::/64)",
@@ -338,9 +378,24 @@ mod tests {
 
     #[test]
     fn allocatable_follows_capacity() {
-        let mut node = json!({"status": {"capacity": {"cpu": "2000m", "memory": "1024Mi"}}});
+        let mut node = json!({"status": {"capacity": {"cpu": "2", "memory": "1Gi"}}});
         NodeStrategy.default(&mut node);
         let wanted = json!({"cpu": "2", "memory": "1Gi"});
         assert_eq!(node, json!({"status": {"capacity": wanted, "allocatable": wanted}}));
+    }
+
+    #[test]
+    fn a_status_has_whole_devices_and_each_address_once() {
+        let address = json!({"type": "InternalIP", "address": "10.0.0.1"});
+        let node = json!({"status": {
+            "addresses": [address, address],
+            "capacity": {"cpu": "500m", "memory": "-1", "example.com/gpu": "0.5"}}});
+        assert_eq!(
+            aggregate(&NodeStrategy.validate_status_update(&node, &node)),
+            "[status.addresses[1]: Duplicate value: \
+             {\"address\":\"10.0.0.1\",\"type\":\"InternalIP\"}, \
+             status.capacity.example.com/gpu: Invalid value: \"500m\": must be an integer, \
+             status.capacity.memory: Invalid value: \"-1\": must be greater than or equal to 0]"
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! Replica sets.
+//! Row and strategy of ReplicaSets.
 
 use serde_json::{Value, json};
 
@@ -10,6 +10,7 @@ use crate::validation::FieldError;
 
 pub fn row() -> Resource {
     Resource::row("ReplicaSet", "replicasets", ReplicaSetStrategy)
+        .with_generation()
         .in_group("apps")
         .short_names(&["rs"])
         .in_all()
@@ -19,7 +20,7 @@ pub fn row() -> Resource {
         .columns(columns())
 }
 
-/// The same for replication controllers.
+/// Also used by ReplicationControllers.
 pub(super) fn columns() -> Vec<Column> {
     vec![
         Column::object_name(),
@@ -47,7 +48,7 @@ pub(super) fn cells(object: &Value, selector: String, now: i64) -> Vec<Value> {
     ]
 }
 
-/// Faults of a status whose counts contradict each other.
+/// Refuses a status with contradicting replica counts.
 pub(super) fn validate_status(object: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let counts = ["replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas"];
@@ -75,14 +76,6 @@ pub(super) fn validate_status(object: &Value) -> Vec<FieldError> {
 struct ReplicaSetStrategy;
 
 impl Strategy for ReplicaSetStrategy {
-    fn has_generation(&self) -> bool {
-        true
-    }
-
-    fn has_status(&self) -> bool {
-        true
-    }
-
     fn default(&self, set: &mut Value) {
         ensure(set, "spec.template.spec");
         set_default(set, "spec", "replicas", 1);
@@ -97,9 +90,11 @@ impl Strategy for ReplicaSetStrategy {
         let mut errors = Vec::new();
         errors.extend(workload::validate_not_negative(set, "spec.replicas"));
         errors.extend(workload::validate_not_negative(set, "spec.minReadySeconds"));
-        let (selector, faults) = workload::validate_selector(set, "replicaset");
+        let (selector, faults) = workload::validate_selector(set, "deployment");
         errors.extend(faults);
-        errors.extend(workload::validate_template(set, selector.as_ref(), "ReplicaSet"));
+        if selector.is_some() {
+            errors.extend(workload::validate_template(set, selector.as_ref(), "ReplicaSet"));
+        }
         errors
     }
 
@@ -121,12 +116,12 @@ impl Strategy for ReplicaSetStrategy {
         validate_status(set)
     }
 
-    fn selectable_values(&self, set: &Value) -> Vec<String> {
-        vec![number(set, "status.replicas").to_string()]
+    fn selectable_values(&self, set: &Value) -> Option<Vec<String>> {
+        Some(vec![number(set, "status.replicas").to_string()])
     }
 
-    fn cells(&self, set: &Value, now: i64) -> Vec<Value> {
-        cells(set, format_selector(set, "spec.selector"), now)
+    fn cells(&self, set: &Value, now: i64) -> Option<Vec<Value>> {
+        Some(cells(set, format_selector(set, "spec.selector"), now))
     }
 }
 
@@ -173,7 +168,7 @@ mod tests {
         moved["spec"]["selector"] = json!({});
         assert_eq!(
             aggregate(&ReplicaSetStrategy.validate_update(&moved, &set)),
-            "[spec.selector: Invalid value: {}: empty selector is invalid for replicaset, \
+            "[spec.selector: Invalid value: {}: empty selector is invalid for deployment, \
              spec.selector: Invalid value: {}: field is immutable]"
         );
         assert_eq!(

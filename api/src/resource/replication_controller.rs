@@ -1,4 +1,4 @@
-//! Replication controllers.
+//! Row and strategy of ReplicationControllers.
 
 use serde_json::{Value, json};
 
@@ -6,10 +6,13 @@ use super::fields::{at, ensure, map, number, set_default};
 use super::labels::format_labels;
 use super::{Resource, Strategy, pod_spec, replica_set, workload};
 use crate::selector::LabelSelector;
-use crate::validation::{FieldError, metadata};
+use crate::validation::{FieldError, metadata, names};
 
 pub fn row() -> Resource {
     Resource::row("ReplicationController", "replicationcontrollers", ControllerStrategy)
+        .named_by(name)
+        .with_generation()
+        .orphaning_dependents()
         .short_names(&["rc"])
         .in_all()
         .status()
@@ -19,17 +22,15 @@ pub fn row() -> Resource {
         .columns(replica_set::columns())
 }
 
+/// Upstream words the limit of these names in its own way.
+fn name(text: &str) -> Vec<String> {
+    let faults = names::dns1123_subdomain(text).into_iter();
+    faults.map(|fault| fault.replace("253 characters", "253 bytes")).collect()
+}
+
 struct ControllerStrategy;
 
 impl Strategy for ControllerStrategy {
-    fn has_generation(&self) -> bool {
-        true
-    }
-
-    fn has_status(&self) -> bool {
-        true
-    }
-
     /// Labels and selector default to the labels of the template.
     fn default(&self, controller: &mut Value) {
         set_default(controller, "spec", "replicas", 1);
@@ -83,12 +84,12 @@ impl Strategy for ControllerStrategy {
         replica_set::validate_status(controller)
     }
 
-    fn selectable_values(&self, controller: &Value) -> Vec<String> {
-        vec![number(controller, "status.replicas").to_string()]
+    fn selectable_values(&self, controller: &Value) -> Option<Vec<String>> {
+        Some(vec![number(controller, "status.replicas").to_string()])
     }
 
-    fn cells(&self, controller: &Value, now: i64) -> Vec<Value> {
-        replica_set::cells(controller, format_labels(controller, "spec.selector"), now)
+    fn cells(&self, controller: &Value, now: i64) -> Option<Vec<Value>> {
+        Some(replica_set::cells(controller, format_labels(controller, "spec.selector"), now))
     }
 }
 
@@ -106,7 +107,7 @@ mod tests {
         assert_eq!(controller["metadata"]["labels"], json!({"app": "a"}));
         assert_eq!(controller["spec"]["replicas"], 1);
         assert_eq!(ControllerStrategy.validate(&controller), []);
-        assert_eq!(ControllerStrategy.cells(&controller, 0)[7], "app=a");
+        assert_eq!(ControllerStrategy.cells(&controller, 0).expect("cells")[7], "app=a");
     }
 
     #[test]

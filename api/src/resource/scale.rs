@@ -1,5 +1,5 @@
-//! Scale, the kind of the `scale` subresource. It is stored nowhere and not in the table of
-//! resources; its row says how kubectl prints it.
+//! Scale, the kind of the `scale` subresource. It is computed, never stored, and not in the
+//! resource table; its row defines the table columns.
 
 use serde_json::Value;
 
@@ -19,13 +19,13 @@ pub fn scale() -> Resource {
 struct ScaleStrategy;
 
 impl Strategy for ScaleStrategy {
-    fn cells(&self, scale: &Value, now: i64) -> Vec<Value> {
-        vec![
+    fn cells(&self, scale: &Value, now: i64) -> Option<Vec<Value>> {
+        Some(vec![
             text(scale, "metadata.name").into(),
             number(scale, "spec.replicas").into(),
             number(scale, "status.replicas").into(),
             age(scale, now).into(),
-        ]
+        ])
     }
 }
 
@@ -40,11 +40,11 @@ mod tests {
             "spec": {"replicas": 3}, "status": {"replicas": 2},
         });
         let row = super::scale();
-        let cells = row.strategy.cells(&scale, 1_767_225_605);
+        let cells = row.cells(&scale, 1_767_225_605);
         assert_eq!(cells, [json!("web"), json!(3), json!(2), json!("5s")]);
         assert_eq!(cells.len(), row.columns.len());
-        // Upstream leaves a zero out of the object, and prints it.
+        // Upstream omits a zero in the object and shows it in the table.
         let empty = json!({"metadata": {"name": "web"}, "spec": {}, "status": {"replicas": 0}});
-        assert_eq!(row.strategy.cells(&empty, 0)[1], 0);
+        assert_eq!(row.cells(&empty, 0)[1], 0);
     }
 }

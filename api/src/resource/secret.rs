@@ -1,4 +1,4 @@
-//! Secrets.
+//! Row and strategy of Secrets.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -8,6 +8,7 @@ use super::age::age;
 use super::config_map::{MAX_DATA_BYTES, base64_bytes, validate_frozen};
 use super::fields::{ensure, entry, map, set_default, text};
 use super::{Column, Resource, Strategy};
+use crate::golang::json_fault;
 use crate::validation::{FieldError, names};
 
 const SERVICE_ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
@@ -24,7 +25,7 @@ pub fn row() -> Resource {
 struct SecretStrategy;
 
 impl Strategy for SecretStrategy {
-    /// `stringData` is for writing only: it goes into `data`, over what is there.
+    /// `stringData` is write-only: it is merged into `data`.
     fn default(&self, secret: &mut Value) {
         set_default(secret, "", "type", "Opaque");
         let Some(Value::Object(plain)) =
@@ -52,7 +53,7 @@ impl Strategy for SecretStrategy {
                     .map(|fault| FieldError::invalid(&path, key.as_str(), fault)),
             );
             if STANDARD.decode(value.as_str().unwrap_or_default()).is_err() {
-                // The value is not shown: it was meant to be a secret.
+                // The value is omitted, as it may be secret.
                 errors.push(FieldError::invalid(
                     &path,
                     "<contents redacted>",
@@ -77,21 +78,17 @@ impl Strategy for SecretStrategy {
         errors
     }
 
-    fn selectable_values(&self, secret: &Value) -> Vec<String> {
-        vec![text(secret, "type").to_owned()]
-    }
-
-    fn cells(&self, secret: &Value, now: i64) -> Vec<Value> {
-        vec![
+    fn cells(&self, secret: &Value, now: i64) -> Option<Vec<Value>> {
+        Some(vec![
             text(secret, "metadata.name").into(),
             text(secret, "type").into(),
             map(secret, "data").map_or(0, serde_json::Map::len).into(),
             age(secret, now).into(),
-        ]
+        ])
     }
 }
 
-/// What each of the well-known types must hold.
+/// Validates the required keys of the well-known types.
 fn validate_type(secret: &Value) -> Vec<FieldError> {
     let missing = |key: &str| map(secret, "data").is_none_or(|data| !data.contains_key(key));
     let required = |keys: &[&str]| {
@@ -128,7 +125,8 @@ fn validate_json(secret: &Value, key: &str) -> Vec<FieldError> {
     match serde_json::from_slice::<serde_json::Map<String, Value>>(&decoded) {
         Ok(_) => Vec::new(),
         Err(error) => {
-            vec![FieldError::invalid(path, "<secret contents redacted>", error.to_string())]
+            let fault = json_fault(&String::from_utf8_lossy(&decoded), &error);
+            vec![FieldError::invalid(path, "<secret contents redacted>", fault)]
         }
     }
 }
@@ -145,7 +143,10 @@ mod tests {
         let mut secret = json!({"data": {"a": "MQ==", "b": "MQ=="}, "stringData": {"a": "hello"}});
         SecretStrategy.default(&mut secret);
         assert_eq!(secret, json!({"type": "Opaque", "data": {"a": "aGVsbG8=", "b": "MQ=="}}));
-        assert_eq!(SecretStrategy.cells(&secret, 0)[1..3], [json!("Opaque"), json!(2)]);
+        assert_eq!(
+            SecretStrategy.cells(&secret, 0).expect("cells")[1..3],
+            [json!("Opaque"), json!(2)]
+        );
     }
 
     #[test]

@@ -1,65 +1,44 @@
-//! What differs between resources on the write path, as plain synchronous decisions.
+//! Special behaviour of a resource, as synchronous functions. Every method has a default; a row
+//! without a strategy of its own has [`Plain`](super::Plain).
 //!
-//! Objects are JSON values here: a write is the one place where an object is parsed. The registry
-//! has already checked the envelope (kind, apiVersion, name, namespace), pruned unknown fields and
-//! applied the schema's defaults before it asks the strategy.
+//! Objects are JSON values here: a write is the only time an object is parsed. Before the strategy
+//! is called, the registry has checked the envelope (kind, apiVersion, name, namespace), pruned
+//! unknown fields and applied the schema's defaults.
 
 use serde_json::Value;
 
 use crate::validation::FieldError;
-use crate::validation::names::{self, NameCheck};
 
-/// How a delete request proceeds.
+/// Result of a delete request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deletion {
-    /// Remove at once (unless finalizers hold it).
+    /// Remove at once, unless the object has finalizers.
     Immediate,
     /// Set deletionTimestamp and deletionGracePeriodSeconds; a later delete with grace 0 removes it.
     Graceful { seconds: i64 },
 }
 
 pub trait Strategy: Send + Sync {
-    /// Whether `metadata.generation` counts changes of the spec.
-    fn has_generation(&self) -> bool {
-        false
-    }
-
-    /// Whether the main endpoint ignores `status` and `/status` everything else.
-    fn has_status(&self) -> bool {
-        false
-    }
-
-    /// Whether a PUT to a name that does not exist creates it.
-    fn allows_create_on_update(&self) -> bool {
-        false
-    }
-
-    /// Whether a PUT without a resourceVersion is taken as "whatever is there".
-    fn allows_unconditional_update(&self) -> bool {
-        true
-    }
-
-    /// What `metadata.name` must look like.
-    fn name_check(&self) -> NameCheck {
-        names::dns1123_subdomain
-    }
-
-    /// Defaults that depend on other fields and so are not in the schema table
+    /// Sets defaults that depend on other fields and so are not in the schema table
     /// (`imagePullPolicy` from the tag, `selector` from the template, …). Idempotent.
     fn default(&self, _object: &mut Value) {}
 
-    /// Sets what only the server may set, and clears what a client may not (status, …).
+    /// Sets fields owned by the server, and clears those a client may not set (status, …).
     fn prepare_for_create(&self, _object: &mut Value) {}
 
-    /// Carries over what a client may not change. `object` already has the old metadata's
-    /// server-owned fields; status has been restored from `old` when `has_status`.
+    /// Restores fields that a client may not change. `object` already has the server-owned metadata
+    /// of `old`, and its status if the resource has a `/status`.
     fn prepare_for_update(&self, _object: &mut Value, _old: &Value) {}
 
     /// The same for `/status`; everything but status and metadata has been restored from `old`.
     fn prepare_for_status_update(&self, _object: &mut Value, _old: &Value) {}
 
-    /// The same for `/approval`, which too leaves all but status and metadata alone.
+    /// The same for `/approval`, which also changes only status and metadata.
     fn prepare_for_approval(&self, _object: &mut Value, _old: &Value) {}
+
+    /// The same for a subresource that is a part of the object with rules of its own
+    /// (`pods/resize`): restores everything else.
+    fn prepare_for_subresource(&self, _name: &str, _object: &mut Value, _old: &Value) {}
 
     fn validate(&self, _object: &Value) -> Vec<FieldError> {
         Vec::new()
@@ -77,25 +56,46 @@ pub trait Strategy: Send + Sync {
         Vec::new()
     }
 
+    fn validate_subresource(&self, _name: &str, _object: &Value, _old: &Value) -> Vec<FieldError> {
+        Vec::new()
+    }
+
     /// Warnings for `Warning: 299` headers about a new object (deprecated fields, …).
     fn warnings(&self, _object: &Value) -> Vec<String> {
         Vec::new()
     }
 
-    /// The same about a changed object. As upstream, who changes only labels is not told again what
-    /// is wrong with the rest: nothing is said unless the generation has changed.
+    /// Warnings about a changed object. As upstream, only if the generation has changed: an update
+    /// of labels repeats no warnings about the spec.
     fn update_warnings(&self, _object: &Value, _old: &Value) -> Vec<String> {
         Vec::new()
     }
 
-    /// Decides a delete of `object` with the client's `gracePeriodSeconds`, if it gave one.
+    /// Decides a delete of `object`, with the client's `gracePeriodSeconds` if given.
     fn deletion(&self, _object: &Value, _grace_period_seconds: Option<i64>) -> Deletion {
         Deletion::Immediate
     }
 
-    /// Values of the row's `selectable_fields`, in that order; absent fields are empty strings.
-    fn selectable_values(&self, _object: &Value) -> Vec<String> {
-        Vec::new()
+    /// The object after its first delete, for kinds that wait for a finalizer of their own. `now` is
+    /// the time of the deletion.
+    fn mark_deleted(&self, _object: &Value, _now: &str) -> Option<Value> {
+        None
+    }
+
+    /// True if objects can have a grace period; their last state then has its end.
+    fn has_grace_period(&self) -> bool {
+        false
+    }
+
+    /// Warning about a delete without a propagation policy, which leaves the dependents.
+    fn orphaning_warning(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Values of the row's `selectable_fields`, in that order; `None` if the names of the fields are
+    /// their paths.
+    fn selectable_values(&self, _object: &Value) -> Option<Vec<String>> {
+        None
     }
 
     /// `conditions` of the object's row in a Table (`Completed` of a finished pod).
@@ -103,6 +103,9 @@ pub trait Strategy: Send + Sync {
         Vec::new()
     }
 
-    /// Cells of the row's `columns`, in that order. `now` is Unix seconds, for ages.
-    fn cells(&self, object: &Value, now: i64) -> Vec<Value>;
+    /// Cells of the row's `columns`, in that order, where most of them share work; `None` if each
+    /// column has its own source. `now` in Unix seconds, for ages.
+    fn cells(&self, _object: &Value, _now: i64) -> Option<Vec<Value>> {
+        None
+    }
 }

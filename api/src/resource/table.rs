@@ -1,16 +1,16 @@
-//! The list of the built-in resources.
+//! List of the built-in resources.
 
 use std::sync::Arc;
 
 use super::{
     Resource, binding, certificate_signing_request, config_map, deployment, endpoint_slice,
-    endpoints, event, lease, namespace, node, pod, replica_set, replication_controller, secret,
-    service, service_account,
+    endpoints, event, groups, lease, namespace, node, pod, replica_set, replication_controller,
+    secret, service, service_account,
 };
 
-/// Every built-in resource, in the order discovery lists them: by group, then by plural.
+/// Every built-in resource, in discovery order: groups as upstream orders them.
 pub fn builtin() -> Vec<Arc<Resource>> {
-    [
+    let core = vec![
         binding::row(),
         config_map::row(),
         endpoints::row(),
@@ -22,13 +22,36 @@ pub fn builtin() -> Vec<Arc<Resource>> {
         secret::row(),
         service_account::row(),
         service::row(),
-        deployment::row(),
-        replica_set::row(),
-        certificate_signing_request::row(),
-        lease::row(),
-        endpoint_slice::row(),
+    ];
+    [
+        core,
+        groups::core::rows(),
+        groups::apiregistration::rows(),
+        vec![deployment::row(), replica_set::row()],
+        groups::apps::rows(),
+        groups::events::rows(),
+        groups::authentication::rows(),
+        groups::authorization::rows(),
+        groups::autoscaling::rows(),
+        groups::batch::rows(),
+        vec![certificate_signing_request::row()],
+        groups::certificates::rows(),
+        groups::networking::rows(),
+        groups::policy::rows(),
+        groups::rbac::rows(),
+        groups::storage::rows(),
+        groups::admissionregistration::rows(),
+        groups::apiextensions::rows(),
+        groups::scheduling::rows(),
+        vec![lease::row()],
+        groups::node::rows(),
+        vec![endpoint_slice::row()],
+        groups::resource::rows(),
+        groups::flowcontrol::rows(),
+        groups::storagemigration::rows(),
     ]
     .into_iter()
+    .flatten()
     .map(Arc::new)
     .collect()
 }
@@ -49,16 +72,21 @@ mod tests {
         for resource in builtin() {
             let name = resource.group_resource();
             let object = json!({"metadata": {"name": "a"}});
-            let strategy = &resource.strategy;
-            assert_eq!(strategy.cells(&object, 0).len(), resource.columns.len(), "{name}");
+            assert_eq!(resource.cells(&object, 0).len(), resource.columns.len(), "{name}");
             assert_eq!(
-                strategy.selectable_values(&object).len(),
+                resource.selectable_values(&object).len(),
                 resource.selectable_fields.len(),
                 "{name}"
             );
-            assert!(prefixes.insert(resource.storage_prefix.clone()), "{name}");
-            assert_eq!(strategy.has_status(), resource.subresource("status").is_some(), "{name}");
-            assert_eq!(resource.columns.iter().filter(|c| c.format == "name").count(), 1, "{name}");
+            let is_new = prefixes.insert(resource.storage_prefix.clone());
+            assert_eq!(is_new, resource.conversion.is_none(), "{name}");
+            let schema = crate::schema::lookup(&resource.group, &resource.version, &resource.kind);
+            assert!(schema.is_some(), "{name}");
+            for rule in &resource.rules {
+                let field = rule.path.split(['.', '[']).next().unwrap_or_default();
+                assert!(schema.is_some_and(|schema| schema.field(field).is_some()), "{rule:?}");
+            }
+            assert!(resource.columns.iter().any(|column| column.format == "name"), "{name}");
         }
     }
 
@@ -92,7 +120,7 @@ mod tests {
         assert!(!row.verbs.contains(&Verb::DeleteCollection));
     }
 
-    /// Whole objects of every shape the strategies look into.
+    /// Objects that have all the fields that strategies read.
     fn rich() -> Value {
         let template = json!({
             "metadata": {"labels": {"app": "a"}, "annotations": {"b": "c"}},
@@ -125,7 +153,7 @@ mod tests {
             "taints": [{"key": "a", "effect": "NoSchedule"}], "podCIDRs": ["10.0.0.0/24"],
             "finalizers": ["kubernetes"], "leaseDurationSeconds": 1, "holderIdentity": "h",
             "signerName": "a.b/c", "usages": ["any"], "request": "MQ==", "expirationSeconds": 600});
-        json_patch::merge(&mut spec, &more);
+        crate::patch::merge_into(&mut spec, &more);
         json!({
             "metadata": {"name": "a", "namespace": "b", "labels": {"a": "b"}, "finalizers": ["a/b"],
                 "creationTimestamp": "2026-01-01T00:00:00Z", "annotations": {"a": "b"},
@@ -144,7 +172,7 @@ mod tests {
                 "initContainerStatuses": [{"name": "i", "lastState": {"terminated": {"finishedAt": "x"}}}]}})
     }
 
-    /// Puts `odd` somewhere into `value`; `way` picks the place.
+    /// Replaces a value within `value` by `odd`; `way` selects which.
     fn distort(value: &mut Value, way: &[u8], odd: &Value) {
         let Some((turn, rest)) = way.split_first() else {
             *value = odd.clone();
@@ -170,8 +198,8 @@ mod tests {
             ..ProptestConfig::default()
         })]
 
-        /// Schemas are checked before, but a strategy must not lean on it: wherever something of
-        /// the wrong type stands, it answers, and a second round of defaults changes nothing.
+        /// Strategies must not depend on the schema check: with a wrongly typed value anywhere they
+        /// return, and defaulting again changes nothing.
         #[test]
         fn no_shape_of_object_breaks_a_strategy(
             way in prop::collection::vec(any::<u8>(), 0..9),
@@ -191,21 +219,26 @@ mod tests {
                 strategy.default(&mut new);
                 prop_assert!(new == once, "{} defaults anew: {new}", resource.plural);
                 strategy.prepare_for_create(&mut new);
-                strategy.validate(&new);
+                resource.validate(&new);
                 for (mut new, old) in [(once.clone(), old.clone()), (old.clone(), once)] {
                     strategy.prepare_for_update(&mut new, &old);
                     strategy.prepare_for_status_update(&mut new, &old);
                     strategy.prepare_for_approval(&mut new, &old);
-                    strategy.validate_update(&new, &old);
+                    resource.validate_update(&new, &old);
                     strategy.validate_status_update(&new, &old);
                     strategy.validate_approval(&new, &old);
+                    for subresource in &resource.subresources {
+                        let mut new = new.clone();
+                        strategy.prepare_for_subresource(&subresource.name, &mut new, &old);
+                        strategy.validate_subresource(&subresource.name, &new, &old);
+                    }
                     strategy.warnings(&new);
                     strategy.deletion(&new, None);
-                    prop_assert_eq!(strategy.cells(&new, 0).len(), resource.columns.len());
+                    prop_assert_eq!(resource.cells(&new, 0).len(), resource.columns.len());
                     strategy.row_conditions(&new);
-                    let values = strategy.selectable_values(&new).len();
+                    let values = resource.selectable_values(&new).len();
                     prop_assert_eq!(values, resource.selectable_fields.len());
-                    crate::validation::metadata::validate(&new, true, strategy.name_check());
+                    crate::validation::metadata::validate(&new, true, resource.name_check);
                     crate::validation::metadata::validate_update(&new, &old);
                 }
             }

@@ -1,20 +1,20 @@
-//! What the kinds that make pods from a template have in common.
+//! Shared validation and warnings of kinds with a pod template.
 
 use serde_json::Value;
 
 use super::fields::{at, items, map, number, same_at, text};
 use super::pod_spec;
 use crate::selector::LabelSelector;
-use crate::validation::{FieldError, metadata, names};
+use crate::validation::{FieldError, names};
 
-/// `path` must not be negative where it is set.
+/// Refuses a negative number at `path`.
 pub(super) fn validate_not_negative(object: &Value, path: &str) -> Option<FieldError> {
     let value = number(object, path);
     (value < 0).then(|| FieldError::invalid(path, value, "must be greater than or equal to 0"))
 }
 
-/// Faults of `spec.template` of a controller that keeps its pods running; `kind` as upstream
-/// names it in a message.
+/// Validates `spec.template` of a controller whose pods always restart; `kind` as upstream names it
+/// in messages.
 pub(super) fn validate_template(
     object: &Value,
     selector: Option<&LabelSelector>,
@@ -35,14 +35,8 @@ pub(super) fn validate_template(
             ));
         }
     }
-    if let Some(labels) = labels {
-        errors.extend(metadata::validate_labels(labels, "spec.template.labels"));
-    }
-    if let Some(annotations) = map(template, "metadata.annotations") {
-        errors.extend(metadata::validate_annotations(annotations, "spec.template.annotations"));
-    }
+    errors.extend(pod_spec::validate_template(template, "spec.template"));
     let spec = at(template, "spec").unwrap_or(&Value::Null);
-    errors.extend(pod_spec::validate(spec, "spec.template.spec"));
     let policy = text(spec, "restartPolicy");
     if !matches!(policy, "Always" | "") {
         errors.push(FieldError::not_supported(
@@ -60,9 +54,9 @@ pub(super) fn validate_template(
     errors
 }
 
-/// Faults of a LabelSelector at `spec.selector`, which must be there and select something, and the
-/// selector if it can be read: one that is missing selects nothing, so upstream goes on to say that
-/// the template does not match it. `kind` as upstream names it in a message.
+/// Validates the LabelSelector at `spec.selector`, which must exist and not be empty. Also returns
+/// the selector if it can be parsed: as upstream, a missing one selects nothing, so that the
+/// template is reported as not matching. `kind` as upstream names it in messages.
 pub(super) fn validate_selector(
     object: &Value,
     kind: &str,
@@ -81,10 +75,15 @@ pub(super) fn validate_selector(
             format!("empty selector is invalid for {kind}"),
         ));
     }
-    (LabelSelector::from_object(Some(selector)).ok(), errors)
+    let parsed = LabelSelector::from_object(Some(selector)).ok();
+    if parsed.is_none() {
+        let detail = if kind == "statefulset" { "" } else { "invalid label selector" };
+        errors.push(FieldError::invalid("spec.selector", selector.clone(), detail));
+    }
+    (parsed, errors)
 }
 
-/// `spec.selector` never changes.
+/// `spec.selector` is immutable.
 pub(super) fn validate_same_selector(object: &Value, old: &Value) -> Option<FieldError> {
     if same_at(object, old, "spec.selector") {
         return None;
@@ -93,19 +92,25 @@ pub(super) fn validate_same_selector(object: &Value, old: &Value) -> Option<Fiel
     Some(FieldError::invalid("spec.selector", shown, "field is immutable"))
 }
 
-/// Warnings about a new object: its name, which its pods' names begin with, and its template.
+/// Warnings about a new object: its name, which becomes the prefix of its pods' names, and its
+/// template.
 pub(super) fn warnings(object: &Value) -> Vec<String> {
-    let faults = names::dns1123_label(text(object, "metadata.name"));
-    let mut warnings = Vec::new();
-    if !faults.is_empty() {
-        warnings.push(format!(
-            "metadata.name: this is used in Pod names and hostnames, which can result in surprising \
-             behavior; a DNS label is recommended: [{}]",
-            faults.join(" ")
-        ));
-    }
+    let mut warnings = name_warning(object);
     warnings.extend(template_warnings(object));
     warnings
+}
+
+/// Warning about a name that no host can have.
+pub(super) fn name_warning(object: &Value) -> Vec<String> {
+    let faults = names::dns1123_label(text(object, "metadata.name"));
+    if faults.is_empty() {
+        return Vec::new();
+    }
+    vec![format!(
+        "metadata.name: this is used in Pod names and hostnames, which can result in surprising \
+         behavior; a DNS label is recommended: [{}]",
+        faults.join(" ")
+    )]
 }
 
 /// Warnings about a changed object.
@@ -116,7 +121,6 @@ pub(super) fn update_warnings(object: &Value, old: &Value) -> Vec<String> {
     template_warnings(object)
 }
 
-fn template_warnings(object: &Value) -> Vec<String> {
-    at(object, "spec.template.spec")
-        .map_or_else(Vec::new, |spec| pod_spec::warnings(spec, "spec.template.spec"))
+pub(super) fn template_warnings(object: &Value) -> Vec<String> {
+    pod_spec::template_warnings(object, "spec.template")
 }

@@ -1,15 +1,14 @@
-//! Whether the values of an object have the types that its kind gives them.
+//! Type checks of an object against its schema.
 
-use base64::Engine;
-use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use serde_json::Value;
 
-use super::facts::{Schema, Type};
+use super::types::{Schema, Type};
 use super::values::{json_schema, time};
+use crate::golang::{Alphabet, base64_fault, time_fault};
 use crate::quantity::Quantity;
 
-/// A value of the wrong type or form. It reads as upstream's decoder words it, with the list
-/// positions that Go leaves out.
+/// A value of the wrong type or format, with the message of upstream's decoder, which omits list
+/// indices.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TypeError {
     #[error(
@@ -26,12 +25,13 @@ pub enum TypeError {
     },
     #[error("json: cannot unmarshal {found} into Go value of type {expected}")]
     Root { found: String, expected: String },
-    #[error("{path}: {message}")]
+    /// Upstream does not name the field.
+    #[error("{message} ({path})")]
     Form { path: String, message: String },
 }
 
 impl TypeError {
-    /// Where in the object; empty for the object itself.
+    /// Path in the object; empty for the object itself.
     pub fn path(&self) -> &str {
         match self {
             TypeError::Type { path, .. } | TypeError::Form { path, .. } => path,
@@ -40,21 +40,13 @@ impl TypeError {
     }
 }
 
-/// As Go's `base64.StdEncoding` reads: padding required, surplus bits ignored.
-const BASE64: GeneralPurpose = GeneralPurpose::new(
-    &base64::alphabet::STANDARD,
-    GeneralPurposeConfig::new()
-        .with_decode_padding_mode(DecodePaddingMode::RequireCanonical)
-        .with_decode_allow_trailing_bits(true),
-);
-
 impl Schema {
-    /// The first value whose JSON type or form upstream's decoder would refuse. Null fits any
-    /// type; unknown fields are passed over.
+    /// The first value that upstream's decoder would refuse by JSON type or format. Null fits any
+    /// type; unknown fields are skipped.
     pub fn check_types(&self, object: &Value) -> Result<(), TypeError> {
         if object.is_object() {
-            let mut place = Place { schema: self, path: String::new() };
-            return place.check_members(object);
+            let mut position = Position { schema: self, path: String::new() };
+            return position.check_members(object);
         }
         let mut parts = self.name.rsplitn(3, '.');
         let name = parts.next().unwrap_or_default();
@@ -66,14 +58,14 @@ impl Schema {
     }
 }
 
-/// Where the walk is.
-struct Place<'a> {
-    /// The definition that has the field at hand.
+/// Current position of the check.
+struct Position<'a> {
+    /// The definition that has the current field.
     schema: &'a Schema,
     path: String,
 }
 
-impl Place<'_> {
+impl Position<'_> {
     fn check_members(&mut self, object: &Value) -> Result<(), TypeError> {
         let Value::Object(members) = object else { return Ok(()) };
         for (name, value) in members {
@@ -104,8 +96,10 @@ impl Place<'_> {
             (Type::IntOrString, Value::Number(number)) if fits_int32(number) => Ok(()),
             (Type::Quantity, Value::String(text)) => self.check_quantity(text),
             (Type::Quantity, Value::Number(number)) => self.check_quantity(&number.to_string()),
-            (Type::Time | Type::MicroTime, Value::String(text)) => self.check_time(text),
-            (Type::Bytes, Value::String(text)) => self.check_base64(text),
+            (Type::Time, Value::String(text)) => self.check_time(text, false),
+            (Type::MicroTime, Value::String(text)) => self.check_time(text, true),
+            (Type::Bytes, Value::String(text)) => base64_fault(text, Alphabet::Standard)
+                .map_or(Ok(()), |fault| Err(self.malformed(fault))),
             (Type::Object(entry), Value::Object(_)) => self.descend(entry.schema(), value),
             (Type::List(element), Value::Array(items)) => self.check_items(element, items),
             (Type::Map(kind), Value::Object(members)) => {
@@ -131,7 +125,7 @@ impl Place<'_> {
     }
 
     fn descend(&mut self, schema: &Schema, value: &Value) -> Result<(), TypeError> {
-        let mut inner = Place { schema, path: std::mem::take(&mut self.path) };
+        let mut inner = Position { schema, path: std::mem::take(&mut self.path) };
         inner.check_members(value)?;
         self.path = inner.path;
         Ok(())
@@ -151,33 +145,15 @@ impl Place<'_> {
         Quantity::parse(text).map(drop).map_err(|error| self.malformed(error.to_string()))
     }
 
-    fn check_time(&self, text: &str) -> Result<(), TypeError> {
-        match time(text) {
-            Some(_) => Ok(()),
-            None => Err(self.malformed(format!(
-                "parsing time {text:?} as \"2006-01-02T15:04:05Z07:00\": not such a time"
-            ))),
+    fn check_time(&self, text: &str, with_micros: bool) -> Result<(), TypeError> {
+        match time_fault(text, with_micros) {
+            Some(fault) => Err(self.malformed(fault)),
+            // Well-formed, and no day that there is, such as February 30.
+            None if time(text).is_none() => {
+                Err(self.malformed(format!("parsing time {text:?}: day out of range")))
+            }
+            None => Ok(()),
         }
-    }
-
-    fn check_base64(&self, text: &str) -> Result<(), TypeError> {
-        let lines_joined;
-        let letters = if text.contains(['\r', '\n']) {
-            lines_joined = text.replace(['\r', '\n'], "");
-            &lines_joined
-        } else {
-            text
-        };
-        BASE64.decode(letters).map(drop).map_err(|error| {
-            let offset = match error {
-                base64::DecodeError::InvalidByte(offset, _)
-                | base64::DecodeError::InvalidLastSymbol(offset, _) => offset,
-                base64::DecodeError::InvalidLength(_) | base64::DecodeError::InvalidPadding => {
-                    letters.len()
-                }
-            };
-            self.malformed(format!("illegal base64 data at input byte {offset}"))
-        })
     }
 
     fn mismatch(&self, kind: &Type, value: &Value) -> TypeError {
@@ -185,7 +161,7 @@ impl Place<'_> {
             path: self.path.clone(),
             type_name: self.schema.type_name(),
             found: match (kind, value) {
-                // Here the number's value rather than its type may be what does not fit.
+                // The number's value may be at fault, not its type.
                 (Type::Int32 | Type::Int64 | Type::IntOrString, Value::Number(number)) => {
                     format!("number {number}")
                 }

@@ -1,20 +1,21 @@
-//! Brings an object into the form that upstream stores: defaults set, zero values left out.
+//! Normalisation of an object to the form that upstream stores: defaults set, zero values omitted.
 
 use serde_json::{Map, Value};
 
-use super::facts::{Default, Field, Presence, Schema, Type};
+use super::types::{Default, Field, Presence, Schema, Type};
 use super::values::{format_micros, format_seconds, is_zero, json_schema, time, zero};
 use crate::quantity::Quantity;
 
 impl Schema {
-    /// Sets the table's defaults and normalises the object as reading it into upstream's Go types
-    /// and writing it again does:
+    /// Sets the table's defaults and normalises the object as decoding it into upstream's Go types
+    /// and encoding it again does:
     ///
-    /// - a null is as good as absent; a zero value that Go leaves out is dropped (and so takes the
-    ///   default, as `protocol: ""` does), while a pointer to zero stays (`replicas: 0`);
-    /// - what Go always writes is there: `status: {}`, `resources: {}`, `readyReplicas: 0`, and
-    ///   null for a list, map or time that it always writes and nobody set;
-    /// - quantities are canonical (`0.5` becomes `500m`), times are in UTC.
+    /// - null means absent; a zero value that Go omits is dropped (and then takes the default, as
+    ///   `protocol: ""` does), while the zero of a pointer is kept (`replicas: 0`);
+    /// - what Go always writes is present: `status: {}`, `resources: {}`, `readyReplicas: 0`, and
+    ///   null for an unset list, map or time that it always writes;
+    /// - quantities are canonical (`0.5` becomes `500m`), and amounts of resources rounded up to
+    ///   thousandths (`100u` becomes `1m`); times are in UTC.
     ///
     /// Unknown fields and values of the wrong type are left as they are. Idempotent.
     pub fn default(&self, object: &mut Value) {
@@ -25,19 +26,40 @@ impl Schema {
 }
 
 fn default_members(schema: &Schema, members: &mut Map<String, Value>) {
-    // Conditions look at siblings, so those have their own defaults first.
+    // Conditions depend on siblings, so those get their defaults first.
     let (conditional, plain): (Vec<&Field>, Vec<&Field>) =
         schema.fields.iter().partition(|field| {
             field.default.as_ref().is_some_and(|default| default.condition.is_some())
         });
     for field in plain.into_iter().chain(conditional) {
         default_field(field, members);
+        if is_resource_list(schema, field)
+            && let Some(Value::Object(amounts)) = members.get_mut(field.name)
+        {
+            amounts.values_mut().for_each(round_amount);
+        }
+    }
+}
+
+/// True for upstream's `ResourceList`. The maps of dynamic resource allocation are of another type
+/// and are not rounded.
+fn is_resource_list(schema: &Schema, field: &Field) -> bool {
+    matches!(&field.kind, Type::Map(kind) if matches!(**kind, Type::Quantity))
+        && !schema.name.starts_with("api.resource.")
+}
+
+/// Amounts of resources are rounded up to thousandths.
+fn round_amount(value: &mut Value) {
+    if let Value::String(text) = value
+        && let Ok(quantity) = Quantity::parse(text)
+    {
+        *text = quantity.round_up_to_milli().to_string();
     }
 }
 
 fn default_field(field: &Field, members: &mut Map<String, Value>) {
     let is_unset = |value: &Value| {
-        // A struct that is there but empty still gets what its fields default to.
+        // A present but empty struct still gets the defaults of its fields.
         let is_value =
             field.presence != Presence::Pointer && !matches!(field.kind, Type::Object(_));
         value.is_null() || is_value && is_zero(&field.kind, value)
@@ -58,7 +80,7 @@ fn default_field(field: &Field, members: &mut Map<String, Value>) {
     }
 }
 
-/// What an absent field starts as, before its own fields are defaulted.
+/// Initial value of an absent field, before its own fields get their defaults.
 fn initial(field: &Field, members: &Map<String, Value>) -> Option<Value> {
     if let Some(default) = &field.default
         && holds(default, members)
@@ -68,7 +90,7 @@ fn initial(field: &Field, members: &Map<String, Value>) -> Option<Value> {
     match field.presence {
         Presence::Pointer => None,
         Presence::Always => Some(zero(&field.kind)),
-        // Left out again unless something in it defaults to more than zero.
+        // Omitted again unless a field in it has a default that is not zero.
         Presence::OmitZero => matches!(field.kind, Type::Object(_)).then(|| zero(&field.kind)),
     }
 }
@@ -102,7 +124,7 @@ fn normalise(kind: &Type, value: &mut Value) {
                 *text = format_micros(time);
             }
         }
-        // Go's decoder skips line ends within base64.
+        // Go's decoder ignores line breaks within base64.
         (Type::Bytes, Value::String(text)) => text.retain(|letter| !matches!(letter, '\r' | '\n')),
         (Type::SchemaOrArray | Type::SchemaOrBool | Type::SchemaOrStrings, value) => {
             normalise_json_schemas(value);
@@ -111,7 +133,7 @@ fn normalise(kind: &Type, value: &mut Value) {
     }
 }
 
-/// A null among a list's or map's elements is the zero value there.
+/// A null element of a list or map is the zero value.
 fn normalise_element(kind: &Type, value: &mut Value) {
     if value.is_null() {
         *value = zero(kind);

@@ -1,4 +1,4 @@
-//! Reads `v1_35.txt`, lazily.
+//! Reads `v1_37.txt` and `unlisted.txt`, lazily.
 //!
 //! A definition is a heading and its fields, one a line, words separated by single blanks:
 //!
@@ -14,17 +14,16 @@
 //! - list type: `@atomic`, `@granular`, `@set`, `@map:containerPort,protocol`.
 //! - default: `=<JSON>`, or `?<sibling>=<value>|<value>=<JSON>`; it ends the line.
 //!
-//! Definitions and fields are sorted. The text is generated and checked by a test that parses all
-//! of it, so the reader treats a malformed line as a broken invariant.
+//! A test parses all of it, so the reader treats a malformed line as a broken invariant.
 
 use std::sync::OnceLock;
 
-use super::facts::{
+use super::types::{
     Default, Field, Kind, ListType, MergeStrategy, Numbers, Presence, Schema, Type,
 };
 
-const TEXT: &str = include_str!("v1_35.txt");
-const MALFORMED: &str = "the schema table is generated and every line of it is parsed by a test";
+const TEXTS: [&str; 2] = [include_str!("v1_37.txt"), include_str!("unlisted.txt")];
+const MALFORMED: &str = "every line of the schema table is parsed by a test";
 
 /// A definition that is parsed when first asked for.
 pub struct Entry {
@@ -47,7 +46,7 @@ struct Table {
     kinds: Vec<(&'static str, &'static str, &'static str, u16)>,
 }
 
-/// The definition of a kind; `None` when 1.35 has no such built-in kind. `DeleteOptions` and
+/// The definition of a kind; `None` when 1.37 has no such built-in kind. `DeleteOptions` and
 /// `WatchEvent` are found under every group and version, as every API group registers them.
 pub fn lookup(group: &str, version: &str, kind: &str) -> Option<&'static Schema> {
     let table = table();
@@ -83,7 +82,10 @@ fn table() -> &'static Table {
 fn index() -> Table {
     let mut entries = Vec::new();
     let mut kinds = Vec::new();
-    for definition in TEXT.split("\n# ").skip(1) {
+    let mut definitions: Vec<&str> =
+        TEXTS.into_iter().flat_map(|text| text.split("\n# ").skip(1)).collect();
+    definitions.sort_by_key(|definition| definition.split([' ', '\n']).next());
+    for definition in definitions {
         let (heading, body) = definition.split_once('\n').unwrap_or((definition, ""));
         let mut words = heading.split(' ');
         let name = words.next().expect(MALFORMED);

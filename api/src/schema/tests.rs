@@ -1,3 +1,5 @@
+//! Tests of the schema table: defaults, type checks, unknown fields, and that every line parses.
+
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -108,8 +110,8 @@ fn unknown_fields_have_upstreams_paths() {
         }}},
     });
     let expected = [
-        "extra",
         "metadata.Name",
+        "extra",
         "spec.foo",
         "spec.template.spec.containers[1].foo",
         "spec.template.spec.containers[1].ports[0].port",
@@ -192,7 +194,7 @@ fn a_deployment_is_defaulted_as_upstream_does() {
 fn defaults_and_zero_values() {
     // group, kind, given, where to look, expected there
     let cases = [
-        // Zero values that Go leaves out take the default; pointers to zero stay.
+        // Zero values that Go omits take the default; the zero of a pointer stays.
         ("apps", "Deployment", json!({"spec": {"replicas": 0}}), "/spec/replicas", json!(0)),
         ("apps", "Deployment", json!({"spec": {"replicas": null}}), "/spec/replicas", json!(1)),
         (
@@ -233,6 +235,54 @@ fn defaults_and_zero_values() {
             pod(json!({"resources": {"limits": {"cpu": 0.5, "memory": "1024Mi"}, "requests": {}}})),
             "/spec/containers/0/resources",
             json!({"limits": {"cpu": "500m", "memory": "1Gi"}}),
+        ),
+        // Amounts of resources have no fractions of thousandths; other quantities may.
+        (
+            "",
+            "Pod",
+            json!({"spec": {
+                "overhead": {"cpu": "0.0001", "memory": "0.1Ki"},
+                "resources": {"requests": {"cpu": "1u"}},
+                "containers": [{"name": "a", "resources": {
+                    "limits": {"cpu": "100u", "hugepages-2Mi": "2048Ki", "example.com/gpu": 1.0},
+                    "requests": {"ephemeral-storage": "1e3"}}}],
+                "volumes": [{"name": "v", "emptyDir": {"sizeLimit": "100u"}}]}}),
+            "/spec",
+            json!({
+                "overhead": {"cpu": "1m", "memory": "102400m"},
+                "resources": {"requests": {"cpu": "1m"}},
+                "containers": [{
+                    "name": "a", "terminationMessagePath": "/dev/termination-log",
+                    "terminationMessagePolicy": "File",
+                    "resources": {
+                        "limits": {"cpu": "1m", "hugepages-2Mi": "2Mi", "example.com/gpu": "1"},
+                        "requests": {"ephemeral-storage": "1e3"}}}],
+                "volumes": [{"name": "v", "emptyDir": {"sizeLimit": "100u"}}],
+                "dnsPolicy": "ClusterFirst", "restartPolicy": "Always",
+                "schedulerName": "default-scheduler", "securityContext": {},
+                "terminationGracePeriodSeconds": 30,
+            }),
+        ),
+        (
+            "",
+            "Node",
+            json!({"status": {"capacity": {"cpu": "0.0005"}, "allocatable": {"cpu": "1.9999"}}}),
+            "/status/capacity",
+            json!({"cpu": "1m"}),
+        ),
+        (
+            "",
+            "PersistentVolume",
+            json!({"spec": {"capacity": {"storage": "0.5Gi"}}}),
+            "/spec/capacity",
+            json!({"storage": "512Mi"}),
+        ),
+        (
+            "",
+            "ResourceQuota",
+            json!({"spec": {"hard": {"requests.cpu": "1500m", "pods": "1e1"}}}),
+            "/spec/hard",
+            json!({"pods": "10", "requests.cpu": "1500m"}),
         ),
         (
             "",
@@ -409,26 +459,26 @@ fn type_errors_tell_field_and_type() {
         (
             pod_kind,
             pod(json!({"resources": {"limits": {"cpu": "much"}}})),
-            "spec.containers[0].resources.limits.cpu: quantities must match the regular expression \
-             '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
+            "quantities must match the regular expression \
+             '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$' (spec.containers[0].resources.limits.cpu)"
                 .to_owned(),
         ),
         (
             pod_kind,
             json!({"metadata": {"deletionTimestamp": "yesterday"}}),
-            "metadata.deletionTimestamp: parsing time \"yesterday\" as \
-             \"2006-01-02T15:04:05Z07:00\": not such a time"
+            "parsing time \"yesterday\" as \"2006-01-02T15:04:05Z07:00\": cannot parse \
+             \"yesterday\" as \"2006\" (metadata.deletionTimestamp)"
                 .to_owned(),
         ),
         (
             kind("", "Secret"),
             json!({"data": {"a": "aGVs*G8="}}),
-            "data.a: illegal base64 data at input byte 4".to_owned(),
+            "illegal base64 data at input byte 4 (data.a)".to_owned(),
         ),
         (
             kind("", "Secret"),
             json!({"data": {"a": "aGVsbG8"}}),
-            "data.a: illegal base64 data at input byte 7".to_owned(),
+            "illegal base64 data at input byte 4 (data.a)".to_owned(),
         ),
     ];
     for (schema, object, expected) in cases {

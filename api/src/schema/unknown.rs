@@ -1,24 +1,26 @@
-//! Fields that a definition does not have: finding and dropping them.
+//! Detection and removal of unknown fields.
 
 use serde_json::Value;
 
-use super::facts::{Schema, Type};
+use super::types::{Schema, Type};
 use super::values::json_schema;
 
 impl Schema {
-    /// Paths of the fields that this kind does not have, in the object's order, as upstream's
-    /// strict decoder names them (`spec.template.spec.containers[0].foo`). The caller words the
-    /// message: `unknown field "spec.foo"`.
+    /// Paths of the fields that this kind does not have, those of the metadata first and the others
+    /// sorted, as upstream's strict decoder names them (`spec.template.spec.containers[0].foo`). The caller adds the rest
+    /// of the message: `unknown field "spec.foo"`.
     ///
-    /// Names are case-sensitive. What is not of the right JSON type is passed over; `check_types`
-    /// reports it.
+    /// Names are case-sensitive. Values of the wrong JSON type are skipped; `check_types` reports
+    /// them.
     pub fn unknown_fields(&self, object: &Value) -> Vec<String> {
         let mut unknown = Vec::new();
         find_in_object(self, object, &mut String::new(), &mut unknown);
+        // Upstream has the order of the body, which begins with the metadata.
+        unknown.sort_by_key(|path| !path.starts_with("metadata."));
         unknown
     }
 
-    /// Drops what `unknown_fields` names.
+    /// Removes the fields that `unknown_fields` returns.
     pub fn prune(&self, object: &mut Value) {
         let Value::Object(members) = object else { return };
         members.retain(|name, value| match self.field(name) {
@@ -102,7 +104,7 @@ fn may_be_json_schema(kind: &Type) -> bool {
     matches!(kind, Type::SchemaOrArray | Type::SchemaOrBool | Type::SchemaOrStrings)
 }
 
-/// Spares the walk over a thousand labels.
+/// False lets the walk skip values without objects, such as a thousand labels.
 fn holds_objects(kind: &Type) -> bool {
     kind.schema().is_some() || may_be_json_schema(kind)
 }

@@ -1,13 +1,13 @@
-//! Values that Go's types read and write in a form of their own.
+//! Values with special JSON forms: zero values, times.
 
 use jiff::Timestamp;
 use jiff::tz::Offset;
 use serde_json::{Map, Value};
 
-use super::facts::{Schema, Type};
 use super::table;
+use super::types::{Schema, Type};
 
-/// What Go writes for a value that is always written and was never set.
+/// The JSON that Go writes for an unset value that is always written.
 pub(crate) fn zero(kind: &Type) -> Value {
     match kind {
         Type::String => Value::from(""),
@@ -15,7 +15,7 @@ pub(crate) fn zero(kind: &Type) -> Value {
         Type::Int32 | Type::Int64 | Type::Double | Type::IntOrString => Value::from(0),
         Type::Quantity => Value::from("0"),
         Type::Object(_) => Value::Object(Map::new()),
-        // Lists, maps, bytes and what writes itself: Go's nil.
+        // Lists, maps, bytes and types with their own encoder: Go's nil.
         Type::Bytes
         | Type::Time
         | Type::MicroTime
@@ -30,8 +30,8 @@ pub(crate) fn zero(kind: &Type) -> Value {
     }
 }
 
-/// Whether Go leaves the value out of a field that omits zero values. A value of the wrong type is
-/// not zero.
+/// True if Go omits the value from a field that omits zero values. A value of the wrong type is not
+/// zero.
 pub(crate) fn is_zero(kind: &Type, value: &Value) -> bool {
     match (kind, value) {
         (_, Value::Null) => true,
@@ -46,20 +46,20 @@ pub(crate) fn is_zero(kind: &Type, value: &Value) -> bool {
     }
 }
 
-/// The definition of the schemas that custom resources carry.
+/// The definition of the schemas in custom resource definitions.
 pub(crate) fn json_schema() -> &'static Schema {
     table::definition("apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps")
         .expect("the table holds the definition of custom resources")
 }
 
-/// Reads a `metav1.Time`: RFC 3339 with any offset and any fraction.
-pub(super) fn time(text: &str) -> Option<Timestamp> {
+/// Parses a `metav1.Time`: RFC 3339 with any offset and any fraction.
+pub(crate) fn time(text: &str) -> Option<Timestamp> {
     // jiff also takes lower-case letters and a blank for the T, which Go refuses.
     let bytes = text.as_bytes();
     (bytes.get(10) == Some(&b'T') && !bytes.contains(&b'z')).then(|| text.parse().ok())?
 }
 
-/// Seconds, as `metav1.Time` writes itself.
+/// Formats a `metav1.Time`: whole seconds.
 pub(crate) fn format_seconds(time: Timestamp) -> String {
     let civil = Offset::UTC.to_datetime(time);
     format!(
@@ -73,7 +73,7 @@ pub(crate) fn format_seconds(time: Timestamp) -> String {
     )
 }
 
-/// Microseconds, as `metav1.MicroTime` writes itself.
+/// Formats a `metav1.MicroTime`: microseconds.
 pub(crate) fn format_micros(time: Timestamp) -> String {
     let civil = Offset::UTC.to_datetime(time);
     let seconds = format_seconds(time);

@@ -1,7 +1,7 @@
 //! Field selectors: `metadata.name=x,status.phase!=Running`.
 //!
-//! A conjunction of equalities on a few named fields. Values may hold `,`, `=` and `\`, each
-//! escaped by a backslash.
+//! A conjunction of equalities on a few named fields. In values `,`, `=` and `\` are escaped by a
+//! backslash.
 
 use std::fmt;
 
@@ -13,10 +13,10 @@ pub enum FieldSelectorError {
     Escape(String),
     #[error("invalid field selector: unescaped character in value: {0}")]
     Unescaped(char),
-    /// Kinds that have fields of their own to select by.
+    /// The kind has selectable fields, but not this one.
     #[error("field label not supported: {0}")]
     NotSupported(String),
-    /// Kinds that can be selected by metadata alone.
+    /// The kind can be selected by metadata only.
     #[error("{0:?} is not a known field selector: only \"metadata.name\", \"metadata.namespace\"")]
     NotKnown(String),
 }
@@ -59,8 +59,8 @@ impl FieldSelector {
         &self.requirements
     }
 
-    /// The value that `field` must have, when the selector asks for exactly one
-    /// (`metadata.name=x` lets a LIST become a GET).
+    /// The value that `field` must have, if the selector requires exactly one (`metadata.name=x`
+    /// turns a LIST into a GET).
     pub fn exact(&self, field: &str) -> Option<&str> {
         self.requirements
             .iter()
@@ -68,8 +68,7 @@ impl FieldSelector {
             .map(|requirement| requirement.value.as_str())
     }
 
-    /// Refuses fields that the resource cannot be selected by; `selectable` are those beyond
-    /// metadata.
+    /// Refuses fields that are not selectable; `selectable` lists those beyond metadata.
     pub fn check<S: AsRef<str>>(&self, selectable: &[S]) -> Result<(), FieldSelectorError> {
         for FieldRequirement { field, .. } in &self.requirements {
             let known = matches!(field.as_str(), "metadata.name" | "metadata.namespace")
@@ -85,7 +84,7 @@ impl FieldSelector {
         Ok(())
     }
 
-    /// `value` gives the value of a field; None counts as empty.
+    /// `value` returns the value of a field; None counts as empty.
     pub fn matches<'a>(&self, value: impl Fn(&str) -> Option<&'a str>) -> bool {
         self.requirements.iter().all(|requirement| {
             let found = value(&requirement.field).unwrap_or_default();
@@ -107,7 +106,7 @@ impl fmt::Display for FieldSelector {
     }
 }
 
-/// Writes a value so that `FieldSelector::parse` reads it back.
+/// Escapes a value for `FieldSelector::parse`.
 pub fn escape(value: &str) -> String {
     let mut escaped = String::with_capacity(value.len());
     for letter in value.chars() {

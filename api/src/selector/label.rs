@@ -1,7 +1,7 @@
 //! Label selectors: a conjunction of requirements on the labels of an object.
 //!
-//! The node-selector operators `Gt` and `Lt` are part of it, because the string form knows them
-//! (`key>1`) and the scheduler's node affinity is the same conjunction over node labels.
+//! Includes the node-selector operators `Gt` and `Lt`, because the string form has them (`key>1`)
+//! and the scheduler's node affinity is the same conjunction over node labels.
 
 use std::fmt;
 
@@ -20,16 +20,16 @@ pub enum Operator {
     Lt,
 }
 
-/// Why a selector was refused, in upstream's words.
+/// Errors of label selectors, with upstream's messages.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum LabelSelectorError {
-    /// The string form has no sense at this place.
+    /// The string form cannot be parsed.
     #[error("{0}")]
     Syntax(String),
-    /// A requirement that says something impossible.
+    /// An invalid requirement.
     #[error("unable to parse requirement: {0}")]
     Requirement(String),
-    /// An operator that the object form does not know.
+    /// An operator that the object form does not have.
     #[error("{0:?} is not a valid label selector operator")]
     Operator(String),
 }
@@ -38,12 +38,12 @@ pub enum LabelSelectorError {
 pub struct Requirement {
     key: String,
     operator: Operator,
-    /// Sorted, without repeats.
+    /// Sorted, without duplicates.
     values: Vec<String>,
 }
 
 impl Requirement {
-    /// Checks key, number and form of the values as upstream's `NewRequirement`.
+    /// Checks key, number of values and their format as upstream's `NewRequirement`.
     pub fn new(
         key: &str,
         operator: Operator,
@@ -78,8 +78,8 @@ impl Requirement {
         &self.values
     }
 
-    /// Whether the label's value (None: there is no such label) satisfies the requirement.
-    /// As upstream, `NotIn` and `!=` hold where the label is absent, `Gt` and `Lt` do not.
+    /// True if the label's value (None: absent) satisfies the requirement. As upstream, `NotIn` and
+    /// `!=` hold for an absent label, `Gt` and `Lt` do not.
     pub fn matches(&self, label: Option<&str>) -> bool {
         match self.operator {
             Operator::In | Operator::Equals | Operator::DoubleEquals => {
@@ -156,8 +156,7 @@ impl fmt::Display for Requirement {
     }
 }
 
-/// Every requirement must hold. Without requirements it matches everything, except for the one
-/// made by `nothing()`.
+/// Every requirement must hold. Without requirements it matches everything, except for `nothing()`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct LabelSelector {
     /// Sorted by key.
@@ -170,7 +169,7 @@ impl LabelSelector {
         Self { requirements: Vec::new(), nothing: false }
     }
 
-    /// What an absent LabelSelector object selects.
+    /// The selector of an absent LabelSelector object.
     pub fn nothing() -> Self {
         Self { requirements: Vec::new(), nothing: true }
     }
@@ -193,7 +192,7 @@ impl LabelSelector {
         &self.requirements
     }
 
-    /// `label` gives the value of a label by its key.
+    /// `label` returns the value of a label by its key.
     pub fn matches<'a>(&self, label: impl Fn(&str) -> Option<&'a str>) -> bool {
         !self.nothing
             && self

@@ -1,5 +1,5 @@
-//! The object form of label selectors (`matchLabels`, `matchExpressions`), and node-selector
-//! terms, whose `matchExpressions` have the same shape and two operators more.
+//! Object form of label selectors (`matchLabels`, `matchExpressions`), and node-selector terms,
+//! whose `matchExpressions` have the same structure and two more operators.
 
 use serde_json::Value;
 
@@ -26,7 +26,7 @@ impl LabelSelector {
         equalities(labels.and_then(Value::as_object)).map(Self::new)
     }
 
-    /// From the `matchExpressions` of a node-selector term, where `Gt` and `Lt` are known too.
+    /// From the `matchExpressions` of a node-selector term, which also allow `Gt` and `Lt`.
     pub fn from_node_expressions(expressions: &[Value]) -> Result<Self, LabelSelectorError> {
         expressions
             .iter()
@@ -80,7 +80,7 @@ fn node_operator(name: &str) -> Option<Operator> {
     }
 }
 
-/// Checks a LabelSelector object in a spec, field by field.
+/// Validates a LabelSelector object in a spec.
 pub(crate) fn validate(selector: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     if let Some(labels) = map(selector, "matchLabels") {

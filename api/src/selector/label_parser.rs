@@ -1,12 +1,12 @@
-//! The string form of label selectors.
+//! Parser for the string form of label selectors.
 //!
 //! ```text
 //! selector    = [ requirement { "," requirement } ]
 //! requirement = [ "!" ] key | key ("="|"=="|"!="|">"|"<") value | key ("in"|"notin") "(" values ")"
 //! ```
 //!
-//! As upstream, `in` and `notin` are words of the grammar only where an operator may stand, so
-//! that they can also be keys and values; values may be empty (`a=`, `a in (,b)`).
+//! As upstream, `in` and `notin` are operators only in the operator's position, so that they can
+//! also be keys and values; values may be empty (`a=`, `a in (,b)`).
 
 use super::label::{LabelSelectorError, Operator, Requirement};
 use crate::validation::{FieldError, names};
@@ -46,7 +46,7 @@ impl Token<'_> {
 
 const OPERATORS: &str = "in, notin, =, ==, !=, gt, lt";
 
-/// Parses `text` into its requirements, in the order they stand.
+/// Parses `text` into its requirements, in order.
 pub(super) fn parse(text: &str) -> Result<Vec<Requirement>, LabelSelectorError> {
     let mut parser = Parser { tokens: scan(text), next: 0 };
     let mut requirements = Vec::new();
@@ -178,7 +178,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The values between parentheses. An empty place between commas is the empty value.
+    /// The values in parentheses. Nothing between two commas is the empty value.
     fn value_list(&mut self) -> Result<Vec<String>, LabelSelectorError> {
         let open = self.take();
         if open != Token::Open {
@@ -210,7 +210,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// Upstream checks the key while it parses, where it knows no path yet, and prints `<nil>`.
+/// Upstream checks the key while parsing, without a path, and prints `<nil>`.
 fn check_key(key: &str) -> Result<(), LabelSelectorError> {
     let faults = names::qualified_name(key);
     if faults.is_empty() {
@@ -285,7 +285,7 @@ mod tests {
             assert_eq!(printed(text), wanted, "{text}");
         }
         assert!(printed("a/b/c=d").starts_with(
-            "error: unable to parse requirement: <nil>: Invalid value: \"a/b/c\": a qualified"
+            "error: unable to parse requirement: <nil>: Invalid value: \"a/b/c\": a valid label key"
         ));
         assert!(printed("a=-d").starts_with(
             "error: unable to parse requirement: values[0][a]: Invalid value: \"-d\": a valid"
@@ -326,8 +326,8 @@ mod tests {
     }
 
     proptest! {
-        /// What a selector prints is a selector that prints the same. (Not so upstream, nor
-        /// here, for `in (,)`: the set of the empty value prints as the empty set.)
+        /// Printing is stable under parsing. (Not so upstream, nor here, for `in (,)`: the set of
+        /// the empty value prints as the empty set.)
         #[test]
         fn the_printed_form_is_stable(text in "[a-c!=<>,() ]{0,12}( (in|notin) [(][a-c][a-c,]{0,5}[)])?") {
             if let Ok(selector) = LabelSelector::parse(&text) {

@@ -1,8 +1,7 @@
-//! `metav1.Status`: how every refusal reaches a client.
+//! `metav1.Status`: the body of every error response.
 //!
-//! Clients match reasons, codes and often the text itself, so the wording lives here, once, as
-//! upstream has it. A refusal is data: handlers return `Result<_, Status>` and one place turns it
-//! into a response.
+//! Clients match reasons, codes and often the message, so the texts are here, once, as in upstream.
+//! Handlers return `Result<_, Status>`, and one function turns the error into a response.
 
 mod refusals;
 mod types;

@@ -1,10 +1,11 @@
-//! Constructors for the refusals, each in upstream's words.
+//! Constructors of error Statuses, with upstream's messages.
 
 use super::types::{Cause, Details, Reason, Status};
+use crate::apply::Conflicts;
 use crate::resource::Resource;
-use crate::validation::FieldError;
+use crate::validation::{FieldError, aggregate};
 
-/// Group and plural of a resource: what most messages name.
+/// Group and plural of a resource, as named in messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ResourceName<'a> {
     pub group: &'a str,
@@ -17,7 +18,7 @@ impl<'a> From<&'a Resource> for ResourceName<'a> {
     }
 }
 
-/// What a refusal is about: a resource and, where known, the object's name.
+/// The object of an error: a resource and, if known, the object's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Target<'a> {
     pub resource: ResourceName<'a>,
@@ -51,7 +52,7 @@ impl ResourceName<'_> {
 }
 
 impl Status {
-    /// 404 for an object that is not there.
+    /// 404 for a missing object.
     pub fn not_found(target: Target<'_>) -> Self {
         let message = format!("{} \"{}\" not found", target.resource.qualified(), target.name);
         Self::new(404, Reason::NotFound, message).with_details(target.details())
@@ -63,7 +64,7 @@ impl Status {
             .with_details(Details::default())
     }
 
-    /// 501 for a subresource that upstream serves and this version does not yet.
+    /// 501 for a subresource of upstream that is not supported yet.
     pub fn not_implemented(what: &str) -> Self {
         Self::new(501, Reason::Unknown, format!("{what} is not implemented yet"))
     }
@@ -73,7 +74,7 @@ impl Status {
         Self::new(409, Reason::AlreadyExists, message).with_details(target.details())
     }
 
-    /// 409 when `generateName` found no free name within its attempts.
+    /// 409 when every name tried for `generateName` was taken.
     pub fn generate_name_exhausted(target: Target<'_>) -> Self {
         let message = format!(
             "{} \"{}\" already exists, the server was not able to generate a unique name for the object",
@@ -83,7 +84,7 @@ impl Status {
         Self::new(409, Reason::AlreadyExists, message).with_details(target.details()).retry_after(1)
     }
 
-    /// 409: a write that contradicts the object's state. `cause` ends the sentence.
+    /// 409 for a write that contradicts the object's state. `cause` is the end of the message.
     pub fn conflict(target: Target<'_>, cause: &str) -> Self {
         let message = format!(
             "Operation cannot be fulfilled on {} \"{}\": {cause}",
@@ -93,7 +94,17 @@ impl Status {
         Self::new(409, Reason::Conflict, message).with_details(target.details())
     }
 
-    /// The conflict of optimistic concurrency: a stale resourceVersion.
+    /// 409 for an apply that would change what other managers own.
+    pub fn apply_conflict(conflicts: &Conflicts) -> Self {
+        let mut status = Self::new(409, Reason::Conflict, conflicts.to_string());
+        for (manager, path) in conflicts.iter() {
+            let message = format!("conflict with {manager}");
+            status = status.with_cause("FieldManagerConflict", path, message);
+        }
+        status
+    }
+
+    /// 409 for a stale resourceVersion (optimistic concurrency).
     pub fn modified(target: Target<'_>) -> Self {
         Self::conflict(
             target,
@@ -103,11 +114,7 @@ impl Status {
 
     /// 422 with one cause per field. `kind` is the object's kind, not its resource.
     pub fn invalid(group: &str, kind: &str, name: &str, errors: &[FieldError]) -> Self {
-        let texts: Vec<String> = errors.iter().map(ToString::to_string).collect();
-        let summary = match texts.as_slice() {
-            [only] => only.clone(),
-            several => format!("[{}]", several.join(", ")),
-        };
+        let summary = aggregate(errors);
         let qualified = if group.is_empty() { kind.to_owned() } else { format!("{kind}.{group}") };
         let causes = errors
             .iter()
@@ -131,7 +138,7 @@ impl Status {
         Self::new(400, Reason::BadRequest, message)
     }
 
-    /// 403: `cause` ends the sentence `pods "web" is forbidden: …`.
+    /// 403 with the message `pods "web" is forbidden: <cause>`.
     pub fn forbidden(target: Target<'_>, cause: &str) -> Self {
         let message = match target.name {
             "" => format!("{} is forbidden: {cause}", target.resource.qualified()),
@@ -140,7 +147,7 @@ impl Status {
         Self::new(403, Reason::Forbidden, message).with_details(target.details())
     }
 
-    /// 403 for a path that is no resource.
+    /// 403 for a path that is not a resource.
     pub fn forbidden_path(cause: &str) -> Self {
         Self::new(403, Reason::Forbidden, format!("forbidden: {cause}"))
             .with_details(Details::default())
@@ -155,7 +162,7 @@ impl Status {
         Self::new(405, Reason::MethodNotAllowed, message).with_details(Details::default())
     }
 
-    /// 406: nothing of what the client accepts can be produced.
+    /// 406: none of the accepted media types can be served.
     pub fn not_acceptable(accepted: &[&str]) -> Self {
         let list = accepted.join(", ");
         Self::new(
@@ -165,7 +172,7 @@ impl Status {
         )
     }
 
-    /// 415: the body is in a type that cannot be read here.
+    /// 415: the media type of the body is not supported.
     pub fn unsupported_media_type(accepted: &[&str]) -> Self {
         let list = accepted.join(", ");
         Self::new(
@@ -185,7 +192,7 @@ impl Status {
         )
     }
 
-    /// 410: the version asked for is no longer kept.
+    /// 410: the requested version is no longer kept.
     pub fn expired(message: impl Into<String>) -> Self {
         Self::new(410, Reason::Expired, message)
     }
@@ -195,7 +202,7 @@ impl Status {
         Self::expired(format!("too old resource version: {asked} ({oldest})"))
     }
 
-    /// 504 for a version that lies in the future.
+    /// 504 for a version that is newer than the store's.
     pub fn too_large_resource_version(asked: i64, current: i64) -> Self {
         Self::new(
             504,
@@ -206,7 +213,7 @@ impl Status {
         .retry_after(1)
     }
 
-    /// 504: the request as a whole took longer than allowed.
+    /// 504: the request exceeded its time limit.
     pub fn request_timeout() -> Self {
         Self::new(
             504,
@@ -216,7 +223,7 @@ impl Status {
         .with_details(Details::default())
     }
 
-    /// 500 or 503 of the storage: the write may or may not have happened.
+    /// 500 or 503 from the storage: the write may or may not have happened.
     pub fn server_timeout(target: Target<'_>, verb: &str, retry_after: u32) -> Self {
         let message = format!(
             "The {verb} operation against {} could not be completed at this time, please try again.",

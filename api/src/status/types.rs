@@ -1,14 +1,14 @@
-//! The Status message and its parts.
+//! The Status type and its parts.
 
 use std::borrow::Cow;
 use std::fmt;
 
 use serde_json::{Map, Value, json};
 
-/// Upstream's `metav1.StatusReason`: the machine-readable half of a refusal.
+/// Upstream's `metav1.StatusReason`: machine-readable reason of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Reason {
-    /// No reason given; prints as the empty string.
+    /// No reason; printed as the empty string.
     Unknown,
     Unauthorized,
     Forbidden,
@@ -68,21 +68,21 @@ pub struct Cause {
 pub struct Details {
     pub name: String,
     pub group: String,
-    /// The resource's plural, or for `Invalid` the object's kind.
+    /// The resource's plural; the object's kind for `Invalid`.
     pub kind: String,
     pub uid: String,
     pub causes: Vec<Cause>,
     pub retry_after_seconds: Option<u32>,
 }
 
-/// A refusal, ready to be sent.
+/// An error response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     pub code: u16,
     pub reason: Reason,
     pub message: String,
     pub details: Option<Box<Details>>,
-    /// `metadata.continue`: how a list goes on after its token expired.
+    /// `metadata.continue`: token to continue a list after the old one expired.
     pub continue_token: Option<String>,
 }
 
@@ -96,7 +96,7 @@ impl Status {
         self
     }
 
-    /// Adds one cause, creating the details if there are none.
+    /// Adds one cause, and the details if there are none.
     pub fn with_cause(
         mut self,
         reason: impl Into<Cow<'static, str>>,
@@ -113,7 +113,7 @@ impl Status {
         self
     }
 
-    /// The message as clients receive it, status `Failure`.
+    /// The JSON body, with status `Failure`.
     pub fn to_json(&self) -> Value {
         let mut metadata = Map::new();
         if let Some(token) = &self.continue_token {
@@ -136,7 +136,7 @@ impl Status {
         status
     }
 
-    /// A Status that tells of success, as a finished delete, binding or eviction answers.
+    /// A Status of success: the response to a finished delete, binding or eviction.
     pub fn success(code: u16, details: Option<&Details>) -> Value {
         let mut status =
             json!({ "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success" });

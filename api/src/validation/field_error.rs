@@ -1,10 +1,10 @@
-//! One fault in one field, worded as upstream's `field.Error`.
+//! Validation error of one field, with the messages of upstream's `field.Error`.
 
 use std::fmt;
 
 use serde_json::Value;
 
-/// Upstream's `field.ErrorType`, as it stands in `causes[].reason` of a Status.
+/// Upstream's `field.ErrorType`, the value of `causes[].reason` in a Status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldErrorReason {
     NotFound,
@@ -34,7 +34,7 @@ impl FieldErrorReason {
         }
     }
 
-    /// The words that begin the message.
+    /// The beginning of the message.
     fn title(self) -> &'static str {
         match self {
             Self::NotFound => "Not found",
@@ -58,7 +58,7 @@ pub struct FieldError {
     pub reason: FieldErrorReason,
     /// Path as upstream prints it: `spec.containers[0].image`.
     pub field: String,
-    /// The offending value, printed by reasons that show it.
+    /// The invalid value, printed by reasons that show it.
     pub value: Option<Value>,
     pub detail: String,
 }
@@ -85,6 +85,25 @@ impl FieldError {
         Self::new(FieldErrorReason::Invalid, field, Some(value.into()), detail)
     }
 
+    /// One error for each fault that a check of `value` has found.
+    pub fn each(field: &str, value: &str, faults: Vec<String>) -> Vec<Self> {
+        faults.into_iter().map(|fault| Self::invalid(field, value, fault)).collect()
+    }
+
+    /// For an invalid combination of values, of which none is shown.
+    pub fn invalid_whole(field: impl Into<String>, detail: impl Into<String>) -> Self {
+        Self::new(FieldErrorReason::Invalid, field, None, detail)
+    }
+
+    /// Refuses a text that is none of `supported`, and an empty one as missing.
+    pub fn one_of(field: &str, value: &str, supported: &[&str]) -> Option<Self> {
+        match value {
+            "" => Some(Self::required(field, "")),
+            value if supported.contains(&value) => None,
+            value => Some(Self::not_supported(field, value, supported)),
+        }
+    }
+
     pub fn forbidden(field: impl Into<String>, detail: impl Into<String>) -> Self {
         Self::new(FieldErrorReason::Forbidden, field, None, detail)
     }
@@ -97,14 +116,13 @@ impl FieldError {
         Self::new(FieldErrorReason::NotFound, field, Some(value.into()), "")
     }
 
-    /// Upstream sorts the values it supports by byte order before it prints them.
+    /// Prints the supported values in the order given: upstream sorts those of some fields only.
     pub fn not_supported(
         field: impl Into<String>,
         value: impl Into<Value>,
         supported: &[&str],
     ) -> Self {
-        let mut names: Vec<String> = supported.iter().map(|name| quote(name)).collect();
-        names.sort();
+        let names: Vec<String> = supported.iter().map(|name| quote(name)).collect();
         let detail = if names.is_empty() {
             String::new()
         } else {
@@ -131,7 +149,7 @@ impl FieldError {
         )
     }
 
-    /// The message without the field, as it stands in `causes[].message`.
+    /// The message without the field, the value of `causes[].message`.
     pub fn body(&self) -> String {
         let mut body = self.reason.title().to_owned();
         if self.reason.shows_value()
@@ -154,7 +172,7 @@ impl fmt::Display for FieldError {
     }
 }
 
-/// The text of several faults as upstream's aggregate prints it: one as it is, more in brackets,
+/// The text of several errors as upstream's aggregate prints it: one as it is, more in brackets,
 /// equal ones once.
 pub fn aggregate(errors: &[FieldError]) -> String {
     let mut messages: Vec<String> = Vec::with_capacity(errors.len());
@@ -171,17 +189,16 @@ pub fn aggregate(errors: &[FieldError]) -> String {
 }
 
 /// Strings as Go's `%q`, scalars plainly, the rest as JSON (upstream prints Go's struct syntax
-/// there, which nobody can parse).
+/// there, which cannot be parsed).
 fn print_value(value: &Value) -> String {
     match value {
         Value::String(text) => quote(text),
-        Value::Null => quote("null"),
         other => other.to_string(),
     }
 }
 
 /// Go's `strconv.Quote`.
-pub(crate) fn quote(text: &str) -> String {
+pub fn quote(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len() + 2);
     quoted.push('"');
     for letter in text.chars() {
@@ -229,7 +246,7 @@ mod tests {
             ),
             (
                 FieldError::not_supported("spec.type", "X", &["NodePort", "ClusterIP"]),
-                r#"spec.type: Unsupported value: "X": supported values: "ClusterIP", "NodePort""#,
+                r#"spec.type: Unsupported value: "X": supported values: "NodePort", "ClusterIP""#,
             ),
             (
                 FieldError::too_long("metadata.annotations", 262144),

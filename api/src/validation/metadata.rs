@@ -1,4 +1,4 @@
-//! Checks of `metadata`, the same for every kind, in upstream's words and order.
+//! Validation of `metadata`, the same for every kind, with upstream's messages and order.
 
 use serde_json::{Map, Value};
 
@@ -6,11 +6,11 @@ use super::names::{self, NameCheck};
 use super::{FieldError, FieldErrorReason};
 use crate::resource::fields::{flag, items, map, number, text};
 
-/// Upper bound of the sum of an object's annotation keys and values, as upstream's.
-const ANNOTATIONS_MAX_BYTES: usize = 256 * 1024;
+/// Maximum sum of an object's annotation keys and values, as upstream.
+pub(crate) const ANNOTATIONS_MAX_BYTES: usize = 256 * 1024;
 const IMMUTABLE: &str = "field is immutable";
 
-/// Checks the metadata of a new object, after the server has filled in what it generates.
+/// Validates the metadata of a new object, after the server has set generated fields.
 pub fn validate(object: &Value, namespaced: bool, name_check: NameCheck) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let generate_name = text(object, "metadata.generateName");
@@ -56,7 +56,7 @@ pub fn validate(object: &Value, namespaced: bool, name_check: NameCheck) -> Vec<
     errors
 }
 
-/// Checks that an update leaves alone what never changes, and the rest as for a new object.
+/// Validates an update: immutable fields are unchanged, the rest as for a new object.
 pub fn validate_update(object: &Value, old: &Value) -> Vec<FieldError> {
     let mut errors = validate_free_parts(object);
     let immutable = [
@@ -88,7 +88,7 @@ pub fn validate_update(object: &Value, old: &Value) -> Vec<FieldError> {
     errors
 }
 
-/// Labels, annotations, owners and finalizers: what a client may change at any time.
+/// Validates labels, annotations, owners and finalizers, which clients may always change.
 fn validate_free_parts(object: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
     if let Some(labels) = map(object, "metadata.labels") {
@@ -124,7 +124,7 @@ pub fn validate_annotations(annotations: &Map<String, Value>, path: &str) -> Vec
     let mut errors = Vec::new();
     let mut size = 0;
     for (key, value) in annotations {
-        // Upstream checks annotation keys without regard to case.
+        // Upstream lowercases annotation keys before the check.
         errors.extend(
             names::qualified_name(&key.to_lowercase())
                 .into_iter()
@@ -140,44 +140,45 @@ pub fn validate_annotations(annotations: &Map<String, Value>, path: &str) -> Vec
 
 fn validate_owner_references(object: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let mut controller: Option<&str> = None;
-    for (index, owner) in items(object, "metadata.ownerReferences").iter().enumerate() {
-        // Upstream names the list, not the entry, in these paths.
-        let at = |field: &str| format!("metadata.ownerReferences.{field}");
-        let api_version = text(owner, "apiVersion");
-        if api_version.rsplit('/').next().unwrap_or_default().is_empty() {
-            errors.push(FieldError::invalid(
-                at("apiVersion"),
-                api_version,
-                "version must not be empty",
-            ));
+    let mut controller: Option<String> = None;
+    let owners = items(object, "metadata.ownerReferences");
+    for (index, owner) in owners.iter().enumerate() {
+        let path = format!("metadata.ownerReferences[{index}]");
+        errors.extend(validate_owner(owner, &path));
+        if !flag(owner, "controller") {
+            continue;
         }
-        for field in ["kind", "name", "uid"] {
-            if text(owner, field).is_empty() {
-                errors.push(FieldError::invalid(at(field), "", "must not be empty"));
-            }
-        }
-        if api_version == "v1" && text(owner, "kind") == "Event" {
-            errors.push(FieldError::invalid(
+        let name = format!("{}/{}", text(owner, "kind"), text(owner, "name"));
+        match &controller {
+            None => controller = Some(name),
+            Some(first) => errors.push(FieldError::invalid(
                 "metadata.ownerReferences",
-                owner.clone(),
-                "/v1, Kind=Event is disallowed from being an owner",
-            ));
+                owners.to_vec(),
+                format!(
+                    "Only one reference can have Controller set to true. Found \"true\" in \
+                     references for {first} and {name}"
+                ),
+            )),
         }
-        if flag(owner, "controller") {
-            let name = text(owner, "name");
-            match controller {
-                None => controller = Some(name),
-                Some(first) => errors.push(FieldError::invalid(
-                    "metadata.ownerReferences",
-                    Value::Array(items(object, "metadata.ownerReferences")[..=index].to_vec()),
-                    format!(
-                        "Only one reference can have Controller set to true. Found \"true\" in \
-                         references for {first} and {name}"
-                    ),
-                )),
-            }
+    }
+    errors
+}
+
+fn validate_owner(owner: &Value, path: &str) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    let version = text(owner, "apiVersion");
+    if !version.is_empty() && (version.ends_with('/') || version.matches('/').count() > 1) {
+        let detail = "must be <group>/<version> or <version>";
+        errors.push(FieldError::invalid(format!("{path}.apiVersion"), version, detail));
+    }
+    for field in ["apiVersion", "kind", "name", "uid"] {
+        if text(owner, field).is_empty() {
+            errors.push(FieldError::required(format!("{path}.{field}"), "must not be empty"));
         }
+    }
+    if version == "v1" && text(owner, "kind") == "Event" {
+        let detail = "/v1, Kind=Event is disallowed from being an owner";
+        errors.push(FieldError::invalid(path, owner.clone(), detail));
     }
     errors
 }
@@ -191,27 +192,28 @@ fn validate_finalizers(object: &Value) -> Vec<FieldError> {
     let finalizers = finalizers(object);
     for finalizer in &finalizers {
         let faults = names::qualified_name(finalizer);
-        let standard = finalizer.contains('/')
-            || matches!(*finalizer, "kubernetes" | "orphan" | "foregroundDeletion");
-        if faults.is_empty() && !standard {
-            errors.push(FieldError::invalid(
-                "metadata.finalizers",
-                *finalizer,
-                "name is neither a standard finalizer name nor is it fully qualified",
-            ));
-        }
-        errors.extend(
-            faults
-                .into_iter()
-                .map(|fault| FieldError::invalid("metadata.finalizers", *finalizer, fault)),
-        );
+        errors.extend(FieldError::each("metadata.finalizers", finalizer, faults));
     }
     if finalizers.contains(&"orphan") && finalizers.contains(&"foregroundDeletion") {
         errors.push(FieldError::invalid(
             "metadata.finalizers",
-            Value::from(finalizers),
+            finalizers.clone(),
             "finalizer orphan and foregroundDeletion cannot be both set",
         ));
+    }
+    errors
+}
+
+/// Errors of finalizers without a domain. Kinds outside of Kubernetes' core accept them.
+pub fn validate_domains_of_finalizers(object: &Value) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    for (index, finalizer) in finalizers(object).into_iter().enumerate() {
+        let is_standard = matches!(finalizer, "kubernetes" | "orphan" | "foregroundDeletion");
+        if !finalizer.contains('/') && !is_standard {
+            let detail = "name is neither a standard finalizer name nor is it fully qualified";
+            let path = format!("metadata.finalizers[{index}]");
+            errors.push(FieldError::invalid(path, finalizer, detail));
+        }
     }
     errors
 }
@@ -295,16 +297,17 @@ mod tests {
             ["metadata.finalizers: Invalid value: [\"orphan\",\"foregroundDeletion\"]: finalizer \
               orphan and foregroundDeletion cannot be both set"]
         );
+        let mine = json!({"metadata": {"finalizers": ["mine", "example.com/x", "orphan"]}});
         assert_eq!(
-            meta(json!({"finalizers": ["mine"]})),
-            ["metadata.finalizers: Invalid value: \"mine\": name is neither a standard finalizer \
-              name nor is it fully qualified"]
+            aggregate(&validate_domains_of_finalizers(&mine)),
+            "metadata.finalizers[0]: Invalid value: \"mine\": name is neither a standard finalizer \
+             name nor is it fully qualified"
         );
         assert_eq!(
             meta(json!({"ownerReferences": [{"apiVersion": "", "kind": "A", "name": "b"}]})),
             [
-                "metadata.ownerReferences.apiVersion: Invalid value: \"\": version must not be empty",
-                "metadata.ownerReferences.uid: Invalid value: \"\": must not be empty"
+                "metadata.ownerReferences[0].apiVersion: Required value: must not be empty",
+                "metadata.ownerReferences[0].uid: Required value: must not be empty"
             ]
         );
     }

@@ -1,7 +1,12 @@
-//! Field errors and the checks that every kind shares: names, labels, annotations, metadata.
+//! Validation shared by all kinds: field errors, names, labels, annotations, metadata.
 
+mod condition;
 mod field_error;
+pub mod ip;
 pub mod metadata;
 pub mod names;
+pub mod values;
 
+pub use condition::validate_conditions;
+pub use field_error::quote;
 pub use field_error::{FieldError, FieldErrorReason, aggregate};

@@ -1,8 +1,8 @@
-//! The shapes of names that Kubernetes knows, with the words upstream refuses them in.
+//! Formats of Kubernetes names, with upstream's messages.
 //!
-//! Each check returns every fault as text, in upstream's order; the caller turns a text into a
-//! `FieldError` of its field. The regular expressions stand in the messages only: the checks are
-//! written out by hand, because each is a few comparisons of bytes and runs on every write.
+//! Each check returns all errors as texts, in upstream's order; the caller makes each a
+//! `FieldError` of its field. The regular expressions are only in the messages: the checks are
+//! written by hand, because each is a few comparisons of bytes and runs on every write.
 
 const LABEL_FMT: &str = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
 const SUBDOMAIN_FMT: &str = r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*";
@@ -23,11 +23,25 @@ fn max_length(limit: usize) -> String {
     format!("must be no more than {limit} bytes")
 }
 
+/// As upstream says it of names, which are ASCII.
+fn max_characters(limit: usize) -> String {
+    format!("must be no more than {limit} characters")
+}
+
+/// The same faults for a field whose length upstream counts in bytes.
+pub fn in_bytes(faults: Vec<String>) -> Vec<String> {
+    let renamed = |fault: String| match fault.strip_suffix(" characters") {
+        Some(limit) => format!("{limit} bytes"),
+        None => fault,
+    };
+    faults.into_iter().map(renamed).collect()
+}
+
 fn is_lower_alphanumeric(byte: u8) -> bool {
     byte.is_ascii_lowercase() || byte.is_ascii_digit()
 }
 
-/// `first`, then any of alphanumerics and `-`, ending alphanumeric.
+/// `first`, then alphanumerics and `-`, ending with an alphanumeric.
 fn is_dns_label(text: &str, first: fn(u8) -> bool) -> bool {
     let bytes = text.as_bytes();
     match bytes {
@@ -44,7 +58,7 @@ fn is_subdomain(text: &str) -> bool {
     text.split('.').all(|label| is_dns_label(label, is_lower_alphanumeric))
 }
 
-/// Alphanumeric at both ends; `-`, `_` and `.` within. Empty is no name.
+/// Alphanumeric at both ends; `-`, `_` and `.` within. Empty is invalid.
 fn is_qualified_part(text: &str) -> bool {
     let bytes = text.as_bytes();
     match bytes {
@@ -59,11 +73,11 @@ fn is_qualified_part(text: &str) -> bool {
     }
 }
 
-/// Namespaces, containers, volumes, …
+/// Names of namespaces, containers, volumes, …
 pub fn dns1123_label(text: &str) -> Vec<String> {
     let mut faults = Vec::new();
     if text.len() > LABEL_MAX {
-        faults.push(max_length(LABEL_MAX));
+        faults.push(max_characters(LABEL_MAX));
     }
     if !is_dns_label(text, is_lower_alphanumeric) {
         faults.push(if is_subdomain(text) {
@@ -80,11 +94,11 @@ pub fn dns1123_label(text: &str) -> Vec<String> {
     faults
 }
 
-/// Most object names.
+/// Names of most objects.
 pub fn dns1123_subdomain(text: &str) -> Vec<String> {
     let mut faults = Vec::new();
     if text.len() > SUBDOMAIN_MAX {
-        faults.push(max_length(SUBDOMAIN_MAX));
+        faults.push(max_characters(SUBDOMAIN_MAX));
     }
     if !is_subdomain(text) {
         faults.push(regex_error(
@@ -97,11 +111,81 @@ pub fn dns1123_subdomain(text: &str) -> Vec<String> {
     faults
 }
 
+/// Host names of ingresses that match all names of a domain: `*.example.com`.
+pub fn wildcard_subdomain(text: &str) -> Vec<String> {
+    let mut faults = Vec::new();
+    if text.len() > SUBDOMAIN_MAX {
+        faults.push(max_characters(SUBDOMAIN_MAX));
+    }
+    if !text.strip_prefix("*.").is_some_and(is_subdomain) {
+        faults.push(regex_error(
+            "a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS \
+             subdomain, which must consist of lower case alphanumeric characters, '-' or '.' and \
+             end with an alphanumeric character",
+            &format!(r"\*\.{SUBDOMAIN_FMT}"),
+            &["*.example.com"],
+        ));
+    }
+    faults
+}
+
+/// Names of controllers: `example.com/ingress`. The text must not be empty.
+pub fn domain_prefixed_path(text: &str) -> Vec<String> {
+    let (domain, path) = text.split_once('/').unwrap_or_default();
+    if domain.is_empty() || path.is_empty() {
+        return vec!["must be a domain-prefixed path (such as \"acme.io/foo\")".to_owned()];
+    }
+    let mut faults = dns1123_subdomain(domain);
+    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&byte);
+    if !path.bytes().all(allowed) {
+        faults.push(regex_error_bare("Invalid path", r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+"));
+    }
+    faults
+}
+
+/// Names of CSI and DRA drivers where upstream also accepts upper case.
+pub fn caseless_subdomain(text: &str) -> Vec<String> {
+    let mut faults = Vec::new();
+    if text.len() > SUBDOMAIN_MAX {
+        faults.push(max_length(SUBDOMAIN_MAX));
+    }
+    if !is_subdomain(&text.to_ascii_lowercase()) {
+        faults.push(regex_error(
+            "an RFC 1123 subdomain must consist of alphanumeric characters, '-' or '.', and must \
+             start and end with an alphanumeric character",
+            SUBDOMAIN_FMT,
+            &["Example.com"],
+        ));
+    }
+    faults
+}
+
+/// Domains in which pods look names up; `_` is for services.
+pub fn search_domain(text: &str) -> Vec<String> {
+    let mut faults = Vec::new();
+    if text.len() > SUBDOMAIN_MAX {
+        faults.push(max_characters(SUBDOMAIN_MAX));
+    }
+    let is_label = |label: &str| {
+        let label = label.strip_prefix('_').unwrap_or(label);
+        is_dns_label(&label.replace('_', "-"), is_lower_alphanumeric) && !label.ends_with('_')
+    };
+    if !text.split('.').all(is_label) {
+        faults.push(regex_error(
+            "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, \
+             '_', '-' or '.', and must start and end with an alphanumeric character",
+            r"_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*",
+            &["example.com"],
+        ));
+    }
+    faults
+}
+
 /// Names of services.
 pub fn dns1035_label(text: &str) -> Vec<String> {
     let mut faults = Vec::new();
     if text.len() > LABEL_MAX {
-        faults.push(max_length(LABEL_MAX));
+        faults.push(max_characters(LABEL_MAX));
     }
     if !is_dns_label(text, |byte| byte.is_ascii_lowercase()) {
         faults.push(regex_error(
@@ -136,7 +220,7 @@ pub fn qualified_name(text: &str) -> Vec<String> {
         _ => {
             let shape = regex_error(QUALIFIED_MESSAGE, QUALIFIED_FMT, &QUALIFIED_EXAMPLES);
             return vec![format!(
-                "a qualified name {shape} with an optional DNS subdomain prefix and '/' (e.g. \
+                "a valid label key {shape} with an optional DNS subdomain prefix and '/' (e.g. \
                  'example.com/MyName')"
             )];
         }
@@ -173,7 +257,7 @@ pub fn label_value(text: &str) -> Vec<String> {
 pub fn config_key(text: &str) -> Vec<String> {
     let mut faults = Vec::new();
     if text.len() > SUBDOMAIN_MAX {
-        faults.push(max_length(SUBDOMAIN_MAX));
+        faults.push(max_characters(SUBDOMAIN_MAX));
     }
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
     if text.is_empty() || !text.bytes().all(allowed) {
@@ -192,17 +276,47 @@ pub fn config_key(text: &str) -> Vec<String> {
     faults
 }
 
+/// `reason` of a condition: `MinimumReplicasAvailable`.
+pub fn condition_reason(text: &str) -> Vec<String> {
+    let bytes = text.as_bytes();
+    let is_inner = |byte: &u8| byte.is_ascii_alphanumeric() || b"_,:".contains(byte);
+    let is_last = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
+    let is_reason = bytes.first().is_some_and(u8::is_ascii_alphabetic)
+        && bytes.last().is_some_and(is_last)
+        && bytes.iter().all(is_inner);
+    if is_reason {
+        return Vec::new();
+    }
+    vec![regex_error(
+        "a condition reason must start with alphabetic character, optionally followed by a string \
+         of alphanumeric characters or '_,:', and must end with an alphanumeric character or '_'",
+        "[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?",
+        &["my_name", "MY_NAME", "MyName", "ReasonA,ReasonB", "ReasonA:ReasonB"],
+    )]
+}
+
 /// Names of environment variables, in upstream's relaxed form (stable since 1.34).
 pub fn env_var_name(text: &str) -> Vec<String> {
     let allowed = |byte: u8| (b' '..=b'~').contains(&byte) && byte != b'=';
     if text.is_empty() || !text.bytes().all(allowed) {
-        return vec![regex_error_bare(
-            "a valid environment variable name must consist only of printable ASCII characters \
-             other than '='",
-            "^[ -<>-~]+$",
-        )];
+        let fault = "a valid environment variable name must consist only of printable ASCII \
+                     characters other than '='";
+        return vec![fault.to_owned()];
     }
     Vec::new()
+}
+
+/// Names of HTTP headers in probes.
+pub fn http_header(text: &str) -> Vec<String> {
+    let allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    if !text.is_empty() && text.bytes().all(allowed) {
+        return Vec::new();
+    }
+    vec![regex_error(
+        "a valid HTTP header must consist of alphanumeric characters or '-'",
+        "[-A-Za-z0-9]+",
+        &["X-Header-Name"],
+    )]
 }
 
 fn regex_error_bare(message: &str, regex: &str) -> String {
@@ -250,7 +364,7 @@ pub fn ip_address(text: &str) -> Vec<String> {
     }
 }
 
-/// A name that stands as one segment of a URL path (leases, RBAC): what upstream asks at least.
+/// A name that can be a segment of a URL path (leases, RBAC), the least that upstream requires.
 pub fn path_segment(text: &str) -> Vec<String> {
     match text {
         "." | ".." => return vec![format!("may not be '{text}'")],
@@ -263,10 +377,10 @@ pub fn path_segment(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// A check of names, as rows of the resource table hold it.
+/// Validation of object names, one for each row of the resource table.
 pub type NameCheck = fn(&str) -> Vec<String>;
 
-/// What a `generateName` looks like once five random letters replace a trailing dash.
+/// Checks a `generateName`. A trailing dash is allowed, since random letters follow it.
 pub fn as_prefix(check: NameCheck, prefix: &str) -> Vec<String> {
     match prefix.strip_suffix('-') {
         Some(head) if !head.is_empty() => check(&format!("{head}a")),
@@ -294,7 +408,7 @@ mod tests {
         for bad in ["", "Foo", "-a", "a-", "a..b", ".a", "a_b", "a b", "ü"] {
             assert_eq!(dns1123_subdomain(bad), [SUBDOMAIN], "{bad}");
         }
-        assert_eq!(dns1123_subdomain(&"a".repeat(254)), ["must be no more than 253 bytes"]);
+        assert_eq!(dns1123_subdomain(&"a".repeat(254)), ["must be no more than 253 characters"]);
     }
 
     #[test]
@@ -302,7 +416,7 @@ mod tests {
         assert_eq!(dns1123_label("123-abc"), Vec::<String>::new());
         assert_eq!(dns1123_label("a.b"), ["must not contain dots"]);
         assert_eq!(dns1123_label("Foo"), [LABEL]);
-        assert_eq!(dns1123_label(&"a".repeat(64)), ["must be no more than 63 bytes"]);
+        assert_eq!(dns1123_label(&"a".repeat(64)), ["must be no more than 63 characters"]);
         assert_eq!(dns1035_label("abc-1"), Vec::<String>::new());
         assert_eq!(
             dns1035_label("1abc"),
@@ -333,12 +447,21 @@ mod tests {
     fn values_keys_ports() {
         assert_eq!(label_value(""), Vec::<String>::new());
         assert_eq!(label_value("-x").len(), 1);
+        assert_eq!(wildcard_subdomain("*.example.com"), Vec::<String>::new());
+        assert_eq!(wildcard_subdomain("a.*.example.com").len(), 1);
+        assert_eq!(domain_prefixed_path("example.com/a/b"), Vec::<String>::new());
+        assert_eq!(
+            domain_prefixed_path("nginx"),
+            ["must be a domain-prefixed path (such as \"acme.io/foo\")"]
+        );
         assert_eq!(config_key("a.conf"), Vec::<String>::new());
         assert_eq!(config_key(".."), ["must not be '..'"]);
         assert_eq!(config_key("..a"), ["must not start with '..'"]);
         assert_eq!(config_key("a/b").len(), 1);
         assert_eq!(env_var_name("1 odd.NAME"), Vec::<String>::new());
         assert_eq!(env_var_name("A=B").len(), 1);
+        assert_eq!(http_header("X-Probe"), Vec::<String>::new());
+        assert_eq!(http_header("X Probe").len(), 1);
         assert_eq!(port_name("http-1"), Vec::<String>::new());
         assert_eq!(port_name("80"), ["must contain at least one letter (a-z)"]);
         assert_eq!(port_name("a--b"), ["must not contain consecutive hyphens"]);

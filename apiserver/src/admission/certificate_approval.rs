@@ -1,4 +1,4 @@
-//! Approving a request takes the right to approve for its signer, besides that to the subresource.
+//! CertificateApproval: approving a request also takes the verb `approve` for its signer.
 
 use api::Status;
 use api::resource::certificate_signing_request::{GROUP, PLURAL};

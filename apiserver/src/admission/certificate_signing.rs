@@ -1,5 +1,5 @@
-//! Giving a request its certificate, or saying that it failed, takes the right to sign for its
-//! signer, besides that to the status.
+//! CertificateSigning: setting a request's certificate or failure also takes the verb `sign` for
+//! its signer.
 
 use api::Status;
 use api::resource::certificate_signing_request::{GROUP, PLURAL};

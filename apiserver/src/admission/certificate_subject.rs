@@ -1,11 +1,11 @@
-//! Nobody becomes an administrator by a request for an ordinary client certificate.
+//! CertificateSubjectRestriction: no `system:masters` through kube-apiserver-client certificates.
 
 use api::Status;
 use api::resource::certificate_signing_request::{APISERVER_CLIENT, GROUP, PLURAL};
 use api::resource::fields::text;
 
 use super::{Lister, Operation, Request};
-use crate::registry::certificate_request;
+use crate::kinds::certificate_request;
 
 const ADMINISTRATORS: &str = "system:masters";
 
@@ -17,7 +17,7 @@ pub fn admit(request: &mut Request<'_>, _lister: &dyn Lister) -> Result<(), Stat
     if text(csr, "spec.signerName") != APISERVER_CLIENT {
         return Ok(());
     }
-    // Validation tells what is wrong with a request that cannot be read.
+    // Validation reports a request that cannot be parsed.
     let Ok(asked) = certificate_request(csr) else { return Ok(()) };
     if asked.subject().organizations().contains(&ADMINISTRATORS) {
         return Err(request.forbid(&format!(

@@ -1,34 +1,40 @@
-//! The plug-ins in their order.
+//! Order of the admission plug-ins.
 
 use api::Status;
 
 use super::{
     Lister, Request, certificate_approval, certificate_signing, certificate_subject,
-    default_toleration_seconds, namespace_lifecycle, node_restriction, priority, service_account,
+    default_toleration_seconds, device_admin_access, limit_ranger, namespace_lifecycle,
+    node_restriction, pod_security, priority, runtime_class, service_account, storage,
     taint_nodes_by_condition,
 };
 
 type Plugin = fn(&mut Request<'_>, &dyn Lister) -> Result<(), Status>;
 
-const CHAIN: [Plugin; 9] = [
+const CHAIN: [Plugin; 14] = [
     namespace_lifecycle::admit,
+    limit_ranger::admit,
     service_account::admit,
     node_restriction::admit,
     taint_nodes_by_condition::admit,
     priority::admit,
     default_toleration_seconds::admit,
+    device_admin_access::admit,
+    storage::admit,
+    runtime_class::admit,
+    pod_security::admit,
     certificate_approval::admit,
     certificate_signing::admit,
     certificate_subject::admit,
 ];
 
-/// Runs the chain: the object changed in place and warnings for the client, or the first refusal.
-pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<Vec<String>, Status> {
+/// Runs the plug-ins: they change the object in place. Returns warnings for the client, or the
+/// first refusal.
+pub fn run(request: &mut Request<'_>, lister: &dyn Lister) -> Result<Vec<String>, Status> {
     for plugin in CHAIN {
         plugin(request, lister)?;
     }
-    // None of these plug-ins warns; policies and webhooks will.
-    Ok(Vec::new())
+    Ok(std::mem::take(&mut request.warnings))
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! Pods stay five minutes on a node that is not ready or cannot be reached, unless they say
-//! otherwise.
+//! DefaultTolerationSeconds: pods tolerate a node that is not ready or unreachable for five
+//! minutes, unless they say otherwise.
 
 use api::Status;
 use api::resource::fields::{ensure, items, text};

@@ -1,5 +1,5 @@
-//! Nothing new comes into a namespace that is not there or is going, and the namespaces that the
-//! cluster itself lives in stay.
+//! NamespaceLifecycle: no new objects in missing or terminating namespaces, and no deletion of the
+//! system's namespaces.
 
 use api::Status;
 use api::resource::fields::text;
@@ -7,13 +7,13 @@ use api::status::{ResourceName, Target};
 
 use super::{Lister, Operation, Request};
 
-const IMMORTAL: [&str; 3] = ["default", "kube-system", "kube-public"];
+const PROTECTED: [&str; 3] = ["default", "kube-system", "kube-public"];
 
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
     if request.is_any("", "namespaces") {
         let protected = request.operation == Operation::Delete
             && request.subresource.is_empty()
-            && IMMORTAL.contains(&request.name);
+            && PROTECTED.contains(&request.name);
         return if protected {
             Err(request.forbid("this namespace may not be deleted"))
         } else {

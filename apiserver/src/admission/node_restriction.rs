@@ -1,19 +1,18 @@
-//! A kubelet may change its own node, its own lease, and the pods bound to it.
+//! NodeRestriction: a kubelet may change its own node, its own lease, and the pods bound to it.
 //!
-//! This is the small form: what a kubelet may read is authorization's matter, and the secrets and
-//! service account tokens it may ask for are looked at where those are served.
+//! What a kubelet may read is decided by authorization.
 
 use api::Status;
 use api::resource::fields::{at, entry, map, text};
 use serde_json::Value;
 
-use super::{Lister, Operation, Request};
+use super::{Lister, Operation, Request, node_tokens};
 
 const USER_PREFIX: &str = "system:node:";
 const GROUP: &str = "system:nodes";
 const LEASE_NAMESPACE: &str = "kube-node-lease";
 const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
-/// Labels that only an administrator may give to a node.
+/// Prefix of labels that only administrators may set on a node.
 const RESTRICTED_LABELS: &str = "node-restriction.kubernetes.io";
 
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
@@ -33,6 +32,8 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
         admit_pod(request, node, lister)
     } else if request.is_any("coordination.k8s.io", "leases") {
         admit_lease(request, node)
+    } else if request.is_any("", "serviceaccounts") && request.subresource == "token" {
+        node_tokens::admit(request, node, lister)
     } else {
         Ok(())
     };
@@ -61,7 +62,7 @@ fn admit_node(request: &Request<'_>, node: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Restricted labels that `new` and `old` do not agree on.
+/// Restricted labels that differ between `new` and `old`.
 fn restricted_changes<'a>(new: &'a Value, old: &'a Value) -> Vec<&'a str> {
     let labels = |object: &'a Value| map(object, "metadata.labels").into_iter().flatten();
     let mut changed: Vec<&str> = labels(new)

@@ -1,24 +1,25 @@
-//! Pods get the number that their priority class stands for.
+//! Priority: sets `spec.priority` of pods by their priority class, and keeps the classes in order.
 //!
-//! There are no PriorityClass objects yet beyond the two that every cluster has; a pod without a
-//! class has priority 0 and may preempt, as upstream without a default class.
+//! A pod without a class has the default class; without one, priority 0, and it may preempt.
 
 use api::Status;
-use api::resource::fields::{at, text};
+use api::resource::fields::{at, flag, number, text, text_or};
+use api::resource::priority_class::{GROUP, PLURAL, is_system_class};
 use serde_json::Value;
 
 use super::{Lister, Operation, Request};
 
-const SYSTEM_CLASSES: [(&str, i64); 2] =
-    [("system-cluster-critical", 2_000_000_000), ("system-node-critical", 2_000_001_000)];
 const PREEMPTION_POLICY: &str = "PreemptLowerPriority";
 
-pub fn admit(request: &mut Request<'_>, _lister: &dyn Lister) -> Result<(), Status> {
+pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
+    if request.is(GROUP, PLURAL) {
+        return admit_class(request, lister);
+    }
     if !request.is("", "pods") {
         return Ok(());
     }
     match request.operation {
-        Operation::Create => set(request),
+        Operation::Create => set(request, lister),
         Operation::Update => {
             keep(request);
             Ok(())
@@ -27,19 +28,45 @@ pub fn admit(request: &mut Request<'_>, _lister: &dyn Lister) -> Result<(), Stat
     }
 }
 
-fn set(request: &mut Request<'_>) -> Result<(), Status> {
+/// There is one default class at most, and the system's classes stay.
+fn admit_class(request: &Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
+    let Some(class) = request.object.as_deref() else {
+        return match is_system_class(request.name) {
+            true => Err(request.forbid("this is a system priority class and cannot be deleted")),
+            false => Ok(()),
+        };
+    };
+    let default = default_class(lister).filter(|_| flag(class, "globalDefault"));
+    let other = default.as_ref().map(|default| text(default, "metadata.name"));
+    match other.filter(|name| *name != text(class, "metadata.name")) {
+        Some(name) => Err(request.forbid(&format!(
+            "PriorityClass {name} is already marked as default. Only one default can exist"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// The default class; of several, which two writes at once can leave, the one with the lowest value.
+fn default_class(lister: &dyn Lister) -> Option<Value> {
+    let classes = lister.list(GROUP, PLURAL).into_iter();
+    classes.filter(|class| flag(class, "globalDefault")).min_by_key(|class| number(class, "value"))
+}
+
+fn set(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
     let Some(pod) = request.object.as_deref() else { return Ok(()) };
-    let class = text(pod, "spec.priorityClassName");
-    let priority = match class {
-        "" => 0,
-        class => match SYSTEM_CLASSES.iter().find(|(name, _)| *name == class) {
-            Some((_, priority)) => *priority,
+    let class = match text(pod, "spec.priorityClassName") {
+        "" => default_class(lister),
+        name => match lister.get(GROUP, PLURAL, "", name) {
             None => {
-                let cause = format!("no PriorityClass with name {class} was found");
+                let cause = format!("no PriorityClass with name {name} was found");
                 return Err(request.forbid(&cause));
             }
+            found => found,
         },
-    };
+    }
+    .unwrap_or_default();
+    let priority = number(&class, "value");
+    let policy = text_or(&class, "preemptionPolicy", PREEMPTION_POLICY);
     if let Some(given) = at(pod, "spec.priority").and_then(Value::as_i64)
         && given != priority
     {
@@ -49,22 +76,24 @@ fn set(request: &mut Request<'_>) -> Result<(), Status> {
         )));
     }
     if let Some(given) = at(pod, "spec.preemptionPolicy").and_then(Value::as_str)
-        && given != PREEMPTION_POLICY
+        && given != policy
     {
         return Err(request.forbid(&format!(
             "the string value of PreemptionPolicy ({given}) must not be provided in pod spec; \
-             priority admission controller computed {PREEMPTION_POLICY} from the given \
-             PriorityClass name"
+             priority admission controller computed {policy} from the given PriorityClass name"
         )));
     }
     if let Some(spec) = spec_mut(request) {
         spec.insert("priority".into(), priority.into());
-        spec.insert("preemptionPolicy".into(), PREEMPTION_POLICY.into());
+        spec.insert("preemptionPolicy".into(), policy.into());
+        if let Some(name) = at(&class, "metadata.name") {
+            spec.insert("priorityClassName".into(), name.clone());
+        }
     }
     Ok(())
 }
 
-/// A client that leaves the fields out of an update does not mean to clear them.
+/// An update that omits the fields does not clear them.
 fn keep(request: &mut Request<'_>) {
     let Some(old) = request.old else { return };
     let Some(spec) = spec_mut(request) else { return };
@@ -92,28 +121,58 @@ mod tests {
         World::default().namespace("default", "Active").account("default", "default")
     }
 
+    fn class(name: &str, value: i64, is_default: bool) -> Value {
+        json!({"metadata": {"name": name}, "value": value, "globalDefault": is_default,
+            "preemptionPolicy": "Never"})
+    }
+
     fn pod(spec: Value) -> Case {
         Case::new("", "pods").object(json!({"metadata": {"name": "p"}, "spec": spec}))
     }
 
     #[test]
-    fn classes() {
-        let priority =
-            |spec| pod(spec).run(&world()).expect("admitted")["spec"]["priority"].clone();
-        assert_eq!(priority(json!({})), 0);
+    fn pods_have_the_priority_of_their_class() {
+        let world = world().with(PLURAL, "", "high", class("high", 1000, false));
+        let high = pod(json!({"priorityClassName": "high"})).run(&world).expect("admitted");
+        assert_eq!(high["spec"]["priority"], 1000);
+        assert_eq!(high["spec"]["preemptionPolicy"], "Never");
+        assert_eq!(pod(json!({})).run(&world).expect("admitted")["spec"]["priority"], 0);
         assert_eq!(
-            priority(json!({"priorityClassName": "system-node-critical"})),
-            2_000_001_000i64
-        );
-        assert_eq!(
-            pod(json!({"priorityClassName": "x"})).outcome(&world()),
+            pod(json!({"priorityClassName": "x"})).outcome(&world),
             "403 pods \"p\" is forbidden: no PriorityClass with name x was found"
         );
         assert_eq!(
-            pod(json!({"priority": 5})).outcome(&world()),
+            pod(json!({"priority": 5})).outcome(&world),
             "403 pods \"p\" is forbidden: the integer value of priority (5) must not be provided \
              in pod spec; priority admission controller computed 0 from the given PriorityClass \
              name"
+        );
+    }
+
+    #[test]
+    fn one_class_is_the_default() {
+        let world = world().with(PLURAL, "", "usual", class("usual", 10, true));
+        let spec = pod(json!({})).run(&world).expect("admitted")["spec"].clone();
+        assert_eq!((&spec["priority"], &spec["priorityClassName"]), (&json!(10), &json!("usual")));
+        let create = |name| Case::new(GROUP, PLURAL).object(class(name, 5, true)).outcome(&world);
+        assert_eq!(create("usual"), "admitted");
+        assert_eq!(
+            create("other"),
+            "403 priorityclasses.scheduling.k8s.io \"other\" is forbidden: PriorityClass usual is \
+             already marked as default. Only one default can exist"
+        );
+    }
+
+    #[test]
+    fn system_classes_stay() {
+        let delete = |name| {
+            Case::new(GROUP, PLURAL).operation(Operation::Delete).name(name).outcome(&world())
+        };
+        assert_eq!(delete("high"), "admitted");
+        assert_eq!(
+            delete("system-node-critical"),
+            "403 priorityclasses.scheduling.k8s.io \"system-node-critical\" is forbidden: this is a \
+             system priority class and cannot be deleted"
         );
     }
 

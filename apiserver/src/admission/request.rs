@@ -1,4 +1,4 @@
-//! What an admission plug-in sees.
+//! Input of the admission plug-ins.
 
 use api::resource::Resource;
 use api::resource::certificate_signing_request::GROUP;
@@ -16,8 +16,8 @@ pub enum Operation {
     Delete,
 }
 
-/// One write. `object` is what is about to be stored (for a subresource of another kind, its
-/// body), `old` what is stored now: a create has no `old`, a delete no `object`.
+/// One write. `object` is the object to be stored (for a subresource of another kind, its body),
+/// `old` the stored one: a create has no `old`, a delete no `object`.
 pub struct Request<'a> {
     pub operation: Operation,
     pub resource: &'a Resource,
@@ -28,27 +28,29 @@ pub struct Request<'a> {
     /// Empty for a create that has a generateName.
     pub name: &'a str,
     pub identity: &'a Identity,
-    /// Answers what else the identity may do.
+    /// Checks further permissions of the identity.
     pub authorizer: &'a dyn Authorizer,
-    /// Whether nothing will be stored. Plug-ins with effects elsewhere must leave them out; those
-    /// here have none.
+    /// True if nothing will be stored. Plug-ins with side effects must then omit them; those here
+    /// have none.
     pub dry_run: bool,
     pub object: Option<&'a mut Value>,
     pub old: Option<&'a Value>,
+    /// Warnings for the client, if no plug-in refuses the request.
+    pub warnings: Vec<String>,
 }
 
 impl Request<'_> {
-    /// Whether it is about this resource itself, no subresource.
+    /// True for a request to this resource itself, not to a subresource.
     pub fn is(&self, group: &str, plural: &str) -> bool {
         self.is_any(group, plural) && self.subresource.is_empty()
     }
 
-    /// Whether it is about this resource or one of its subresources.
+    /// True for a request to this resource or one of its subresources.
     pub fn is_any(&self, group: &str, plural: &str) -> bool {
         self.resource.group == group && self.resource.plural == plural
     }
 
-    /// The name in the request, else that in the object, else what its name will begin with.
+    /// The name in the request, else in the object, else its generateName.
     pub fn object_name(&self) -> String {
         let object = self.object.as_deref();
         let of = |path| object.map_or("", |object| text(object, path));
@@ -59,8 +61,8 @@ impl Request<'_> {
             .to_owned()
     }
 
-    /// Whether the identity may `verb` (approve, sign) for a signer: by its name, or for all of its
-    /// domain.
+    /// True if the identity has `verb` (approve, sign) for a signer: for its name, or for all of
+    /// its domain.
     pub fn may_for_signer(&self, verb: &str, signer: &str) -> bool {
         let domain = signer.split('/').next().unwrap_or_default();
         [signer.to_owned(), format!("{domain}/*")].into_iter().any(|name| {
@@ -76,13 +78,16 @@ impl Request<'_> {
         })
     }
 
-    /// 403, worded as upstream: `pods "web" is forbidden: …`.
+    /// 403 with upstream's text: `pods "web" is forbidden: …`.
     pub fn forbid(&self, cause: &str) -> Status {
         Status::forbidden(Target::new(self.resource, &self.object_name()), cause)
     }
 }
 
-/// Other objects, by group, plural, namespace (empty for cluster-scoped ones) and name.
+/// Access to other objects, by group, plural, namespace (empty for cluster-scoped ones) and name.
 pub trait Lister {
     fn get(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value>;
+
+    /// All objects of a resource: only for those of which clusters have few.
+    fn list(&self, group: &str, plural: &str) -> Vec<Value>;
 }

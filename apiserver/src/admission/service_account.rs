@@ -1,6 +1,6 @@
-//! Every pod runs as a service account of its namespace.
+//! ServiceAccount: every pod runs as a service account of its namespace.
 //!
-//! No token is mounted yet: that needs the TokenRequest API and projected volumes of its kind.
+//! No token is mounted yet: that needs the TokenRequest API and projected volumes.
 
 use api::Status;
 use api::resource::fields::{entry, items, text};
@@ -16,7 +16,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     }
     let Some(pod) = request.object.as_deref() else { return Ok(()) };
     if entry(pod, "metadata.annotations", MIRROR_ANNOTATION).is_some() {
-        // The kubelet's picture of a static pod runs already, as nobody.
+        // Mirror pods of static pods have no service account.
         if !text(pod, "spec.serviceAccountName").is_empty() {
             return Err(request.forbid("a mirror pod may not reference service accounts"));
         }

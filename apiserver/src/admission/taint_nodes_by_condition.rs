@@ -1,4 +1,4 @@
-//! A new node takes no pods until the node controller has seen it ready.
+//! TaintNodesByCondition: new nodes get the taint `not-ready`, which the node controller removes.
 
 use api::Status;
 use api::resource::fields::{ensure, items, text};

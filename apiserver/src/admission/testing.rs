@@ -1,4 +1,4 @@
-//! Requests and a world for the tables of the plug-ins' tests.
+//! Fixtures for the tests of the plug-ins: requests and existing objects.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{Lister, Operation, Request, chain};
 use crate::chain::BuiltinAuthorizer;
 
-/// Objects by plural, namespace and name.
+/// Existing objects by plural, namespace and name.
 #[derive(Default)]
 pub struct World(HashMap<(String, String, String), Value>);
 
@@ -33,6 +33,11 @@ impl World {
 impl Lister for World {
     fn get(&self, _group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
         self.0.get(&(plural.into(), namespace.into(), name.into())).cloned()
+    }
+
+    fn list(&self, _group: &str, plural: &str) -> Vec<Value> {
+        let objects = self.0.iter().filter(|((kind, ..), _)| kind == plural);
+        objects.map(|(_, object)| object.clone()).collect()
     }
 }
 
@@ -101,8 +106,17 @@ impl Case {
         self
     }
 
-    /// The object after the whole chain (null for a delete), or the refusal.
-    pub fn run(mut self, world: &World) -> Result<Value, Status> {
+    /// Runs all plug-ins: the resulting object (null for a delete), or the refusal.
+    pub fn run(self, world: &World) -> Result<Value, Status> {
+        self.run_with_warnings(world).map(|(object, _)| object)
+    }
+
+    /// The warnings of a request that is admitted.
+    pub fn warnings(self, world: &World) -> Vec<String> {
+        self.run_with_warnings(world).expect("admitted").1
+    }
+
+    fn run_with_warnings(mut self, world: &World) -> Result<(Value, Vec<String>), Status> {
         let mut request = Request {
             operation: self.operation,
             resource: &self.resource,
@@ -114,12 +128,13 @@ impl Case {
             dry_run: false,
             object: self.object.as_mut(),
             old: self.old.as_ref(),
+            warnings: Vec::new(),
         };
-        chain::admit(&mut request, world)?;
-        Ok(self.object.unwrap_or(Value::Null))
+        let warnings = chain::run(&mut request, world)?;
+        Ok((self.object.unwrap_or(Value::Null), warnings))
     }
 
-    /// `code message` of the refusal; `admitted` where there is none.
+    /// `code message` of the refusal; `admitted` if there is none.
     pub fn outcome(self, world: &World) -> String {
         match self.run(world) {
             Ok(_) => "admitted".to_owned(),

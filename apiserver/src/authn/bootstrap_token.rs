@@ -1,7 +1,8 @@
-//! Tokens by which a machine that has no certificate yet joins: `<id>.<secret>`.
+//! Authentication by bootstrap token (`<id>.<secret>`), for machines that join without a
+//! certificate.
 //!
-//! Each is a Secret `bootstrap-token-<id>` in kube-system. It is looked up in the cache: a
-//! stranger's request must not cost a read of the store.
+//! Each token is a Secret `bootstrap-token-<id>` in kube-system. It is read from the cache, so that
+//! unauthenticated requests cost no read of the store.
 
 use api::Identity;
 use api::resource::fields::{at, entry, text};
@@ -18,10 +19,10 @@ const TYPE: &str = "bootstrap.kubernetes.io/token";
 const GROUP: &str = "system:bootstrappers";
 const ID_LENGTH: usize = 6;
 const SECRET_LENGTH: usize = 16;
-/// Of a group's name behind its prefix.
+/// Maximum length of a group's name after its prefix.
 const GROUP_MAX: usize = 256;
 
-/// A token of the right form.
+/// A well-formed token.
 #[derive(Clone, Copy)]
 struct Token<'a> {
     id: &'a str,
@@ -39,10 +40,10 @@ impl<'a> Token<'a> {
     }
 }
 
-/// Whose token it is; `None` if it is nobody's, or no longer.
+/// The identity of a token; `None` if it is unknown, expired or not for authentication.
 pub async fn authenticate(registry: &Registry, token: &str) -> Option<Identity> {
     let token = Token::parse(token)?;
-    // A token that was acknowledged to whoever made it is good from then on.
+    // A token is valid as soon as its creation was acknowledged.
     registry.catch_up().await.ok()?;
     let kind = registry.resource("", "secrets")?;
     let name = format!("bootstrap-token-{}", token.id);
@@ -55,7 +56,7 @@ pub async fn authenticate(registry: &Registry, token: &str) -> Option<Identity> 
     identity
 }
 
-/// Decides whether `token` is the one that `secret` holds, for this purpose and still.
+/// The identity if `secret` holds this token, for authentication and not expired.
 fn identity_of(secret: &Value, token: Token<'_>, now: Timestamp) -> Option<Identity> {
     if text(secret, "type") != TYPE || at(secret, "metadata.deletionTimestamp").is_some() {
         return None;
@@ -72,7 +73,7 @@ fn identity_of(secret: &Value, token: Token<'_>, now: Timestamp) -> Option<Ident
         return None;
     }
     if let Some(expiration) = data("expiration") {
-        // What cannot be read is taken as over.
+        // An expiration that cannot be parsed counts as expired.
         let end: Timestamp = expiration.parse().ok()?;
         if end <= now {
             return None;
@@ -90,10 +91,10 @@ fn identity_of(secret: &Value, token: Token<'_>, now: Timestamp) -> Option<Ident
     }
     groups.push("system:authenticated".to_owned());
     groups.dedup();
-    Some(Identity { user: format!("system:bootstrap:{}", token.id), groups })
+    Some(Identity { user: format!("system:bootstrap:{}", token.id), groups, ..Identity::default() })
 }
 
-/// A token must not make its holder more than somebody who joins.
+/// Tokens may only add groups for bootstrapping, so that they cannot grant other rights.
 fn is_bootstrap_group(group: &str) -> bool {
     let rest = group.strip_prefix(GROUP).and_then(|rest| rest.strip_prefix(':'));
     let is_alphanumeric = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();

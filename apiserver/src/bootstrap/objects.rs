@@ -1,4 +1,4 @@
-//! Those objects, as values.
+//! Objects that every cluster has: namespaces and the `kubernetes` Service with its endpoints.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -10,7 +10,7 @@ pub fn namespace(name: &str) -> Value {
     json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } })
 }
 
-/// `default/kubernetes`: how pods find the apiserver.
+/// The Service `default/kubernetes`, through which pods reach the apiserver.
 pub fn service(address: Ipv4Addr, target: u16) -> Value {
     json!({
         "apiVersion": "v1",
@@ -39,7 +39,7 @@ pub fn endpoints(advertise: SocketAddr) -> Value {
         "metadata": {
             "name": "kubernetes",
             "namespace": "default",
-            // Upstream's mark for "do not mirror me into an EndpointSlice": there is one below.
+            // Upstream's label against a mirrored EndpointSlice: there is one below.
             "labels": { "endpointslice.kubernetes.io/skip-mirror": "true" },
         },
         "subsets": [{
@@ -70,8 +70,8 @@ pub fn endpoint_slice(advertise: SocketAddr) -> Value {
     })
 }
 
-/// Whether an endpoint object can name this address: upstream forbids loopback and unspecified
-/// addresses in Endpoints, and a pod could not use them.
+/// True if an endpoint can have this address: upstream forbids loopback and unspecified addresses
+/// in Endpoints, and a pod could not use them.
 pub fn is_reachable(ip: IpAddr) -> bool {
     !ip.is_loopback() && !ip.is_unspecified() && !ip.is_multicast()
 }

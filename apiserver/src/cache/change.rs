@@ -1,4 +1,4 @@
-//! One change of one object, with the frames that watchers send of it.
+//! A change of one object, with its encoded watch events.
 
 use std::sync::{Arc, OnceLock};
 
@@ -6,9 +6,12 @@ use api::object::Spliced;
 use bytes::Bytes;
 
 use super::Entry;
+use crate::encoding::object_into;
+use crate::negotiation::MediaType;
+use crate::watch::event;
 
-/// What a watcher is told. The same change may be an addition to one watcher (it enters the
-/// selector) and a modification to another.
+/// Type of a watch event. The same change may be an addition for one watcher (the object enters its
+/// selector) and a modification for another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeType {
     Added,
@@ -26,16 +29,20 @@ impl ChangeType {
     }
 }
 
+/// Encoded events by `ChangeType`.
+type Frames = [OnceLock<Bytes>; 3];
+
 #[derive(Debug)]
 pub struct Change {
     pub revision: i64,
-    /// The key behind the resource's prefix: `namespace/name` or `name`.
+    /// The key after the resource's prefix: `namespace/name` or `name`.
     pub key: Bytes,
-    /// State after the change; absent when it was a deletion.
+    /// State after the change; `None` for a deletion.
     pub current: Option<Arc<Entry>>,
-    /// State before it; absent when it was a creation.
+    /// State before the change; `None` for a creation.
     pub previous: Option<Arc<Entry>>,
-    frames: [OnceLock<Bytes>; 3],
+    frames: Frames,
+    protobuf_frames: Frames,
 }
 
 impl Change {
@@ -45,10 +52,12 @@ impl Change {
         current: Option<Arc<Entry>>,
         previous: Option<Arc<Entry>>,
     ) -> Self {
-        Self { revision, key, current, previous, frames: Default::default() }
+        let (frames, protobuf_frames) = Default::default();
+        Self { revision, key, current, previous, frames, protobuf_frames }
     }
 
-    /// What a watcher whose selector is `matches` sees. Entering is an addition, leaving a deletion.
+    /// The event type for a watcher whose selector is `matches`. Entering the selector is an
+    /// addition, leaving it a deletion.
     pub fn seen_by(&self, matches: impl Fn(&Entry) -> bool) -> Option<ChangeType> {
         let before = self.previous.as_deref().is_some_and(&matches);
         let after = self.current.as_deref().is_some_and(&matches);
@@ -60,8 +69,8 @@ impl Change {
         }
     }
 
-    /// The entry that an event of this type shows. A deletion shows the last state (and, as
-    /// upstream, carries the version of the deletion).
+    /// The object in an event of this type. A deletion has the last state and, as upstream, the
+    /// version of the deletion.
     pub fn shown(&self, seen_as: ChangeType) -> Option<&Arc<Entry>> {
         match seen_as {
             ChangeType::Added | ChangeType::Modified => self.current.as_ref(),
@@ -69,26 +78,35 @@ impl Change {
         }
     }
 
-    /// The JSON line of a plain watch, encoded once and shared by all watchers.
-    pub fn frame(&self, seen_as: ChangeType) -> Bytes {
-        self.frames[seen_as as usize]
+    /// The event of a plain watch in JSON or protobuf, encoded once and shared by all watchers.
+    pub fn frame(&self, media_type: MediaType, seen_as: ChangeType) -> Bytes {
+        let frames = match media_type {
+            MediaType::Protobuf => &self.protobuf_frames,
+            MediaType::Json | MediaType::Yaml => &self.frames,
+        };
+        frames[seen_as as usize]
             .get_or_init(|| match self.shown(seen_as) {
-                Some(entry) => frame(seen_as, &entry.value, self.revision),
+                Some(entry) => frame(media_type, seen_as, &entry.value, self.revision),
                 None => Bytes::new(),
             })
             .clone()
     }
 
-    /// Bytes that keeping this change holds beyond the cache itself.
+    /// Bytes that this change keeps in memory beyond the cache itself.
     pub(super) fn weight(&self) -> usize {
         let value = |entry: &Option<Arc<Entry>>| entry.as_ref().map_or(0, |e| e.value.len());
         self.key.len() + value(&self.previous) + value(&self.current)
     }
 }
 
-/// `{"type":"…","object":{…}}` and a newline.
-pub fn frame(event_type: ChangeType, value: &Bytes, revision: i64) -> Bytes {
+/// `{"type":"…","object":{…}}` and a newline, or the same in protobuf.
+pub fn frame(media_type: MediaType, event_type: ChangeType, value: &Bytes, revision: i64) -> Bytes {
     let spliced = Spliced::new(value, revision);
+    if media_type == MediaType::Protobuf {
+        let mut object = Vec::new();
+        object_into(&mut object, &spliced);
+        return event(media_type, event_type.as_str(), &object);
+    }
     let mut out = Vec::with_capacity(spliced.len() + 40);
     out.extend_from_slice(b"{\"type\":\"");
     out.extend_from_slice(event_type.as_str().as_bytes());

@@ -1,43 +1,62 @@
-//! One object as the cache holds it.
+//! A cached object.
 
-use api::object::{Light, LightError, Spliced};
-use api::resource::Resource;
+use api::object::{IndexedMetadata, IndexedMetadataError, Spliced, decode};
+use api::resource::{Resource, UnreadableValue};
 use bytes::Bytes;
+use serde_json::Value;
 use store::KeyValue;
 
-/// Shared bytes and the index facts. Immutable; shared by snapshots, changes and answers.
+/// Errors of reading a stored value into the cache.
+#[derive(Debug, thiserror::Error)]
+pub enum EntryError {
+    #[error(transparent)]
+    Value(#[from] UnreadableValue),
+    #[error(transparent)]
+    Metadata(#[from] IndexedMetadataError),
+    #[error("stored object is no valid JSON: {0}")]
+    Json(#[from] serde_json::Error),
+}
+
+/// Stored bytes and indexed metadata. Immutable; shared by snapshots, changes and responses.
 #[derive(Debug)]
 pub struct Entry {
     pub value: Bytes,
     pub mod_revision: i64,
-    pub light: Light,
+    pub indexed: IndexedMetadata,
     /// Values of the row's selectable fields, in the row's order.
     pub fields: Box<[Box<str>]>,
 }
 
 impl Entry {
-    pub fn read(row: &Resource, kv: &KeyValue) -> Result<Self, LightError> {
-        let light = Light::read(&kv.value)?;
+    /// Reads a value that this or another apiserver stored.
+    pub fn read(row: &Resource, kv: &KeyValue) -> Result<Self, EntryError> {
+        let value = row.stored_form(&kv.value)?.into_owned();
+        let indexed = IndexedMetadata::read(&value)?;
         let fields = if row.selectable_fields.is_empty() {
             Box::default()
         } else {
-            let object = serde_json::from_slice(&kv.value)?;
-            let values = row.strategy.selectable_values(&object);
+            let (object, _) = decode(&value)?;
+            let values = row.selectable_values(&object);
             values.into_iter().map(String::into_boxed_str).collect()
         };
-        Ok(Self { value: kv.value.clone(), mod_revision: kv.mod_revision, light, fields })
+        Ok(Self { value, mod_revision: kv.mod_revision, indexed, fields })
     }
 
-    /// Value of a selectable field; `None` for a field that the row does not offer.
+    /// Value of a selectable field; `None` if the row does not have it.
     pub fn field(&self, row: &Resource, name: &str) -> Option<&str> {
         match name {
-            "metadata.name" => Some(&self.light.name),
-            "metadata.namespace" => Some(&self.light.namespace),
+            "metadata.name" => Some(&self.indexed.name),
+            "metadata.namespace" => Some(&self.indexed.namespace),
             _ => {
                 let at = row.selectable_fields.iter().position(|field| field == name)?;
                 self.fields.get(at).map(AsRef::as_ref)
             }
         }
+    }
+
+    /// The object as a tree, without its `managedFields`; `None` if it cannot be parsed.
+    pub fn object(&self) -> Option<Value> {
+        decode(&self.value).ok().map(|(object, _)| object)
     }
 
     pub fn spliced(&self) -> Spliced {

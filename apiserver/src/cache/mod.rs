@@ -1,26 +1,28 @@
-//! What the apiserver reads from: every resource's objects, as the store's own bytes plus a light
-//! index, with a window of recent changes.
+//! Watch cache: the objects of every resource as the store's bytes with indexed metadata, and a
+//! ring buffer of recent changes.
 //!
-//! Ownership: one task (the feed) follows the whole store with a single watch and is the only
-//! writer of every [`ResourceCache`]. Following everything, not one prefix per resource, means that
-//! the feed learns of every revision without asking for progress, so a consistent read is "wait
-//! until the feed has passed the store's revision".
+//! Ownership: one task (the [`Reflector`]) follows the whole store with a single watch and is the
+//! only writer of every [`ResourceCache`]. With one watch on everything instead of one per
+//! resource, it learns of every revision without progress requests, so a consistent read is "wait
+//! until the reflector has passed the store's revision".
 //!
-//! Ordering: a revision's changes are applied to all caches before the feed announces it. Within
-//! one cache the objects and the ring change together under its lock, so a snapshot plus a cursor
-//! neither misses nor repeats an event.
+//! Ordering: a revision's changes are applied to all caches before the reflector announces it.
+//! Within one cache the objects and the ring change together under its lock, so a snapshot with its
+//! cursor neither misses nor repeats an event.
 //!
-//! The rejected alternative is a decoded object per entry, as upstream's watch cache keeps: five to
-//! seven times the memory, and an encoding per read.
+//! Rejected: a decoded object per entry, as in upstream's watch cache. It takes five to seven times
+//! the memory, and an encoding per read.
 
 mod change;
 mod entry;
-mod feed;
+mod reflector;
 mod resource_cache;
 mod ring;
+mod watchers;
 
 pub use change::{Change, ChangeType, frame};
 pub use entry::Entry;
-pub use feed::{Feed, FeedError};
+pub use reflector::{Caches, Reflector, ReflectorError};
 pub use resource_cache::{Objects, ResourceCache, Snapshot};
 pub use ring::{Cursor, Lagged};
+pub use watchers::{Interest, Subscription};

@@ -1,19 +1,23 @@
-//! Objects and recent changes of one resource.
+//! Cached objects and recent changes of one resource.
 
+use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
+use api::object::encode;
 use api::resource::Resource;
 use bytes::Bytes;
 use imbl::OrdMap;
 use store::KeyValue;
-use tokio::sync::watch;
 
-use super::feed::KeyChange;
+use super::entry::EntryError;
+use super::reflector::KeyChange;
 use super::ring::Ring;
-use super::{Change, Cursor, Entry, Lagged};
+use super::watchers::Watchers;
+use super::{Change, Cursor, Entry, Interest, Lagged, Subscription};
 
-/// Key behind the prefix → object. Persistent: a clone is a snapshot and costs one reference.
+/// Objects by their key after the prefix. A persistent map: a clone is a snapshot and costs one
+/// reference.
 pub type Objects = OrdMap<Bytes, Arc<Entry>>;
 
 /// A resource's state at one revision.
@@ -25,7 +29,7 @@ pub struct Snapshot {
 
 struct State {
     objects: Objects,
-    /// Revision of the newest change in here.
+    /// Revision of the newest change.
     revision: i64,
     ring: Ring,
 }
@@ -35,23 +39,35 @@ pub struct ResourceCache {
     /// `/registry/pods/`
     prefix: Bytes,
     state: RwLock<State>,
-    /// Revision of the newest change, to wake watchers.
-    changed: watch::Sender<i64>,
+    /// Keys whose values cannot be read, after the prefix. Each is logged once.
+    unreadable: Mutex<BTreeSet<Bytes>>,
+    watchers: Arc<Watchers>,
 }
 
 impl ResourceCache {
     pub fn new(row: Arc<Resource>) -> Self {
-        let prefix = Bytes::from(format!("{}/", row.storage_prefix));
+        let prefix = Self::prefix_of(&row);
         let state = State { objects: Objects::new(), revision: 0, ring: Ring::starting_at(0) };
-        Self { row, prefix, state: RwLock::new(state), changed: watch::Sender::new(0) }
+        Self {
+            row,
+            prefix,
+            state: RwLock::new(state),
+            unreadable: Mutex::default(),
+            watchers: Arc::default(),
+        }
+    }
+
+    /// Prefix of the resource's keys: `/registry/pods/`.
+    pub fn prefix_of(row: &Resource) -> Bytes {
+        Bytes::from(format!("{}/", row.storage_prefix))
     }
 
     pub fn prefix(&self) -> &Bytes {
         &self.prefix
     }
 
-    // A poisoned lock means that a panic struck between two assignments of plain data; both sides
-    // of every such pair are valid, so readers go on.
+    // A lock is poisoned by a panic between two assignments of plain data; both sides of every such
+    // pair are valid, so readers continue.
     fn read(&self) -> RwLockReadGuard<'_, State> {
         self.state.read().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
@@ -60,7 +76,7 @@ impl ResourceCache {
         self.state.write().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 
-    /// Replaces everything by the objects of `kvs`, read at `revision`. Running watches end.
+    /// Replaces all objects by `kvs`, read at `revision`. Running watches end.
     pub(super) fn reset(&self, kvs: &[KeyValue], revision: i64) {
         let objects = kvs.iter().filter_map(|kv| self.entry(kv)).collect();
         {
@@ -69,59 +85,99 @@ impl ResourceCache {
             state.revision = revision;
             state.ring.reset(revision);
         }
-        self.changed.send_replace(revision);
+        self.watchers.announce_reset();
     }
 
-    /// Applies one revision's changes of this resource: an absent value is a deletion.
+    /// Applies one revision's changes of this resource; a missing value is a deletion. A value that
+    /// cannot be read changes nothing: watchers must not take it for a deletion.
     pub(super) fn apply(&self, revision: i64, changes: &[KeyChange]) {
-        let read: Vec<_> = changes
-            .iter()
-            .map(|(key, kv)| (self.suffix(key), kv.as_ref().and_then(|kv| self.entry(kv))))
-            .collect();
+        let read = changes.iter().filter_map(|(key, kv)| match kv {
+            Some(kv) => self.entry(kv).map(|(key, entry)| (key, Some(entry))),
+            None => {
+                let key = self.suffix(key);
+                self.unreadable_keys().remove(&key);
+                Some((key, None))
+            }
+        });
+        let read: Vec<_> = read.collect();
+        let mut applied = Vec::with_capacity(read.len());
         {
             let mut state = self.write();
-            for (key, entry) in read {
-                let current = entry.map(|(_, entry)| entry);
+            for (key, current) in read {
                 let previous = match &current {
                     Some(entry) => state.objects.insert(key.clone(), entry.clone()),
                     None => state.objects.remove(key.as_ref()),
                 };
                 if current.is_some() || previous.is_some() {
-                    state.ring.push(Arc::new(Change::new(revision, key, current, previous)));
+                    let change = Arc::new(Change::new(revision, key, current, previous));
+                    applied.push((state.ring.push(change.clone()), change));
                 }
             }
             state.revision = revision;
         }
-        self.changed.send_replace(revision);
+        self.watchers.announce(&applied);
     }
 
     fn suffix(&self, key: &Bytes) -> Bytes {
         key.slice(self.prefix.len()..)
     }
 
-    /// Reads a stored value. One that cannot be read is left out and told of: neither a value that
-    /// someone else put there nor a fault in one kind's code may stop the feed, and with it every
-    /// read of every resource.
+    /// Reads a stored value. One that cannot be read is skipped and logged: neither a foreign value
+    /// nor a bug in one kind's code may stop the reflector, and with it the reads of all resources.
     fn entry(&self, kv: &KeyValue) -> Option<(Bytes, Arc<Entry>)> {
-        let read = std::panic::catch_unwind(AssertUnwindSafe(|| Entry::read(&self.row, kv)));
+        let read = std::panic::catch_unwind(AssertUnwindSafe(|| self.read_entry(kv)));
+        let suffix = self.suffix(&kv.key);
         let fault = match read {
-            Ok(Ok(entry)) => return Some((self.suffix(&kv.key), Arc::new(entry))),
+            Ok(Ok(entry)) => {
+                self.unreadable_keys().remove(&suffix);
+                return Some((suffix, Arc::new(entry)));
+            }
             Ok(Err(error)) => error.to_string(),
             Err(_) => "reading it panicked".to_owned(),
         };
-        let key = String::from_utf8_lossy(&kv.key);
-        tracing::error!(%key, fault, "a stored value is not served");
+        if self.unreadable_keys().insert(suffix) {
+            let key = String::from_utf8_lossy(&kv.key);
+            tracing::error!(%key, fault, "a stored value cannot be read, so it is not served");
+        }
         None
     }
 
-    /// The newest state. `at_least` is a revision that the feed has announced: the state is then
-    /// exact for it, because nothing of this resource changed between its newest change and that.
+    fn unreadable_keys(&self) -> std::sync::MutexGuard<'_, BTreeSet<Bytes>> {
+        self.unreadable.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// True if the key, after the prefix, has a value that cannot be read.
+    pub fn is_unreadable(&self, key: &[u8]) -> bool {
+        self.unreadable_keys().contains(key)
+    }
+
+    /// Reads a stored value as the cache has it. Custom objects get the fields and defaults of their
+    /// current schema here, once for all readers.
+    pub fn read_entry(&self, kv: &KeyValue) -> Result<Entry, EntryError> {
+        let Some(custom) = &self.row.custom else { return Entry::read(&self.row, kv) };
+        let object = custom.stored().read_stored(serde_json::from_slice(&kv.value)?);
+        let value = if object.is_object() { encode(&object).into() } else { Bytes::new() };
+        let is_current = value == kv.value;
+        let value = if is_current { kv.value.clone() } else { value };
+        Entry::read(&self.row, &KeyValue { value, ..kv.clone() })
+    }
+
+    /// True if the cached objects are those of this row.
+    pub fn fits(&self, row: &Resource) -> bool {
+        match (&self.row.custom, &row.custom) {
+            (Some(own), Some(custom)) => Arc::ptr_eq(&own.definition, &custom.definition),
+            (own, custom) => own.is_none() && custom.is_none(),
+        }
+    }
+
+    /// The newest state. `at_least` is a revision that the reflector has announced: the state is
+    /// then exact for it, because nothing of this resource changed since its newest change.
     pub fn snapshot(&self, at_least: i64) -> Snapshot {
         let state = self.read();
         Snapshot { objects: state.objects.clone(), revision: state.revision.max(at_least) }
     }
 
-    /// The newest state, and the cursor right behind it.
+    /// The newest state, and the cursor after it.
     pub fn snapshot_and_cursor(&self, at_least: i64) -> (Snapshot, Cursor) {
         let state = self.read();
         let snapshot =
@@ -129,8 +185,8 @@ impl ResourceCache {
         (snapshot, state.ring.end())
     }
 
-    /// The state at exactly `revision`, by taking newer changes back; `None` if the window does not
-    /// reach that far.
+    /// The state at exactly `revision`, by reverting newer changes; `None` if the ring does not
+    /// reach that far back.
     pub fn snapshot_at(&self, revision: i64) -> Option<Snapshot> {
         let state = self.read();
         let mut objects = state.objects.clone();
@@ -143,7 +199,7 @@ impl ResourceCache {
         Some(Snapshot { objects, revision })
     }
 
-    /// One object as the cache has it, by its key behind the prefix.
+    /// One cached object, by its key after the prefix.
     pub fn get(&self, key: &[u8]) -> Option<Arc<Entry>> {
         self.read().objects.get(key).cloned()
     }
@@ -152,20 +208,59 @@ impl ResourceCache {
         self.read().objects.len()
     }
 
-    pub fn cursor_after(&self, revision: i64) -> Result<Cursor, Lagged> {
-        self.read().ring.after(revision)
+    /// The cursor after `revision`, and true if changes follow it already.
+    pub fn cursor_after(&self, revision: i64) -> Result<(Cursor, bool), Lagged> {
+        let state = self.read();
+        let cursor = state.ring.after(revision)?;
+        Ok((cursor, cursor != state.ring.end()))
     }
 
-    pub fn changes(
-        &self,
-        cursor: Cursor,
-        limit: usize,
-    ) -> Result<(Vec<Arc<Change>>, Cursor), Lagged> {
-        self.read().ring.read(cursor, limit)
+    /// The next batch of changes, and the cursor after it.
+    pub fn changes(&self, cursor: Cursor) -> Result<(Vec<Arc<Change>>, Cursor), Lagged> {
+        self.read().ring.read(cursor)
     }
 
-    /// Wakes whenever a change was applied.
-    pub fn subscribe(&self) -> watch::Receiver<i64> {
-        self.changed.subscribe()
+    /// Wakes the subscriber after every change that can concern it. To miss none, subscribe before
+    /// you take a cursor.
+    pub fn subscribe(&self, interest: Interest) -> Subscription {
+        self.watchers.subscribe(interest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::object::encode;
+    use serde_json::json;
+
+    use super::*;
+
+    fn change(value: Option<&str>) -> KeyChange {
+        let key = Bytes::from_static(b"/registry/namespaces/a");
+        let kv = value.map(|value| KeyValue {
+            key: key.clone(),
+            value: value.to_owned().into(),
+            ..KeyValue::default()
+        });
+        (key, kv)
+    }
+
+    #[test]
+    fn a_value_that_cannot_be_read_is_passed_over() {
+        let rows = api::resource::builtin();
+        let row = rows.into_iter().find(|row| row.plural == "namespaces").unwrap();
+        let cache = ResourceCache::new(row);
+        let good =
+            encode(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "a"}}));
+        let good = String::from_utf8(good).unwrap();
+        cache.apply(1, &[change(Some(&good))]);
+        let (cursor, _) = cache.cursor_after(1).unwrap();
+        for foreign in ["no JSON", "{}", "[]", "{\"metadata\":{\"name\":7}}", ""] {
+            cache.apply(2, &[change(Some(foreign))]);
+            assert_eq!((cache.len(), cache.changes(cursor).unwrap().0.len()), (1, 0), "{foreign}");
+        }
+        cache.apply(3, &[change(None)]);
+        let (changes, _) = cache.changes(cursor).unwrap();
+        assert_eq!((cache.len(), changes.len(), changes[0].revision), (0, 1, 3));
+        assert!(changes[0].previous.is_some());
     }
 }

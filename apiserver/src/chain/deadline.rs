@@ -1,13 +1,13 @@
-//! How long a request may take: `?timeout=`, in Go's notation, up to the server's own limit.
+//! Time limit of a request: `?timeout=` in Go's notation, capped by the server's own.
 
 use std::time::Duration;
 
 use api::Status;
 
-/// Time that anything but a watch or a followed log may take, as upstream.
+/// Time limit of all requests but watches and followed logs, as upstream.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Decides. Absent, empty and zero mean the server's limit.
+/// The request's time limit. Absent, empty and zero mean the server's.
 pub fn deadline(asked: Option<&str>) -> Result<Duration, Status> {
     let Some(asked) = asked else { return Ok(REQUEST_TIMEOUT) };
     let asked = parse(asked)

@@ -1,4 +1,4 @@
-//! The chain itself.
+//! Execution of the handler chain.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -7,6 +7,7 @@ use std::time::SystemTime;
 use api::{Identity, Status};
 use axum::body::Body;
 use futures::FutureExt;
+use http::header::ACCEPT;
 use http::{HeaderName, HeaderValue, Method, Request, Response};
 use tokio::time::Instant;
 
@@ -16,8 +17,9 @@ use super::impersonation::acting;
 use super::request_info::{Path, verb};
 use super::{body, warnings};
 use crate::authn::authenticate;
-use crate::listener::ClientCertificateEnd;
+use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
+use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
 use crate::nonresource;
 use crate::registry::Query;
 use crate::rest::{self, Call, status_response};
@@ -25,24 +27,36 @@ use crate::state::State;
 
 const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
-/// Answers any request. Never fails: every fault is a response.
+/// Answers any request. Never fails: every error becomes a response.
 pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body> {
     let begun = Instant::now();
     let path = Path::parse(request.uri().path());
     let query = Query::parse(request.uri().query());
-    let watches = query.flag("watch") || matches!(&path, Path::Resource(path) if path.watch);
+    let watches = matches!(&path, Path::Resource(path) if path.is_watched(&query));
     let verb = verb(request.method(), &path, watches);
     let audit_id = request
         .headers()
         .get(&AUDIT_ID)
         .cloned()
         .or_else(|| HeaderValue::from_str(&state.registry.sources.uid()).ok());
+    let accept = request.headers().get(ACCEPT).cloned();
+    let pretty = wants_pretty(query.get("pretty"), request.headers());
+    let gzip = accepts_gzip(request.headers());
     let labels = labels(&state, verb, &path);
     let answer = AssertUnwindSafe(answer(&state, request, &path, query, verb));
     let mut response = answer.catch_unwind().await.unwrap_or_else(|_| {
         tracing::error!(?path, verb, "a handler panicked");
         status_response(&Status::internal("this request caused apiserver to panic"))
     });
+    let failed = response.status().is_client_error() || response.status().is_server_error();
+    if failed {
+        let accept = accept.as_ref().and_then(|value| value.to_str().ok());
+        response = encode_as(Accept::parse(accept).error_type(), response).await;
+    }
+    if failed || !is_long_running(verb, &path) {
+        response = if pretty { indent(response) } else { response };
+        response = if gzip { compress(response).await } else { response };
+    }
     if let Some(audit_id) = audit_id {
         response.headers_mut().insert(AUDIT_ID, audit_id);
     }
@@ -55,8 +69,13 @@ pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body>
     response
 }
 
-/// What a request is counted under. A path that names nothing served is counted without its names:
-/// they are the client's invention, and each would be a time series of its own.
+/// True for responses without a time limit, which are sent as they come.
+fn is_long_running(verb: &str, path: &Path) -> bool {
+    verb == "watch" || matches!(path, Path::Resource(resource) if resource.subresource == "log")
+}
+
+/// Metric labels of a request. Paths that are not served are counted without their names: those are
+/// chosen by the client, and each would be a time series of its own.
 fn labels(state: &State, verb: &str, path: &Path) -> RequestLabels {
     let mut labels = RequestLabels {
         verb: verb.to_owned(),
@@ -93,12 +112,12 @@ async fn answer(
     query: Query,
     verb: &str,
 ) -> Response<Body> {
-    if let Some(end) = request.extensions().get::<ClientCertificateEnd>() {
+    if let Some(end) = request.extensions().get::<ClientCertificateExpiry>() {
         state.metrics.observe_client_certificate(end.left(SystemTime::now()));
     }
     let uri_path = request.uri().path().to_owned();
     let known = request.extensions().get::<Identity>().cloned();
-    let identity = authenticate(&state.registry, request.headers(), known).await;
+    let identity = authenticate(state, request.headers(), known).await;
     let acting_as =
         identity.and_then(|identity| acting(identity, request.headers(), &*state.authorizer));
     let identity = match acting_as {
@@ -109,15 +128,13 @@ async fn answer(
     if !state.authorizer.allows(&attributes) {
         return status_response(&authz::refusal(&attributes));
     }
-    let long_running = verb == "watch"
-        || matches!(path, Path::Resource(resource) if resource.subresource == "log");
     let deadline = match deadline(query.get("timeout")) {
         Ok(deadline) => deadline,
         Err(status) => return status_response(&status),
     };
-    let mut told = Vec::new();
+    let mut warnings = Vec::new();
     let work = async {
-        let (parts, body) = request.into_parts();
+        let (mut parts, body) = request.into_parts();
         let body = match parts.method {
             Method::GET | Method::HEAD => bytes::Bytes::new(),
             _ => body::read(body).await?,
@@ -133,12 +150,13 @@ async fn answer(
                     headers: parts.headers,
                     body,
                     identity: identity.clone(),
+                    upgrade: parts.extensions.remove(),
                 };
-                rest::serve(&call, &mut told).await
+                rest::serve(&call, &mut warnings).await
             }
         }
     };
-    let outcome = if long_running {
+    let outcome = if is_long_running(verb, path) {
         work.await
     } else {
         match tokio::time::timeout(deadline, work).await {
@@ -147,6 +165,6 @@ async fn answer(
         }
     };
     let mut response = outcome.unwrap_or_else(|status| status_response(&status));
-    warnings::add(response.headers_mut(), &told);
+    warnings::add(response.headers_mut(), &warnings);
     response
 }

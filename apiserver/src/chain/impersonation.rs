@@ -1,9 +1,15 @@
-//! `Impersonate-User` and its companions (`kubectl --as`): the request is carried out as somebody
-//! else, if the one who asks may do that. The headers are never ignored: a request that means to be
-//! less than its certificate must not be more.
+//! Impersonation: `Impersonate-User` and its companions (`kubectl --as`).
+//!
+//! The request is carried out as another user, if the authenticated one may do that. The headers
+//! are never ignored: a request that asks for fewer rights than its certificate has must not run
+//! with more.
 
+use std::collections::BTreeMap;
+
+use api::resource::authentication;
 use api::{Identity, Status};
 use http::HeaderMap;
+use percent_encoding::percent_decode_str;
 
 use super::authz::{Attributes, Authorizer, refusal};
 use super::request_info::{Path, ResourcePath};
@@ -17,9 +23,9 @@ const ANONYMOUS: &str = "system:anonymous";
 const AUTHENTICATED: &str = "system:authenticated";
 const UNAUTHENTICATED: &str = "system:unauthenticated";
 
-/// Who a request acts as: `identity` itself when no header says otherwise. 400 if there is nobody to
-/// act as or a header is not text, 403 if one of the user and groups may not be impersonated. The uid
-/// and the extra fields of a user take no part in any decision here.
+/// The identity that a request acts as: `identity` itself without the headers. 400 if there is no
+/// user or a header is not text, 403 if the user, one of the groups, the uid or an extra field may not
+/// be impersonated.
 pub fn acting(
     identity: Identity,
     headers: &HeaderMap,
@@ -49,8 +55,21 @@ pub fn acting(
         Some((namespace, name)) => resource("serviceaccounts", namespace, name),
         None => resource("users", "", &user),
     };
-    for path in std::iter::once(asked).chain(groups.iter().map(|name| resource("groups", "", name)))
-    {
+    let uid = texts(UID)?.into_iter().next().unwrap_or_default();
+    let mut extra = BTreeMap::new();
+    for name in headers.keys() {
+        if let Some(key) = name.as_str().strip_prefix(EXTRA_PREFIX) {
+            let key = percent_decode_str(key).decode_utf8_lossy().into_owned();
+            extra.insert(key, texts(name.as_str())?);
+        }
+    }
+    let paths = std::iter::once(asked)
+        .chain(groups.iter().map(|name| resource("groups", "", name)))
+        .chain((!uid.is_empty()).then(|| attribute("uids", "", &uid)))
+        .chain(extra.iter().flat_map(|(key, values)| {
+            values.iter().map(move |value| attribute("userextras", key, value))
+        }));
+    for path in paths {
         let path = Path::Resource(path);
         let attributes =
             Attributes { identity: &identity, verb: "impersonate", path: &path, uri_path: "" };
@@ -66,7 +85,7 @@ pub fn acting(
     if !groups.iter().any(|group| group == AUTHENTICATED || group == UNAUTHENTICATED) {
         groups.push(everyone.to_owned());
     }
-    Ok(Identity { user, groups })
+    Ok(Identity { user, uid, groups, extra })
 }
 
 fn resource(plural: &str, namespace: &str, name: &str) -> ResourcePath {
@@ -76,6 +95,15 @@ fn resource(plural: &str, namespace: &str, name: &str) -> ResourcePath {
         namespace: namespace.to_owned(),
         name: name.to_owned(),
         ..ResourcePath::default()
+    }
+}
+
+/// An attribute of a user, which upstream has in another group than users.
+fn attribute(plural: &str, subresource: &str, name: &str) -> ResourcePath {
+    ResourcePath {
+        group: authentication::GROUP.to_owned(),
+        subresource: subresource.to_owned(),
+        ..resource(plural, "", name)
     }
 }
 
@@ -107,8 +135,18 @@ mod tests {
             (&[], admin()),
             (&[(USER, "jane")], Identity::new("jane", &[AUTHENTICATED])),
             (
-                &[(USER, "jane"), (GROUP, "a"), (GROUP, "b"), (UID, "7")],
-                Identity::new("jane", &["a", "b", AUTHENTICATED]),
+                &[
+                    (USER, "jane"),
+                    (GROUP, "a"),
+                    (GROUP, "b"),
+                    (UID, "7"),
+                    ("impersonate-extra-example.com%2fteam", "red"),
+                ],
+                Identity {
+                    uid: "7".to_owned(),
+                    ..Identity::new("jane", &["a", "b", AUTHENTICATED])
+                        .with("example.com/team", "red")
+                },
             ),
             (&[(USER, ANONYMOUS)], Identity::new(ANONYMOUS, &[UNAUTHENTICATED])),
             (

@@ -1,8 +1,10 @@
-//! What a request is about, read from its method and path: the vocabulary of authorization,
-//! routing and metrics.
+//! Request info: resource, name, subresource and verb, parsed from method and path. Used by
+//! authorization, routing and metrics.
 
 use http::Method;
 use percent_encoding::percent_decode_str;
+
+use crate::registry::Query;
 
 /// A path under `/api/v1` or `/apis/{group}/{version}` that names a resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -13,10 +15,17 @@ pub struct ResourcePath {
     pub plural: String,
     pub name: String,
     pub subresource: String,
-    /// The old form of a watch: `/api/v1/watch/pods` for `/api/v1/pods?watch=true`.
+    /// The deprecated form of a watch: `/api/v1/watch/pods` for `/api/v1/pods?watch=true`.
     pub watch: bool,
-    /// Segments behind the subresource (`proxy/some/path`).
+    /// Path segments after the subresource (`proxy/some/path`).
     pub rest: Vec<String>,
+}
+
+impl ResourcePath {
+    /// True if this is a watch. As upstream, `watch=true` means nothing for one object.
+    pub fn is_watched(&self, query: &Query) -> bool {
+        self.watch || self.name.is_empty() && query.flag("watch")
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,8 +35,8 @@ pub enum Path {
 }
 
 impl Path {
-    /// Reads a URI path. Segments are percent-decoded one by one, so an encoded slash stays part of
-    /// its segment.
+    /// Parses a URI path. Segments are percent-decoded one by one, so an encoded slash stays part
+    /// of its segment.
     pub fn parse(path: &str) -> Self {
         let segments: Vec<String> = path
             .split('/')
@@ -45,7 +54,7 @@ impl Path {
             rest => (false, rest),
         };
         let (namespace, rest) = match rest {
-            // `namespaces/x` alone, or one of its own subresources, is the namespace itself.
+            // `namespaces/x` alone, or with one of its own subresources, is the namespace itself.
             [first, _, sub, ..]
                 if first == "namespaces" && sub != "status" && sub != "finalize" =>
             {
@@ -69,7 +78,7 @@ impl Path {
     }
 }
 
-/// The verb that authorization and metrics know, as upstream names them.
+/// The verb for authorization and metrics, with upstream's names.
 pub fn verb(method: &Method, path: &Path, watch: bool) -> &'static str {
     let Path::Resource(resource) = path else {
         return match method.as_str() {

@@ -1,8 +1,8 @@
-//! `Warning` headers.
+//! `Warning` headers of responses.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
-/// Bytes of warnings in one response, as upstream: proxies refuse long headers.
+/// Maximum bytes of warnings in one response, as upstream: proxies refuse long headers.
 const MAX_TOTAL_BYTES: usize = 4096;
 
 /// Adds one `Warning: 299 - "…"` per distinct text.
@@ -23,7 +23,7 @@ pub fn add(headers: &mut HeaderMap, warnings: &[String]) {
     }
 }
 
-/// A quoted-string: backslash and quote escaped, control characters left out.
+/// A quoted-string: backslash and quote escaped, control characters omitted.
 fn quoted(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('"');
@@ -46,8 +46,9 @@ mod tests {
         let mut headers = HeaderMap::new();
         let warning = "unknown field \"spec.x\"".to_owned();
         add(&mut headers, &[warning.clone(), warning, "a\nb".to_owned()]);
-        let told: Vec<_> = headers.get_all("warning").iter().map(|v| v.to_str().unwrap()).collect();
-        assert_eq!(told, ["299 - \"unknown field \\\"spec.x\\\"\"", "299 - \"ab\""]);
+        let warnings: Vec<_> =
+            headers.get_all("warning").iter().map(|v| v.to_str().unwrap()).collect();
+        assert_eq!(warnings, ["299 - \"unknown field \\\"spec.x\\\"\"", "299 - \"ab\""]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The aggregated document: everything below `/api` or `/apis` at once (`apidiscovery.k8s.io`).
+//! Aggregated discovery: all groups of `/api` or `/apis` in one document (`apidiscovery.k8s.io`).
 
 use api::resource::{Resource, Subresource};
 use serde_json::{Map, Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use super::Versions;
 use super::legacy::verb_names;
 
-/// The list of groups. `groups` are name, then versions in order of preference, each with its
+/// The list of groups. `groups` are names with their versions in order of preference, each with its
 /// resources; the core group's name is empty.
 pub(super) fn group_discovery_list(version: &str, groups: &[(&str, Versions<'_>)]) -> Value {
     let items: Vec<Value> = groups
@@ -16,7 +16,6 @@ pub(super) fn group_discovery_list(version: &str, groups: &[(&str, Versions<'_>)
             if !name.is_empty() {
                 metadata.insert("name".into(), (*name).into());
             }
-            metadata.insert("creationTimestamp".into(), Value::Null);
             let versions: Vec<Value> = versions
                 .iter()
                 .map(|(version, resources)| version_discovery(version, resources))

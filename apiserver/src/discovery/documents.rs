@@ -1,8 +1,8 @@
-//! The discovery documents of one set of resources, and which of them a request gets.
+//! Prebuilt discovery documents, and their selection by path and Accept header.
 //!
-//! They are built once for a set of resources and served as shared bytes with an ETag; when the
-//! set changes (a custom resource comes or goes), the owner builds a new `Documents` and swaps
-//! it in.
+//! They are built once for a set of resources and served as shared bytes with an ETag. When the set
+//! changes (a custom resource is added or removed), the owner builds a new `Documents` and replaces
+//! the old one.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,50 +12,42 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use super::{Versions, aggregated, legacy};
+use crate::negotiation::{Accept, MediaType};
 
-const JSON: &str = "application/json";
-const AGGREGATED_V2: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
-const AGGREGATED_V2BETA1: &str =
-    "application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList";
+/// Parameters of the aggregated documents' media types.
+const AGGREGATED_V2: &str = ";g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+const AGGREGATED_V2BETA1: &str = ";g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList";
 
-/// One answer, ready to send.
+/// One document as bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Document {
     pub body: Bytes,
-    /// With its quotes, as the header carries it.
-    pub etag: String,
-    pub content_type: &'static str,
+    /// For the ETag.
+    pub hash: String,
+    /// What follows the name in the media type: `;g=…;v=…;as=…`.
+    pub parameters: &'static str,
 }
 
 impl Document {
-    fn new(content_type: &'static str, value: &Value) -> Self {
+    fn new(parameters: &'static str, value: &Value) -> Self {
         let mut body = value.to_string();
         body.push('\n');
-        let etag = format!("\"{:016X}\"", fnv1a(body.as_bytes()));
-        Self { body: body.into(), etag, content_type }
-    }
-
-    /// Whether the client's `If-None-Match` names this very document (then: 304).
-    pub fn is_known(&self, if_none_match: Option<&str>) -> bool {
-        if_none_match.is_some_and(|known| {
-            known
-                .split(',')
-                .map(str::trim)
-                .any(|tag| tag == "*" || tag.strip_prefix("W/").unwrap_or(tag) == self.etag)
-        })
+        let hash = format!("{:016X}", fnv1a(body.as_bytes()));
+        Self { body: body.into(), hash, parameters }
     }
 }
 
-/// The answer to a request for a path.
+/// Result of a look-up by path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found<'a> {
-    Document(&'a Document),
-    /// The path is there, in no form that the client accepts.
+    /// The document in JSON, and the media type to send it in.
+    Document(&'a Document, MediaType),
+    /// The path exists, but in none of the accepted media types.
     NotAcceptable,
     NoSuchPath,
 }
 
-/// The forms of one path; only `/api` and `/apis` have the aggregated ones.
+/// The media types of one path; only `/api` and `/apis` have the aggregated ones.
 #[derive(Clone, Debug)]
 struct Forms {
     legacy: Document,
@@ -69,7 +61,7 @@ pub struct Documents {
 }
 
 impl Documents {
-    /// `server_address` (`host:port`) is what `/api` tells clients to use.
+    /// `server_address` (`host:port`) is the address that `/api` returns to clients.
     pub fn new(resources: &[Arc<Resource>], server_address: &str) -> Self {
         let groups = group(resources);
         let mut paths = HashMap::new();
@@ -98,18 +90,18 @@ impl Documents {
         Self { paths }
     }
 
-    /// What a GET of `path` with this Accept header gets. A slash at the end makes no difference.
+    /// The document for a GET of `path` with this Accept header. A trailing slash is ignored.
     pub fn find(&self, path: &str, accept: Option<&str>) -> Found<'_> {
         let Some(forms) = self.paths.get(path.trim_end_matches('/')) else {
             return Found::NoSuchPath;
         };
-        match forms.negotiate(accept.unwrap_or("*/*")) {
-            Some(document) => Found::Document(document),
+        match forms.negotiate(&Accept::parse(accept)) {
+            Some((document, media_type)) => Found::Document(document, media_type),
             None => Found::NotAcceptable,
         }
     }
 
-    /// Every path there is, for the index at `/`.
+    /// All discovery paths, for the index at `/`.
     pub fn paths(&self) -> Vec<&str> {
         let mut paths: Vec<&str> = self.paths.keys().map(String::as_str).collect();
         paths.sort_unstable();
@@ -143,50 +135,37 @@ fn summary(name: &str, versions: &Versions<'_>) -> serde_json::Map<String, Value
 
 impl Forms {
     fn single(legacy: &Value) -> Self {
-        Self { legacy: Document::new(JSON, legacy), v2: None, v2beta1: None }
+        Self { legacy: Document::new("", legacy), v2: None, v2beta1: None }
     }
 
     fn list(legacy: &Value, groups: &[(&str, Versions<'_>)]) -> Self {
         let aggregated = |version| aggregated::group_discovery_list(version, groups);
         Self {
-            legacy: Document::new(JSON, legacy),
+            legacy: Document::new("", legacy),
             v2: Some(Document::new(AGGREGATED_V2, &aggregated("v2"))),
             v2beta1: Some(Document::new(AGGREGATED_V2BETA1, &aggregated("v2beta1"))),
         }
     }
 
-    /// The first form in the client's list that there is. Clients write their wishes in order, so
-    /// weights are not looked at beyond zero.
-    fn negotiate(&self, accept: &str) -> Option<&Document> {
-        accept.split(',').find_map(|range| self.form(range))
-    }
-
-    fn form(&self, range: &str) -> Option<&Document> {
-        let mut parts = range.split(';').map(str::trim);
-        let media = parts.next()?;
-        if !matches!(media, "application/json" | "application/*" | "*/*" | "") {
-            return None;
-        }
-        let (mut group, mut version, mut kind) = ("", "", "");
-        for part in parts {
-            match part.split_once('=') {
-                Some(("g", value)) => group = value,
-                Some(("v", value)) => version = value,
-                Some(("as", value)) => kind = value,
-                Some(("q", "0" | "0.0")) => return None,
-                _ => {}
-            }
-        }
-        match (group, kind, version) {
-            ("", "", "") => Some(&self.legacy),
-            ("apidiscovery.k8s.io", "APIGroupDiscoveryList", "v2") => self.v2.as_ref(),
-            ("apidiscovery.k8s.io", "APIGroupDiscoveryList", "v2beta1") => self.v2beta1.as_ref(),
-            _ => None,
-        }
+    /// The document in the first accepted media type.
+    fn negotiate(&self, accept: &Accept<'_>) -> Option<(&Document, MediaType)> {
+        accept.select(|range, media_type| {
+            let parameter = |name| range.parameter(name).unwrap_or_default();
+            let form = (parameter("g"), parameter("as"), parameter("v"));
+            let document = match form {
+                ("", "", "") => Some(&self.legacy),
+                ("apidiscovery.k8s.io", "APIGroupDiscoveryList", "v2") => self.v2.as_ref(),
+                ("apidiscovery.k8s.io", "APIGroupDiscoveryList", "v2beta1") => {
+                    self.v2beta1.as_ref()
+                }
+                _ => None,
+            };
+            Some((document?, media_type))
+        })
     }
 }
 
-/// FNV-1a, 64 bits: an ETag tells documents of one server apart, nothing more.
+/// FNV-1a, 64 bits: an ETag only has to distinguish documents of one server.
 fn fnv1a(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)
@@ -205,7 +184,7 @@ mod tests {
 
     fn get(path: &str, accept: Option<&str>) -> Value {
         match documents().find(path, accept) {
-            Found::Document(document) => {
+            Found::Document(document, _) => {
                 serde_json::from_slice(&document.body).expect("documents are JSON")
             }
             other => panic!("{path}: {other:?}"),
@@ -226,7 +205,7 @@ mod tests {
         );
         let groups = get("/apis/", None);
         assert_eq!(
-            groups["groups"][0],
+            groups["groups"][1],
             json!({"name": "apps", "versions": [{"groupVersion": "apps/v1", "version": "v1"}],
                    "preferredVersion": {"groupVersion": "apps/v1", "version": "v1"}})
         );
@@ -251,24 +230,27 @@ mod tests {
         assert_eq!(apps["apiVersion"], "v1");
         assert_eq!(entry(&apps, "deployments/scale")["group"], "autoscaling");
         assert_eq!(entry(&apps, "deployments/status")["kind"], "Deployment");
-        assert_eq!(documents().find("/apis/batch/v1", None), Found::NoSuchPath);
+        assert_eq!(documents().find("/apis/batch/v2", None), Found::NoSuchPath);
     }
 
     #[test]
     fn aggregated_lists() {
-        let kubectl = format!("{AGGREGATED_V2},{AGGREGATED_V2BETA1},application/json");
+        let name = "application/json";
+        let kubectl = format!("{name}{AGGREGATED_V2},{name}{AGGREGATED_V2BETA1},{name}");
         let core = get("/api", Some(&kubectl));
         assert_eq!(core["apiVersion"], "apidiscovery.k8s.io/v2");
-        assert_eq!(core["items"][0]["metadata"], json!({"creationTimestamp": null}));
+        assert_eq!(core["items"][0]["metadata"], json!({}));
         let version = &core["items"][0]["versions"][0];
         assert_eq!((&version["version"], &version["freshness"]), (&json!("v1"), &json!("Current")));
-        let named = get("/apis", Some(AGGREGATED_V2BETA1));
+        let named = get("/apis", Some(&format!("{name}{AGGREGATED_V2BETA1}")));
         assert_eq!(named["apiVersion"], "apidiscovery.k8s.io/v2beta1");
-        let apps = &named["items"][0];
+        let apps = &named["items"][1];
         assert_eq!(apps["metadata"]["name"], "apps");
+        let resources = apps["versions"][0]["resources"].as_array().expect("a list");
+        let deployments = resources.iter().find(|resource| resource["resource"] == "deployments");
         assert_eq!(
-            apps["versions"][0]["resources"][0],
-            json!({
+            deployments.expect("apps has deployments"),
+            &json!({
                 "resource": "deployments", "singularResource": "deployment",
                 "scope": "Namespaced",
                 "responseKind": {"group": "apps", "version": "v1", "kind": "Deployment"},
@@ -285,36 +267,60 @@ mod tests {
 
     #[test]
     fn negotiation() {
+        const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
         let documents = documents();
-        let kind = |path: &str, accept: &str| match documents.find(path, Some(accept)) {
-            Found::Document(document) => document.content_type,
-            Found::NotAcceptable => "406",
-            Found::NoSuchPath => "404",
+        let found = |path: &str, accept: &str| match documents.find(path, Some(accept)) {
+            Found::Document(document, media_type) => {
+                format!("{}{}", media_type.name(), document.parameters)
+            }
+            Found::NotAcceptable => "406".to_owned(),
+            Found::NoSuchPath => "404".to_owned(),
         };
-        assert_eq!(kind("/apis", AGGREGATED_V2), AGGREGATED_V2);
-        assert_eq!(kind("/apis/apps/v1", AGGREGATED_V2), "406");
-        assert_eq!(kind("/apis", "application/vnd.kubernetes.protobuf, */*"), JSON);
-        assert_eq!(kind("/apis", "application/vnd.kubernetes.protobuf"), "406");
-        assert_eq!(
-            kind(
-                "/apis",
-                "application/json;as=APIGroupDiscoveryList;v=v9;g=apidiscovery.k8s.io, application/json"
+        let aggregated = |media_type: &str| format!("{media_type}{AGGREGATED_V2}");
+        for media_type in ["application/json", "application/yaml", PROTOBUF] {
+            assert_eq!(found("/apis", media_type), media_type);
+            assert_eq!(found("/apis", &aggregated(media_type)), aggregated(media_type));
+            assert_eq!(found("/apis/apps/v1", &aggregated(media_type)), "406");
+        }
+        let rows = [
+            ("*/*", "application/json"),
+            ("application/json;q=0.5, application/yaml;q=0.7", "application/yaml"),
+            (
+                "application/json;as=APIGroupDiscoveryList;v=v9;g=apidiscovery.k8s.io, application/json",
+                "application/json",
             ),
-            JSON
-        );
+            ("text/html", "406"),
+        ];
+        for (accept, expected) in rows {
+            assert_eq!(found("/apis", accept), expected, "{accept}");
+        }
     }
 
     #[test]
-    fn etags_follow_the_content() {
+    fn every_document_has_a_protobuf_form() {
+        let documents = documents();
+        for path in documents.paths() {
+            let forms = &documents.paths[path];
+            for document in [Some(&forms.legacy), forms.v2.as_ref(), forms.v2beta1.as_ref()] {
+                let Some(document) = document else { continue };
+                let protobuf = api::protobuf::encode(&document.body).expect(path);
+                let decoded =
+                    api::protobuf::decode(&protobuf).map(|decoded| decoded["kind"].clone());
+                let json: Value = serde_json::from_slice(&document.body).expect("JSON");
+                assert_eq!(decoded.ok().as_ref(), Some(&json["kind"]), "{path}");
+            }
+        }
+    }
+
+    #[test]
+    fn hashes_follow_the_content() {
         let (one, same) = (documents(), documents());
         let other = Documents::new(&api::resource::builtin()[..3], "10.0.0.1:6443");
         let tag = |documents: &Documents| match documents.find("/api/v1", None) {
-            Found::Document(document) => document.clone(),
+            Found::Document(document, _) => document.clone(),
             other => panic!("{other:?}"),
         };
         assert_eq!(tag(&one), tag(&same));
-        assert_ne!(tag(&one).etag, tag(&other).etag);
-        assert!(tag(&one).is_known(Some(&format!("\"x\", W/{}", tag(&one).etag))));
-        assert!(!tag(&one).is_known(Some("\"x\"")) && !tag(&one).is_known(None));
+        assert_ne!(tag(&one).hash, tag(&other).hash);
     }
 }

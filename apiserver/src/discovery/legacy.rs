@@ -1,7 +1,11 @@
-//! The documents of one group version each: `/api/v1`, `/apis/{group}/{version}`, and the lists
-//! that lead to them.
+//! Discovery documents per group version: `/api/v1`, `/apis/{group}/{version}`, and the lists of
+//! groups.
 
+use api::custom_resource::CustomKind;
 use api::resource::{Resource, Subresource, Verb};
+use aws_lc_rs::digest::{SHA256, digest};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use serde_json::{Map, Value, json};
 
 pub(super) fn verb_name(verb: Verb) -> &'static str {
@@ -31,7 +35,7 @@ pub(super) fn api_versions(versions: &[&str], server_address: &str) -> Value {
     })
 }
 
-/// A group with the versions it is served in; the first is preferred.
+/// A group with its served versions; the first is preferred.
 pub(super) fn group(name: &str, versions: &[&str]) -> Map<String, Value> {
     let version =
         |version: &&str| json!({"groupVersion": format!("{name}/{version}"), "version": version});
@@ -62,7 +66,10 @@ pub(super) fn resource_list(group_version: &str, resources: &[&Resource]) -> Val
         for subresource in &resource.subresources {
             let name = format!("{}/{}", resource.plural, subresource.name);
             let entry = subresource_entry(resource, subresource, &name);
-            entries.push((name, entry));
+            // Subresources of custom resources stay in their order, as upstream.
+            let position =
+                if resource.custom.is_some() { resource.plural.to_string() } else { name };
+            entries.push((position, entry));
         }
     }
     entries.sort_by(|(a, _), (b, _)| a.cmp(b));
@@ -89,7 +96,19 @@ fn resource_entry(resource: &Resource) -> Value {
     if !resource.categories.is_empty() {
         entry["categories"] = json!(resource.categories);
     }
+    if let Some(custom) = &resource.custom {
+        entry["storageVersionHash"] = storage_version_hash(custom).into();
+    }
     entry
+}
+
+/// Changes with the version in which objects are stored.
+fn storage_version_hash(custom: &CustomKind) -> String {
+    let definition = &custom.definition;
+    let version = &definition.versions[definition.storage()].name;
+    let stored = format!("{}/{version}/{}", definition.group, definition.names.kind);
+    let hash = digest(&SHA256, stored.as_bytes());
+    BASE64_STANDARD.encode(&hash.as_ref()[..8])
 }
 
 fn subresource_entry(resource: &Resource, subresource: &Subresource, name: &str) -> Value {
@@ -102,7 +121,7 @@ fn subresource_entry(resource: &Resource, subresource: &Subresource, name: &str)
     });
     if let Some((group, version, kind)) = &subresource.response_kind {
         entry["kind"] = json!(kind);
-        // Group and version stand there when they are not those of the list.
+        // Group and version are only present if they differ from those of the list.
         if *group != resource.group || *version != resource.version {
             entry["group"] = json!(group);
             entry["version"] = json!(version);

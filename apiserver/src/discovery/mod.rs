@@ -1,4 +1,4 @@
-//! Discovery: what the server serves, prebuilt as bytes.
+//! Discovery documents: groups, versions and resources that the server has.
 
 mod aggregated;
 mod documents;

@@ -1,4 +1,4 @@
-//! The checks and how their outcome reads.
+//! Health checks and their text reports.
 
 use std::time::Duration;
 
@@ -9,16 +9,16 @@ use http::{HeaderValue, Response};
 use crate::registry::Query;
 use crate::state::State;
 
-/// How long the store may take to answer a health check, as upstream.
-const STORE_PATIENCE: Duration = Duration::from_secs(2);
+/// Time limit of the store's health check, as upstream.
+const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// One named check; the error is what a person should read.
+/// Result of one check; the error is a text for people.
 struct Outcome {
     name: &'static str,
     result: Result<(), String>,
 }
 
-/// Answers a health path; `None` if there is no such check.
+/// Serves a health path; `None` if there is no such check.
 pub async fn serve(state: &State, path: &str, query: &Query) -> Option<Response<Body>> {
     let mut segments = path.trim_matches('/').splitn(2, '/');
     let endpoint = segments.next()?;
@@ -57,7 +57,7 @@ async fn outcomes(state: &State, endpoint: &str) -> Vec<Outcome> {
 }
 
 async fn store(state: &State) -> Result<(), String> {
-    match tokio::time::timeout(STORE_PATIENCE, state.registry.storage.revision()).await {
+    match tokio::time::timeout(STORE_TIMEOUT, state.registry.storage.revision()).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(status)) => Err(status.message),
         Err(_) => Err("the store did not answer in time".to_owned()),
@@ -65,7 +65,7 @@ async fn store(state: &State) -> Result<(), String> {
 }
 
 fn caches(state: &State) -> Result<(), String> {
-    if state.registry.feed.revision() > 0 {
+    if state.registry.reflector.revision() > 0 {
         Ok(())
     } else {
         Err("the caches are not filled yet".to_owned())

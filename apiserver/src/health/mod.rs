@@ -1,4 +1,4 @@
-//! `/healthz`, `/livez` and `/readyz`, whole and check by check.
+//! Health endpoints: `/healthz`, `/livez` and `/readyz`, and each check below them.
 
 mod checks;
 

@@ -1,15 +1,19 @@
-//! From a verified client certificate to an identity.
+//! Identity and expiry of a verified client certificate.
 
 use std::time::{Duration, SystemTime};
 
 use api::Identity;
+use api::identity::CREDENTIAL_ID;
+use aws_lc_rs::digest::{SHA256, digest};
 use rustls::pki_types::CertificateDer;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-/// The subject's CN is the user, each O a group, as upstream. Of several CNs the last counts, as in
-/// Go and for whoever approves and signs requests: else one could be approved as one user and be
-/// taken for another. `None` for a certificate without a CN, which then is no one.
+/// The subject's CN is the user, each O a group, as upstream. With several CNs the last one counts,
+/// as in Go and in the approval and signing of requests; otherwise a certificate could be approved
+/// for one user and accepted as another. `None` for a certificate without a CN, whose requests are
+/// anonymous.
 pub fn identity_of(certificate: &CertificateDer<'_>) -> Option<Identity> {
+    let fingerprint = digest(&SHA256, certificate);
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     let subject = certificate.subject();
     let user = subject.iter_common_name().last()?.as_str().ok()?;
@@ -22,46 +26,46 @@ pub fn identity_of(certificate: &CertificateDer<'_>) -> Option<Identity> {
         .map(str::to_owned)
         .collect();
     groups.push("system:authenticated".to_owned());
-    Some(Identity { user: user.to_owned(), groups })
+    let identity = Identity { user: user.to_owned(), groups, ..Identity::default() };
+    let fingerprint: String =
+        fingerprint.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    Some(identity.with(CREDENTIAL_ID, format!("X509SHA256={fingerprint}")))
 }
 
-/// When the certificate ends that a client came with. In the extensions of its requests.
+/// Expiry of the client's certificate, in the extensions of its requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ClientCertificateEnd(SystemTime);
+pub struct ClientCertificateExpiry(SystemTime);
 
-impl ClientCertificateEnd {
+impl ClientCertificateExpiry {
     pub fn has_passed(self, now: SystemTime) -> bool {
         now > self.0
     }
 
-    /// Zero once it has passed.
+    /// Remaining time; zero after the expiry.
     pub fn left(self, now: SystemTime) -> Duration {
         self.0.duration_since(now).unwrap_or_default()
     }
 }
 
-/// `None` for what cannot be read, which then is no one either.
-pub fn end_of(certificate: &CertificateDer<'_>) -> Option<ClientCertificateEnd> {
+/// `None` if the certificate cannot be parsed; it then has no identity either.
+pub fn expiry_of(certificate: &CertificateDer<'_>) -> Option<ClientCertificateExpiry> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     let seconds = u64::try_from(certificate.validity().not_after.timestamp()).ok()?;
-    Some(ClientCertificateEnd(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds)))
+    Some(ClientCertificateExpiry(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds)))
 }
 
 #[cfg(test)]
 mod tests {
+    use certs::x509::{KeyAlgorithm, PrivateKey, Subject, Template, self_sign};
+
     use super::*;
 
     fn certificate(name: Option<&str>, organizations: &[&str]) -> CertificateDer<'static> {
-        let mut parameters = rcgen::CertificateParams::default();
-        parameters.distinguished_name = rcgen::DistinguishedName::new();
-        if let Some(name) = name {
-            parameters.distinguished_name.push(rcgen::DnType::CommonName, name);
-        }
-        for organization in organizations {
-            parameters.distinguished_name.push(rcgen::DnType::OrganizationName, *organization);
-        }
-        let key = rcgen::KeyPair::generate().unwrap();
-        parameters.self_signed(&key).unwrap().der().clone()
+        let key = PrivateKey::generate(KeyAlgorithm::default()).unwrap();
+        let subject = Subject::new(name.unwrap_or_default(), organizations);
+        let now = time::OffsetDateTime::now_utc();
+        let template = Template::new(subject, now, now + time::Duration::DAY);
+        self_sign(&template, &key).unwrap().der().to_vec().into()
     }
 
     #[test]
@@ -69,6 +73,8 @@ mod tests {
         let identity = identity_of(&certificate(Some("admin"), &["system:masters"])).unwrap();
         assert_eq!(identity.user, "admin");
         assert_eq!(identity.groups, ["system:masters", "system:authenticated"]);
+        let id = &identity.extra[CREDENTIAL_ID][0];
+        assert!(id.starts_with("X509SHA256=") && id.len() == 11 + 64, "{id}");
         assert_eq!(identity_of(&certificate(None, &["system:masters"])), None);
     }
 }

@@ -1,7 +1,9 @@
-//! The TLS listener.
+//! Listeners: over TLS, and in the clear on loopback.
 
-mod accept;
 mod identity;
+mod insecure;
+mod serve;
 
-pub use accept::serve;
-pub use identity::ClientCertificateEnd;
+pub use identity::ClientCertificateExpiry;
+pub use insecure::serve_insecure;
+pub use serve::serve;

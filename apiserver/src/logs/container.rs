@@ -1,10 +1,10 @@
-//! Which container's log is meant.
+//! Selection of the container whose log is requested.
 
 use api::Status;
 use api::resource::fields::{items, text};
 use serde_json::Value;
 
-/// Chooses as upstream: the named one if the pod has it, else the only one.
+/// As upstream: the named container if the pod has it, else the only one.
 pub fn choose(pod: &Value, asked: Option<&str>) -> Result<String, Status> {
     let pod_name = text(pod, "metadata.name");
     let names = |path: &str| -> Vec<&str> {

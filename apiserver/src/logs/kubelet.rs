@@ -1,4 +1,4 @@
-//! Requests to kubelets.
+//! HTTP client for kubelets.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-/// Time until a kubelet has accepted the connection and answered the head of the response.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Time limit for the connection and the head of the response.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// One connection per request: log streams last long, and there is nothing to pool.
+/// Opens one connection per request: log streams last long, so there is nothing to pool.
 #[derive(Clone, Default)]
 pub struct KubeletClient {
     tls: Option<LiveClient>,
@@ -40,7 +40,7 @@ impl KubeletClient {
             ));
         };
         let work = send(tls.current(), host, port, path_and_query);
-        match tokio::time::timeout(PATIENCE, work).await {
+        match tokio::time::timeout(TIMEOUT, work).await {
             Ok(Ok(response)) => Ok(response),
             Ok(Err(error)) => Err(Status::internal(format!(
                 "Get \"https://{host}:{port}{path_and_query}\": {error}"

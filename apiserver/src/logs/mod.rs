@@ -1,4 +1,4 @@
-//! `pods/log`: the kubelet of the pod's node has the logs; the apiserver passes them through.
+//! `pods/log`: passes the logs of a pod through from its node's kubelet.
 
 mod container;
 mod kubelet;

@@ -1,12 +1,13 @@
-//! The handler of `pods/log`.
+//! Handler of `pods/log`.
 
 use api::Status;
 use api::resource::fields::{items, number, text};
 use api::status::Reason;
 use axum::body::Body;
 use futures::StreamExt;
+use futures::future::ready;
 use http::header::CONTENT_TYPE;
-use http::{HeaderValue, Response};
+use http::{HeaderValue, Response, StatusCode};
 use http_body_util::{BodyExt, BodyStream, Limited};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
@@ -14,14 +15,15 @@ use serde_json::Value;
 use super::container::choose;
 use crate::registry::{Kind, Query, parse};
 use crate::rest::Call;
+use crate::websocket;
 
-/// Port of a kubelet whose node does not tell it.
+/// Port of kubelets whose Node has none in its status.
 const DEFAULT_KUBELET_PORT: u16 = 10250;
 
-/// How much of a kubelet's error text is passed on, as upstream.
+/// Maximum length of a kubelet's error text that is passed on, as upstream.
 const MAX_ERROR_BYTES: usize = 10_000;
 
-/// Options that the kubelet understands, passed on as they are.
+/// Options that are passed to the kubelet unchanged.
 const PASSED_ON: [&str; 8] = [
     "follow",
     "previous",
@@ -41,12 +43,15 @@ pub async fn serve(call: &Call, pods: &Kind) -> Result<Response<Body>, Status> {
         .get(&pods.key(namespace, name))
         .await?
         .ok_or_else(|| Status::not_found(pods.target(name)))?;
-    let pod = parse((&*pods.row).into(), &kv.value)?;
+    let pod = parse(&pods.row, &kv.value)?;
     check_options(&call.query)?;
     let container = choose(&pod, call.query.get("container"))?;
     let node = text(&pod, "spec.nodeName");
     if node.is_empty() {
-        return Ok(plain(Body::empty())); // As upstream: nothing ran anywhere yet.
+        // As upstream: nothing ran anywhere yet.
+        let mut response = Response::new(Body::empty());
+        *response.status_mut() = StatusCode::NO_CONTENT;
+        return Ok(response);
     }
     let (host, port) = address(call, node).await?;
     let path = log_path(namespace, name, &container, &call.query);
@@ -62,13 +67,16 @@ pub async fn serve(call: &Call, pods: &Kind) -> Result<Response<Body>, Status> {
             Err(error) => Some(Err(error)),
         }
     });
-    Ok(plain(Body::from_stream(stream.take_until(stopping.cancelled_owned()))))
-}
-
-fn plain(body: Body) -> Response<Body> {
-    let mut response = Response::new(body);
+    let stream = stream.take_until(stopping.cancelled_owned());
+    if websocket::is_asked(&call.headers) {
+        // A kubelet that breaks off ends the log, as upstream.
+        let parts =
+            stream.take_while(|part| ready(part.is_ok())).filter_map(|part| ready(part.ok()));
+        return websocket::answer_bytes(call, parts);
+    }
+    let mut response = Response::new(Body::from_stream(stream));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
-    response
+    Ok(response)
 }
 
 fn check_options(query: &Query) -> Result<(), Status> {
@@ -96,7 +104,7 @@ fn check_options(query: &Query) -> Result<(), Status> {
     Ok(())
 }
 
-/// Where the node's kubelet listens, from the node's status.
+/// Host and port of the node's kubelet, from the Node's status.
 async fn address(call: &Call, node: &str) -> Result<(String, u16), Status> {
     let registry = &call.state.registry;
     let nodes = registry.kind("", "v1", "nodes").ok_or_else(Status::no_such_resource)?;
@@ -105,7 +113,7 @@ async fn address(call: &Call, node: &str) -> Result<(String, u16), Status> {
         .get(&nodes.key("", node))
         .await?
         .ok_or_else(|| Status::not_found(nodes.target(node)))?;
-    let object = parse((&*nodes.row).into(), &kv.value)?;
+    let object = parse(&nodes.row, &kv.value)?;
     kubelet_address(&object).ok_or_else(|| {
         Status::internal(format!(
             "no preferred addresses found; known addresses of node {node}: []"
@@ -140,7 +148,7 @@ fn log_path(namespace: &str, pod: &str, container: &str, query: &Query) -> Strin
     path
 }
 
-/// A kubelet's refusal as the API words it: its text, with a reason by its code.
+/// A kubelet's error as a Status: its text, with a reason by its code.
 async fn kubelet_refusal(code: u16, body: hyper::body::Incoming) -> Status {
     let text = match Limited::new(body, MAX_ERROR_BYTES).collect().await {
         Ok(collected) => String::from_utf8_lossy(&collected.to_bytes()).trim().to_owned(),

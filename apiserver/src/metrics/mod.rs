@@ -1,8 +1,8 @@
-//! `/metrics`: upstream's names for what an operator looks at first.
+//! `/metrics`, with upstream's metric names.
 
-mod classic;
 mod process;
+mod prometheus_text;
 mod requests;
 
-pub use classic::CONTENT_TYPE as METRICS_CONTENT_TYPE;
+pub use prometheus_text::CONTENT_TYPE as METRICS_CONTENT_TYPE;
 pub use requests::{Metrics, RequestLabels};

@@ -1,4 +1,4 @@
-//! What the kernel says of this process. Zeroes where there is no `/proc`.
+//! CPU, memory and file descriptors of this process, from `/proc`. Zeroes where there is none.
 
 /// Linux reports times in hundredths of a second on every architecture that we build for.
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -28,7 +28,7 @@ pub fn usage() -> Usage {
     usage
 }
 
-/// Unix time at which the process began.
+/// Start time of the process in Unix seconds.
 pub fn start_time() -> Option<f64> {
     let ticks: f64 = stat()?.get(19)?.parse().ok()?;
     let boot: f64 = std::fs::read_to_string("/proc/stat")
@@ -40,7 +40,7 @@ pub fn start_time() -> Option<f64> {
     Some(boot + ticks / TICKS_PER_SECOND)
 }
 
-/// Fields of `/proc/self/stat` behind the command's name, which may hold blanks.
+/// Fields of `/proc/self/stat` after the command's name, which may contain blanks.
 fn stat() -> Option<Vec<String>> {
     let text = std::fs::read_to_string("/proc/self/stat").ok()?;
     let (_, rest) = text.rsplit_once(')')?;

@@ -1,4 +1,4 @@
-//! Requests by verb, resource and outcome.
+//! Metrics of requests, certificates and stored objects.
 
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, SystemTime};
@@ -11,8 +11,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry as Metricset;
 
-use super::classic::classic;
 use super::process;
+use super::prometheus_text::from_open_metrics;
 use crate::config::CertificateEnds;
 use crate::registry::Registry;
 
@@ -22,7 +22,7 @@ const BUCKETS: [f64; 24] = [
     10.0, 15.0, 20.0, 30.0, 45.0, 60.0, 120.0,
 ];
 
-/// Upstream's buckets for what is left of a client's certificate, in seconds: up to a year.
+/// Upstream's buckets for the remaining lifetime of client certificates, in seconds: up to a year.
 const CERTIFICATE_BUCKETS: [f64; 15] = [
     0.0,
     1_800.0,
@@ -91,7 +91,7 @@ impl Metrics {
     pub fn new(certificate_ends: Option<CertificateEnds>) -> Self {
         let mut set = Metricset::default();
         let total = Family::default();
-        // The encoder appends `_total` to counters itself.
+        // The encoder appends `_total` to counters.
         set.register(
             "apiserver_request",
             "Counter of apiserver requests broken out for each verb, group, version, resource, scope and HTTP response code",
@@ -160,7 +160,7 @@ impl Metrics {
         }
     }
 
-    /// Counts a finished request. A watch's duration would be its life, so it is not timed.
+    /// Counts a finished request. Watches are not timed: they last as long as the client wants.
     pub fn observe(&self, labels: RequestLabels, took: Duration) {
         if labels.verb != "watch" {
             let timed = DurationLabels {
@@ -176,7 +176,7 @@ impl Metrics {
         self.total.get_or_create(&labels).inc();
     }
 
-    /// Counts a request by what is left of the certificate that it came with.
+    /// Counts a request by the remaining lifetime of its client certificate.
     pub fn observe_client_certificate(&self, left: Duration) {
         self.client_certificates.observe(left.as_secs_f64());
     }
@@ -193,7 +193,7 @@ impl Metrics {
 
     /// The exposition, in Prometheus' text format.
     pub fn render(&self, registry: &Registry) -> Result<String, std::fmt::Error> {
-        for kind in registry.kinds() {
+        for kind in registry.served().kinds() {
             let resource = kind.row.group_resource();
             self.objects.get_or_create(&ObjectLabels { resource }).set(kind.cache.len() as i64);
         }
@@ -206,7 +206,7 @@ impl Metrics {
         self.threads.set(now.threads);
         let mut text = String::new();
         encode(&mut text, &self.set)?;
-        Ok(classic(&text))
+        Ok(from_open_metrics(&text))
     }
 }
 

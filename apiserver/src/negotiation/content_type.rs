@@ -1,13 +1,14 @@
-//! The Content-Type header: what a body is in.
+//! The Content-Type header: format of a request body.
 
 use api::Status;
 use api::decode::Format;
+use api::status::Details;
 
 const JSON: &str = "application/json";
 const YAML: &str = "application/yaml";
 const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
 
-/// Reads the header of a body that is one object; without a header a body is JSON.
+/// Format of a body that is one object; JSON without the header.
 pub fn body_format(header: Option<&str>) -> Result<Format, Status> {
     match essence(header) {
         "" | JSON => Ok(Format::Json),
@@ -23,14 +24,17 @@ pub enum PatchType {
     Json,
     /// RFC 7386.
     Merge,
-    /// Kubernetes' own, by the merge keys of the schema.
+    /// Kubernetes' strategic merge patch.
     Strategic,
+    /// Server-side apply.
+    Apply,
 }
 
-const PATCHES: [&str; 3] = [
+const PATCHES: [&str; 4] = [
     "application/json-patch+json",
     "application/merge-patch+json",
     "application/strategic-merge-patch+json",
+    "application/apply-patch+yaml",
 ];
 
 impl PatchType {
@@ -39,16 +43,17 @@ impl PatchType {
             "application/json-patch+json" => Ok(Self::Json),
             "application/merge-patch+json" => Ok(Self::Merge),
             "application/strategic-merge-patch+json" => Ok(Self::Strategic),
-            "application/apply-patch+yaml" | "application/apply-patch+cbor" => {
+            "application/apply-patch+yaml" => Ok(Self::Apply),
+            // Upstream too refuses CBOR (`apply-patch+cbor`) unless it is told to read it.
+            _ => {
                 let mut status = Status::unsupported_media_type(&PATCHES);
+                // Upstream does not say which ones it takes.
                 status.message = format!(
-                    "server-side apply is not served yet: {}; accepted media types include: {}",
-                    "send a merge, strategic merge or JSON patch instead",
+                    "415: Unsupported Media Type: accepted media types include: {}",
                     PATCHES.join(", ")
                 );
-                Err(status)
+                Err(status.with_details(Details::default()))
             }
-            _ => Err(Status::unsupported_media_type(&PATCHES)),
         }
     }
 }
@@ -77,9 +82,9 @@ mod tests {
     }
 
     #[test]
-    fn server_side_apply_is_refused_by_name() {
-        let status = PatchType::parse(Some("application/apply-patch+yaml")).unwrap_err();
-        assert_eq!(status.code, 415);
-        assert!(status.message.starts_with("server-side apply is not served yet"));
+    fn an_apply_is_yaml() {
+        assert_eq!(PatchType::parse(Some("application/apply-patch+yaml")), Ok(PatchType::Apply));
+        let refused = PatchType::parse(Some("application/apply-patch+cbor")).unwrap_err();
+        assert!(refused.code == 415 && refused.message.ends_with("application/apply-patch+yaml"));
     }
 }

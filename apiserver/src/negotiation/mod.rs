@@ -1,7 +1,14 @@
-//! Media types: what a client accepts, what its body is in.
+//! Content negotiation: media types of request bodies and responses, and compression.
 
 mod accept;
 mod content_type;
+mod encode;
+mod gzip;
+mod pretty;
+mod yaml;
 
-pub use accept::{Accept, Form};
+pub use accept::{Accept, Form, MediaType};
 pub use content_type::{PatchType, body_format};
+pub use encode::{encode_as, refused as not_encodable};
+pub use gzip::{accepts_gzip, compress};
+pub use pretty::{indent, wants_pretty};

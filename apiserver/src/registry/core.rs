@@ -1,61 +1,62 @@
-//! The registry's parts, and finding a resource in it.
+//! The [`Registry`]: its parts, and look-up of resources.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::Status;
 use api::resource::Resource;
+use arc_swap::ArcSwap;
 use store::Store;
+use tokio::sync::Mutex;
 
-use super::Kind;
 use super::event_lease::EventLeases;
-use super::services::ServiceNetwork;
 use super::storage::Storage;
-use crate::cache::{Feed, ResourceCache};
+use super::{Kind, Served};
+use crate::cache::{Caches, Reflector, ReflectorError, ResourceCache};
 use crate::chain::Authorizer;
 use crate::clock::SharedSources;
+use crate::kinds::service::ServiceNetwork;
 
-/// How long a write waits for the caches.
-const CATCH_UP_PATIENCE: Duration = Duration::from_secs(3);
+/// Maximum time that a write waits for the caches.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Everything that reads or writes objects goes through here, whatever the protocol in front.
+/// Reads and writes objects, for all protocols.
 pub struct Registry {
-    /// By group, version and plural.
-    kinds: HashMap<(String, String, String), Arc<Kind>>,
+    served: ArcSwap<Served>,
+    /// Locked while the set of resources changes.
+    rows: Mutex<Rows>,
     pub storage: Storage,
-    pub feed: Arc<Feed>,
+    pub reflector: Arc<Reflector>,
     pub sources: SharedSources,
-    /// What admission asks beyond what the chain has asked already.
+    /// For permissions that admission plug-ins check beyond those of the chain.
     pub(super) authorizer: Arc<dyn Authorizer>,
     pub(super) network: ServiceNetwork,
     pub(super) event_leases: EventLeases,
 }
 
+/// What is served.
+struct Rows {
+    built_in: Vec<Arc<Resource>>,
+    custom: Vec<Arc<Resource>>,
+}
+
 impl Registry {
+    /// `address` (`host:port`) is shown to clients by `/api`.
     pub fn new(
         rows: &[Arc<Resource>],
         store: Arc<dyn Store>,
         network: ServiceNetwork,
         sources: SharedSources,
         authorizer: Arc<dyn Authorizer>,
+        address: String,
     ) -> Self {
-        // Rows that share a storage prefix (two versions of one resource) share a cache.
-        let mut caches: HashMap<String, Arc<ResourceCache>> = HashMap::new();
-        let mut kinds = HashMap::new();
-        for row in rows {
-            let cache = caches
-                .entry(row.storage_prefix.to_string())
-                .or_insert_with(|| Arc::new(ResourceCache::new(row.clone())))
-                .clone();
-            let key = (row.group.to_string(), row.version.to_string(), row.plural.to_string());
-            kinds.insert(key, Arc::new(Kind::new(row.clone(), cache)));
-        }
-        let feed = Arc::new(Feed::new(store.clone(), caches.into_values()));
+        let caches = caches_of(rows, &Caches::new());
+        let served = Served::new(rows.to_vec(), &caches, address);
         Self {
-            kinds,
+            served: ArcSwap::from_pointee(served),
+            rows: Mutex::new(Rows { built_in: rows.to_vec(), custom: Vec::new() }),
             storage: Storage::new(store.clone()),
-            feed,
+            reflector: Arc::new(Reflector::new(store.clone(), caches)),
             event_leases: EventLeases::new(store, sources.clone()),
             sources,
             authorizer,
@@ -63,27 +64,71 @@ impl Registry {
         }
     }
 
-    pub fn kind(&self, group: &str, version: &str, plural: &str) -> Option<&Arc<Kind>> {
-        // Borrowed lookup of a tuple of Strings is not possible; a request can afford three.
-        self.kinds.get(&(group.to_owned(), version.to_owned(), plural.to_owned()))
+    /// Serves these resources from now on, and no others but custom ones. Objects that the store
+    /// already has are loaded first; watches of resources that are gone end.
+    pub async fn serve(&self, built_in: Vec<Arc<Resource>>) -> Result<(), ReflectorError> {
+        let mut rows = self.rows.lock().await;
+        rows.built_in = built_in;
+        self.change(&rows).await
     }
 
-    /// A resource by group and plural, in whichever version it is served.
-    pub fn resource(&self, group: &str, plural: &str) -> Option<&Arc<Kind>> {
-        self.kinds.values().find(|kind| kind.is(group, plural))
+    /// The same for custom resources.
+    pub async fn serve_custom(&self, custom: Vec<Arc<Resource>>) -> Result<(), ReflectorError> {
+        let mut rows = self.rows.lock().await;
+        rows.custom = custom;
+        self.change(&rows).await
     }
 
-    /// Waits until the caches hold everything that this process has acknowledged, so that
-    /// admission does not refuse a pod for a namespace that was created a moment ago.
+    async fn change(&self, rows: &Rows) -> Result<(), ReflectorError> {
+        // A definition cannot replace a built-in resource.
+        let is_built_in = |custom: &Resource| {
+            rows.built_in.iter().any(|row| row.group == custom.group && row.plural == custom.plural)
+        };
+        let custom = rows.custom.iter().filter(|row| !is_built_in(row));
+        let rows: Vec<Arc<Resource>> = rows.built_in.iter().chain(custom).cloned().collect();
+        let caches = caches_of(&rows, &self.reflector.caches());
+        let served = Served::new(rows, &caches, self.served().address().to_owned());
+        self.reflector.replace_caches(caches).await?;
+        self.served.store(Arc::new(served));
+        Ok(())
+    }
+
+    /// The current set of resources.
+    pub fn served(&self) -> Arc<Served> {
+        self.served.load_full()
+    }
+
+    pub fn kind(&self, group: &str, version: &str, plural: &str) -> Option<Arc<Kind>> {
+        self.served.load().kind(group, version, plural).cloned()
+    }
+
+    /// A resource by group and plural, in its stored version.
+    pub fn resource(&self, group: &str, plural: &str) -> Option<Arc<Kind>> {
+        self.served.load().resource(group, plural).cloned()
+    }
+
+    /// Waits until the caches have everything that this process has acknowledged, so that admission
+    /// does not refuse a pod for a namespace that was just created.
     pub async fn catch_up(&self) -> Result<(), Status> {
         let revision = self.storage.known_revision();
-        if self.feed.reached(revision, CATCH_UP_PATIENCE).await {
+        if self.reflector.reached(revision, CATCH_UP_TIMEOUT).await {
             return Ok(());
         }
-        Err(Status::too_large_resource_version(revision, self.feed.revision()))
+        Err(Status::too_large_resource_version(revision, self.reflector.revision()))
     }
+}
 
-    pub fn kinds(&self) -> impl Iterator<Item = &Arc<Kind>> {
-        self.kinds.values()
+/// A cache for each storage prefix, of `present` where it has one. Rows with the same prefix (two
+/// versions of one resource) share a cache.
+fn caches_of(rows: &[Arc<Resource>], present: &Caches) -> Caches {
+    let mut caches = Caches::new();
+    // The stored version decides what is indexed.
+    let stored = rows.iter().filter(|row| row.conversion.is_none());
+    for row in stored.chain(rows) {
+        caches.entry(ResourceCache::prefix_of(row)).or_insert_with_key(|prefix| {
+            let known = present.get(prefix).filter(|known| known.fits(row)).cloned();
+            known.unwrap_or_else(|| Arc::new(ResourceCache::new(row.clone())))
+        });
     }
+    caches
 }

@@ -1,33 +1,29 @@
-//! Deleting: the optimistic loop around the decision of `deletion`.
+//! Execution of deletes: the optimistic loop around the plan in `deletion`.
 
 use api::Status;
-use api::object::encode;
-use api::status::Details;
-use bytes::Bytes;
+use api::status::{Details, ResourceName, Target};
 use futures::StreamExt;
 use serde_json::Value;
 
-use super::admission::{self, Operation};
 use super::core::Registry;
 use super::deletion::{DeleteOptions, DeletePlan, plan};
-use super::metadata::metadata_mut;
-use super::pipeline::parse;
+use super::metadata::{mark_deleting, metadata_mut};
+use super::plugins::Operation;
 use super::scope::{Scope, Written};
-use super::services::InUse;
 use super::storage::{Action, Commit, Committed};
 use super::write::MAX_ATTEMPTS;
 use crate::cache::Entry;
 
-/// Deletes of a collection that run at once: enough to fill a group commit, few enough to leave
-/// the store to others.
+/// Concurrent deletes of a collection: enough to fill a group commit, few enough to leave capacity
+/// to other clients.
 const COLLECTION_WORKERS: usize = 16;
 
-/// What became of a delete request.
+/// Result of a delete request.
 #[derive(Clone, Debug)]
 pub enum Deleted {
-    /// The object is gone; this was its last state, with the deletion's revision.
+    /// The object was removed; this is its last state, with the deletion's revision.
     Gone { last: Written, uid: String },
-    /// It is marked and waits for its grace period or its finalizers.
+    /// The object is marked as deleted and waits for its grace period or its finalizers.
     Waiting(Written),
 }
 
@@ -46,13 +42,20 @@ impl Registry {
         options: &DeleteOptions,
         warnings: &mut Vec<String>,
     ) -> Result<Deleted, Status> {
+        if options.propagation.is_none() {
+            warnings.extend(scope.kind.row.strategy.orphaning_warning().map(str::to_owned));
+        }
         let key = scope.key();
         let mut current = self.storage.get(&key).await?;
         for _ in 0..MAX_ATTEMPTS {
             let Some(kv) = current.take() else { return Err(scope.not_found()) };
-            let old = parse((&*scope.kind.row).into(), &kv.value)?;
-            options.preconditions.check(scope.target(), &old, &kv.mod_revision.to_string())?;
-            admission::admit(self, scope, Operation::Delete, None, Some(&old), warnings)?;
+            let (old, managed) = scope.kind.decode_owned(&kv.value)?;
+            // As upstream, this error names the kind.
+            let row = &scope.kind.row;
+            let resource = ResourceName { group: &row.group, plural: &row.kind };
+            let target = Target { resource, name: scope.name };
+            options.preconditions.check(target, &old, &kv.mod_revision.to_string())?;
+            self.admit(scope, Operation::Delete, None, Some(&old), warnings).await?;
             let now = self.sources.now();
             let (action, value) = match plan(&scope.kind.row, &old, options, now) {
                 DeletePlan::Wait => {
@@ -64,8 +67,14 @@ impl Registry {
                 }
                 DeletePlan::Mark(mut object) => {
                     metadata_mut(&mut object).remove("resourceVersion");
-                    let value = Bytes::from(encode(&object));
+                    let value = scope.kind.encode(&object, &managed);
                     (Action::Put { value: value.clone(), lease: kv.lease }, value)
+                }
+                DeletePlan::Remove if scope.kind.row.strategy.has_grace_period() => {
+                    // The answer shows that none was left.
+                    let mut last = old.clone();
+                    mark_deleting(&mut last, now, 0);
+                    (Action::Delete, scope.kind.encode(&last, &managed))
                 }
                 DeletePlan::Remove => (Action::Delete, kv.value.clone()),
             };
@@ -78,7 +87,7 @@ impl Registry {
                 return Ok(answer(kv.mod_revision));
             }
             let releases = if gone {
-                self.allocate(scope, &InUse::default(), Some(&old), None)?.releases
+                self.allocate(scope, &[], Some(&old), None)?.releases
             } else {
                 Vec::new()
             };
@@ -100,8 +109,8 @@ impl Registry {
         Err(self.too_contended(scope))
     }
 
-    /// Deletes each of `entries`; one that is gone meanwhile is no failure. Stops at the first
-    /// refusal, as upstream.
+    /// Deletes each of `entries`; objects that are gone already are skipped. Stops at the first
+    /// error, as upstream.
     pub async fn delete_all(
         &self,
         scope: &Scope<'_>,
@@ -110,8 +119,11 @@ impl Registry {
     ) -> Result<Vec<Written>, Status> {
         let mut deletions = futures::stream::iter(entries)
             .map(|entry| async move {
-                let scope =
-                    Scope { namespace: &entry.light.namespace, name: &entry.light.name, ..*scope };
+                let scope = Scope {
+                    namespace: &entry.indexed.namespace,
+                    name: &entry.indexed.name,
+                    ..*scope
+                };
                 let mut warnings = Vec::new();
                 self.delete(&scope, options, &mut warnings).await
             })
@@ -132,12 +144,12 @@ fn uid(object: &Value) -> String {
     api::resource::fields::text(object, "metadata.uid").to_owned()
 }
 
-/// The details of the Success that answers a finished delete.
+/// Details of the Success status of a finished delete.
 pub fn details(scope: &Scope<'_>, uid: &str) -> Details {
     Details {
         name: scope.name.to_owned(),
-        group: scope.kind.row.group.to_string(),
-        kind: scope.kind.row.plural.to_string(),
+        group: scope.asked.row.group.to_string(),
+        kind: scope.asked.row.plural.to_string(),
         uid: uid.to_owned(),
         ..Details::default()
     }

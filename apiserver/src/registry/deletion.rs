@@ -1,10 +1,10 @@
-//! How a delete request proceeds: one pure decision.
+//! Plan of a delete request, as a pure function.
 //!
 //! ```text
 //! delete ─► preconditions ─► already waiting? ──────────────► Wait   (answer the object as it is)
 //!                 │ finalizers by propagation policy
-//!                 ├─ grace left, or something holds it ─────► Mark   (write deletionTimestamp)
-//!                 └─ nothing holds it ──────────────────────► Remove
+//!                 ├─ grace period left, or finalizers ──────► Mark   (write deletionTimestamp)
+//!                 └─ else ──────────────────────────────────► Remove
 //! ```
 
 use api::resource::fields::{number, text};
@@ -26,7 +26,7 @@ pub enum Propagation {
     Orphan,
 }
 
-/// What must hold of the object for a write to go on.
+/// Preconditions of a delete: uid and resourceVersion.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Preconditions {
     pub uid: Option<String>,
@@ -43,14 +43,14 @@ impl Preconditions {
         let uid = text(object, "metadata.uid");
         if let Some(wanted) = self.uid.as_deref().filter(|wanted| *wanted != uid) {
             let cause = format!(
-                "Precondition failed: UID in precondition: {wanted}, UID in object meta: {uid}"
+                "the UID in the precondition ({wanted}) does not match the UID in record ({uid}). The object might have been deleted and then recreated"
             );
             return Err(Status::conflict(target, &cause));
         }
         match self.resource_version.as_deref() {
             Some(wanted) if wanted != resource_version => {
                 let cause = format!(
-                    "Precondition failed: ResourceVersion in precondition: {wanted}, ResourceVersion in object meta: {resource_version}"
+                    "the ResourceVersion in the precondition ({wanted}) does not match the ResourceVersion in record ({resource_version}). The object might have been modified"
                 );
                 Err(Status::conflict(target, &cause))
             }
@@ -59,7 +59,7 @@ impl Preconditions {
     }
 }
 
-/// `metav1.DeleteOptions` as far as they steer the decision.
+/// The fields of `metav1.DeleteOptions` that affect the plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeleteOptions {
     pub grace_period_seconds: Option<i64>,
@@ -70,15 +70,19 @@ pub struct DeleteOptions {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum DeletePlan {
-    /// A deletion is under way and this request adds nothing to it.
+    /// The object is already being deleted and this request changes nothing.
     Wait,
-    /// Store this state; the object goes later.
+    /// Store this state; the object is removed later.
     Mark(Box<Value>),
     Remove,
 }
 
-/// Decides. `object` is the stored object; preconditions have been checked.
+/// Plans the delete. `object` is the stored object; preconditions have been checked.
 pub fn plan(row: &Resource, object: &Value, options: &DeleteOptions, now: Timestamp) -> DeletePlan {
+    let marked = row.strategy.mark_deleted(object, &time_text(now));
+    if let Some(marked) = marked.filter(|_| !is_deleting(object)) {
+        return DeletePlan::Mark(Box::new(marked));
+    }
     let mut next = object.clone();
     set_collector_finalizers(row, &mut next, options.propagation);
     let deletion = row.strategy.deletion(object, options.grace_period_seconds);
@@ -98,7 +102,7 @@ pub fn plan(row: &Resource, object: &Value, options: &DeleteOptions, now: Timest
         if !is_deleting(&next) || number(&next, "metadata.deletionGracePeriodSeconds") > 0 {
             mark_deleting(&mut next, now, 0);
             if metadata::holds_namespace(&next) {
-                // Upstream gives a namespace no grace period, not even one of zero.
+                // As upstream, a namespace has no grace period, not even zero.
                 metadata_mut(&mut next).remove("deletionGracePeriodSeconds");
             }
         }
@@ -111,7 +115,7 @@ fn is_held(object: &Value) -> bool {
     !finalizers(object).is_empty() || metadata::holds_namespace(object)
 }
 
-/// A grace period that runs may only become shorter; at zero the object goes.
+/// A running grace period can only become shorter; at zero the object is removed.
 fn shorten(object: &Value, mut next: Value, grace: Option<i64>) -> DeletePlan {
     let running = number(object, "metadata.deletionGracePeriodSeconds");
     let Some(grace) = grace.map(|seconds| seconds.max(0)).filter(|grace| *grace < running) else {
@@ -131,9 +135,8 @@ fn shorten(object: &Value, mut next: Value, grace: Option<i64>) -> DeletePlan {
     DeletePlan::Mark(Box::new(next))
 }
 
-/// Sets or clears the two finalizers by which the garbage collector learns what becomes of the
-/// dependents. Without an explicit policy the object's own finalizers, then the resource's default
-/// decide.
+/// Sets or clears the two finalizers that tell the garbage collector how to treat dependents.
+/// Without an explicit policy the object's own finalizers, then the resource's default decide.
 fn set_collector_finalizers(row: &Resource, object: &mut Value, policy: Option<Propagation>) {
     let present = finalizers(object);
     let wanted = policy.unwrap_or_else(|| {
@@ -168,59 +171,25 @@ fn set_collector_finalizers(row: &Resource, object: &mut Value, policy: Option<P
     }
 }
 
-/// Upstream keeps the oldest kind's old default: a ReplicationController leaves its pods.
 fn default_propagation(row: &Resource) -> Propagation {
-    if row.group.is_empty() && row.plural == "replicationcontrollers" {
-        Propagation::Orphan
-    } else {
-        Propagation::Background
-    }
+    if row.orphans_dependents { Propagation::Orphan } else { Propagation::Background }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::borrow::Cow;
-    use std::sync::Arc;
-
-    use api::resource::Strategy;
+    use api::resource::{Plain, Strategy};
 
     use super::*;
-
-    struct Plain;
-    impl Strategy for Plain {
-        fn cells(&self, _: &Value, _: i64) -> Vec<Value> {
-            Vec::new()
-        }
-    }
 
     struct Graceful;
     impl Strategy for Graceful {
         fn deletion(&self, _: &Value, grace: Option<i64>) -> Deletion {
             Deletion::Graceful { seconds: grace.unwrap_or(30) }
         }
-        fn cells(&self, _: &Value, _: i64) -> Vec<Value> {
-            Vec::new()
-        }
     }
 
-    fn row(strategy: Arc<dyn Strategy>) -> Resource {
-        Resource {
-            group: Cow::Borrowed(""),
-            version: "v1".into(),
-            kind: "Thing".into(),
-            plural: "things".into(),
-            singular: "thing".into(),
-            short_names: vec![],
-            categories: vec![],
-            namespaced: true,
-            verbs: vec![],
-            subresources: vec![],
-            columns: vec![],
-            selectable_fields: vec![],
-            deprecation: None,
-            storage_prefix: "/registry/things".into(),
-            strategy,
-        }
+    fn row(strategy: impl Strategy + 'static) -> Resource {
+        Resource::row("Thing", "things", strategy)
     }
 
     fn now() -> Timestamp {
@@ -240,7 +209,7 @@ mod tests {
 
     #[test]
     fn without_grace_and_finalizers_an_object_goes_at_once() {
-        let row = row(Arc::new(Plain));
+        let row = row(Plain);
         let object = json!({"metadata": {"name": "a"}});
         assert_eq!(plan(&row, &object, &with(None, None), now()), DeletePlan::Remove);
         let background = with(Some(Propagation::Background), None);
@@ -249,7 +218,7 @@ mod tests {
 
     #[test]
     fn propagation_adds_the_collectors_finalizers() {
-        let row = row(Arc::new(Plain));
+        let row = row(Plain);
         let object = json!({"metadata": {"name": "a", "generation": 1}});
         for (policy, name) in [(Propagation::Foreground, FOREGROUND), (Propagation::Orphan, ORPHAN)]
         {
@@ -267,7 +236,7 @@ mod tests {
 
     #[test]
     fn grace_runs_once_and_only_gets_shorter() {
-        let row = row(Arc::new(Graceful));
+        let row = row(Graceful);
         let object = json!({"metadata": {"name": "a", "generation": 1}});
         let DeletePlan::Mark(stored) = plan(&row, &object, &with(None, None), now()) else {
             panic!("a graceful delete marks");
@@ -286,7 +255,7 @@ mod tests {
 
     #[test]
     fn a_finalizer_outlasts_the_grace_period() {
-        let row = row(Arc::new(Graceful));
+        let row = row(Graceful);
         let object = json!({"metadata": {"name": "a", "finalizers": ["x/y"]}});
         let DeletePlan::Mark(stored) = plan(&row, &object, &with(None, None), now()) else {
             panic!("a graceful delete marks");
@@ -300,7 +269,7 @@ mod tests {
 
     #[test]
     fn a_namespace_waits_for_its_own_finalizers() {
-        let row = row(Arc::new(Plain));
+        let row = row(Plain);
         let object = json!({
             "apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "a"},
             "spec": {"finalizers": ["kubernetes"]}, "status": {"phase": "Active"},
@@ -332,8 +301,9 @@ mod tests {
         assert_eq!(check(Some("u"), Some("7")), Ok(()));
         assert_eq!(
             check(Some("v"), None).unwrap_err(),
-            "Operation cannot be fulfilled on pods \"a\": Precondition failed: UID in precondition: v, UID in object meta: u"
+            "Operation cannot be fulfilled on pods \"a\": the UID in the precondition (v) does not match the UID in record (u). The object might have been deleted and then recreated"
         );
-        assert!(check(None, Some("8")).unwrap_err().contains("ResourceVersion in precondition: 8"));
+        let stale = check(None, Some("8")).unwrap_err();
+        assert!(stale.contains("the ResourceVersion in the precondition (8)"), "{stale}");
     }
 }

@@ -1,4 +1,4 @@
-//! Leases that let Events expire.
+//! Store leases with which Events expire.
 
 use std::sync::Arc;
 
@@ -10,14 +10,14 @@ use tokio::sync::Mutex;
 use super::storage::refused;
 use crate::clock::SharedSources;
 
-/// How long an Event lives after its last write, as upstream.
+/// Lifetime of an Event after its last write, as upstream.
 const EVENT_TTL_SECONDS: i64 = 3600;
 
-/// Events of this many seconds share one lease: a lease per Event would cost the store a timer and
-/// a write each.
+/// Events written within this time share one lease: a lease per Event would cost the store a timer
+/// and a write each.
 const SHARED_FOR_SECONDS: i64 = 60;
 
-/// Events on one lease at most, so that its expiry is no giant transaction.
+/// Maximum number of Events on one lease, to limit the transaction of its expiry.
 const MAX_SHARERS: u32 = 1000;
 
 struct Shared {
@@ -37,8 +37,8 @@ impl EventLeases {
         Self { store, sources, current: Mutex::new(None) }
     }
 
-    /// The lease for an Event written now. The lock is held while a lease is granted, so that the
-    /// writers of one minute share one grant.
+    /// The lease for an Event written now. The lock is held while a lease is granted, so that
+    /// concurrent writers share it.
     pub async fn current(&self) -> Result<i64, Status> {
         let mut current = self.current.lock().await;
         let now = self.sources.now();
@@ -56,7 +56,7 @@ impl EventLeases {
         Ok(granted.id)
     }
 
-    /// Forgets a lease that the store no longer knows.
+    /// Drops a lease that the store no longer has.
     pub async fn forget(&self) {
         *self.current.lock().await = None;
     }

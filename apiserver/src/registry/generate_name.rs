@@ -1,16 +1,16 @@
-//! `metadata.generateName`.
+//! Names from `metadata.generateName`.
 
 use crate::clock::Sources;
 
-/// Upstream's alphabet: no vowels and no look-alikes, so that no words come out.
+/// Upstream's alphabet: no vowels and no similar characters, so that no words appear.
 const ALPHABET: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
 
 const SUFFIX_LENGTH: usize = 5;
 
-/// So that base and suffix fit into a label of 63 characters.
+/// Base and suffix together fit into a label of 63 characters.
 const BASE_LENGTH: usize = 63 - SUFFIX_LENGTH;
 
-/// Names tried before a create with generateName gives up, as upstream.
+/// Maximum number of names tried by a create, as upstream.
 pub const ATTEMPTS: usize = 8;
 
 pub fn generate(base: &str, sources: &dyn Sources) -> String {

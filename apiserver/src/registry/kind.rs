@@ -1,25 +1,156 @@
-//! One served resource: its row, its schema, its cache.
+//! A served resource: its row, its schema, its cache.
 
-use std::sync::Arc;
+use std::borrow::Cow;
+use std::sync::{Arc, OnceLock};
 
+use api::Status;
+use api::apply::Shape;
+use api::object::{decode, drop_nulls, encode_with};
 use api::resource::Resource;
 use api::schema::Schema;
 use api::status::Target;
 use bytes::Bytes;
+use serde_json::{Map, Value};
+use store::KeyValue;
 
-use crate::cache::ResourceCache;
+use super::metadata::metadata_mut;
+use super::ownership::take_sent;
+use crate::cache::{Entry, ResourceCache};
+use crate::kinds::{Hooks, hooks};
 
 pub struct Kind {
     pub row: Arc<Resource>,
-    /// Absent only for kinds whose schema is not in the table; they are stored as they come.
+    /// `None` only for kinds without a schema in the table; they are stored as sent. Custom resources
+    /// have a schema of their own, in the row.
     pub schema: Option<&'static Schema>,
     pub cache: Arc<ResourceCache>,
+    pub hooks: &'static dyn Hooks,
+    /// The kind in its stored version, if that is another one.
+    stored: Option<Arc<Kind>>,
+    unset: OnceLock<Value>,
 }
 
 impl Kind {
     pub fn new(row: Arc<Resource>, cache: Arc<ResourceCache>) -> Self {
         let schema = api::schema::lookup(&row.group, &row.version, &row.kind);
-        Self { row, schema, cache }
+        let schema = schema.filter(|_| row.custom.is_none());
+        let hooks = hooks(&row);
+        Self { row, schema, cache, hooks, stored: None, unset: OnceLock::new() }
+    }
+
+    /// A version of a kind that is stored in another one.
+    pub fn view_of(stored: Arc<Kind>, row: Arc<Resource>) -> Self {
+        let cache = stored.cache.clone();
+        Self { stored: Some(stored), ..Self::new(row, cache) }
+    }
+
+    /// The kind that writes go through. Custom objects are written in the version that was asked for.
+    pub fn stored(&self) -> &Kind {
+        self.stored.as_deref().unwrap_or(self)
+    }
+
+    /// Shape of the objects for server-side apply.
+    pub fn shape(&self) -> Shape<'_> {
+        self.schema.map_or(Shape::Unknown { atomic: false }, Schema::shape)
+    }
+
+    /// An object in which no field has been set, as Go writes it.
+    pub fn unset(&self) -> &Value {
+        self.unset.get_or_init(|| self.schema.map_or_else(|| Map::new().into(), Schema::unset))
+    }
+
+    /// True if stored bytes are the objects of this version.
+    pub fn is_stored(&self) -> bool {
+        match &self.row.custom {
+            Some(custom) => custom.is_stored(),
+            None => self.row.conversion.is_none(),
+        }
+    }
+
+    /// Reads a stored object for a write, without its `managedFields`.
+    pub fn decode(&self, value: &Bytes) -> Result<Value, Status> {
+        self.decode_owned(value).map(|(object, _)| object)
+    }
+
+    /// The same with the `managedFields` as JSON, empty if there are none. A value that cannot be read
+    /// is corruption, not the client's fault.
+    pub fn decode_owned(&self, value: &Bytes) -> Result<(Value, String), Status> {
+        let unreadable = |error: &dyn std::fmt::Display| {
+            let plural = &self.row.plural;
+            Status::internal(format!("a stored object of {plural} cannot be read: {error}"))
+        };
+        let form = self.stored().row.stored_form(value).map_err(|error| unreadable(&error))?;
+        let (object, managed) = decode(&form).map_err(|error| unreadable(&error))?;
+        let object = match &self.row.custom {
+            Some(custom) => custom.read_stored(object),
+            None => object,
+        };
+        Ok((object, managed.to_owned()))
+    }
+
+    /// The bytes to store for an object that `decode` or a client gave, with its `managedFields`.
+    pub fn encode(&self, object: &Value, managed: &str) -> Bytes {
+        match &self.row.custom {
+            Some(custom) => encode_with(&custom.to_stored(object), managed).into(),
+            None => encode_with(object, managed).into(),
+        }
+    }
+
+    /// An object of this version, with its defaults, in the stored version.
+    pub fn to_stored(&self, mut object: Value) -> Value {
+        let Some(conversion) = &self.row.conversion else { return object };
+        // Defaults drop an empty list, which ends the tracking of the object.
+        let sent = take_sent(&mut object);
+        if let Some(schema) = self.schema {
+            schema.default(&mut object);
+        }
+        let mut stored = (conversion.to_stored)(object);
+        drop_nulls(&mut stored);
+        if let Some(sent) = sent {
+            metadata_mut(&mut stored).insert("managedFields".into(), sent);
+        }
+        stored
+    }
+
+    /// A stored object in this version.
+    pub fn view<'v>(&self, object: &'v Value) -> Cow<'v, Value> {
+        let Some(conversion) = &self.row.conversion else { return Cow::Borrowed(object) };
+        let mut object = (conversion.from_stored)(object.clone());
+        if let Some(schema) = self.schema {
+            schema.default(&mut object);
+        }
+        Cow::Owned(object)
+    }
+
+    /// The bytes of a stored object in this version. Those that cannot be read stay as they are, and
+    /// are reported where they are used.
+    pub fn view_bytes(&self, value: &Bytes) -> Bytes {
+        if self.row.custom.is_some() || self.row.conversion.is_some() {
+            return self.decode_owned(value).map_or_else(
+                |_| value.clone(),
+                |(object, managed)| encode_with(&self.view(&object), &managed).into(),
+            );
+        }
+        let stored = self.stored().row.stored_form(value).map(Cow::into_owned);
+        stored.unwrap_or_else(|_| value.clone())
+    }
+
+    /// True if clients may ask for the objects in protobuf.
+    pub fn has_protobuf(&self) -> bool {
+        api::protobuf::has_form(&self.row.group, &self.row.version, &self.row.kind)
+    }
+
+    /// The same for a cached object.
+    pub fn entry(&self, entry: &Arc<Entry>) -> Arc<Entry> {
+        if self.is_stored() {
+            return entry.clone();
+        }
+        let kv = KeyValue {
+            value: self.view_bytes(&entry.value),
+            mod_revision: entry.mod_revision,
+            ..KeyValue::default()
+        };
+        Entry::read(&self.row, &kv).map_or_else(|_| entry.clone(), Arc::new)
     }
 
     /// The object's key in the store.
@@ -31,7 +162,7 @@ impl Kind {
         key.into()
     }
 
-    /// The key behind the resource's prefix, as the cache has it.
+    /// The key after the resource's prefix, as in the cache.
     pub fn suffix(&self, namespace: &str, name: &str) -> Vec<u8> {
         if self.row.namespaced {
             format!("{namespace}/{name}").into_bytes()

@@ -1,4 +1,6 @@
-//! What the server owns in `metadata`: pure decisions on one object and its predecessor.
+//! Server-owned fields of `metadata`, as pure functions of the new and the stored object.
+
+use std::borrow::Cow;
 
 use api::resource::fields::{at, items, number, text};
 use jiff::Timestamp;
@@ -6,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::clock::time_text;
 
-/// The metadata as a map, created where the client sent none.
+/// The metadata as a map; created if absent.
 pub fn metadata_mut(object: &mut Value) -> &mut Map<String, Value> {
     if !object.get("metadata").is_some_and(Value::is_object) {
         object["metadata"] = Value::Object(Map::new());
@@ -14,13 +16,12 @@ pub fn metadata_mut(object: &mut Value) -> &mut Map<String, Value> {
     object["metadata"].as_object_mut().expect("made an object just above")
 }
 
-/// Gives a new object what only the server may give, and takes away what a client must not set.
+/// Sets the server-owned fields of a new object, and clears those that a client may not set.
 pub fn stamp_new(object: &mut Value, counts_generation: bool, now: Timestamp, uid: String) {
     let metadata = metadata_mut(object);
     for owned in [
         "deletionTimestamp",
         "deletionGracePeriodSeconds",
-        "generation",
         "managedFields",
         "resourceVersion",
         "selfLink",
@@ -29,13 +30,14 @@ pub fn stamp_new(object: &mut Value, counts_generation: bool, now: Timestamp, ui
     }
     metadata.insert("uid".into(), json!(uid));
     metadata.insert("creationTimestamp".into(), json!(time_text(now)));
+    // As upstream, a generation that nothing counts stays as sent.
     if counts_generation {
         metadata.insert("generation".into(), json!(1));
     }
 }
 
-/// Carries over to an update what a client cannot change. A client's own uid stays, for validation
-/// to compare.
+/// Restores the fields that an update cannot change. The client's uid stays, to be compared by
+/// validation.
 pub fn carry_over(object: &mut Value, old: &Value) {
     let metadata = metadata_mut(object);
     for owned in ["creationTimestamp", "deletionTimestamp", "generation"] {
@@ -61,7 +63,7 @@ fn restore(metadata: &mut Map<String, Value>, old: &Value, field: &str) {
     }
 }
 
-/// Restores everything but metadata and status from the stored object: what `/status` may change.
+/// Restores everything but metadata and status from the stored object, for updates of `/status`.
 pub fn keep_all_but_status(object: &mut Value, old: &Value) {
     let Some(map) = object.as_object_mut() else { return };
     let status = map.remove("status");
@@ -82,7 +84,13 @@ pub fn keep_all_but_status(object: &mut Value, old: &Value) {
     }
 }
 
-/// Counts the generation up if anything but metadata and status changed.
+/// Restores fields of the metadata, for updates of a status that leave them alone.
+pub fn keep_metadata(object: &mut Value, old: &Value, fields: &[Cow<'static, str>]) {
+    let metadata = metadata_mut(object);
+    fields.iter().for_each(|field| restore(metadata, old, field));
+}
+
+/// Increments the generation if anything but metadata and status changed.
 pub fn count_generation(object: &mut Value, old: &Value) {
     let part = |value: &Value| {
         value
@@ -101,8 +109,8 @@ pub fn count_generation(object: &mut Value, old: &Value) {
     }
 }
 
-/// Marks an object as being deleted from now on. The first mark counts as a change of what is
-/// wanted, so the generation goes up.
+/// Marks an object as being deleted. The first mark counts as a change of the desired state, so the
+/// generation increases.
 pub fn mark_deleting(object: &mut Value, now: Timestamp, grace_seconds: i64) {
     let first = !is_deleting(object);
     let generation = number(object, "metadata.generation");
@@ -123,7 +131,7 @@ pub fn finalizers(object: &Value) -> Vec<&str> {
     items(object, "metadata.finalizers").iter().filter_map(Value::as_str).collect()
 }
 
-/// Whether an update leaves nothing that holds back a deletion under way: the object then goes.
+/// True if the object is being deleted and nothing holds it any more: it must be removed.
 pub fn deletion_is_due(object: &Value) -> bool {
     is_deleting(object)
         && number(object, "metadata.deletionGracePeriodSeconds") == 0
@@ -131,7 +139,7 @@ pub fn deletion_is_due(object: &Value) -> bool {
         && !holds_namespace(object)
 }
 
-/// A namespace also waits for its own list of finalizers.
+/// Namespaces also wait for `spec.finalizers`.
 pub fn holds_namespace(object: &Value) -> bool {
     text(object, "kind") == "Namespace"
         && text(object, "apiVersion") == "v1"

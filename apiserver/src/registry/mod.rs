@@ -1,16 +1,24 @@
-//! The registry: objects in, objects out, whatever protocol is in front.
+//! The registry: reads and writes of objects, independent of the protocol.
 //!
-//! A write goes decode → (patch) → defaults → admission → strategy → validation → encode once →
-//! one transaction that compares the object's mod_revision. Decisions are plain functions of the
-//! stored and the wanted object (`pipeline`, `deletion`, `services`); the loops around them
-//! (`write`, `delete`) run them again when another writer was faster.
+//! A write goes through stages ([adr/0017](../../../docs/adr/0017-kinds-are-data.md)):
+//!
+//! ```text
+//! decode ─► prepare ─► own ─► admit ─► finish ─► commit ─► done
+//!             ▲              (waits)              │ the object has changed meanwhile
+//!             └───────────────────────────────────┘
+//! ```
+//!
+//! Preparing (defaults, what the endpoint may not change), owning (`managedFields`) and finishing (server-owned fields,
+//! strategy, validation) are pure functions of the stored and the new object; so is the plan of a
+//! deletion. The loops in `write` and `delete` run them again after a conflict. No kind is known by
+//! name here: rows have what is data, `kinds` has the hooks.
 //!
 //! Reads of one object go to the store, reads of many to the cache.
 
-mod admission;
+mod apply;
 mod body;
-mod certificates;
 mod core;
+mod custom;
 mod delete;
 mod deletion;
 mod event_lease;
@@ -18,22 +26,25 @@ mod generate_name;
 mod kind;
 mod metadata;
 mod options;
+mod ownership;
 mod patch;
-mod pipeline;
+mod plugins;
+mod prepare;
 mod scope;
-pub mod services;
+mod served;
 mod storage;
 pub mod subresources;
 mod write;
 
+pub use apply::Configuration;
 pub use body::{check_envelope, read, read_object};
-pub use certificates::parse as certificate_request;
 pub use core::Registry;
 pub use delete::{Deleted, details};
 pub use deletion::DeleteOptions;
 pub use kind::Kind;
-pub use options::{Query, WriteOptions, delete_options};
+pub use options::{FieldValidation, MAX_FIELD_MANAGER_BYTES, Query, WriteOptions, delete_options};
 pub use patch::Patch;
-pub use pipeline::{Endpoint, parse};
+pub use prepare::{Endpoint, parse};
 pub use scope::{Scope, Written};
+pub use served::Served;
 pub use storage::refused;

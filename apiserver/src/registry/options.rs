@@ -1,12 +1,18 @@
-//! Options of a request, from its query and (for deletes) its body.
+//! Options of a request, from its query and, for deletes, its body.
+
+use std::num::IntErrorKind;
 
 use api::Status;
 use api::resource::fields::{at, items, text};
+use api::validation::FieldError;
 use serde_json::Value;
 
 use super::deletion::{DeleteOptions, Preconditions, Propagation};
 
-/// What becomes of fields that the schema does not know and of keys given twice.
+/// As upstream.
+pub const MAX_FIELD_MANAGER_BYTES: usize = 128;
+
+/// Handling of unknown and duplicate fields.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FieldValidation {
     Ignore,
@@ -19,9 +25,13 @@ pub enum FieldValidation {
 pub struct WriteOptions {
     pub dry_run: bool,
     pub field_validation: FieldValidation,
+    /// Empty: the manager's name comes from the User-Agent.
+    pub field_manager: String,
+    /// True if an apply takes over fields that others own.
+    pub force: bool,
 }
 
-/// A request's query, decoded, in order.
+/// The decoded query parameters of a request, in order.
 #[derive(Clone, Debug, Default)]
 pub struct Query(Vec<(String, String)>);
 
@@ -43,7 +53,7 @@ impl Query {
         Self(pairs)
     }
 
-    /// The first value; an empty one counts as absent, as upstream's conversion has it.
+    /// The first value; an empty one counts as absent, as in upstream's conversion.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0
             .iter()
@@ -58,15 +68,23 @@ impl Query {
 
     /// Absent is false; present and empty, `true` or `1` is true.
     pub fn flag(&self, name: &str) -> bool {
-        self.has(name) && self.get(name).is_none_or(|value| value != "false" && value != "0")
+        let is_false = |value: &str| value == "0" || value.eq_ignore_ascii_case("false");
+        self.has(name) && !self.get(name).is_some_and(is_false)
     }
 
     pub fn integer(&self, name: &str) -> Result<Option<i64>, Status> {
         self.get(name)
             .map(|value| {
-                value.parse().map_err(|_| {
+                value.parse().map_err(|error: std::num::ParseIntError| {
+                    let fault = match error.kind() {
+                        IntErrorKind::PosOverflow | IntErrorKind::NegOverflow => {
+                            "value out of range"
+                        }
+                        _ => "invalid syntax",
+                    };
+                    // Upstream does not name the parameter.
                     Status::bad_request(format!(
-                        "invalid value {value:?} for parameter {name}: not an integer"
+                        "strconv.ParseInt: parsing {value:?}: {fault} ({name})"
                     ))
                 })
             })
@@ -81,7 +99,7 @@ impl Query {
 impl WriteOptions {
     pub fn parse(query: &Query, kind: &str) -> Result<Self, Status> {
         let field_validation = match query.get("fieldValidation") {
-            None | Some("Warn") => FieldValidation::Warn,
+            None | Some("" | "Warn") => FieldValidation::Warn,
             Some("Ignore") => FieldValidation::Ignore,
             Some("Strict") => FieldValidation::Strict,
             Some(other) => {
@@ -89,32 +107,64 @@ impl WriteOptions {
                     kind,
                     "fieldValidation",
                     other,
-                    &["Ignore", "Strict", "Warn"],
+                    &["", "Ignore", "Strict", "Warn"],
                 ));
             }
         };
-        let dry_run = dry_run(query.all("dryRun").filter(|value| !value.is_empty()), kind)?;
-        Ok(Self { dry_run, field_validation })
+        let dry_run = dry_run(query.all("dryRun"), kind)?;
+        let field_manager = query.get("fieldManager").unwrap_or_default().to_owned();
+        check_field_manager(&field_manager, kind)?;
+        Ok(Self { dry_run, field_validation, field_manager, force: query.flag("force") })
     }
-}
 
-fn dry_run<'a>(values: impl Iterator<Item = &'a str>, kind: &str) -> Result<bool, Status> {
-    let mut dry = false;
-    for value in values {
-        if value != "All" {
-            return Err(invalid_option(kind, "dryRun", value, &["All"]));
+    /// Options of a patch, of which an apply needs and takes more.
+    pub fn of_patch(query: &Query, is_apply: bool) -> Result<Self, Status> {
+        const KIND: &str = "PatchOptions";
+        if !is_apply && query.has("force") {
+            let detail = "may not be specified for non-apply patch";
+            return Err(refused(KIND, FieldError::forbidden("force", detail)));
         }
-        dry = true;
+        if is_apply && query.get("fieldManager").is_none() {
+            let detail = "is required for apply patch";
+            return Err(refused(KIND, FieldError::required("fieldManager", detail)));
+        }
+        Self::parse(query, KIND)
     }
-    Ok(dry)
 }
 
-fn invalid_option(kind: &str, field: &str, value: &str, supported: &[&str]) -> Status {
-    let error = api::validation::FieldError::not_supported(field, value, supported);
+/// True for a dry run. Anything but `All` is refused, so that no misspelt dry run is a real one.
+fn dry_run<'a>(values: impl Iterator<Item = &'a str>, kind: &str) -> Result<bool, Status> {
+    let values: Vec<&str> = values.filter(|value| !value.is_empty()).collect();
+    if values.iter().any(|value| *value != "All") {
+        return Err(invalid_option(kind, "dryRun", values, &["All"]));
+    }
+    Ok(!values.is_empty())
+}
+
+fn invalid_option(kind: &str, field: &str, value: impl Into<Value>, supported: &[&str]) -> Status {
+    refused(kind, FieldError::not_supported(field, value, supported))
+}
+
+fn refused(kind: &str, error: FieldError) -> Status {
     Status::invalid("meta.k8s.io", kind, "", &[error])
 }
 
-/// Options of a delete: the body where there is one, otherwise the query.
+fn check_field_manager(name: &str, kind: &str) -> Result<(), Status> {
+    const FIELD: &str = "fieldManager";
+    if name.len() > MAX_FIELD_MANAGER_BYTES {
+        return Err(refused(kind, FieldError::too_long(FIELD, MAX_FIELD_MANAGER_BYTES)));
+    }
+    match name.chars().enumerate().find(|(_, letter)| letter.is_control()) {
+        None => Ok(()),
+        Some((position, letter)) => {
+            let code = u32::from(letter);
+            let detail = format!("invalid character U+{code:04X} (at position {position})");
+            Err(refused(kind, FieldError::invalid(FIELD, name, detail)))
+        }
+    }
+}
+
+/// Options of a delete: from the body if there is one, else from the query.
 pub fn delete_options(query: &Query, body: Option<&Value>) -> Result<DeleteOptions, Status> {
     const KIND: &str = "DeleteOptions";
     let Some(body) = body else {
@@ -125,7 +175,7 @@ pub fn delete_options(query: &Query, body: Option<&Value>) -> Result<DeleteOptio
                 query.get("propagationPolicy"),
                 query.get("orphanDependents").map(|value| value == "true" || value == "1"),
             )?,
-            dry_run: dry_run(query.all("dryRun").filter(|value| !value.is_empty()), KIND)?,
+            dry_run: dry_run(query.all("dryRun"), KIND)?,
         });
     };
     let kind = text(body, "kind");
@@ -147,24 +197,24 @@ pub fn delete_options(query: &Query, body: Option<&Value>) -> Result<DeleteOptio
             at(body, "orphanDependents").and_then(Value::as_bool),
         )?,
         dry_run: dry_run(items(body, "dryRun").iter().filter_map(Value::as_str), KIND)?
-            || dry_run(query.all("dryRun").filter(|value| !value.is_empty()), KIND)?,
+            | dry_run(query.all("dryRun"), KIND)?,
     })
 }
 
 fn grace(seconds: Option<i64>) -> Result<Option<i64>, Status> {
-    // Upstream takes a negative period as "one second".
+    // As upstream, a negative period means one second.
     Ok(seconds.map(|seconds| if seconds < 0 { 1 } else { seconds }))
 }
 
 fn propagation(policy: Option<&str>, orphan: Option<bool>) -> Result<Option<Propagation>, Status> {
     match (policy, orphan) {
         (Some(_), Some(_)) => {
-            let error = api::validation::FieldError::invalid(
+            let error = FieldError::invalid(
                 "propagationPolicy",
                 policy.unwrap_or_default(),
                 "orphanDependents and deletionPropagation cannot be both set",
             );
-            Err(Status::invalid("meta.k8s.io", "DeleteOptions", "", &[error]))
+            Err(refused("DeleteOptions", error))
         }
         (Some("Background"), None) => Ok(Some(Propagation::Background)),
         (Some("Foreground"), None) => Ok(Some(Propagation::Foreground)),
@@ -173,7 +223,7 @@ fn propagation(policy: Option<&str>, orphan: Option<bool>) -> Result<Option<Prop
             "DeleteOptions",
             "propagationPolicy",
             other,
-            &["Background", "Foreground", "Orphan"],
+            &["Foreground", "Background", "Orphan", "nil"],
         )),
         (None, Some(true)) => Ok(Some(Propagation::Orphan)),
         (None, Some(false)) => Ok(Some(Propagation::Background)),
@@ -207,7 +257,55 @@ mod tests {
         let strict = Query::parse(Some("dryRun=All&fieldValidation=Strict"));
         assert_eq!(
             WriteOptions::parse(&strict, "PatchOptions"),
-            Ok(WriteOptions { dry_run: true, field_validation: FieldValidation::Strict })
+            Ok(WriteOptions {
+                dry_run: true,
+                field_validation: FieldValidation::Strict,
+                ..WriteOptions::default()
+            })
+        );
+    }
+
+    #[test]
+    fn only_an_apply_has_force_and_it_needs_a_manager() {
+        let options = |query, is_apply| {
+            let options = WriteOptions::of_patch(&Query::parse(Some(query)), is_apply);
+            options.map(|options| options.force).map_err(|status| status.message)
+        };
+        let begin = "PatchOptions.meta.k8s.io \"\" is invalid: ";
+        assert_eq!(options("fieldManager=a&force=true", true), Ok(true));
+        assert_eq!(options("fieldManager=a&force=false", true), Ok(false));
+        assert_eq!(
+            options("force=true", true),
+            Err(format!("{begin}fieldManager: Required value: is required for apply patch"))
+        );
+        assert_eq!(
+            options("force=false", false),
+            Err(format!("{begin}force: Forbidden: may not be specified for non-apply patch"))
+        );
+    }
+
+    #[test]
+    fn refused_options_name_the_fault() {
+        let message = |query: &str| {
+            WriteOptions::parse(&Query::parse(Some(query)), "CreateOptions").unwrap_err().message
+        };
+        let begin = "CreateOptions.meta.k8s.io \"\" is invalid: ";
+        for (query, fault) in [
+            ("dryRun=Some", "dryRun: Unsupported value: [\"Some\"]: supported values: \"All\""),
+            (
+                "dryRun=All&dryRun=true",
+                "dryRun: Unsupported value: [\"All\",\"true\"]: supported values: \"All\"",
+            ),
+            (
+                "fieldManager=a%01",
+                "fieldManager: Invalid value: \"a\\x01\": invalid character U+0001 (at position 1)",
+            ),
+        ] {
+            assert_eq!(message(query), format!("{begin}{fault}"));
+        }
+        assert_eq!(
+            message(&format!("fieldManager={}", "a".repeat(129))),
+            format!("{begin}fieldManager: Too long: may not be more than 128 bytes")
         );
     }
 

@@ -1,119 +1,151 @@
-//! PATCH: a change computed on the stored object.
+//! PATCH: reading a patch and applying it to the stored object.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
 
-use api::Status;
-use api::decode::{Format, decode};
+use api::decode::{DecodeError, Decoded, Format, decode};
 use api::patch::PatchError;
-use api::status::Reason;
+use api::schema::Schema;
+use api::status::{Details, Reason};
+use api::{Status, golang};
 use serde_json::Value;
 
-use super::body::fit_patched;
+use super::apply::check_name;
+use super::body::{fit_patched, set_envelope};
 use super::core::Registry;
-use super::pipeline::Endpoint;
+use super::metadata::metadata_mut;
+use super::prepare::{Endpoint, Stored};
 use super::scope::{Scope, Written};
 use crate::negotiation::PatchType;
 
-/// A patch as sent, read as far as it can be without the object.
+/// Fields of an operation of a JSON patch.
+const OPERATION: [&str; 4] = ["op", "path", "from", "value"];
+
+/// A decoded patch, not yet applied.
 #[derive(Clone, Debug)]
-pub enum Patch {
-    Json(Vec<u8>),
-    Merge(Value),
-    Strategic(Value),
+pub struct Patch {
+    form: Form,
+    body: Value,
+    /// Unknown and duplicate fields of the patch, as texts for the client.
+    faults: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Form {
+    Json,
+    Merge,
+    Strategic,
 }
 
 impl Patch {
     pub fn read(patch_type: PatchType, body: &[u8]) -> Result<Self, Status> {
-        if patch_type == PatchType::Json {
-            return Ok(Self::Json(body.to_vec()));
+        let form = match patch_type {
+            PatchType::Json => Form::Json,
+            PatchType::Merge => Form::Merge,
+            PatchType::Strategic => Form::Strategic,
+            PatchType::Apply => {
+                return Err(Status::bad_request("an apply is no patch of the stored object"));
+            }
+        };
+        // kubectl sends JSON here even for a patch typed as YAML, and upstream accepts only JSON.
+        let Decoded { object: body, duplicate_fields } =
+            decode(Format::Json, body).map_err(|error: DecodeError| {
+                let fault = error.json_fault(body).unwrap_or_else(|| error.to_string());
+                Status::bad_request(format!("invalid JSON patch: {fault}"))
+            })?;
+        let duplicates = duplicate_fields.iter().map(|path| format!("duplicate field \"{path}\""));
+        let faults = match form {
+            Form::Json => {
+                let faults = duplicates.chain(unknown_in_operations(&body));
+                faults.map(|fault| format!("json patch {fault}")).collect()
+            }
+            Form::Merge | Form::Strategic => duplicates.collect(),
+        };
+        if form != Form::Json && !body.is_object() {
+            let prefix = if form == Form::Merge { "error decoding patch: " } else { "" };
+            return Err(Status::bad_request(format!(
+                "{prefix}json: cannot unmarshal {} into Go value of type map[string]interface {{}}",
+                golang::json_name(&body)
+            )));
         }
-        // kubectl sends YAML here when the user typed it, and JSON is YAML's subset, but upstream
-        // reads JSON only.
-        let patch = decode(Format::Json, body)
-            .map_err(|error| Status::bad_request(format!("cannot read the patch: {error}")))?
-            .object;
-        if !patch.is_object() {
-            return Err(Status::bad_request("cannot read the patch: it is not an object"));
-        }
-        Ok(if patch_type == PatchType::Merge { Self::Merge(patch) } else { Self::Strategic(patch) })
+        Ok(Self { form, body, faults })
     }
 
-    /// What a refusal of the outcome shows as the invalid value, as upstream: the patch itself when
-    /// it is a strategic one, else the patched object.
+    /// The invalid value in errors about the result, as upstream: the patch itself if it is a
+    /// strategic one, else the patched object.
     fn shown(&self, patched: &Value) -> String {
-        match self {
-            Self::Strategic(patch) => go_format(patch),
-            Self::Json(_) | Self::Merge(_) => patched.to_string(),
+        match self.form {
+            Form::Strategic => golang::format(&self.body),
+            Form::Json | Form::Merge => patched.to_string(),
         }
     }
 
-    /// Applies it to an object of the scope's kind.
-    pub fn apply(&self, scope: &Scope<'_>, target: &Value) -> Result<Value, Status> {
-        self.apply_with(scope.kind.schema, target)
+    /// Adds the `managedFields` if an operation of a JSON patch reads or changes them.
+    fn complete(&self, current: &mut Cow<'_, Value>, stored: Stored<'_>) {
+        let names_them = |operation: &Value| {
+            let pointer = |field| operation.get(field).and_then(Value::as_str).unwrap_or_default();
+            [pointer("path"), pointer("from")]
+                .iter()
+                .any(|pointer| pointer.starts_with("/metadata/managedFields"))
+        };
+        if self.form == Form::Json
+            && self.body.as_array().is_some_and(|operations| operations.iter().any(names_them))
+            && let Ok(managed) = serde_json::from_str(stored.managed)
+        {
+            metadata_mut(current.to_mut()).insert("managedFields".into(), managed);
+        }
     }
 
-    pub fn apply_with(
-        &self,
-        schema: Option<&api::schema::Schema>,
-        target: &Value,
-    ) -> Result<Value, Status> {
-        match self {
-            Self::Json(patch) => api::patch::json(target, patch).map_err(refused),
-            Self::Merge(patch) => Ok(api::patch::merge(target, patch)),
-            Self::Strategic(patch) => {
+    /// Applies the patch to an object that `schema` describes.
+    pub fn apply(&self, schema: Option<&Schema>, target: &Value) -> Result<Value, Status> {
+        match self.form {
+            Form::Json => api::patch::json(target, &self.body).map_err(refused),
+            Form::Merge => Ok(api::patch::merge(target, &self.body)),
+            Form::Strategic => {
                 let Some(schema) = schema else {
                     return Err(Status::unsupported_media_type(&[
                         "application/json-patch+json",
                         "application/merge-patch+json",
+                        "application/apply-patch+yaml",
                     ]));
                 };
-                api::patch::strategic(schema, target, patch).map_err(refused)
+                api::patch::strategic(schema, target, &self.body).map_err(refused)
             }
         }
     }
 }
 
-/// A value as Go prints its maps and slices (`map[spec:map[replicas:3]]`), keys in order.
-fn go_format(value: &Value) -> String {
-    match value {
-        Value::Null => "<nil>".to_owned(),
-        Value::String(text) => text.clone(),
-        Value::Bool(_) | Value::Number(_) => value.to_string(),
-        Value::Array(items) => {
-            let items: Vec<_> = items.iter().map(go_format).collect();
-            format!("[{}]", items.join(" "))
-        }
-        Value::Object(fields) => {
-            let sorted: BTreeMap<_, _> = fields.iter().collect();
-            let fields: Vec<_> = sorted
-                .into_iter()
-                .map(|(key, value)| format!("{key}:{}", go_format(value)))
-                .collect();
-            format!("map[{}]", fields.join(" "))
-        }
-    }
+fn unknown_in_operations(patch: &Value) -> impl Iterator<Item = String> {
+    patch.as_array().into_iter().flatten().enumerate().flat_map(|(index, operation)| {
+        let names = operation.as_object().into_iter().flat_map(|members| members.keys());
+        names
+            .filter(|name| !OPERATION.contains(&name.as_str()))
+            .map(move |name| format!("unknown field \"[{index}].{name}\""))
+    })
 }
 
-/// As upstream: a patch that cannot be read is 400, one that does not fit the object 422.
+/// A patch that cannot be applied, with upstream's codes.
 fn refused(error: PatchError) -> Status {
     use PatchError as E;
     match error {
         E::TestFailed { .. } | E::Operation { .. } => {
-            Status::new(422, Reason::Invalid, format!("the patch does not apply: {error}"))
+            // Upstream does not say why.
+            let message =
+                format!("the server rejected our request due to an error in our request: {error}");
+            Status::new(422, Reason::Invalid, message).with_details(Details::default())
         }
         E::TooManyOperations(_) | E::TooLarge => {
             Status::new(413, Reason::RequestEntityTooLarge, error.to_string())
         }
-        E::MalformedJsonPatch(_)
-        | E::NotAnObject(_)
-        | E::UnknownDirective { .. }
+        E::NoOperations { .. } => Status::bad_request(format!("error decoding patch: {error}")),
+        E::RetainKeys { .. } | E::NotAnObject(_) => Status::bad_request(error.to_string()),
+        // Upstream blames itself for these.
+        E::UnknownDirective { .. }
         | E::NoMergeKey { .. }
-        | E::NoMergeKeyDeclared { .. }
-        | E::WrongType { .. }
-        | E::ListOfLists { .. }
         | E::MergeInList { .. }
-        | E::RetainKeys { .. }
-        | E::ElementOrder { .. } => Status::bad_request(error.to_string()),
+        | E::ElementOrder { .. } => Status::new(500, Reason::Unknown, error.to_string()),
+        E::NoMergeKeyDeclared { .. } | E::WrongType { .. } | E::ListOfLists { .. } => {
+            Status::bad_request(error.to_string())
+        }
     }
 }
 
@@ -125,32 +157,21 @@ impl Registry {
         patch: &Patch,
         warnings: &mut Vec<String>,
     ) -> Result<Written, Status> {
-        self.modify(scope, endpoint, warnings, &mut |current, notes| {
-            let patched = patch.apply(scope, current)?;
+        let validation = scope.options.field_validation;
+        self.modify_owned(scope, endpoint, warnings, &mut |stored, notes| {
+            let mut current = scope.asked.view(stored.object);
+            patch.complete(&mut current, stored);
+            let mut patched = patch.apply(scope.asked.schema, &current)?;
+            if patch.form == Form::Strategic {
+                // Such a patch cannot change the kind. Upstream ignores the attempt.
+                set_envelope(&scope.asked.row, &mut patched);
+            }
             let shown = |object: &Value| patch.shown(object);
-            fit_patched(scope.kind, patched, shown, scope.options.field_validation, notes)
+            let faults = &patch.faults;
+            let fitted = fit_patched(scope.asked, patched, shown, faults, validation, notes)?;
+            check_name(scope, &fitted)?;
+            Ok(scope.asked.to_stored(fitted).into())
         })
         .await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn values_print_as_go_prints_them() {
-        let rows = [
-            (
-                json!({"spec": {"replicas": "x", "paused": true}}),
-                "map[spec:map[paused:true replicas:x]]",
-            ),
-            (json!({"a": [1, null, "b"], "c": {}}), "map[a:[1 <nil> b] c:map[]]"),
-        ];
-        for (value, expected) in rows {
-            assert_eq!(go_format(&value), expected);
-        }
     }
 }

@@ -1,4 +1,4 @@
-//! What one write is about.
+//! Scope of a request: kind, object, identity and options.
 
 use api::Identity;
 use api::status::{Status, Target};
@@ -7,17 +7,22 @@ use bytes::Bytes;
 use super::Kind;
 use super::options::WriteOptions;
 
-/// The object a request names, who asks, and how.
+/// The object named by a request, the requesting identity, and the options.
 #[derive(Clone, Copy)]
 pub struct Scope<'a> {
+    /// The kind in its stored version.
     pub kind: &'a Kind,
+    /// The version that the client asked for, in which patches are applied.
+    pub asked: &'a Kind,
     /// Empty for cluster-scoped resources.
     pub namespace: &'a str,
-    /// Empty for a create, whose object names itself.
+    /// Empty for a create, whose object has the name.
     pub name: &'a str,
-    /// Empty for the object itself.
+    /// Empty for the resource itself.
     pub subresource: &'a str,
     pub identity: &'a Identity,
+    /// Name under which the client owns the fields that it writes.
+    pub manager: &'a str,
     pub options: &'a WriteOptions,
 }
 
@@ -35,12 +40,12 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// A stored (or, in a dry run, only computed) object.
+/// A stored object, or in a dry run the one that would be stored.
 #[derive(Clone, Debug)]
 pub struct Written {
     /// Canonical bytes, without the version.
     pub value: Bytes,
-    /// 0 where there is none: a dry-run create.
+    /// 0 for a dry-run create.
     pub revision: i64,
     pub created: bool,
 }

@@ -1,4 +1,4 @@
-//! The registry's only way to the store: one object read, one object committed.
+//! Access of the registry to the store: read one object, commit one object.
 
 use std::sync::Arc;
 
@@ -9,36 +9,37 @@ use store::{
     RangeRequest, RequestOp, ResponseOp, Store, Txn,
 };
 
-/// A key that is never in the registry: ranging over it asks for nothing but the revision.
+/// A key outside of the registry; ranging over it returns only the revision.
 const REVISION_PROBE: &[u8] = b"compact_rev_key";
 
-/// What a commit does with the object's key.
+/// Operation on the object's key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     Put { value: Bytes, lease: i64 },
     Delete,
 }
 
-/// One object's change, atomically with the claims it makes and gives up.
+/// Change of one object, in one transaction with its claims and releases.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Commit {
     pub key: Bytes,
-    /// The mod_revision that the decision was made on; 0 for "does not exist".
+    /// The mod_revision that the change is based on; 0 for "does not exist".
     pub expected: i64,
     pub action: Action,
-    /// Keys that must be free and become the object's (an address, a port), with their values.
+    /// Keys (an address, a port) that must not exist and are created for the object, with their
+    /// values.
     pub claims: Vec<(Bytes, Bytes)>,
-    /// Claims that end with this change.
+    /// Claims that are deleted.
     pub releases: Vec<Bytes>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Committed {
-    /// Done, at this revision.
+    /// Committed at this revision.
     At(i64),
-    /// The object is not as expected; here is what it is now.
+    /// Conflict: the object has changed; this is its current state.
     Moved(Option<KeyValue>),
-    /// The object is as expected, but these claims are taken.
+    /// The object is unchanged, but these claims are taken.
     Taken(Vec<Bytes>),
 }
 
@@ -52,7 +53,7 @@ impl Storage {
         Self { store }
     }
 
-    /// One key, as of now (linearizable).
+    /// Reads one key (linearizable).
     pub async fn get(&self, key: &Bytes) -> Result<Option<KeyValue>, Status> {
         let request =
             RangeRequest { range: KeyRange::single(key.clone()), ..RangeRequest::default() };
@@ -60,8 +61,8 @@ impl Storage {
         Ok(answer.kvs.into_iter().next())
     }
 
-    /// All keys of a range at one past revision, at most `limit` (0 for all), and whether there
-    /// are more.
+    /// The keys of a range at a past revision, at most `limit` (0 for all), and true if there are
+    /// more.
     pub async fn range_at(
         &self,
         range: KeyRange,
@@ -71,8 +72,7 @@ impl Storage {
         self.store.range(RangeRequest { range, revision, limit, ..RangeRequest::default() }).await
     }
 
-    /// The store's revision, with the guarantee that every write acknowledged before this call is
-    /// at or before it.
+    /// The store's current revision: every write acknowledged before this call is at or before it.
     pub async fn revision(&self) -> Result<i64, Status> {
         let request = RangeRequest {
             range: KeyRange::single(REVISION_PROBE),
@@ -82,7 +82,7 @@ impl Storage {
         Ok(self.store.range(request).await.map_err(refused)?.header.revision)
     }
 
-    /// The latest revision that this process knows of, without asking anyone.
+    /// The latest revision known to this process, without a request.
     pub fn known_revision(&self) -> i64 {
         self.store.current_revision()
     }
@@ -100,7 +100,7 @@ impl Storage {
         let current = found.next().flatten();
         let taken: Vec<Bytes> =
             claims.into_iter().zip(found).filter_map(|(key, holder)| holder.map(|_| key)).collect();
-        // With every claim free, the object itself must have moved.
+        // If every claim is free, the object itself has changed.
         Ok(if taken.is_empty() { Committed::Moved(current) } else { Committed::Taken(taken) })
     }
 }
@@ -141,7 +141,7 @@ fn delete(key: Bytes) -> RequestOp {
     })
 }
 
-/// A refusal of the store as clients of the API see it.
+/// An error of the store as a Status.
 pub fn refused(error: store::Error) -> Status {
     use store::Error as E;
     match error {

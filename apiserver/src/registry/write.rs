@@ -1,8 +1,9 @@
-//! Creating and updating: the optimistic loop around the pure pipeline.
+//! Creates and updates: the optimistic loop around `prepare`.
 
 use api::Status;
-use api::object::encode;
+use api::apply::keep_times;
 use api::resource::fields::text;
+use api::status::Reason;
 use bytes::Bytes;
 use serde_json::Value;
 use store::KeyValue;
@@ -10,34 +11,37 @@ use store::KeyValue;
 use super::core::Registry;
 use super::generate_name::{ATTEMPTS, generate};
 use super::metadata::metadata_mut;
-use super::pipeline::{Endpoint, Settled, check_uid, check_version, parse, place};
+use super::prepare::{Edited, Endpoint, Prepared, Stored, check_uid, check_version, match_url};
 use super::scope::{Scope, Written};
-use super::services::{Allocation, InUse, plan};
 use super::storage::{Action, Commit, Committed, refused};
+use crate::kinds::{Allocation, Pool};
 
-/// Races lost before a write gives up. Each loss means that another writer won, so this many in a
-/// row is a hot object whose writers should back off.
+/// Conflicts after which a write gives up. Each conflict means that another writer succeeded, so
+/// this many in a row is a contended object whose writers should back off.
 pub const MAX_ATTEMPTS: usize = 64;
 
-/// Computes the wanted object from the stored one (which carries its resourceVersion). It runs
-/// again on every newer state, so it must not keep anything between calls.
+/// Computes the new object from the stored one (which has its resourceVersion). Called again after
+/// each conflict, so it must not keep state between calls.
 pub type Change<'c> = dyn FnMut(&Value, &mut Vec<String>) -> Result<Value, Status> + Send + 'c;
 
+/// The same for changes that see or decide who owns the fields.
+pub(super) type Edit<'e> =
+    dyn FnMut(Stored<'_>, &mut Vec<String>) -> Result<Edited, Status> + Send + 'e;
+
+/// Status of a write that is too large for the store.
+const TOO_LARGE: u16 = 413;
+
 impl Registry {
-    /// Creates an object that has the schema's form.
+    /// Creates an object that matches the schema.
     pub async fn create(
         &self,
         scope: &Scope<'_>,
         mut object: Value,
         warnings: &mut Vec<String>,
     ) -> Result<Written, Status> {
-        place(scope, &mut object)?;
+        match_url(scope, &mut object)?;
         self.catch_up().await?;
-        if !text(&object, "metadata.resourceVersion").is_empty() {
-            return Err(Status::bad_request(
-                "resourceVersion should not be set on objects to be created",
-            ));
-        }
+        let has_version = !text(&object, "metadata.resourceVersion").is_empty();
         let base = text(&object, "metadata.generateName").to_owned();
         let generated = text(&object, "metadata.name").is_empty() && !base.is_empty();
         let attempts = if generated { ATTEMPTS } else { 1 };
@@ -49,8 +53,19 @@ impl Registry {
                 metadata_mut(&mut candidate).insert("name".into(), last.clone().into());
             }
             let mut notes = Vec::new();
-            let settled = self.settle_new(scope, candidate, &mut notes)?;
-            if let Some(written) = self.store_new(scope, settled).await? {
+            let mut prepared = self.complete_new(scope, candidate.into(), &mut notes).await?;
+            // As upstream, only the store refuses this, which a dry run does not reach.
+            if has_version && !scope.options.dry_run {
+                let message = "resourceVersion should not be set on objects to be created";
+                return Err(Status::new(500, Reason::Unknown, message));
+            }
+            let mut stored = self.store_new(scope, &prepared).await;
+            if matches!(&stored, Err(status) if status.code == TOO_LARGE) {
+                // As upstream, it may fit without `managedFields`.
+                prepared.managed.clear();
+                stored = self.store_new(scope, &prepared).await;
+            }
+            if let Some(written) = stored? {
                 warnings.append(&mut notes);
                 return Ok(written);
             }
@@ -62,14 +77,18 @@ impl Registry {
         })
     }
 
-    /// Stores a new object; `None` if its name is taken.
-    async fn store_new(&self, scope: &Scope<'_>, object: Value) -> Result<Option<Written>, Status> {
-        let mut in_use = self.services_in_use(scope);
-        let key = scope.kind.key(scope.namespace, text(&object, "metadata.name"));
+    /// Stores a new object; `None` if the name is taken.
+    pub(super) async fn store_new(
+        &self,
+        scope: &Scope<'_>,
+        prepared: &Prepared,
+    ) -> Result<Option<Written>, Status> {
+        let mut taken = Vec::new();
+        let key = scope.kind.key(scope.namespace, text(&prepared.object, "metadata.name"));
         for _ in 0..MAX_ATTEMPTS {
-            let mut object = object.clone();
-            let allocation = self.allocate(scope, &in_use, None, Some(&mut object))?;
-            let value = Bytes::from(encode(&object));
+            let mut object = prepared.object.clone();
+            let allocation = self.allocate(scope, &taken, None, Some(&mut object))?;
+            let value = scope.kind.encode(&object, &prepared.managed);
             if scope.options.dry_run {
                 let exists = self.storage.get(&key).await?.is_some();
                 return Ok((!exists).then_some(Written { value, revision: 0, created: true }));
@@ -80,14 +99,14 @@ impl Registry {
                     return Ok(Some(Written { value, revision, created: true }));
                 }
                 Committed::Moved(_) => return Ok(None),
-                Committed::Taken(claims) => claims.iter().for_each(|claim| in_use.note(claim)),
+                Committed::Taken(claims) => taken.extend(claims),
             }
         }
         Err(self.too_contended(scope))
     }
 
-    /// Changes an existing object: `change` computes the wanted state from the current one, and the
-    /// loop repeats it until the write hits the state it was computed from.
+    /// Updates an existing object: `change` computes the new state from the current one, again
+    /// after each conflict.
     pub async fn modify(
         &self,
         scope: &Scope<'_>,
@@ -95,28 +114,62 @@ impl Registry {
         warnings: &mut Vec<String>,
         change: &mut Change<'_>,
     ) -> Result<Written, Status> {
+        self.modify_owned(scope, endpoint, warnings, &mut |stored, notes| {
+            Ok(change(stored.object, notes)?.into())
+        })
+        .await
+    }
+
+    /// The same for a change that sees who owns the fields.
+    pub(super) async fn modify_owned(
+        &self,
+        scope: &Scope<'_>,
+        endpoint: Endpoint,
+        warnings: &mut Vec<String>,
+        edit: &mut Edit<'_>,
+    ) -> Result<Written, Status> {
+        let edited = self.edit(scope, endpoint, warnings, edit).await;
+        if !matches!(&edited, Err(status) if status.code == TOO_LARGE) {
+            return edited;
+        }
+        // As upstream, it may fit without `managedFields`.
+        self.edit(scope, endpoint, warnings, &mut |stored, notes| {
+            Ok(Edited { managed: Some(String::new()), ..edit(stored, notes)? })
+        })
+        .await
+    }
+
+    pub(super) async fn edit(
+        &self,
+        scope: &Scope<'_>,
+        endpoint: Endpoint,
+        warnings: &mut Vec<String>,
+        edit: &mut Edit<'_>,
+    ) -> Result<Written, Status> {
         let key = scope.key();
         let mut current = self.storage.get(&key).await?;
-        let mut in_use = self.services_in_use(scope);
+        let mut taken = Vec::new();
         for _ in 0..MAX_ATTEMPTS {
             let Some(kv) = current.take() else { return Err(scope.not_found()) };
             let mut notes = Vec::new();
-            let old = parse((&*scope.kind.row).into(), &kv.value)?;
-            let mut shown = old.clone();
-            metadata_mut(&mut shown)
+            let (mut old, managed) = scope.kind.decode_owned(&kv.value)?;
+            let managed = managed.as_str();
+            metadata_mut(&mut old)
                 .insert("resourceVersion".into(), kv.mod_revision.to_string().into());
-            let wanted = change(&shown, &mut notes)?;
-            check_version(scope, &wanted, kv.mod_revision)?;
-            check_uid(scope, &wanted, &old)?;
-            let settled = self.settle_update(scope, endpoint, &old, wanted, &mut notes)?;
-            match self.store_update(scope, &key, &kv, &old, settled, &in_use).await? {
+            let wanted = edit(Stored { object: &old, managed }, &mut notes)?;
+            metadata_mut(&mut old).remove("resourceVersion");
+            check_version(scope, &wanted.object, kv.mod_revision)?;
+            let stored = Stored { object: &old, managed };
+            let prepared =
+                self.complete_changed(scope, endpoint, stored, wanted, &mut notes).await?;
+            match self.store_update(scope, &key, &kv, stored, prepared, &taken).await? {
                 Outcome::Done(written) => {
                     warnings.append(&mut notes);
                     return Ok(written);
                 }
                 Outcome::Moved(newer) => current = newer,
                 Outcome::Taken(claims) => {
-                    claims.iter().for_each(|claim| in_use.note(claim));
+                    taken.extend(claims);
                     current = Some(kv);
                 }
             }
@@ -129,17 +182,20 @@ impl Registry {
         scope: &Scope<'_>,
         key: &Bytes,
         kv: &KeyValue,
-        old: &Value,
-        settled: Settled,
-        in_use: &InUse,
+        Stored { object: old, managed: old_managed }: Stored<'_>,
+        prepared: Prepared,
+        taken: &[Bytes],
     ) -> Result<Outcome, Status> {
-        let Settled { mut object, remove } = settled;
+        let Prepared { mut object, mut managed, remove } = prepared;
         let allocation = if remove {
-            self.allocate(scope, in_use, Some(old), None)?
+            self.allocate(scope, taken, Some(old), None)?
         } else {
-            self.allocate(scope, in_use, Some(old), Some(&mut object))?
+            self.allocate(scope, taken, Some(old), Some(&mut object))?
         };
-        let value = Bytes::from(encode(&object));
+        if managed != old_managed && object == *old {
+            managed = keep_times(old_managed, managed);
+        }
+        let value = scope.kind.encode(&object, &managed);
         let unchanged = value == kv.value && !remove;
         if unchanged || scope.options.dry_run {
             let written = Written { value, revision: kv.mod_revision, created: false };
@@ -148,13 +204,17 @@ impl Registry {
         let stored = (!remove).then_some(&value);
         let commit = self.commit_of(scope, key, kv.mod_revision, stored, allocation).await?;
         Ok(match self.commit(commit).await? {
-            Committed::At(revision) => Outcome::Done(Written { value, revision, created: false }),
+            Committed::At(revision) => {
+                // As upstream, a removed object is answered as it was found.
+                let revision = if remove { kv.mod_revision } else { revision };
+                Outcome::Done(Written { value, revision, created: false })
+            }
             Committed::Moved(newer) => Outcome::Moved(newer),
             Committed::Taken(claims) => Outcome::Taken(claims),
         })
     }
 
-    /// Replaces an object by what a PUT sent, creating it where the resource allows that.
+    /// Replaces an object by the body of a PUT; creates it if the resource allows that.
     pub async fn replace(
         &self,
         scope: &Scope<'_>,
@@ -162,16 +222,21 @@ impl Registry {
         mut object: Value,
         warnings: &mut Vec<String>,
     ) -> Result<Written, Status> {
-        place(scope, &mut object)?;
-        let replaced = self.modify(scope, endpoint, warnings, &mut |_, _| Ok(object.clone())).await;
+        match_url(scope, &mut object)?;
+        let replaced = self
+            .modify(scope, endpoint, warnings, &mut |old, _| {
+                check_uid(scope, &object, old)?;
+                Ok(object.clone())
+            })
+            .await;
         let missing = matches!(&replaced, Err(status) if status.code == 404);
         let creates = endpoint == Endpoint::Main
-            && scope.kind.row.strategy.allows_create_on_update()
+            && scope.kind.row.creates_on_update
             && text(&object, "metadata.resourceVersion").is_empty();
         if missing && creates { self.create(scope, object, warnings).await } else { replaced }
     }
 
-    /// Commits; an Event whose shared lease has ended meanwhile gets another one.
+    /// Commits; an Event whose shared lease has expired meanwhile gets another one.
     pub(super) async fn commit(&self, mut commit: Commit) -> Result<Committed, Status> {
         let first = self.storage.commit(commit.clone()).await;
         let Err(store::Error::LeaseNotFound) = first else { return first.map_err(refused) };
@@ -182,7 +247,7 @@ impl Registry {
         self.storage.commit(commit).await.map_err(refused)
     }
 
-    /// Builds the commit: lease, claims and all.
+    /// Builds the commit with its lease and claims.
     pub(super) async fn commit_of(
         &self,
         scope: &Scope<'_>,
@@ -194,51 +259,32 @@ impl Registry {
         let action = match value {
             None => Action::Delete,
             Some(value) => {
-                let expires =
-                    scope.kind.is("", "events") || scope.kind.is("events.k8s.io", "events");
+                let expires = scope.kind.row.expires;
                 let lease = if expires { self.event_leases.current().await? } else { 0 };
                 Action::Put { value: value.clone(), lease }
             }
         };
-        let holder = Bytes::from(format!("{}/{}", scope.namespace, scope.name));
-        let claims = allocation.claims.into_iter().map(|key| (key, holder.clone())).collect();
-        let releases = allocation.releases;
+        let Allocation { claims, releases } = allocation;
         Ok(Commit { key: key.clone(), expected, action, claims, releases })
     }
 
-    /// What a write of a Service takes and gives up; nothing for other resources.
+    /// Keys that a write of this kind claims and releases. `taken` are claims that failed before.
     pub(super) fn allocate(
         &self,
         scope: &Scope<'_>,
-        in_use: &InUse,
+        taken: &[Bytes],
         old: Option<&Value>,
         new: Option<&mut Value>,
     ) -> Result<Allocation, Status> {
-        if !scope.kind.is("", "services") {
-            return Ok(Allocation::default());
-        }
-        plan(&self.network, &*self.sources, in_use, old, new)
-    }
-
-    /// What other Services hold, as far as the cache knows. The transaction decides; this only
-    /// keeps it from guessing among what is surely taken.
-    fn services_in_use(&self, scope: &Scope<'_>) -> InUse {
-        let mut in_use = InUse::default();
-        if scope.kind.is("", "services") {
-            for entry in scope.kind.cache.snapshot(0).objects.values() {
-                // Only Services with node ports need to be parsed; for the others the index knows.
-                let has_ports = !matches!(
-                    entry.field(&scope.kind.row, "spec.type"),
-                    Some("ClusterIP" | "ExternalName")
-                );
-                match entry.field(&scope.kind.row, "spec.clusterIP") {
-                    Some(address) if !has_ports => in_use.note_address(address),
-                    _ => in_use
-                        .note_service(&serde_json::from_slice(&entry.value).unwrap_or(Value::Null)),
-                }
-            }
-        }
-        in_use
+        let pool = Pool {
+            row: &scope.kind.row,
+            cache: &scope.kind.cache,
+            taken,
+            dry_run: scope.options.dry_run,
+            network: &self.network,
+            sources: &*self.sources,
+        };
+        scope.kind.hooks.allocate(&pool, old, new)
     }
 
     pub(super) fn too_contended(&self, scope: &Scope<'_>) -> Status {

@@ -1,4 +1,5 @@
-//! Continue tokens, in upstream's form: base64url of `{"v":"meta.k8s.io/v1","rv":N,"start":"…"}`.
+//! Continue tokens of lists, in upstream's form: base64url of
+//! `{"v":"meta.k8s.io/v1","rv":N,"start":"…"}`.
 
 use api::Status;
 use base64::Engine;
@@ -7,17 +8,18 @@ use serde::{Deserialize, Serialize};
 
 const VERSION: &str = "meta.k8s.io/v1";
 
-/// Where a list goes on.
+/// Position at which a list continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ContinueToken {
-    /// The revision of the first page; negative for "whatever is current", which a token that
-    /// answers an expired one has.
+    /// The revision of the first page; negative for the current one, as in the token that comes
+    /// with an expired one's 410.
     pub revision: i64,
-    /// First key to show, relative to what is listed.
+    /// First key of the next page, relative to the listed prefix.
     pub start: String,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
 struct Wire {
     v: String,
     rv: i64,
@@ -32,28 +34,35 @@ impl ContinueToken {
     }
 
     pub fn decode(text: &str) -> Result<Self, Status> {
-        let refuse =
-            |cause: &str| Status::bad_request(format!("continue key is not valid: {cause}"));
+        let refuse = |cause: String| {
+            Status::bad_request(format!("invalid continue token: continue key is not valid{cause}"))
+        };
         let json = URL_SAFE_NO_PAD
             .decode(text)
             .or_else(|_| URL_SAFE.decode(text))
-            .map_err(|error| refuse(&error.to_string()))?;
+            .map_err(|error| refuse(format!(": {error}")))?;
         let wire: Wire =
-            serde_json::from_slice(&json).map_err(|error| refuse(&error.to_string()))?;
+            serde_json::from_slice(&json).map_err(|error| refuse(format!(": {error}")))?;
         if wire.v != VERSION {
-            return Err(refuse(&format!(
-                "server does not recognize this encoded version {:?}",
-                wire.v
+            let version = wire.v;
+            return Err(refuse(format!(
+                ": server does not recognize this encoded version {version}"
             )));
         }
         if wire.rv == 0 {
-            return Err(refuse("incorrect encoded start resourceVersion (version meta.k8s.io/v1)"));
+            return Err(refuse(
+                ": incorrect encoded start resourceVersion (version meta.k8s.io/v1)".to_owned(),
+            ));
         }
-        // A token must not reach outside of what its URL lists.
-        if wire.start.is_empty() || wire.start.split('/').any(|segment| segment == "..") {
-            return Err(refuse("encoded start key empty or out of the list"));
+        if wire.start.is_empty() {
+            return Err(refuse(": encoded start key empty (version meta.k8s.io/v1)".to_owned()));
         }
-        Ok(Self { revision: wire.rv, start: wire.start })
+        let start = wire.start.strip_prefix('/').unwrap_or(&wire.start);
+        // A token must not point outside of the prefix that its URL lists.
+        if start.split('/').any(|segment| matches!(segment, "" | "." | "..")) {
+            return Err(refuse(format!(": {}", wire.start)));
+        }
+        Ok(Self { revision: wire.rv, start: start.to_owned() })
     }
 }
 
@@ -70,14 +79,35 @@ mod tests {
     #[test]
     fn what_is_no_token_is_refused() {
         let wire = |json: &str| URL_SAFE_NO_PAD.encode(json);
-        for text in [
-            "%%%".to_owned(),
-            wire("{}"),
-            wire(r#"{"v":"v9","rv":1,"start":"a"}"#),
-            wire(r#"{"v":"meta.k8s.io/v1","rv":0,"start":"a"}"#),
-            wire(r#"{"v":"meta.k8s.io/v1","rv":1,"start":"../secrets"}"#),
+        for (text, cause) in [
+            ("%%%".to_owned(), ""),
+            (wire("[]x"), ""),
+            (wire("{}"), "server does not recognize this encoded version "),
+            (
+                wire(r#"{"v":"v9","rv":1,"start":"a"}"#),
+                "server does not recognize this encoded version v9",
+            ),
+            (
+                wire(r#"{"v":"meta.k8s.io/v1","rv":0,"start":"a"}"#),
+                "incorrect encoded start resourceVersion (version meta.k8s.io/v1)",
+            ),
+            (
+                wire(r#"{"v":"meta.k8s.io/v1","rv":1}"#),
+                "encoded start key empty (version meta.k8s.io/v1)",
+            ),
+            (wire(r#"{"v":"meta.k8s.io/v1","rv":1,"start":"../secrets"}"#), "../secrets"),
+            (wire(r#"{"v":"meta.k8s.io/v1","rv":1,"start":"a//b"}"#), "a//b"),
         ] {
-            assert_eq!(ContinueToken::decode(&text).unwrap_err().code, 400, "{text}");
+            let refused = ContinueToken::decode(&text).unwrap_err();
+            let begin = format!("invalid continue token: continue key is not valid: {cause}");
+            assert!(refused.message.starts_with(&begin), "{}", refused.message);
+            assert_eq!(refused.code, 400);
         }
+    }
+
+    #[test]
+    fn a_leading_slash_is_part_of_no_key() {
+        let token = URL_SAFE_NO_PAD.encode(r#"{"v":"meta.k8s.io/v1","rv":-1,"start":"/a"}"#);
+        assert_eq!(ContinueToken::decode(&token).unwrap().start, "a");
     }
 }

@@ -1,23 +1,24 @@
-//! From a resource's path and verb to the handler.
+//! Dispatch of a resource request to its handler, by path and verb.
 
 use std::sync::Arc;
 
+use api::resource::fields::text;
 use api::resource::{Resource, Verb};
 use api::{Identity, Status};
 use axum::body::Body;
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderMap, Method, Response};
-use serde_json::json;
+use http_server::Upgrade;
 
-use super::respond::value_response;
-use super::{list, sub, write};
+use super::{handlers, list, watch, write};
 use crate::chain::ResourcePath;
-use crate::negotiation::Accept;
+use crate::negotiation::{Accept, MediaType, encode_as};
+use crate::nonresource::page_not_found;
 use crate::registry::{Kind, Query};
 use crate::state::State;
 
-/// One request to a resource, authorized and with its body read.
+/// A request to a resource, authorized and with its body read.
 pub struct Call {
     pub state: Arc<State>,
     pub method: Method,
@@ -26,6 +27,8 @@ pub struct Call {
     pub headers: HeaderMap,
     pub body: Bytes,
     pub identity: Identity,
+    /// Takes the connection over, if the client asks for that.
+    pub upgrade: Option<Upgrade>,
 }
 
 impl Call {
@@ -33,8 +36,17 @@ impl Call {
         self.headers.get(name).and_then(|value| value.to_str().ok())
     }
 
+    /// The accepted media types, of those that the requested objects have.
     pub fn accept(&self) -> Accept<'_> {
-        Accept::parse(self.header(ACCEPT))
+        let accept = Accept::parse(self.header(ACCEPT));
+        let path = &self.path;
+        let kind = self.state.registry.kind(&path.group, &path.version, &path.plural);
+        // A Scale is of a built-in kind, whatever it scales.
+        if path.subresource == "scale" || kind.is_none_or(|kind| kind.has_protobuf()) {
+            accept
+        } else {
+            accept.without_protobuf()
+        }
     }
 
     pub fn content_type(&self) -> Option<&str> {
@@ -42,63 +54,81 @@ impl Call {
     }
 
     pub fn watches(&self) -> bool {
-        (self.query.flag("watch") || self.path.watch) && matches!(self.method, Method::GET)
+        self.path.is_watched(&self.query) && matches!(self.method, Method::GET)
     }
 }
 
-/// Answers; warnings for `Warning` headers are collected in `warnings`.
+/// Serves the request; adds texts for `Warning` headers to `warnings`. As upstream, the media type is
+/// chosen first, so that a response that nobody accepts is refused before anything is written.
 pub async fn serve(call: &Call, warnings: &mut Vec<String>) -> Result<Response<Body>, Status> {
+    let media_type = if call.watches() || call.path.subresource == "log" {
+        MediaType::Json
+    } else {
+        call.accept().output(true)?.1
+    };
+    Ok(encode_as(media_type, serve_json(call, warnings).await?).await)
+}
+
+async fn serve_json(call: &Call, warnings: &mut Vec<String>) -> Result<Response<Body>, Status> {
     let path = &call.path;
     let registry = &call.state.registry;
     let Some(kind) = registry.kind(&path.group, &path.version, &path.plural) else {
-        return no_custom_resources(call);
+        return missing(call);
     };
-    if kind.is("", "bindings") {
-        return sub::serve_bindings(call).await;
-    }
+    let kind = &kind;
     if path.watch && (call.method != Method::GET || !path.subresource.is_empty()) {
         return Err(Status::method_not_allowed());
     }
-    check_scope(kind, path)?;
+    if !fits_scope(kind, path) {
+        return missing(call);
+    }
+    check_custom(call, kind)?;
     warnings.extend(kind.row.deprecation.as_deref().map(str::to_owned));
     if path.subresource.is_empty() {
         serve_object(call, kind, warnings).await
     } else {
-        sub::serve(call, kind, warnings).await
+        handlers::serve(call, kind, warnings).await
     }
 }
 
-/// The list of custom resource definitions, which is empty: there are none yet. kubectl asks for it
-/// (whatever discovery says) before it tells a user that a kind does not exist, and a refusal here
-/// would hide that answer behind its own.
-fn no_custom_resources(call: &Call) -> Result<Response<Body>, Status> {
-    let path = &call.path;
-    let lists = call.method == Method::GET && !call.watches() && path.name.is_empty();
-    let crds = path.group == "apiextensions.k8s.io"
-        && path.version == "v1"
-        && path.plural == "customresourcedefinitions";
-    if !(lists && crds && path.namespace.is_empty()) {
-        return Err(Status::no_such_resource());
+/// The response for a resource that is not there. As upstream, groups of custom resources answer as
+/// unknown paths do.
+fn missing(call: &Call) -> Result<Response<Body>, Status> {
+    let served = call.state.registry.served();
+    let is_built_in =
+        |kind: &Arc<Kind>| kind.row.custom.is_none() && kind.row.group == call.path.group;
+    if served.kinds().any(is_built_in) {
+        Err(Status::no_such_resource())
+    } else {
+        Ok(page_not_found())
     }
-    call.accept().json()?;
-    let revision = call.state.registry.feed.revision();
-    Ok(value_response(
-        200,
-        &json!({
-            "kind": "CustomResourceDefinitionList",
-            "apiVersion": "apiextensions.k8s.io/v1",
-            "metadata": { "resourceVersion": revision.to_string() },
-            "items": [],
-        }),
-    ))
 }
 
-/// A namespaced object lives in a namespace, another one does not.
-fn check_scope(kind: &Kind, path: &ResourcePath) -> Result<(), Status> {
+/// Refuses what a custom resource cannot do now.
+fn check_custom(call: &Call, kind: &Kind) -> Result<(), Status> {
+    let Some(custom) = &kind.row.custom else { return Ok(()) };
+    if custom.needs_webhook() {
+        let (version, stored) = (&kind.row.version, custom.stored());
+        let stored = &stored.version().name;
+        return Err(Status::internal(format!(
+            "conversion webhooks are not supported yet: objects are stored as {stored}, and cannot be \
+             converted to {version}"
+        )));
+    }
+    if custom.is_terminating && call.method == Method::POST && call.path.subresource.is_empty() {
+        let body = call.any_object(&kind.row.kind).ok().flatten().unwrap_or_default();
+        let name = text(&body, "metadata.name");
+        let cause = "create not allowed while custom resource definition is terminating";
+        return Err(Status::forbidden(kind.target(name), cause));
+    }
+    Ok(())
+}
+
+/// False for a namespace with cluster-scoped objects, and for a namespaced object without one.
+fn fits_scope(kind: &Kind, path: &ResourcePath) -> bool {
     let is_namespace = kind.is("", "namespaces");
     let namespaced = !path.namespace.is_empty() && !is_namespace;
-    let wrong = if kind.row.namespaced { !namespaced && !path.name.is_empty() } else { namespaced };
-    if wrong { Err(Status::no_such_resource()) } else { Ok(()) }
+    if kind.row.namespaced { namespaced || path.name.is_empty() } else { !namespaced }
 }
 
 async fn serve_object(
@@ -111,19 +141,28 @@ async fn serve_object(
     match (&call.method, collection) {
         (&Method::GET, _) if call.watches() => {
             allow(row, Verb::Watch)?;
-            list::watch(call, kind).await
+            watch::watch(call, kind).await
         }
         (&Method::GET | &Method::HEAD, true) => {
             allow(row, Verb::List)?;
-            list::list(call, kind).await
+            match handlers::find(kind, "", Verb::List) {
+                Some(handler) => handler(call, kind, warnings).await,
+                None => list::list(call, kind).await,
+            }
         }
         (&Method::GET | &Method::HEAD, false) => {
             allow(row, Verb::Get)?;
-            list::get(call, kind).await
+            match handlers::find(kind, "", Verb::Get) {
+                Some(handler) => handler(call, kind, warnings).await,
+                None => list::get(call, kind).await,
+            }
         }
         (&Method::POST, true) => {
             allow(row, Verb::Create)?;
-            write::create(call, kind, warnings).await
+            match handlers::find(kind, "", Verb::Create) {
+                Some(handler) => handler(call, kind, warnings).await,
+                None => write::create(call, kind, warnings).await,
+            }
         }
         (&Method::PUT, false) => {
             allow(row, Verb::Update)?;

@@ -1,28 +1,43 @@
-//! Which objects of a resource a LIST, WATCH or deletecollection is about.
+//! Selection of objects for LIST, WATCH and deletecollection.
 
-use std::ops::Bound;
 use std::sync::Arc;
 
 use api::Status;
 use api::resource::Resource;
 use api::selector::{FieldSelector, LabelSelector};
+use api::validation::names;
 
-use crate::cache::Entry;
-use crate::registry::Query;
+use crate::cache::{Entry, Interest};
+use crate::registry::{Kind, Query};
+
+const NAME: &str = "metadata.name";
+const NAMESPACE: &str = "metadata.namespace";
 
 #[derive(Clone)]
 pub struct Filter {
     row: Arc<Resource>,
+    /// The row of the stored version, which decides about the order of the cached fields.
+    stored: Arc<Resource>,
     /// Empty for all namespaces.
     namespace: String,
     labels: LabelSelector,
     fields: FieldSelector,
-    /// The one object that the path names, in a watch of it.
+    /// The object named by the path, for a watch of one object.
     name: Option<String>,
 }
 
 impl Filter {
-    pub fn parse(row: &Arc<Resource>, namespace: &str, query: &Query) -> Result<Self, Status> {
+    pub fn parse(kind: &Kind, namespace: &str, query: &Query) -> Result<Self, Status> {
+        Self::new(&kind.row, &kind.cache.row, namespace, query)
+    }
+
+    /// As upstream, a field selector can narrow a list of all namespaces to one.
+    pub(super) fn new(
+        row: &Arc<Resource>,
+        stored: &Arc<Resource>,
+        namespace: &str,
+        query: &Query,
+    ) -> Result<Self, Status> {
         let labels = LabelSelector::parse(query.get("labelSelector").unwrap_or_default())
             .map_err(|error| Status::bad_request(error.to_string()))?;
         let fields = FieldSelector::parse(query.get("fieldSelector").unwrap_or_default())
@@ -30,51 +45,165 @@ impl Filter {
         fields
             .check(&row.selectable_fields)
             .map_err(|error| Status::bad_request(error.to_string()))?;
-        let namespace = if row.namespaced { namespace.to_owned() } else { String::new() };
-        Ok(Self { row: row.clone(), namespace, labels, fields, name: None })
+        let selected = || {
+            let selected = fields.exact(NAMESPACE).unwrap_or_default();
+            if names::dns1123_label(selected).is_empty() { selected } else { "" }
+        };
+        let namespace = match namespace {
+            _ if !row.namespaced => "",
+            "" => selected(),
+            namespace => namespace,
+        };
+        let (row, stored) = (row.clone(), stored.clone());
+        Ok(Self { row, stored, namespace: namespace.to_owned(), labels, fields, name: None })
     }
 
-    /// Only the object of this name; an empty name changes nothing.
-    pub fn narrowed(mut self, name: &str) -> Self {
+    /// Selects only the object that the path names; an empty name changes nothing.
+    pub fn narrowed(mut self, name: &str) -> Result<Self, Status> {
         if !name.is_empty() {
+            if !self.fields.is_everything() && self.fields.exact(NAME) != Some(name) {
+                return Err(Status::bad_request(
+                    "fieldSelector metadata.name doesn't match requested name",
+                ));
+            }
             self.name = Some(name.to_owned());
         }
-        self
+        Ok(self)
     }
 
-    /// Whether every object of the namespace (or of all) is meant.
+    /// True if every object of the namespace (or of all) is selected.
     pub fn is_everything(&self) -> bool {
         self.labels.is_everything() && self.fields.is_everything() && self.name.is_none()
     }
 
     pub fn matches(&self, entry: &Entry) -> bool {
-        (self.namespace.is_empty() || *self.namespace == *entry.light.namespace)
-            && self.name.as_deref().is_none_or(|name| name == &*entry.light.name)
-            && self.labels.matches(|key| entry.light.label(key))
-            && self.fields.matches(|field| entry.field(&self.row, field))
+        (self.namespace.is_empty() || *self.namespace == *entry.indexed.namespace)
+            && self.name.as_deref().is_none_or(|name| name == &*entry.indexed.name)
+            && self.labels.matches(|key| entry.indexed.label(key))
+            && self.fields.matches(|field| match field {
+                NAME => Some(&entry.indexed.name),
+                NAMESPACE => Some(&entry.indexed.namespace),
+                _ => entry.fields.get(self.position(field)?).map(AsRef::as_ref),
+            })
     }
 
-    /// Keys (behind the resource's prefix) among which the objects are: all, a namespace's, or the
-    /// one that `metadata.name` names.
-    pub fn range(&self) -> (Bound<Vec<u8>>, Bound<Vec<u8>>) {
-        let within = match self.namespace.as_str() {
-            "" => String::new(),
-            namespace => format!("{namespace}/"),
-        };
-        let cluster_wide = self.row.namespaced && self.namespace.is_empty();
-        if let (Some(name), false) = (self.fields.exact("metadata.name"), cluster_wide) {
-            let key = format!("{within}{name}").into_bytes();
-            return (Bound::Included(key.clone()), Bound::Included(key));
-        }
-        if within.is_empty() {
-            return (Bound::Unbounded, Bound::Unbounded);
-        }
-        let end = format!("{}0", &within[..within.len() - 1]); // '0' follows '/'.
-        (Bound::Included(within.into_bytes()), Bound::Excluded(end.into_bytes()))
+    /// Position of a field among the cached ones. One that the stored version does not know has another
+    /// name there, and the same position.
+    fn position(&self, field: &str) -> Option<usize> {
+        let among = |row: &Resource| row.selectable_fields.iter().position(|name| name == field);
+        among(&self.stored).or_else(|| among(&self.row))
     }
 
-    /// What continue tokens leave out of their keys.
+    fn exact_name(&self) -> Option<&str> {
+        self.name.as_deref().or_else(|| self.fields.exact(NAME))
+    }
+
+    /// Key (after the resource's prefix) of the only object that can match.
+    pub fn single(&self) -> Option<String> {
+        let name = self.exact_name()?;
+        match self.namespace.as_str() {
+            "" if self.row.namespaced => None,
+            "" => Some(name.to_owned()),
+            namespace => Some(format!("{namespace}/{name}")),
+        }
+    }
+
+    /// Keys (after the resource's prefix) that can match: from the first on, up to the second or the
+    /// end.
+    pub fn range(&self) -> (Vec<u8>, Option<Vec<u8>>) {
+        if let Some(key) = self.single() {
+            let end = format!("{key}\0").into_bytes();
+            return (key.into_bytes(), Some(end));
+        }
+        match self.namespace.as_str() {
+            "" => (Vec::new(), None),
+            // '0' follows '/'.
+            namespace => {
+                (format!("{namespace}/").into_bytes(), Some(format!("{namespace}0").into_bytes()))
+            }
+        }
+    }
+
+    /// The key prefix that continue tokens omit.
     pub fn key_prefix(&self) -> String {
         if self.namespace.is_empty() { String::new() } else { format!("{}/", self.namespace) }
+    }
+
+    /// The changes that can concern a watch: the narrowest condition that an index has.
+    pub fn interest(&self) -> Interest {
+        if let Some(key) = self.single() {
+            return Interest::Object(key.into_bytes().into());
+        }
+        if let Some(name) = self.exact_name() {
+            return Interest::Name(name.into());
+        }
+        let exact = |field| Some((self.position(field)?, self.fields.exact(field)?));
+        let field = self.row.selectable_fields.iter().find_map(|field| exact(field));
+        match (field, self.namespace.as_str()) {
+            (Some((at, value)), _) => Interest::Field { at, value: value.into() },
+            (None, "") => Interest::Everything,
+            (None, namespace) => Interest::Namespace(namespace.into()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn row(plural: &str) -> Arc<Resource> {
+        api::resource::builtin().into_iter().find(|row| row.plural == plural).unwrap()
+    }
+
+    fn filter(plural: &str, namespace: &str, fields: &str) -> Filter {
+        let query = format!("fieldSelector={}", fields.replace('=', "%3D"));
+        Filter::new(&row(plural), &row(plural), namespace, &Query::parse(Some(&query))).unwrap()
+    }
+
+    #[test]
+    fn a_watch_is_found_by_its_narrowest_condition() {
+        let object = |key: &'static str| Interest::Object(key.into());
+        let pods = row("pods");
+        let at = pods.selectable_fields.iter().position(|field| field == "spec.nodeName").unwrap();
+        let rows = [
+            ("pods", "", "", Interest::Everything),
+            ("pods", "a", "", Interest::Namespace("a".into())),
+            ("pods", "", "metadata.namespace=a", Interest::Namespace("a".into())),
+            ("pods", "", "metadata.namespace=A/b", Interest::Everything),
+            ("pods", "", "metadata.name=p", Interest::Name("p".into())),
+            ("pods", "a", "metadata.name=p", object("a/p")),
+            ("pods", "", "metadata.namespace=a,metadata.name=p", object("a/p")),
+            ("pods", "", "spec.nodeName=n", Interest::Field { at, value: "n".into() }),
+            ("pods", "a", "spec.nodeName=n", Interest::Field { at, value: "n".into() }),
+            ("pods", "", "spec.nodeName!=n", Interest::Everything),
+            ("nodes", "", "metadata.name=n", object("n")),
+        ];
+        for (plural, namespace, fields, expected) in rows {
+            assert_eq!(filter(plural, namespace, fields).interest(), expected, "{fields}");
+        }
+    }
+
+    #[test]
+    fn a_range_covers_what_can_match() {
+        let rows = [
+            ("pods", "", "", ("", None)),
+            ("pods", "a", "", ("a/", Some("a0"))),
+            ("pods", "a", "metadata.name=p", ("a/p", Some("a/p\0"))),
+            ("nodes", "", "metadata.name=n", ("n", Some("n\0"))),
+        ];
+        for (plural, namespace, fields, (start, end)) in rows {
+            let expected = (start.into(), end.map(|end: &str| end.into()));
+            assert_eq!(filter(plural, namespace, fields).range(), expected, "{fields}");
+        }
+    }
+
+    #[test]
+    fn a_path_and_a_selector_name_the_same_object() {
+        let named = |fields: &str| filter("pods", "a", fields).narrowed("p");
+        assert_eq!(named("").ok().and_then(|filter| filter.single()), Some("a/p".to_owned()));
+        assert!(named("metadata.name=p").is_ok());
+        for other in ["metadata.name=q", "spec.nodeName=n"] {
+            assert_eq!(named(other).err().map(|status| status.code), Some(400), "{other}");
+        }
     }
 }

@@ -1,7 +1,4 @@
-//! GET, LIST and WATCH.
-
-use std::sync::Arc;
-use std::time::Duration;
+//! Handlers of GET and LIST.
 
 use api::Status;
 use api::object::{Spliced, splice_offset};
@@ -9,26 +6,21 @@ use axum::body::Body;
 use bytes::Bytes;
 use http::Response;
 use store::KeyValue;
-use tokio::time::Instant;
 
 use super::dispatch::Call;
 use super::filter::Filter;
-use super::list_options::{ReadAt, WatchStart, parse_version, read_at, watch_start};
+use super::list_options::{ListOptions, parse_version};
 use super::list_response::{ItemForm, list_body};
-use super::read::{page, snapshot, wait_for};
+use super::protobuf_list::protobuf_list;
+use super::read::{read_page, wait_for};
 use super::respond::json_response;
-use crate::cache::{Cursor, Entry, Lagged};
+use crate::cache::Entry;
 use crate::encoding::{metadata_into, object_into};
-use crate::negotiation::Form;
+use crate::negotiation::{Form, MediaType};
 use crate::registry::{Kind, Written};
 use crate::table_form;
-use crate::watch::{Renderer, WatchStream, body};
 
-/// A watch without `timeoutSeconds` lasts between this and twice this, as upstream: clients spread
-/// their reconnections.
-const MIN_WATCH: Duration = Duration::from_secs(1800);
-
-/// One object. Without a version it comes from the store, as of now; with one from the cache.
+/// GET of one object: from the store as of now, or with a resourceVersion from the cache.
 pub async fn get(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
     let form = call.accept().form(true)?;
     let registry = &call.state.registry;
@@ -42,10 +34,10 @@ pub async fn get(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
     };
     wait_for(registry, revision).await?;
     let entry = kind.cache.get(&kind.suffix(namespace, name)).ok_or_else(missing)?;
-    entry_response(call, kind, 200, &entry, form)
+    entry_response(call, kind, 200, &kind.entry(&entry), form)
 }
 
-/// An object just read or written, in the form asked for.
+/// The response with an object that was just read or written, in the accepted form.
 pub fn object_response(
     call: &Call,
     kind: &Kind,
@@ -53,11 +45,15 @@ pub fn object_response(
     kv: &KeyValue,
     form: Form,
 ) -> Result<Response<Body>, Status> {
+    let kv = &KeyValue { value: kind.view_bytes(&kv.value), ..kv.clone() };
     if form == Form::Objects && splice_offset(&kv.value).is_some() {
         return Ok(plain(code, &Spliced::new(&kv.value, kv.mod_revision)));
     }
-    // A foreign value has no place for a version; reading it tells what is wrong with it.
-    let entry = Entry::read(&kind.row, kv).map_err(|error| Status::internal(error.to_string()))?;
+    // A value in another form has no position for the version; reading it returns the error.
+    let entry = Entry::read(&kind.row, kv).map_err(|error| {
+        let plural = &kind.row.plural;
+        Status::internal(format!("a stored object of {plural} cannot be read: {error}"))
+    })?;
     entry_response(call, kind, code, &entry, form)
 }
 
@@ -68,8 +64,8 @@ pub fn written_response(
 ) -> Result<Response<Body>, Status> {
     let form = call.accept().form(true)?;
     let code = if written.created { 201 } else { 200 };
-    if written.revision == 0 {
-        return Ok(json_response(code, written.value.clone()));
+    if written.revision == 0 && form == Form::Objects {
+        return Ok(json_response(code, kind.view_bytes(&written.value)));
     }
     let kv = KeyValue {
         value: written.value.clone(),
@@ -112,19 +108,22 @@ pub(super) fn table_options(call: &Call) -> Result<table_form::Options, Status> 
     table_form::Options::parse(call.query.get("includeObject"), sources)
 }
 
-fn limit(call: &Call) -> Result<usize, Status> {
-    let limit = call.query.integer("limit")?.unwrap_or(0);
-    Ok(usize::try_from(limit).unwrap_or(0))
-}
-
 pub async fn list(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
-    let form = call.accept().form(true)?;
-    let filter = Filter::parse(&kind.row, &call.path.namespace, &call.query)?;
-    let at = read_at(&call.query)?;
-    let limit = limit(call)?;
-    let snapshot = snapshot(&call.state.registry, kind, &at).await?;
-    let page = page(&snapshot, &filter, &at, limit);
+    let (form, media_type) = call.accept().output(true)?;
+    let filter = Filter::parse(kind, &call.path.namespace, &call.query)?;
+    let options = ListOptions::parse(&call.query, filter.single().is_some())?;
+    let mut page = read_page(&call.state.registry, kind, &filter, &options).await?;
+    if !kind.is_stored() {
+        page.entries = page.entries.iter().map(|entry| kind.entry(entry)).collect();
+    }
     let body = match form {
+        Form::Objects if media_type == MediaType::Protobuf => {
+            return protobuf_list(&kind.row, page, ItemForm::Object).await;
+        }
+        Form::Metadata { version } if media_type == MediaType::Protobuf => {
+            return protobuf_list(&kind.row, page, ItemForm::Metadata { version }).await;
+        }
+        Form::Objects if kind.row.custom.is_some() => list_body(&kind.row, page, ItemForm::Whole),
         Form::Objects => list_body(&kind.row, page, ItemForm::Object),
         Form::Metadata { version } => list_body(&kind.row, page, ItemForm::Metadata { version }),
         Form::Table { version } => {
@@ -132,69 +131,4 @@ pub async fn list(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
         }
     };
     Ok(json_response(200, body))
-}
-
-pub async fn watch(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
-    let form = call.accept().form(true)?;
-    let filter =
-        Filter::parse(&kind.row, &call.path.namespace, &call.query)?.narrowed(&call.path.name);
-    let start = watch_start(&call.query)?;
-    let begun = begin(call, kind, &filter, &start).await?;
-    let stream = WatchStream {
-        cache: kind.cache.clone(),
-        feed: call.state.registry.feed.clone(),
-        renderer: Renderer::new(kind.row.clone(), form, table_options(call)?),
-        filter,
-        initial: begun.initial.into_iter(),
-        initial_end: start.marks_end.then_some(begun.after),
-        cursor: begun.cursor,
-        after: begun.after,
-        bookmarks: call.query.flag("allowWatchBookmarks"),
-        deadline: Instant::now() + duration(call)?,
-        stopping: call.state.stopping.clone(),
-    };
-    Ok(json_response(200, body(stream)))
-}
-
-struct Begun {
-    initial: Vec<Arc<Entry>>,
-    cursor: Result<Cursor, Lagged>,
-    after: i64,
-}
-
-async fn begin(
-    call: &Call,
-    kind: &Kind,
-    filter: &Filter,
-    start: &WatchStart,
-) -> Result<Begun, Status> {
-    let registry = &call.state.registry;
-    match start.at {
-        ReadAt::Latest => wait_for(registry, registry.storage.revision().await?).await?,
-        ReadAt::NotOlderThan(revision) if start.initial_events => {
-            wait_for(registry, revision).await?;
-        }
-        ReadAt::NotOlderThan(revision) => {
-            let cursor = kind.cache.cursor_after(revision);
-            return Ok(Begun { initial: Vec::new(), cursor, after: revision });
-        }
-        ReadAt::Any | ReadAt::Exact(_) | ReadAt::Continue(_) => {}
-    }
-    let (snapshot, cursor) = kind.cache.snapshot_and_cursor(registry.feed.revision());
-    let initial = if start.initial_events {
-        page(&snapshot, filter, &ReadAt::Any, 0).entries
-    } else {
-        Vec::new()
-    };
-    Ok(Begun { initial, cursor: Ok(cursor), after: snapshot.revision })
-}
-
-fn duration(call: &Call) -> Result<Duration, Status> {
-    if let Some(seconds) = call.query.integer("timeoutSeconds")?
-        && let Ok(seconds @ 1..) = u64::try_from(seconds)
-    {
-        return Ok(Duration::from_secs(seconds));
-    }
-    let extra = call.state.registry.sources.below(MIN_WATCH.as_secs());
-    Ok(MIN_WATCH + Duration::from_secs(extra))
 }

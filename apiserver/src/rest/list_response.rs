@@ -1,7 +1,7 @@
-//! The body of a LIST, put together while it is sent.
+//! Body of a LIST, encoded while it is sent.
 //!
-//! Items are copied from the shared bytes into chunks of a bounded size, one chunk at a time, so a
-//! list of any length costs the answer's connection one chunk of memory.
+//! Items are copied from the shared bytes into chunks of limited size, one chunk at a time, so a
+//! list of any length costs its connection one chunk of memory.
 
 use std::sync::Arc;
 
@@ -15,16 +15,30 @@ use crate::cache::Entry;
 use crate::encoding::{item_into, metadata_into, object_into};
 use crate::registry::Written;
 
-/// Size at which a chunk is handed to the connection.
+/// Size at which a chunk is sent.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// How one item is written.
+/// Encoding of one item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ItemForm {
-    /// The object without apiVersion and kind, which the list has.
+    /// The object without apiVersion and kind, which are in the list.
     Object,
+    /// The whole object, as upstream lists custom resources.
+    Whole,
     /// `PartialObjectMetadata` of this version of meta.k8s.io.
     Metadata { version: &'static str },
+}
+
+impl ItemForm {
+    /// apiVersion and kind of a list of such items.
+    pub fn list_kind(self, row: &Resource) -> (String, String) {
+        match self {
+            ItemForm::Object | ItemForm::Whole => (row.api_version(), row.list_kind()),
+            ItemForm::Metadata { version } => {
+                (format!("meta.k8s.io/{version}"), "PartialObjectMetadataList".to_owned())
+            }
+        }
+    }
 }
 
 /// The metadata of a list, as a JSON object.
@@ -42,12 +56,7 @@ pub fn list_metadata(page: &Page) -> String {
 
 /// The list as a body.
 pub fn list_body(row: &Resource, page: Page, form: ItemForm) -> Body {
-    let (kind, version) = match form {
-        ItemForm::Object => (row.list_kind(), row.api_version()),
-        ItemForm::Metadata { version } => {
-            ("PartialObjectMetadataList".to_owned(), format!("meta.k8s.io/{version}"))
-        }
-    };
+    let (version, kind) = form.list_kind(row);
     let head = format!(
         "{{\"kind\":\"{kind}\",\"apiVersion\":\"{version}\",\"metadata\":{},\"items\":[",
         list_metadata(&page)
@@ -59,7 +68,7 @@ pub fn list_body(row: &Resource, page: Page, form: ItemForm) -> Body {
         first: true,
         done: false,
     };
-    // The usual short list goes out as one buffer with a Content-Length.
+    // A short list is sent as one buffer with a Content-Length.
     match (chunks.next(), chunks.next()) {
         (Some(only), None) => Body::from(only),
         (first, second) => {
@@ -94,6 +103,7 @@ impl Iterator for Chunks {
             }
             match self.form {
                 ItemForm::Object => item_into(&mut out, &entry),
+                ItemForm::Whole => object_into(&mut out, &entry.spliced()),
                 ItemForm::Metadata { version } => {
                     metadata_into(&mut out, &entry, version, entry.mod_revision);
                 }
@@ -108,7 +118,7 @@ impl Iterator for Chunks {
     }
 }
 
-/// Objects as their writes left them, as a list: what a deletecollection answers.
+/// Objects as written, as a list: the response to a deletecollection.
 pub fn written_list(row: &Resource, items: &[Written], revision: i64) -> Bytes {
     let mut out = format!(
         "{{\"kind\":\"{}\",\"apiVersion\":\"{}\",\"metadata\":{{\"resourceVersion\":\"{revision}\"}},\"items\":[",

@@ -1,14 +1,16 @@
-//! The REST endpoints of resources: which verb on which path does what.
+//! REST handlers of resources, by verb and path.
 
 mod continue_token;
 mod dispatch;
 mod filter;
+mod handlers;
 mod list;
 mod list_options;
 mod list_response;
+mod protobuf_list;
 mod read;
 mod respond;
-mod sub;
+mod watch;
 mod write;
 
 pub use dispatch::{Call, serve};

@@ -1,88 +1,87 @@
-//! Reading: one object from the store, many from the cache, each at the revision asked for.
+//! Pages of a list at a given revision: from the cache, or from the store's history.
 
+use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::Status;
+use bytes::Bytes;
 use store::KeyRange;
 
 use super::continue_token::ContinueToken;
 use super::filter::Filter;
-use super::list_options::ReadAt;
-use crate::cache::{Entry, Objects, Snapshot};
+use super::list_options::{ListOptions, ReadAt};
+use crate::cache::{Entry, Snapshot};
 use crate::registry::{Kind, Registry, refused};
 
-/// How long a read waits for the cache to reach the version it needs, as upstream.
-pub const FRESHNESS_PATIENCE: Duration = Duration::from_secs(3);
+/// Maximum time that a read waits for the cache to reach a revision, as upstream.
+pub const FRESHNESS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Keys of a read that the cache's window no longer covers, per request to the store.
+/// Keys per request to the store, for revisions that the cache no longer has.
 const HISTORY_PAGE: i64 = 5_000;
 
-/// Waits until the caches hold everything up to `revision`; 504 when that does not come.
+/// Waits until the caches have everything up to `revision`; 504 on timeout.
 pub async fn wait_for(registry: &Registry, revision: i64) -> Result<(), Status> {
-    if registry.feed.reached(revision, FRESHNESS_PATIENCE).await {
+    if registry.reflector.reached(revision, FRESHNESS_TIMEOUT).await {
         return Ok(());
     }
-    Err(Status::too_large_resource_version(revision, registry.feed.revision()))
+    Err(Status::too_large_resource_version(revision, registry.reflector.revision()))
 }
 
-/// The resource's state at the revision that `at` asks for.
-pub async fn snapshot(registry: &Registry, kind: &Kind, at: &ReadAt) -> Result<Snapshot, Status> {
-    match at {
-        ReadAt::Any => {}
-        ReadAt::Latest => wait_for(registry, registry.storage.revision().await?).await?,
-        ReadAt::NotOlderThan(revision) => wait_for(registry, *revision).await?,
-        ReadAt::Exact(revision) => return exact(registry, kind, *revision, None).await,
-        ReadAt::Continue(token) if token.revision < 0 => {
-            wait_for(registry, registry.storage.revision().await?).await?;
-        }
-        ReadAt::Continue(token) => return exact(registry, kind, token.revision, Some(token)).await,
-    }
-    Ok(kind.cache.snapshot(registry.feed.revision()))
+/// Waits until the caches have every write acknowledged before this call.
+pub async fn wait_for_latest(registry: &Registry) -> Result<(), Status> {
+    wait_for(registry, registry.storage.revision().await?).await
 }
 
-async fn exact(
+/// One page of a list.
+#[derive(Debug)]
+pub struct Page {
+    pub entries: Vec<Arc<Entry>>,
+    pub revision: i64,
+    pub next: Option<String>,
+    /// Only known without selectors, as upstream.
+    pub remaining: Option<usize>,
+}
+
+/// Reads the page that `options` ask for.
+pub async fn read_page(
     registry: &Registry,
     kind: &Kind,
-    revision: i64,
-    token: Option<&ContinueToken>,
-) -> Result<Snapshot, Status> {
+    filter: &Filter,
+    options: &ListOptions,
+) -> Result<Page, Status> {
+    let exact = match &options.at {
+        ReadAt::Any => None,
+        ReadAt::NotOlderThan(revision) => {
+            wait_for(registry, *revision).await?;
+            None
+        }
+        ReadAt::Exact(revision) => Some(*revision),
+        ReadAt::Continue(token) if token.revision > 0 => Some(token.revision),
+        ReadAt::Latest | ReadAt::Continue(_) => {
+            wait_for_latest(registry).await?;
+            None
+        }
+    };
+    let Some(revision) = exact else {
+        return Ok(page(&kind.cache.snapshot(registry.reflector.revision()), filter, options));
+    };
     wait_for(registry, revision).await?;
-    if let Some(snapshot) = kind.cache.snapshot_at(revision) {
-        return Ok(snapshot);
+    if revision >= registry.reflector.compacted()
+        && let Some(snapshot) = kind.cache.snapshot_at(revision)
+    {
+        return Ok(page(&snapshot, filter, options));
     }
-    match history(registry, kind, revision).await {
-        Ok(objects) => Ok(Snapshot { objects, revision }),
-        Err(store::Error::Compacted { .. }) => Err(expired(token)),
+    match past_page(registry, kind, filter, options, revision).await {
+        Ok(page) => Ok(page),
+        Err(store::Error::Compacted { .. }) => Err(expired(&options.at)),
         Err(error) => Err(refused(error)),
     }
 }
 
-/// All objects at a past revision, from the store's history.
-async fn history(registry: &Registry, kind: &Kind, revision: i64) -> Result<Objects, store::Error> {
-    let mut objects = Objects::new();
-    let mut range = KeyRange::prefix(kind.cache.prefix().clone());
-    loop {
-        let answer = registry.storage.range_at(range.clone(), revision, HISTORY_PAGE).await?;
-        for kv in &answer.kvs {
-            if let Ok(entry) = Entry::read(&kind.row, kv) {
-                objects.insert(kv.key.slice(kind.cache.prefix().len()..), Arc::new(entry));
-            }
-        }
-        match answer.kvs.last() {
-            Some(last) if answer.more => {
-                let mut next = last.key.to_vec();
-                next.push(0);
-                range.key = next.into();
-            }
-            _ => return Ok(objects),
-        }
-    }
-}
-
-/// 410, and for a continued list the token with which it can go on inconsistently.
-fn expired(token: Option<&ContinueToken>) -> Status {
-    let Some(token) = token else {
+/// 410, and for a continued list a token to continue at the current revision.
+fn expired(at: &ReadAt) -> Status {
+    let ReadAt::Continue(token) = at else {
         return Status::expired("The resourceVersion for the provided list is too old.");
     };
     let mut status = Status::expired(
@@ -93,60 +92,174 @@ fn expired(token: Option<&ContinueToken>) -> Status {
     status
 }
 
-/// One page of a list.
-pub struct Page {
-    pub entries: Vec<Arc<Entry>>,
-    pub revision: i64,
-    pub next: Option<String>,
-    /// Known only without selectors, as upstream.
-    pub remaining: Option<usize>,
+/// The objects of a page while they are picked.
+struct Selection<'a> {
+    filter: &'a Filter,
+    limit: usize,
+    entries: Vec<Arc<Entry>>,
+    /// Key of the last one.
+    last: Bytes,
 }
 
-/// Cuts a page out of a snapshot. Pure.
-pub fn page(snapshot: &Snapshot, filter: &Filter, at: &ReadAt, limit: usize) -> Page {
+impl<'a> Selection<'a> {
+    fn new(filter: &'a Filter, limit: usize) -> Self {
+        Self { filter, limit, entries: Vec::new(), last: Bytes::new() }
+    }
+
+    fn is_full(&self) -> bool {
+        self.limit > 0 && self.entries.len() >= self.limit
+    }
+
+    fn offer(&mut self, key: &Bytes, entry: &Arc<Entry>) {
+        if self.filter.matches(entry) {
+            self.last = key.clone();
+            self.entries.push(entry.clone());
+        }
+    }
+
+    /// The page, if `left` objects follow its last one. As upstream, they need not match: a last
+    /// page can be empty.
+    fn page(self, revision: i64, left: usize) -> Page {
+        let has_more = left > 0 && self.is_full();
+        let next = has_more.then(|| {
+            let shown = &self.last[self.filter.key_prefix().len().min(self.last.len())..];
+            let start = format!("{}\0", String::from_utf8_lossy(shown));
+            ContinueToken { revision, start }.encode()
+        });
+        let remaining = (has_more && self.filter.is_everything()).then_some(left);
+        Page { entries: self.entries, revision, next, remaining }
+    }
+}
+
+/// Keys of the page, after the resource's prefix: the filter's, from the token on. `None` if the
+/// token is beyond them, as one of another namespace can be.
+fn keys(filter: &Filter, at: &ReadAt) -> Option<(Vec<u8>, Option<Vec<u8>>)> {
     let (mut start, end) = filter.range();
     if let ReadAt::Continue(token) = at {
-        let from = format!("{}{}", filter.key_prefix(), token.start).into_bytes();
-        start = std::ops::Bound::Included(from);
+        start = start.max(format!("{}{}", filter.key_prefix(), token.start).into_bytes());
     }
-    let bounds = (as_slice(&start), as_slice(&end));
-    let mut entries = Vec::new();
-    let mut next = None;
-    let mut remaining = None;
-    if is_reversed(&bounds) {
-        return Page { entries, revision: snapshot.revision, next, remaining };
+    if end.as_ref().is_some_and(|end| start >= *end) { None } else { Some((start, end)) }
+}
+
+/// Selects one page from a snapshot. Pure.
+pub fn page(snapshot: &Snapshot, filter: &Filter, options: &ListOptions) -> Page {
+    let mut selection = Selection::new(filter, options.limit);
+    let Some((start, end)) = keys(filter, &options.at) else {
+        return selection.page(snapshot.revision, 0);
+    };
+    let end = end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
+    let mut walk = snapshot.objects.range::<_, [u8]>((Bound::Included(start.as_slice()), end));
+    while !selection.is_full() {
+        let Some((key, entry)) = walk.next() else { break };
+        selection.offer(key, entry);
     }
-    let mut walk = snapshot.objects.range::<_, [u8]>(bounds);
-    let mut last: &[u8] = &[];
-    for (key, entry) in walk.by_ref() {
-        if !filter.matches(entry) {
-            continue;
-        }
-        if limit > 0 && entries.len() == limit {
-            let shown = String::from_utf8_lossy(&last[filter.key_prefix().len()..]);
-            let token = ContinueToken { revision: snapshot.revision, start: format!("{shown}\0") };
-            next = Some(token.encode());
-            if filter.is_everything() {
-                remaining = Some(walk.count() + 1);
+    let left = if selection.is_full() { walk.count() } else { 0 };
+    selection.page(snapshot.revision, left)
+}
+
+/// The same from the store's history.
+async fn past_page(
+    registry: &Registry,
+    kind: &Kind,
+    filter: &Filter,
+    options: &ListOptions,
+    revision: i64,
+) -> Result<Page, store::Error> {
+    let mut selection = Selection::new(filter, options.limit);
+    let Some((start, end)) = keys(filter, &options.at) else {
+        return Ok(selection.page(revision, 0));
+    };
+    let prefix = kind.cache.prefix();
+    let mut range = KeyRange::prefix(prefix.clone());
+    range.key = [&prefix[..], &start].concat().into();
+    if let Some(end) = end {
+        range.end = [&prefix[..], &end].concat().into();
+    }
+    let wanted = i64::try_from(options.limit).unwrap_or(0);
+    let size = if wanted > 0 && filter.is_everything() { wanted } else { HISTORY_PAGE };
+    loop {
+        let answer = registry.storage.range_at(range.clone(), revision, size).await?;
+        let found = usize::try_from(answer.count).unwrap_or(0);
+        for (at, kv) in answer.kvs.iter().enumerate() {
+            if let Ok(entry) = kind.cache.read_entry(kv) {
+                selection.offer(&kv.key.slice(prefix.len()..), &Arc::new(entry));
             }
-            break;
+            if selection.is_full() {
+                return Ok(selection.page(revision, found.saturating_sub(at + 1)));
+            }
         }
-        last = key;
-        entries.push(entry.clone());
+        match answer.kvs.last() {
+            Some(last) if answer.more => range.key = [&last.key[..], b"\0"].concat().into(),
+            _ => return Ok(selection.page(revision, 0)),
+        }
     }
-    Page { entries, revision: snapshot.revision, next, remaining }
 }
 
-fn as_slice(bound: &std::ops::Bound<Vec<u8>>) -> std::ops::Bound<&[u8]> {
-    bound.as_ref().map(Vec::as_slice)
-}
+#[cfg(test)]
+mod tests {
+    use api::object::encode;
+    use serde_json::json;
+    use store::KeyValue;
 
-/// A token that lies behind the range (of another namespace, say) leaves nothing to show.
-fn is_reversed(bounds: &(std::ops::Bound<&[u8]>, std::ops::Bound<&[u8]>)) -> bool {
-    use std::ops::Bound::{Excluded, Included};
-    match bounds {
-        (Included(start), Included(end)) => start > end,
-        (Included(start), Excluded(end)) => start >= end,
-        _ => false,
+    use super::*;
+    use crate::registry::Query;
+
+    fn snapshot(keys: &[&str]) -> (Arc<api::resource::Resource>, Snapshot) {
+        let rows = api::resource::builtin();
+        let row = rows.into_iter().find(|row| row.plural == "configmaps").unwrap();
+        let objects = keys.iter().map(|key| {
+            let (namespace, name) = key.split_once('/').unwrap();
+            let object = json!({
+                "apiVersion": "v1", "kind": "ConfigMap",
+                "metadata": {"namespace": namespace, "name": name, "labels": {"name": name}},
+            });
+            let kv = KeyValue { value: encode(&object).into(), ..KeyValue::default() };
+            (Bytes::from(key.to_string()), Arc::new(Entry::read(&row, &kv).unwrap()))
+        });
+        (row.clone(), Snapshot { objects: objects.collect(), revision: 9 })
+    }
+
+    /// Names of a page, the start of the next one, and what remains.
+    type Shown = (Vec<String>, Option<String>, Option<usize>);
+
+    fn ask(namespace: &str, selectors: &str, limit: usize, start: Option<&str>) -> Shown {
+        let (row, snapshot) = snapshot(&["a/p", "b/p", "b/q", "b/r", "b/s", "c/p"]);
+        let filter = Filter::new(&row, &row, namespace, &Query::parse(Some(selectors))).unwrap();
+        let token = |start: &str| ContinueToken { revision: 9, start: start.to_owned() };
+        let at = start.map_or(ReadAt::Latest, |start| ReadAt::Continue(token(start)));
+        let page = page(&snapshot, &filter, &ListOptions { at, limit });
+        let names = page.entries.iter().map(|entry| {
+            let indexed = &entry.indexed;
+            format!("{}/{}", indexed.namespace, indexed.name)
+        });
+        let next = page.next.map(|token| ContinueToken::decode(&token).unwrap().start);
+        (names.collect(), next, page.remaining)
+    }
+
+    #[test]
+    fn pages_follow_each_other() {
+        let shown = |names: &[&str], next: Option<&str>, remaining| -> Shown {
+            let names = names.iter().map(|name| name.to_string()).collect();
+            (names, next.map(str::to_owned), remaining)
+        };
+        let label = "labelSelector=name%3Dp";
+        let rows = [
+            (ask("b", "", 0, None), shown(&["b/p", "b/q", "b/r", "b/s"], None, None)),
+            (ask("b", "", 4, None), shown(&["b/p", "b/q", "b/r", "b/s"], None, None)),
+            (ask("b", "", 3, None), shown(&["b/p", "b/q", "b/r"], Some("r\0"), Some(1))),
+            (ask("b", "", 3, Some("r\0")), shown(&["b/s"], None, None)),
+            (ask("", "", 2, None), shown(&["a/p", "b/p"], Some("b/p\0"), Some(4))),
+            (ask("", "", 2, Some("b/p\0")), shown(&["b/q", "b/r"], Some("b/r\0"), Some(2))),
+            // What follows need not match, and is not counted.
+            (ask("b", label, 1, None), shown(&["b/p"], Some("p\0"), None)),
+            (ask("b", label, 1, Some("p\0")), shown(&[], None, None)),
+            (ask("", label, 5, None), shown(&["a/p", "b/p", "c/p"], None, None)),
+            (ask("b", "fieldSelector=metadata.name%3Dq", 1, None), shown(&["b/q"], None, None)),
+            // A token of another list selects nothing outside of this one.
+            (ask("a", "", 2, Some("q\0")), shown(&[], None, None)),
+        ];
+        for (at, (found, expected)) in rows.into_iter().enumerate() {
+            assert_eq!(found, expected, "row {at}");
+        }
     }
 }

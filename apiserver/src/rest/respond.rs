@@ -1,4 +1,4 @@
-//! Responses from objects and refusals.
+//! HTTP responses from objects and error Statuses.
 
 use api::Status;
 use axum::body::Body;
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
-/// A response whose body is JSON bytes.
+/// A response with a JSON body.
 pub fn json_response(code: u16, body: impl Into<Body>) -> Response<Body> {
     let mut response = Response::new(body.into());
     *response.status_mut() =
@@ -22,7 +22,7 @@ pub fn value_response(code: u16, value: &Value) -> Response<Body> {
     json_response(code, Bytes::from(value.to_string()))
 }
 
-/// A refusal as upstream sends it.
+/// The response of an error, as upstream.
 pub fn status_response(status: &Status) -> Response<Body> {
     let mut response = value_response(status.code, &status.to_json());
     let retry = status.details.as_ref().and_then(|details| details.retry_after_seconds);

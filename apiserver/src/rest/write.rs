@@ -1,49 +1,52 @@
-//! POST, PUT, PATCH and DELETE of objects.
+//! Handlers of POST, PUT, PATCH and DELETE.
 
 use std::sync::Arc;
 
 use api::Status;
 use axum::body::Body;
 use http::Response;
+use http::header::USER_AGENT;
 use serde_json::Value;
 
 use super::dispatch::Call;
 use super::filter::Filter;
 use super::list::written_response;
-use super::list_options::ReadAt;
+use super::list_options::ListOptions;
 use super::list_response::written_list;
-use super::read::{page, snapshot};
+use super::read::read_page;
 use super::respond::{json_response, value_response};
 use crate::negotiation::{PatchType, body_format};
 use crate::registry::{
-    DeleteOptions, Deleted, Endpoint, Kind, Patch, Scope, WriteOptions, delete_options, details,
-    read, read_object,
+    Configuration, DeleteOptions, Deleted, Endpoint, Kind, MAX_FIELD_MANAGER_BYTES, Patch, Scope,
+    WriteOptions, Written, delete_options, details, read, read_object,
 };
-
-/// Resources whose finished delete answers the object, as upstream; the others answer a Status.
-const RETURNS_DELETED: [&str; 7] = [
-    "persistentvolumeclaims",
-    "persistentvolumes",
-    "pods",
-    "podtemplates",
-    "resourcequotas",
-    "serviceaccounts",
-    "services",
-];
 
 impl Call {
     pub fn scope<'a>(&'a self, kind: &'a Kind, options: &'a WriteOptions) -> Scope<'a> {
         Scope {
-            kind,
+            kind: kind.stored(),
+            asked: kind,
             namespace: if kind.row.namespaced { &self.path.namespace } else { "" },
             name: &self.path.name,
             subresource: &self.path.subresource,
             identity: &self.identity,
+            manager: match &*options.field_manager {
+                "" => self.agent(),
+                manager => manager,
+            },
             options,
         }
     }
 
-    /// The body as an object of `kind`.
+    /// The client's name: the User-Agent up to its version, as upstream.
+    fn agent(&self) -> &str {
+        let agent = self.header(USER_AGENT).unwrap_or_default();
+        let name = agent.split(['/', '\t']).next().unwrap_or_default();
+        // Headers are ASCII here.
+        name.get(..MAX_FIELD_MANAGER_BYTES).unwrap_or(name)
+    }
+
+    /// The body as an object of `kind`, in its stored version.
     pub fn object(
         &self,
         kind: &Kind,
@@ -51,21 +54,22 @@ impl Call {
         warnings: &mut Vec<String>,
     ) -> Result<Value, Status> {
         let format = body_format(self.content_type())?;
-        read_object(kind, format, &self.body, options.field_validation, warnings)
+        let object = read_object(kind, format, &self.body, options.field_validation, warnings)?;
+        Ok(kind.to_stored(object))
     }
 
-    /// The body as an object of whatever kind; `None` if there is no body.
-    pub fn any_object(&self) -> Result<Option<Value>, Status> {
+    /// The body as an object that should be of `kind`; `None` without a body.
+    pub fn any_object(&self, kind: &str) -> Result<Option<Value>, Status> {
         if self.body.is_empty() {
             return Ok(None);
         }
-        let mut object = read(body_format(self.content_type())?, &self.body)?.object;
+        let mut object = read(kind, body_format(self.content_type())?, &self.body)?.object;
         api::object::drop_nulls(&mut object);
         Ok(Some(object))
     }
 
     pub fn delete_options(&self) -> Result<DeleteOptions, Status> {
-        delete_options(&self.query, self.any_object()?.as_ref())
+        delete_options(&self.query, self.any_object("DeleteOptions")?.as_ref())
     }
 }
 
@@ -119,10 +123,17 @@ pub async fn patch_at(
     endpoint: Endpoint,
     warnings: &mut Vec<String>,
 ) -> Result<Response<Body>, Status> {
-    let options = WriteOptions::parse(&call.query, "PatchOptions")?;
-    let patch = Patch::read(PatchType::parse(call.content_type())?, &call.body)?;
+    let patch_type = PatchType::parse(call.content_type())?;
+    let options = WriteOptions::of_patch(&call.query, patch_type == PatchType::Apply)?;
     let scope = call.scope(kind, &options);
-    let written = call.state.registry.patch(&scope, endpoint, &patch, warnings).await?;
+    let registry = &call.state.registry;
+    let written = if patch_type == PatchType::Apply {
+        let config = Configuration::read(&call.body)?;
+        registry.apply(&scope, endpoint, &config, warnings).await?
+    } else {
+        let patch = Patch::read(patch_type, &call.body)?;
+        registry.patch(&scope, endpoint, &patch, warnings).await?
+    };
     written_response(call, kind, &written)
 }
 
@@ -136,7 +147,7 @@ pub async fn delete(
     let scope = call.scope(kind, &options);
     match call.state.registry.delete(&scope, &delete, warnings).await? {
         Deleted::Gone { last, uid } => {
-            if kind.row.group.is_empty() && RETURNS_DELETED.contains(&&*kind.row.plural) {
+            if kind.row.returns_deleted {
                 return written_response(call, kind, &last);
             }
             let details = details(&scope, &uid);
@@ -149,12 +160,16 @@ pub async fn delete(
 pub async fn delete_collection(call: &Call, kind: &Arc<Kind>) -> Result<Response<Body>, Status> {
     let delete = call.delete_options()?;
     let options = WriteOptions { dry_run: delete.dry_run, ..WriteOptions::default() };
-    let filter = Filter::parse(&kind.row, &call.path.namespace, &call.query)?;
+    let filter = Filter::parse(kind, &call.path.namespace, &call.query)?;
     let registry = &call.state.registry;
-    let found = snapshot(registry, kind, &ReadAt::Latest).await?;
-    let entries = page(&found, &filter, &ReadAt::Latest, 0).entries;
+    let list = ListOptions::parse(&call.query, filter.single().is_some())?;
+    let entries = read_page(registry, kind, &filter, &list).await?.entries;
     let scope = call.scope(kind, &options);
     let deleted = registry.delete_all(&scope, &delete, entries).await?;
-    let revision = registry.feed.revision();
+    let revision = registry.reflector.revision();
+    let deleted: Vec<Written> = deleted
+        .into_iter()
+        .map(|written| Written { value: kind.view_bytes(&written.value), ..written })
+        .collect();
     Ok(json_response(200, written_list(&kind.row, &deleted, revision)))
 }

@@ -1,4 +1,4 @@
-//! Objects as the tables that kubectl prints.
+//! Table form of objects, which kubectl prints.
 
 mod render;
 

@@ -1,15 +1,15 @@
-//! Tables of `meta.k8s.io`: columns, and one row of cells for each object.
+//! Encoder for Tables of `meta.k8s.io`: columns, and one row of cells for each object.
 //!
-//! Rows are written straight into the answer's buffer, so a long list costs no tree of values for
-//! the whole table: only the object at hand is parsed.
+//! Rows are written directly into the response's buffer, so a long list needs no tree of values for
+//! the whole table: only one object at a time is parsed.
 
 use std::io::Write;
 use std::str::FromStr;
 
-use api::resource::{Column, Plain, Resource};
+use api::resource::{Column, Resource};
 use serde_json::{Map, Value, json};
 
-/// What a row carries of its object, as `?includeObject=` asks.
+/// Part of the object that each row includes, by `?includeObject=`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum IncludeObject {
     None,
@@ -40,7 +40,7 @@ impl FromStr for IncludeObject {
 pub struct Renderer<'a> {
     resource: &'a Resource,
     include: IncludeObject,
-    /// `v1` or `v1beta1`, as the client asked.
+    /// `v1` or `v1beta1`, as requested.
     version: &'a str,
     /// Unix seconds, for ages.
     now: i64,
@@ -51,7 +51,7 @@ impl<'a> Renderer<'a> {
         Self { resource, include, version, now }
     }
 
-    /// The same at a later time: a watch lives longer than an age.
+    /// The same with another time: a watch outlasts the first ages.
     #[must_use]
     pub fn at(mut self, now: i64) -> Self {
         self.now = now;
@@ -60,19 +60,17 @@ impl<'a> Renderer<'a> {
 
     /// `columnDefinitions` as JSON.
     pub fn columns_json(&self) -> Value {
-        match self.resource.columns.as_slice() {
-            [] => Plain::columns().iter().map(column_json).collect(),
-            columns => columns.iter().map(column_json).collect(),
-        }
+        self.resource.columns.iter().map(column_json).collect()
     }
 
-    /// Everything of a list's table up to its first row. `metadata` is the JSON object of the
-    /// list's metadata (`{"resourceVersion":"7"}`).
+    /// Writes a list's table up to its first row. `metadata` is the JSON object of the list's
+    /// metadata (`{"resourceVersion":"7"}`).
     pub fn begin_into(&self, out: &mut Vec<u8>, metadata: &str) {
         self.open(out, metadata, &self.columns_json());
     }
 
-    /// One row, without a comma. `revision` becomes the object's resourceVersion.
+    /// One row, without a comma. `revision` becomes the object's resourceVersion, unless it is 0: that
+    /// of an object which a dry run created.
     pub fn row_into(&self, out: &mut Vec<u8>, object: &Value, revision: i64) {
         let mut row = Map::new();
         row.insert("cells".into(), self.cells(object).into());
@@ -86,12 +84,12 @@ impl<'a> Renderer<'a> {
         write_json(out, &Value::Object(row));
     }
 
-    /// What follows the last row.
+    /// Writes the end of the table, after the last row.
     pub fn end_into(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(b"]}");
     }
 
-    /// The table of a single object: the answer to a GET, or one event of a watch. A watch sends
+    /// The table of a single object: the response to a GET, or one event of a watch. A watch sends
     /// the columns with its first table only.
     pub fn one_into(&self, out: &mut Vec<u8>, object: &Value, revision: i64, with_columns: bool) {
         let columns = if with_columns { self.columns_json() } else { Value::Null };
@@ -100,7 +98,7 @@ impl<'a> Renderer<'a> {
         self.end_into(out);
     }
 
-    /// The table of a bookmark: it has a version and no row.
+    /// The table of a bookmark: a version and no rows.
     pub fn bookmark_into(&self, out: &mut Vec<u8>, metadata: &str, with_columns: bool) {
         let columns = if with_columns { self.columns_json() } else { Value::Null };
         self.open(out, metadata, &columns);
@@ -118,7 +116,7 @@ impl<'a> Renderer<'a> {
     }
 
     fn cells(&self, object: &Value) -> Vec<Value> {
-        self.resource.strategy.cells(object, self.now)
+        self.resource.cells(object, self.now)
     }
 
     fn included(&self, object: &Value, revision: i64) -> Option<Value> {
@@ -126,7 +124,9 @@ impl<'a> Renderer<'a> {
             Some(Value::Object(metadata)) => metadata.clone(),
             _ => Map::new(),
         };
-        metadata.insert("resourceVersion".into(), revision.to_string().into());
+        if revision != 0 {
+            metadata.insert("resourceVersion".into(), revision.to_string().into());
+        }
         match self.include {
             IncludeObject::None => None,
             IncludeObject::Metadata => Some(json!({

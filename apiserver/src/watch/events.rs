@@ -1,35 +1,51 @@
-//! Events that are not changes: bookmarks and errors.
+//! Encoding of watch events, and those that are not changes: bookmarks and errors.
 
 use api::Status;
+use api::protobuf::watch_event;
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-/// A bookmark: an object of the watched kind with nothing but a version. `ends_initial` marks the
-/// one that tells that all existing objects have been sent.
-pub fn bookmark(api_version: &str, kind: &str, revision: i64, ends_initial: bool) -> Bytes {
+use crate::negotiation::{MediaType, not_encodable};
+
+/// One event with an object in JSON: a line of JSON, or a protobuf frame.
+pub fn event(media_type: MediaType, event_type: &str, object: &[u8]) -> Bytes {
+    if media_type != MediaType::Protobuf {
+        let parts = [b"{\"type\":\"", event_type.as_bytes(), b"\",\"object\":", object, b"}\n"];
+        return parts.concat().into();
+    }
+    match watch_event(event_type, object) {
+        Ok(frame) => frame.into(),
+        // The client ends the watch with this error, which it would get from a list too.
+        Err(error) => {
+            tracing::error!(%error, "an object of a watch cannot be encoded");
+            let status = not_encodable(error).to_json().to_string();
+            watch_event("ERROR", status.as_bytes()).unwrap_or_default().into()
+        }
+    }
+}
+
+/// A bookmark: an object of the watched kind with only a resourceVersion. `ends_initial` marks the
+/// end of the initial objects.
+pub fn bookmark(
+    media_type: MediaType,
+    (api_version, kind): (&str, &str),
+    revision: i64,
+    ends_initial: bool,
+) -> Bytes {
     let metadata = bookmark_metadata(revision, ends_initial);
-    line(&json!({
-        "type": "BOOKMARK",
-        "object": { "kind": kind, "apiVersion": api_version, "metadata": metadata },
-    }))
+    let object = json!({ "kind": kind, "apiVersion": api_version, "metadata": metadata });
+    event(media_type, "BOOKMARK", object.to_string().as_bytes())
 }
 
 pub fn bookmark_metadata(revision: i64, ends_initial: bool) -> Value {
     let mut metadata = json!({ "resourceVersion": revision.to_string() });
-    metadata["creationTimestamp"] = Value::Null;
     if ends_initial {
         metadata["annotations"] = json!({ "k8s.io/initial-events-end": "true" });
     }
     metadata
 }
 
-/// The last event of a watch that cannot go on.
-pub fn error_event(status: &Status) -> Bytes {
-    line(&json!({ "type": "ERROR", "object": status.to_json() }))
-}
-
-fn line(event: &Value) -> Bytes {
-    let mut text = event.to_string();
-    text.push('\n');
-    text.into()
+/// The last event of a watch that cannot continue.
+pub fn error_event(media_type: MediaType, status: &Status) -> Bytes {
+    event(media_type, "ERROR", status.to_json().to_string().as_bytes())
 }

@@ -1,13 +1,14 @@
-//! WATCH: JSON lines from the cache's ring of changes.
+//! WATCH: JSON lines or protobuf frames from the cache's ring buffer of changes.
 //!
-//! A watch owns no queue. It sleeps until its resource's cache says that something changed, copies
-//! the new changes from the ring, and hands out frames that were encoded once for everybody. If the
-//! ring has overtaken it, or the server stops, it ends; the client comes back with the version it
-//! last saw.
+//! A watch has no queue. It sleeps until its resource's cache has a change that can concern it, copies
+//! the new changes from the ring, and sends events that were encoded once for all watchers. It ends if
+//! the ring has dropped its next change or the server stops; the client reconnects with the last version
+//! that it saw.
 
 mod events;
 mod render;
 mod stream;
 
+pub use events::event;
 pub use render::Renderer;
-pub use stream::{WatchStream, body};
+pub use stream::{Beginning, WatchStream, events};

@@ -1,60 +1,64 @@
-//! Frames of one watch, in the form its client asked for.
+//! Encoding of one watch's events in the accepted form.
 
 use std::sync::Arc;
 
-use api::resource::Resource;
+use api::Status;
 use bytes::Bytes;
 
-use super::events::{bookmark, bookmark_metadata};
-use crate::cache::{Change, ChangeType, Entry};
+use super::event;
+use super::events::{bookmark, bookmark_metadata, error_event};
+use crate::cache::{Change, ChangeType, Entry, frame};
 use crate::encoding::metadata_into;
-use crate::negotiation::Form;
+use crate::negotiation::{Form, MediaType};
+use crate::registry::Kind;
 use crate::table_form;
 
 pub struct Renderer {
-    row: Arc<Resource>,
+    kind: Arc<Kind>,
     form: Form,
+    media_type: MediaType,
     options: table_form::Options,
     /// A Table's columns are sent with its first event only.
     columns_sent: bool,
 }
 
 impl Renderer {
-    pub fn new(row: Arc<Resource>, form: Form, options: table_form::Options) -> Self {
-        Self { row, form, options, columns_sent: false }
+    pub fn new(
+        kind: Arc<Kind>,
+        (form, media_type): (Form, MediaType),
+        options: table_form::Options,
+    ) -> Self {
+        Self { kind, form, media_type, options, columns_sent: false }
     }
 
-    /// One change as this watcher sees it.
+    /// One change for this watcher.
     pub fn change(&mut self, change: &Change, seen_as: ChangeType) -> Bytes {
         match self.form {
-            Form::Objects => change.frame(seen_as),
-            Form::Table { .. } | Form::Metadata { .. } => match change.shown(seen_as) {
+            // Encoded once for all watchers of the stored version.
+            Form::Objects if self.kind.is_stored() => change.frame(self.media_type, seen_as),
+            _ => match change.shown(seen_as) {
                 Some(entry) => self.entry(entry, seen_as, change.revision),
                 None => Bytes::new(),
             },
         }
     }
 
-    /// An object that exists when the watch begins.
-    pub fn initial(&mut self, entry: &Entry) -> Bytes {
+    /// An object that existed when the watch began.
+    pub fn initial(&mut self, entry: &Arc<Entry>) -> Bytes {
         self.entry(entry, ChangeType::Added, entry.mod_revision)
     }
 
-    fn entry(&mut self, entry: &Entry, seen_as: ChangeType, revision: i64) -> Bytes {
-        let mut out = Vec::with_capacity(entry.value.len() + 96);
-        out.extend_from_slice(b"{\"type\":\"");
-        out.extend_from_slice(seen_as.as_str().as_bytes());
-        out.extend_from_slice(b"\",\"object\":");
+    fn entry(&mut self, entry: &Arc<Entry>, seen_as: ChangeType, revision: i64) -> Bytes {
+        let entry = &*self.kind.entry(entry);
+        let mut object = Vec::with_capacity(entry.value.len() + 96);
         match self.form {
-            Form::Objects => {
-                return crate::cache::frame(seen_as, &entry.value, revision);
-            }
-            Form::Metadata { version } => metadata_into(&mut out, entry, version, revision),
+            Form::Objects => return frame(self.media_type, seen_as, &entry.value, revision),
+            Form::Metadata { version } => metadata_into(&mut object, entry, version, revision),
             Form::Table { version } => {
                 let columns = !std::mem::replace(&mut self.columns_sent, true);
                 table_form::object_into(
-                    &mut out,
-                    &self.row,
+                    &mut object,
+                    &self.kind.row,
                     entry,
                     revision,
                     version,
@@ -63,31 +67,38 @@ impl Renderer {
                 );
             }
         }
-        out.extend_from_slice(b"}\n");
-        out.into()
+        event(self.media_type, seen_as.as_str(), &object)
     }
 
     pub fn bookmark(&mut self, revision: i64, ends_initial: bool) -> Bytes {
-        match self.form {
-            Form::Objects => {
-                bookmark(&self.row.api_version(), &self.row.kind, revision, ends_initial)
+        let row = &self.kind.row;
+        let (api_version, kind) = match self.form {
+            Form::Objects => (row.api_version(), &*row.kind),
+            Form::Metadata { version } => {
+                (format!("meta.k8s.io/{version}"), "PartialObjectMetadata")
             }
-            Form::Metadata { version } => bookmark(
-                &format!("meta.k8s.io/{version}"),
-                "PartialObjectMetadata",
-                revision,
-                ends_initial,
-            ),
-            Form::Table { version } => self.table_bookmark(version, revision, ends_initial),
-        }
+            Form::Table { version } => return self.table_bookmark(version, revision, ends_initial),
+        };
+        bookmark(self.media_type, (&api_version, kind), revision, ends_initial)
+    }
+
+    /// The last event of a watch that cannot continue.
+    pub fn error(&self, status: &Status) -> Bytes {
+        error_event(self.media_type, status)
     }
 
     fn table_bookmark(&mut self, version: &str, revision: i64, ends_initial: bool) -> Bytes {
         let columns = !std::mem::replace(&mut self.columns_sent, true);
         let metadata = bookmark_metadata(revision, ends_initial).to_string();
-        let mut out = b"{\"type\":\"BOOKMARK\",\"object\":".to_vec();
-        table_form::bookmark_into(&mut out, &self.row, &metadata, version, columns, &self.options);
-        out.extend_from_slice(b"}\n");
-        out.into()
+        let mut table = Vec::new();
+        table_form::bookmark_into(
+            &mut table,
+            &self.kind.row,
+            &metadata,
+            version,
+            columns,
+            &self.options,
+        );
+        event(self.media_type, "BOOKMARK", &table)
     }
 }

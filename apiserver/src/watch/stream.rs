@@ -1,68 +1,103 @@
-//! The life of one watch.
+//! State and loop of one watch.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::Status;
-use axum::body::Body;
 use bytes::Bytes;
-use tokio::sync::watch;
+use futures::{Stream, StreamExt, stream};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::events::error_event;
 use super::render::Renderer;
-use crate::cache::{Cursor, Entry, Feed, Lagged, ResourceCache};
+use crate::cache::{Cursor, Entry, Lagged, Reflector, ResourceCache, Subscription};
 use crate::rest::Filter;
 
-/// Changes taken from the ring at once. Small, so that a batch of large frames stays small too.
-const BATCH: usize = 64;
-
-/// Pause between bookmarks, as upstream: about a minute.
+/// Interval of bookmarks, as upstream: about a minute.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Time before the end of a watch at which it gets a last bookmark, as upstream.
+const LAST_BOOKMARK: Duration = Duration::from_secs(2);
+
+/// Where a watch begins.
+pub struct Beginning {
+    /// The existing objects, which are sent first.
+    pub initial: Vec<Arc<Entry>>,
+    /// The watch's position in the ring.
+    pub cursor: Cursor,
+    /// False if no change after the cursor is older than the watch's subscription, which tells of the
+    /// others.
+    pub has_unread: bool,
+    /// Changes up to this revision are skipped: the client has them, or asked for later ones.
+    pub after: i64,
+}
 
 pub struct WatchStream {
     pub cache: Arc<ResourceCache>,
-    pub feed: Arc<Feed>,
+    pub subscription: Subscription,
+    pub reflector: Arc<Reflector>,
     pub filter: Filter,
     pub renderer: Renderer,
-    /// Objects that exist already and come first.
-    pub initial: std::vec::IntoIter<Arc<Entry>>,
-    /// Version of the marked bookmark behind the initial objects.
-    pub initial_end: Option<i64>,
-    /// Where in the ring the watch stands, or why it cannot stand anywhere.
-    pub cursor: Result<Cursor, Lagged>,
-    /// Changes up to here are not shown: the client asked for what comes after.
-    pub after: i64,
+    /// True if an annotated bookmark follows the initial objects.
+    pub marks_end: bool,
     pub bookmarks: bool,
     pub deadline: Instant,
-    /// Ends when the server stops.
+    /// Cancelled when the server stops.
     pub stopping: CancellationToken,
 }
 
-/// The watch as a streaming body.
-pub fn body(watch: WatchStream) -> Body {
+/// The encoded events of a watch, each with a newline. One that cannot begin has a single event, the
+/// error.
+pub fn events(
+    watch: WatchStream,
+    beginning: Result<Beginning, Status>,
+) -> impl Stream<Item = Bytes> + Send {
+    let Beginning { initial, cursor, has_unread, after } = match beginning {
+        Ok(beginning) => beginning,
+        Err(status) => return stream::iter([watch.renderer.error(&status)]).left_stream(),
+    };
     let running = Running {
-        woken: watch.cache.subscribe(),
-        next_bookmark: Instant::now() + BOOKMARK_INTERVAL,
+        initial: initial.into_iter(),
+        initial_end: watch.marks_end.then_some(after),
+        cursor,
+        after,
+        has_unread,
+        next_bookmark: next_bookmark_at(Instant::now(), watch.deadline),
+        bookmark: None,
         ready: VecDeque::new(),
-        over: false,
+        ended: false,
         watch,
     };
-    Body::from_stream(futures::stream::unfold(running, |mut running| async move {
-        running.next().await.map(|frame| (Ok::<_, Infallible>(frame), running))
-    }))
+    stream::unfold(running, |mut running| async move {
+        running.next().await.map(|frame| (frame, running))
+    })
+    .right_stream()
+}
+
+/// Time of the next bookmark: in a minute, or shortly before the end. `None` if that has passed.
+fn next_bookmark_at(now: Instant, deadline: Instant) -> Option<Instant> {
+    let last = deadline.checked_sub(LAST_BOOKMARK)?;
+    let next = (now + BOOKMARK_INTERVAL).min(last);
+    (next > now).then_some(next)
 }
 
 struct Running {
     watch: WatchStream,
-    woken: watch::Receiver<i64>,
-    next_bookmark: Instant,
+    initial: std::vec::IntoIter<Arc<Entry>>,
+    /// Version of the annotated bookmark after the initial objects.
+    initial_end: Option<i64>,
+    cursor: Cursor,
+    after: i64,
+    /// False if nothing between the cursor and the next mark concerns this watch.
+    has_unread: bool,
+    next_bookmark: Option<Instant>,
+    /// Version of a bookmark that is due once all changes up to it were sent.
+    bookmark: Option<i64>,
     ready: VecDeque<Bytes>,
-    /// Nothing follows what is ready.
-    over: bool,
+    /// The stream ends after the pending events.
+    ended: bool,
 }
 
 impl Running {
@@ -71,76 +106,117 @@ impl Running {
             if let Some(frame) = self.ready.pop_front() {
                 return Some(frame);
             }
-            if self.over {
+            if self.ended || Instant::now() >= self.watch.deadline {
                 return None;
             }
-            if let Some(entry) = self.watch.initial.next() {
-                return Some(self.watch.renderer.initial(&entry));
+            if let Some(entry) = self.initial.next() {
+                let renderer = &mut self.watch.renderer;
+                self.ready.extend(encoded(|| Some(renderer.initial(&entry))));
+                continue;
             }
-            if let Some(revision) = self.watch.initial_end.take() {
+            if let Some(revision) = self.initial_end.take() {
                 return Some(self.watch.renderer.bookmark(revision, true));
             }
             if self.take_changes() {
                 continue;
             }
-            self.wait().await;
+            match self.bookmark.take().filter(|revision| *revision >= self.after) {
+                Some(revision) => return Some(self.watch.renderer.bookmark(revision, false)),
+                None => self.wait().await,
+            }
         }
     }
 
-    /// Takes what the ring has; `false` when the watch is up to date.
+    /// Copies new changes from the ring; `false` if there are none for this watch.
     fn take_changes(&mut self) -> bool {
-        self.woken.borrow_and_update();
-        let read = self.watch.cursor.and_then(|cursor| self.watch.cache.changes(cursor, BATCH));
-        let changes = match read {
+        if let Some(first) = self.watch.subscription.take()
+            && !std::mem::replace(&mut self.has_unread, true)
+        {
+            self.cursor.skip_to(first);
+        }
+        if !self.has_unread {
+            return false;
+        }
+        let changes = match self.watch.cache.changes(self.cursor) {
             Ok((changes, next)) => {
-                self.watch.cursor = Ok(next);
+                self.cursor = next;
                 changes
             }
             Err(Lagged { oldest }) => {
-                let status = Status::too_old_resource_version(self.watch.after, oldest);
-                self.ready.push_back(error_event(&status));
-                self.over = true;
+                let status = Status::too_old_resource_version(self.after, oldest);
+                self.ready.push_back(self.watch.renderer.error(&status));
+                self.ended = true;
                 return true;
             }
         };
-        for change in changes.iter().filter(|change| change.revision > self.watch.after) {
-            if let Some(seen_as) = change.seen_by(|entry| self.watch.filter.matches(entry)) {
-                self.ready.push_back(self.watch.renderer.change(change, seen_as));
-            }
+        let Self { watch: WatchStream { filter, renderer, .. }, ready, after, .. } = self;
+        for change in changes.iter().filter(|change| change.revision > *after) {
+            ready.extend(encoded(|| {
+                let seen_as = change.seen_by(|entry| filter.matches(entry))?;
+                Some(renderer.change(change, seen_as))
+            }));
         }
         if let Some(last) = changes.last() {
-            self.watch.after = self.watch.after.max(last.revision);
+            *after = last.revision.max(*after);
         }
-        !changes.is_empty()
+        self.has_unread = !changes.is_empty();
+        self.has_unread
     }
 
     async fn wait(&mut self) {
         let watch = &self.watch;
+        let next_bookmark = self.next_bookmark.filter(|_| watch.bookmarks);
+        let bookmark_due = async {
+            match next_bookmark {
+                Some(at) => tokio::time::sleep_until(at).await,
+                None => std::future::pending().await,
+            }
+        };
+        // Changes come last: a busy resource must not delay the rest.
         tokio::select! {
             biased;
-            () = watch.stopping.cancelled() => self.over = true,
-            changed = self.woken.changed() => self.over = changed.is_err(),
-            () = tokio::time::sleep_until(watch.deadline) => {
-                self.push_bookmark();
-                self.over = true;
+            () = watch.stopping.cancelled() => self.ended = true,
+            () = tokio::time::sleep_until(watch.deadline) => self.ended = true,
+            () = bookmark_due => {
+                // The version is read before the changes up to it, which are sent first.
+                self.bookmark = Some(watch.reflector.revision());
+                self.next_bookmark = next_bookmark_at(Instant::now(), watch.deadline);
             }
-            () = tokio::time::sleep_until(self.next_bookmark), if watch.bookmarks => {
-                self.push_bookmark();
-                self.next_bookmark = Instant::now() + BOOKMARK_INTERVAL;
-            }
+            () = watch.subscription.woken() => {}
+        }
+    }
+}
+
+/// An encoded event. One that cannot be encoded is logged and left out: neither a foreign value nor a
+/// bug in one kind's code may end a watch.
+fn encoded(encode: impl FnOnce() -> Option<Bytes>) -> Option<Bytes> {
+    let frame = std::panic::catch_unwind(AssertUnwindSafe(encode)).unwrap_or_else(|_| {
+        tracing::error!("encoding an event of a watch panicked; the watch goes on without it");
+        None
+    });
+    frame.filter(|frame| !frame.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bookmarks_come_by_the_minute_and_before_the_end() {
+        let now = Instant::now();
+        let seconds = |seconds| now + Duration::from_secs(seconds);
+        for (deadline, expected) in
+            [(600, Some(60)), (62, Some(60)), (61, Some(59)), (3, Some(1)), (2, None), (0, None)]
+        {
+            let found = next_bookmark_at(now, seconds(deadline));
+            assert_eq!(found, expected.map(seconds), "{deadline}");
         }
     }
 
-    /// A bookmark promises that everything up to its version was sent, so the version is read
-    /// first and what the ring holds goes out before it.
-    fn push_bookmark(&mut self) {
-        if !self.watch.bookmarks {
-            return;
-        }
-        let revision = self.watch.feed.revision();
-        while !self.over && self.take_changes() {}
-        if !self.over && revision >= self.watch.after {
-            self.ready.push_back(self.watch.renderer.bookmark(revision, false));
-        }
+    #[test]
+    fn an_event_that_cannot_be_encoded_is_left_out() {
+        assert_eq!(encoded(|| Some(Bytes::from_static(b"x"))), Some(Bytes::from_static(b"x")));
+        assert_eq!(encoded(|| Some(Bytes::new())), None);
+        assert_eq!(encoded(|| panic!("a bug")), None);
     }
 }

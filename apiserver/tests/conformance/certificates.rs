@@ -15,7 +15,7 @@ const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 const SECRETS: &str = "/api/v1/namespaces/kube-system/secrets";
 const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
-fn request(name: &str, organizations: &[&str]) -> String {
+pub fn request(name: &str, organizations: &[&str]) -> String {
     let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).unwrap();
     let subject = Subject::new(name, organizations);
     let request = Request::new(&key, &subject, &AlternativeNames::default(), &[]).unwrap();
@@ -97,10 +97,10 @@ async fn approval_and_certificate_take_their_own_ways() {
     world.patch(&approval, "merge", &undone).await.refusal(422);
     let issued = |pem: &str| json!({"status": {"certificate": STANDARD.encode(pem)}});
     world.patch(&status, "merge", &issued("words")).await.refusal(422);
-    let pem = rcgen::generate_simple_self_signed(vec![]).unwrap().cert.pem();
+    let certificate = || certs::Authority::generate("issued").unwrap().certificate_pem().to_owned();
+    let pem = certificate();
     world.patch(&status, "merge", &issued(&pem)).await.expect(200);
-    let other = rcgen::generate_simple_self_signed(vec![]).unwrap().cert.pem();
-    let (_, message) = world.patch(&status, "merge", &issued(&other)).await.refusal(422);
+    let (_, message) = world.patch(&status, "merge", &issued(&certificate())).await.refusal(422);
     assert!(message.contains("may not modify existing certificate content"), "{message}");
     let table = world.get_as(&object, TABLE).await.expect(200);
     assert_eq!(table["rows"][0]["cells"][5], "Approved,Issued");

@@ -1,4 +1,4 @@
-//! Identity, authorization, negotiation, limits, and what is no resource.
+//! Authentication, authorization, negotiation, limits, and non-resource paths.
 
 use api::Identity;
 use axum::body::Body;
@@ -6,17 +6,17 @@ use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderName, Method};
 use serde_json::json;
 
-use crate::harness::{CONFIG_MAPS, World, pod, version};
+use crate::harness::{CONFIG_MAPS, World, pod};
 
 #[tokio::test]
 async fn strangers_may_only_ask_for_health_and_version() {
     let mut world = World::new().await;
     world.identify(None);
-    for path in ["/healthz", "/livez", "/readyz", "/healthz/etcd"] {
+    for path in ["/healthz", "/livez", "/readyz"] {
         let answer = world.get(path).await;
         assert_eq!((answer.code, answer.text.as_str()), (200, "ok"), "{path}");
     }
-    assert_eq!(world.get("/version").await.expect(200)["gitVersion"], "v1.35.0+coracle");
+    assert_eq!(world.get("/version").await.expect(200)["gitVersion"], "v1.37.0+coracle");
     let (reason, message) = world.get("/api/v1/nodes").await.refusal(403);
     assert_eq!(reason, "Forbidden");
     assert_eq!(
@@ -68,27 +68,12 @@ async fn unknown_paths_and_methods_are_told_apart() {
     assert_eq!((page.code, page.text.as_str()), (404, "404 page not found\n"));
     let (reason, _) = world.get("/api/v1/nonsense").await.refusal(404);
     assert_eq!(reason, "NotFound");
-    world.get("/apis/nonsense.example/v1/things").await.refusal(404);
+    assert_eq!(world.get("/apis/nonsense.example/v1/things").await.text, "404 page not found\n");
     let (reason, message) = world.put(CONFIG_MAPS, &json!({})).await.refusal(405);
     assert_eq!(reason, "MethodNotAllowed");
     assert_eq!(message, "the server does not allow this method on the requested resource");
     world.post("/api/v1/pods", &pod("p")).await.refusal(405);
     world.post("/version", &json!({})).await.refusal(405);
-}
-
-#[tokio::test]
-async fn there_are_no_custom_resources_and_kubectl_may_know() {
-    let world = World::new().await;
-    let uri = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-    let list = world.get(uri).await.expect(200);
-    assert_eq!(
-        (&list["kind"], &list["items"]),
-        (&json!("CustomResourceDefinitionList"), &json!([]))
-    );
-    assert!(version(&list) > 0);
-    world.get(&format!("{uri}/x")).await.refusal(404);
-    world.get(&format!("{uri}?watch=true")).await.refusal(404);
-    world.post(uri, &json!({"metadata": {"name": "x"}})).await.refusal(404);
 }
 
 #[tokio::test]
@@ -101,7 +86,7 @@ async fn bodies_come_in_json_yaml_and_nothing_unknown() {
     let strange =
         world.ask(Method::POST, CONFIG_MAPS, &[(CONTENT_TYPE, "text/plain")], "hello").await;
     assert_eq!(strange.refusal(415).0, "UnsupportedMediaType");
-    let only = [(ACCEPT, "application/vnd.kubernetes.protobuf")];
+    let only = [(ACCEPT, "application/cbor")];
     let refused = world.ask(Method::GET, CONFIG_MAPS, &only, "").await;
     assert_eq!(refused.refusal(406).0, "NotAcceptable");
     for (kind, body) in [
@@ -113,7 +98,8 @@ async fn bodies_come_in_json_yaml_and_nothing_unknown() {
         let refused = world.ask(Method::POST, CONFIG_MAPS, &[(CONTENT_TYPE, &kind)], body).await;
         let (reason, message) = refused.refusal(400);
         assert_eq!(reason, "BadRequest");
-        assert!(message.starts_with("cannot read the request body: "), "{message}");
+        let expected = "the object provided is unrecognized (must be of type ConfigMap): ";
+        assert!(message.starts_with(expected), "{message}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! Deletes: at once, with grace, with finalizers, of collections, of namespaces.
+//! Deletes: immediate, with grace period, with finalizers, of collections, of namespaces.
 
 use http::Method;
 use http::header::CONTENT_TYPE;
@@ -26,9 +26,17 @@ async fn preconditions_hold_or_refuse() {
     let world = World::new().await;
     let created = world.config_map("a", json!({})).await;
     let uri = format!("{CONFIG_MAPS}/a");
-    for preconditions in [json!({"uid": "other"}), json!({"resourceVersion": "1"})] {
+    let rows = [
+        (json!({"uid": "other"}), "the UID in the precondition (other) does not match"),
+        (
+            json!({"resourceVersion": "1"}),
+            "the ResourceVersion in the precondition (1) does not match",
+        ),
+    ];
+    for (preconditions, words) in rows {
         let refused = world.delete_with(&uri, &json!({"preconditions": preconditions})).await;
-        assert!(refused.refusal(409).1.contains("Precondition failed"));
+        let (_, message) = refused.refusal(409);
+        assert!(message.contains(words), "{message}");
     }
     let preconditions = json!({
         "uid": created["metadata"]["uid"], "resourceVersion": created["metadata"]["resourceVersion"],

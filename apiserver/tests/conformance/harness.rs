@@ -1,4 +1,4 @@
-//! One apiserver per test, and a client that speaks to its router.
+//! Test harness: one apiserver per test, and a client of its router.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,9 +16,9 @@ use serde_json::{Value, json};
 use store::{Embedded, Store};
 use tower::ServiceExt;
 
-/// Longest wait for something that must come; longer than the minute between bookmarks, which tests
-/// with a paused clock wait for.
-pub const PATIENCE: Duration = Duration::from_secs(120);
+/// Maximum wait for an expected event; longer than the minute between bookmarks, which tests with a
+/// paused clock wait for.
+pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub struct World {
     pub server: ApiServer,
@@ -68,7 +68,7 @@ impl World {
         Self::over(store).await
     }
 
-    /// An apiserver over a store that may hold something already.
+    /// An apiserver over an existing store.
     pub async fn over(store: Arc<Embedded>) -> Self {
         let cidr = "10.96.0.0/24".parse().expect("a network");
         let advertise = "192.0.2.1:6443".parse().expect("an address");
@@ -84,7 +84,7 @@ impl World {
         Self { server, store, router, identity }
     }
 
-    /// Who asks from now on; `None` is anonymous.
+    /// Sets the identity of the following requests; `None` is anonymous.
     pub fn identify(&mut self, identity: Option<Identity>) {
         self.identity = identity;
     }
@@ -196,16 +196,16 @@ pub struct Events {
 }
 
 impl Events {
-    /// The next line as it came, or `None` at the watch's end.
+    /// The next raw line, or `None` at the watch's end.
     pub async fn line(&mut self) -> Option<Bytes> {
         loop {
             if let Some(end) = self.pending.iter().position(|byte| *byte == b'\n') {
                 let rest = self.pending.split_off(end + 1);
                 return Some(std::mem::replace(&mut self.pending, rest).into());
             }
-            let chunk = tokio::time::timeout(PATIENCE, self.stream.next())
+            let chunk = tokio::time::timeout(TIMEOUT, self.stream.next())
                 .await
-                .expect("an event, before patience runs out")?;
+                .expect("an event, before the timeout")?;
             self.pending.extend_from_slice(&chunk.expect("a chunk"));
         }
     }

@@ -1,4 +1,4 @@
-//! The TLS listener, and logs from a kubelet, over real sockets on the loopback.
+//! The TLS listener, and logs from a kubelet, over loopback sockets.
 
 use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -17,6 +17,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tokio_util::sync::CancellationToken;
 
 use crate::harness::{PODS, World, pod};
+use crate::websockets::{Connection, UPGRADE};
 
 struct Tls {
     pki: certs::ClusterPki,
@@ -103,7 +104,7 @@ async fn the_certificate_says_who_asks_and_stopping_ends_watches() {
         cancel.cancel();
         text(watch).await;
     };
-    tokio::time::timeout(crate::harness::PATIENCE, async { tokio::join!(serving, client) })
+    tokio::time::timeout(crate::harness::TIMEOUT, async { tokio::join!(serving, client) })
         .await
         .expect("the server stops");
 }
@@ -142,12 +143,12 @@ async fn a_connection_outlives_its_certificate_and_is_no_one_s_then() {
         assert_eq!(answered, [200, 401]);
         cancel.cancel();
     };
-    tokio::time::timeout(crate::harness::PATIENCE, async { tokio::join!(serving, client) })
+    tokio::time::timeout(crate::harness::TIMEOUT, async { tokio::join!(serving, client) })
         .await
         .expect("the certificate ends");
 }
 
-/// A kubelet that tells the path it was asked for, or refuses.
+/// A kubelet that answers with the requested path, or with an error.
 async fn kubelet(tls: &Tls) -> SocketAddr {
     let pair = tls.pki.issue_kubelet_server(&tls.host).unwrap();
     let ca = tls.pki.ca.certificate_pem();
@@ -214,4 +215,24 @@ async fn logs_come_from_the_nodes_kubelet() {
         waiting.refusal(400).1,
         "container \"c\" in pod \"p\" is waiting to start: ContainerCreating"
     );
+
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let (address, stop) = (listener.local_addr().unwrap(), CancellationToken::new());
+    let browser = async {
+        let path = "/containerLogs/default/p/c";
+        let encoded = base64::Engine::encode(&base64::engine::general_purpose::STANDARD, path);
+        for (protocol, first, text) in
+            [("binary.k8s.io", 0x82, path), ("base64.binary.k8s.io", 0x81, &encoded)]
+        {
+            let headers = format!("{UPGRADE}Sec-WebSocket-Protocol: {protocol}\r\n");
+            let (head, mut socket) =
+                Connection::get(address, &format!("{PODS}/p/log"), &headers).await;
+            assert!(head.contains(&format!("sec-websocket-protocol: {protocol}\r\n")), "{head}");
+            assert_eq!(socket.frame().await, (first, Vec::new()));
+            assert_eq!(socket.frame().await, (first, text.as_bytes().to_vec()));
+            assert_eq!(socket.frame().await, (0x88, vec![3, 232]));
+        }
+        stop.cancel();
+    };
+    tokio::join!(world.server.serve_insecure(listener, stop.clone()), browser).0.unwrap();
 }

@@ -100,7 +100,7 @@ async fn an_old_page_comes_from_history_and_then_expires() {
     let first = world.get(&format!("{CONFIG_MAPS}?limit=2")).await.expect(200);
     let token = first["metadata"]["continue"].as_str().unwrap().to_owned();
     world.delete(&format!("{CONFIG_MAPS}/a3")).await.expect(200);
-    // Another apiserver over the same store has no memory of that moment but the store's.
+    // Another apiserver over the same store has that revision only in the store's history.
     let other = World::over(store).await;
     let uri = format!("{CONFIG_MAPS}?limit=2&continue={token}");
     assert_eq!(names(&other.get(&uri).await.expect(200)), ["a2", "a3"]);
@@ -112,6 +112,67 @@ async fn an_old_page_comes_from_history_and_then_expires() {
     assert_eq!(names(&rest), ["a2"]);
     let exact = format!("{CONFIG_MAPS}?resourceVersion=1&resourceVersionMatch=Exact");
     assert_eq!(other.get(&exact).await.refusal(410).0, "Expired");
+}
+
+/// As when another apiserver compacts the store: all take their limit from a shared key.
+#[tokio::test]
+async fn a_page_expires_at_the_compaction_though_it_is_cached() {
+    let world = World::new().await;
+    for name in ["a", "b", "c"] {
+        world.config_map(name, json!({"name": name})).await;
+    }
+    let uri = |rest: &str| format!("{CONFIG_MAPS}?limit=1{rest}");
+    let first = world.get(&uri("")).await.expect(200);
+    let next = |list: &serde_json::Value| {
+        format!("&continue={}", list["metadata"]["continue"].as_str().unwrap())
+    };
+    let token = next(&first);
+    world.delete(&format!("{CONFIG_MAPS}/b")).await.expect(200);
+    assert_eq!(names(&world.get(&uri(&token)).await.expect(200)), ["b"]);
+    let revision = world.store.current_revision();
+    let put = store::PutRequest {
+        key: "compact_rev_key".into(),
+        value: revision.to_string().into(),
+        ..store::PutRequest::default()
+    };
+    world.store.put(put).await.unwrap();
+    world.store.compact(revision).await.unwrap();
+    world.get(CONFIG_MAPS).await.expect(200); // The caches have seen the key.
+    let expired = world.get(&uri(&token)).await.expect(410);
+    assert_eq!(names(&world.get(&uri(&next(&expired))).await.expect(200)), ["c"]);
+    let exact = format!("{CONFIG_MAPS}?resourceVersion={}", version(&first));
+    let answer = world.get(&format!("{exact}&resourceVersionMatch=Exact")).await;
+    let expected = "The resourceVersion for the provided list is too old.";
+    assert_eq!(answer.refusal(410), ("Expired".to_owned(), expected.to_owned()));
+    world.get(&exact).await.expect(200);
+}
+
+#[tokio::test]
+async fn an_old_page_is_read_from_history_with_selectors_too() {
+    let store = store::Embedded::open(store::Config::default()).await.unwrap();
+    let world = World::over(store.clone()).await;
+    for name in ["a", "b", "c", "d"] {
+        let tier = if name == "b" { "no" } else { "yes" };
+        world.config_map(name, json!({"in": tier})).await;
+    }
+    let revision = world.store.current_revision();
+    world.delete(&format!("{CONFIG_MAPS}/c")).await.expect(200);
+    let other = World::over(store).await;
+    let exact = format!("resourceVersion={revision}&resourceVersionMatch=Exact&limit=2");
+    for (selector, expected, remaining) in
+        [("", ["a", "b"], json!(2)), ("&labelSelector=in%3Dyes", ["a", "c"], json!(null))]
+    {
+        let list = other.get(&format!("{CONFIG_MAPS}?{exact}{selector}")).await.expect(200);
+        assert_eq!(
+            (names(&list), version(&list)),
+            (expected.map(str::to_owned).to_vec(), revision)
+        );
+        assert_eq!(list["metadata"]["remainingItemCount"], remaining);
+        let token = list["metadata"]["continue"].as_str().unwrap();
+        let rest =
+            other.get(&format!("{CONFIG_MAPS}?continue={token}{selector}")).await.expect(200);
+        assert_eq!(names(&rest).last().map(String::as_str), Some("d"));
+    }
 }
 
 #[tokio::test]

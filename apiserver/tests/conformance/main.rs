@@ -1,13 +1,25 @@
-//! The API through the router, over the store in memory: one list of behaviours, no sockets.
+//! Tests of the API through the router, over a store in memory, without sockets.
 
 mod harness;
 
+mod answers;
 mod certificates;
 mod chain;
+mod custom_resources;
 mod deletion;
+mod dry_run;
+mod encodings;
+mod jobs;
 mod listener;
 mod lists;
+mod metrics;
+mod protobuf;
+mod resources;
+mod reviews;
 mod services;
+mod stored_by_others;
 mod subresources;
 mod watches;
+mod websockets;
 mod writes;
+mod yaml;

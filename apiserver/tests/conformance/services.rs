@@ -1,4 +1,4 @@
-//! Addresses and ports of Services; the objects a cluster begins with.
+//! Addresses and ports of Services, and the bootstrap objects.
 
 use std::collections::HashSet;
 
@@ -27,7 +27,7 @@ async fn a_cluster_begins_with_its_namespaces_and_its_own_service() {
         world.get(slices).await.expect(200)["endpoints"][0]["addresses"],
         json!(["192.0.2.1"])
     );
-    // A second start finds everything in place.
+    // A second start finds all objects.
     World::over(world.store.clone()).await;
 }
 
@@ -116,6 +116,6 @@ async fn events_expire_by_lease() {
     store::Store::lease_revoke(&*world.store, leases[0]).await.unwrap();
     let list = world.get("/api/v1/namespaces/default/events").await.expect(200);
     assert!(names(&list).is_empty());
-    // The lease is gone; the next event gets another one.
+    // The lease has expired; the next event gets another one.
     world.post("/api/v1/namespaces/default/events", &event).await.expect(201);
 }

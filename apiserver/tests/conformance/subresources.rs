@@ -80,6 +80,7 @@ async fn a_binding_assigns_a_pod_once() {
     assert_eq!(status["status"], "Success");
     let bound = world.get(&format!("{PODS}/p")).await.expect(200);
     assert_eq!(bound["spec"]["nodeName"], "n");
+    assert_eq!(bound["metadata"]["generation"], 1);
     let conditions = bound["status"]["conditions"].as_array().unwrap();
     assert!(conditions.iter().any(|c| c["type"] == "PodScheduled" && c["status"] == "True"));
     let (reason, message) = world.post(&format!("{PODS}/p/binding"), &binding).await.refusal(409);
@@ -119,7 +120,7 @@ async fn logs_need_a_pod_a_container_and_a_node() {
     let unknown = world.get(&format!("{uri}?container=z")).await;
     assert_eq!(unknown.refusal(400).1, "container z is not valid for pod p");
     let unscheduled = world.get(&format!("{uri}?container=c")).await;
-    assert_eq!((unscheduled.code, unscheduled.text.as_str()), (200, ""));
+    assert_eq!((unscheduled.code, unscheduled.text.as_str()), (204, ""));
     world.get(&format!("{PODS}/q/log")).await.refusal(404);
     world.get(&format!("{PODS}/p/nonsense")).await.refusal(404);
 }

@@ -1,9 +1,10 @@
-//! WATCH: beginnings, selectors, bookmarks, forms, ends.
+//! WATCH: start, selectors, bookmarks, forms, end.
 
 use serde_json::{Value, json};
+use store::Store;
 use tokio::time::{Duration, Instant};
 
-use crate::harness::{CONFIG_MAPS, World, version};
+use crate::harness::{CONFIG_MAPS, PODS, World, pod, version};
 
 fn watch_uri(query: &str) -> String {
     format!("{CONFIG_MAPS}?watch=true&{query}")
@@ -89,7 +90,7 @@ async fn a_watch_list_ends_its_beginning_with_a_bookmark() {
 async fn a_version_that_is_gone_is_an_error_event() {
     let world = World::new().await;
     world.config_map("a", json!({})).await;
-    // An apiserver that starts now has a window that starts now.
+    // A new apiserver has an empty ring.
     let store = world.store.clone();
     let late = World::over(store).await;
     let mut events = late.watch(&watch_uri("resourceVersion=1")).await;
@@ -173,4 +174,94 @@ async fn the_old_paths_of_watches_still_lead_there() {
     world.post(old, &object).await.refusal(405);
     world.delete(&format!("{old}/a")).await.refusal(405);
     world.get(&format!("{CONFIG_MAPS}/a")).await.expect(200);
+}
+
+#[tokio::test]
+async fn a_kubelet_sees_its_own_pods_only() {
+    let world = World::new().await;
+    world.service_account().await;
+    let query = "fieldSelector=spec.nodeName%3Dn1&allowWatchBookmarks=true";
+    let mut events = world.watch(&format!("/api/v1/pods?watch=true&{query}")).await;
+    assert_eq!(events.next().await.unwrap()["type"], "BOOKMARK");
+    for (name, node) in [("a", "n2"), ("b", "n1"), ("c", "")] {
+        let mut object = pod(name);
+        object["spec"]["nodeName"] = json!(node);
+        world.post(PODS, &object).await.expect(201);
+    }
+    let target = json!({"target": {"kind": "Node", "name": "n1"}});
+    world.post(&format!("{PODS}/c/binding"), &target).await.expect(201);
+    assert_eq!(events.next_named().await, event("ADDED", "b"));
+    assert_eq!(events.next_named().await, event("ADDED", "c"));
+    let immediately = json!({"gracePeriodSeconds": 0});
+    for name in ["a", "b"] {
+        world.delete_with(&format!("{PODS}/{name}"), &immediately).await.expect(200);
+    }
+    assert_eq!(events.next_named().await, event("DELETED", "b"));
+}
+
+/// Writes past the API, and so fast that a watcher which does not read is overtaken.
+async fn flood(world: &World, changes: usize) {
+    let object = |name: &str| {
+        let object = json!({
+            "apiVersion": "v1", "kind": "ConfigMap",
+            "metadata": {"name": name, "namespace": "default"},
+        });
+        api::object::encode(&object)
+    };
+    for _ in 0..changes.div_ceil(100) {
+        let puts = (0..100).map(|index| {
+            let name = format!("flood-{index}");
+            store::RequestOp::Put(store::PutRequest {
+                key: format!("/registry/configmaps/default/{name}").into(),
+                value: object(&name).into(),
+                ..store::PutRequest::default()
+            })
+        });
+        let txn = store::Txn { success: puts.collect(), ..store::Txn::default() };
+        world.store.txn(txn).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_watcher_that_does_not_read_is_cut_off_and_others_are_not() {
+    let world = World::new().await;
+    let a = world.config_map("a", json!({})).await;
+    let from = format!("resourceVersion={}", version(&a));
+    let mut slow = world.watch(&watch_uri(&from)).await;
+    let scoped = format!("{from}&fieldSelector=metadata.name%3Db");
+    let mut scoped = world.watch(&watch_uri(&scoped)).await;
+    flood(&world, 10_000).await;
+    world.config_map("b", json!({})).await;
+    assert_eq!(scoped.next_named().await, event("ADDED", "b"));
+    let last = slow.next().await.unwrap();
+    assert_eq!((&last["type"], &last["object"]["code"]), (&json!("ERROR"), &json!(410)));
+    assert_eq!(slow.next().await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_fails_after_the_options_is_an_error_event() {
+    let world = World::new().await;
+    let future = world.store.current_revision() + 1_000;
+    let list = "sendInitialEvents=true&resourceVersionMatch=NotOlderThan";
+    let mut events = world.watch(&watch_uri(&format!("{list}&resourceVersion={future}"))).await;
+    let error = events.next().await.unwrap();
+    assert_eq!((&error["type"], &error["object"]["code"]), (&json!("ERROR"), &json!(504)));
+    assert_eq!(error["object"]["details"]["causes"][0]["reason"], "ResourceVersionTooLarge");
+    assert_eq!(events.next().await, None);
+    // Without initial events a watch waits for its version, however far away.
+    let query = format!("resourceVersion={future}&timeoutSeconds=5");
+    let mut events = world.watch(&watch_uri(&query)).await;
+    world.config_map("a", json!({})).await;
+    assert_eq!(events.next().await, None);
+}
+
+#[tokio::test]
+async fn one_object_is_not_watched_by_its_path() {
+    let world = World::new().await;
+    world.config_map("a", json!({})).await;
+    let read = world.get(&format!("{CONFIG_MAPS}/a?watch=true")).await.expect(200);
+    assert_eq!(read["data"]["key"], "value");
+    let other = "/api/v1/watch/namespaces/default/configmaps/a?fieldSelector=metadata.name%3Db";
+    let (_, message) = world.get(other).await.refusal(400);
+    assert_eq!(message, "fieldSelector metadata.name doesn't match requested name");
 }

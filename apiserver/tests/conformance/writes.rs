@@ -18,7 +18,8 @@ async fn a_created_object_is_complete() {
     assert_eq!(created["metadata"]["namespace"], "default");
     assert_ne!(created["metadata"]["uid"], "mine");
     assert!(created["metadata"]["creationTimestamp"].is_string());
-    assert!(created["metadata"].get("managedFields").is_none());
+    let managed = &created["metadata"]["managedFields"];
+    assert_eq!((managed[0]["operation"].as_str(), managed[1].as_str()), (Some("Update"), None));
     assert!(version(&created) > 0);
     let read = world.get(&format!("{CONFIG_MAPS}/a")).await.expect(200);
     assert_eq!(read, created);
@@ -43,7 +44,7 @@ async fn a_create_that_makes_no_sense_is_refused() {
         (
             json!({"apiVersion": "v2", "metadata": {"name": "a"}}),
             400,
-            "the API version in the data (v2) does not match the expected API version (v1)",
+            "no kind \"ConfigMap\" is registered for version \"v2\"",
         ),
         (
             json!({"metadata": {"name": "a", "namespace": "other"}}),
@@ -52,7 +53,7 @@ async fn a_create_that_makes_no_sense_is_refused() {
         ),
         (
             json!({"metadata": {"name": "a", "resourceVersion": "3"}}),
-            400,
+            500,
             "resourceVersion should not be set on objects to be created",
         ),
         (
@@ -132,7 +133,7 @@ async fn an_update_that_changes_nothing_writes_nothing() {
 }
 
 #[tokio::test]
-async fn patches_come_in_three_kinds() {
+async fn patches_come_in_four_kinds() {
     let world = World::new().await;
     world.service_account().await;
     world.post(PODS, &pod("p")).await.expect(201);
@@ -159,7 +160,7 @@ async fn patches_come_in_three_kinds() {
     assert!(world.patch(&uri, "merge", &renamed).await.code >= 400);
     let apply = [(CONTENT_TYPE, "application/apply-patch+yaml")];
     let applied = world.ask(Method::PATCH, &uri, &apply, "{}").await;
-    assert!(applied.refusal(415).1.starts_with("server-side apply is not served yet"));
+    assert!(applied.refusal(422).1.contains("fieldManager: Required value"));
 }
 
 #[tokio::test]

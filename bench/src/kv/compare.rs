@@ -1,4 +1,5 @@
-//! Ours and a real etcd in turn: same disk, same durability, same certificates, same rows.
+//! Comparison of Coracle's store with a real etcd: same disk, durability, certificates and rows,
+//! one after the other.
 
 use std::path::PathBuf;
 
@@ -18,28 +19,28 @@ pub struct Options {
     /// Members of each cluster
     #[arg(long, default_value_t = 1)]
     members: usize,
-    /// Runs of each server; medians are told
+    /// Runs of each server; the medians are shown
     #[arg(long, default_value_t = 3)]
     repeats: usize,
     /// Without TLS
     #[arg(long)]
     plain: bool,
-    /// Where the data goes: the disk that is measured
+    /// Directory for the data: its disk is what is measured
     #[arg(long, default_value = "target/bench", value_name = "DIR")]
     dir: PathBuf,
-    /// Rows only: not the start, idle and memory figures
+    /// Measure the rows only, without start, idle and memory figures
     #[arg(long)]
     no_figures: bool,
-    /// A bare member in place of the binary's
+    /// Run the store without the rest of the binary
     #[arg(long, hide = true)]
     bare: bool,
     #[command(flatten)]
     selection: Selection,
 }
 
-/// One server's runs.
+/// The results of one server.
 #[derive(Default, serde::Serialize)]
-pub struct Side {
+pub struct ServerResults {
     /// Medians, row by row.
     pub rows: Vec<Measured>,
     pub figures: Option<Figures>,
@@ -74,7 +75,8 @@ pub async fn run(ours: &std::path::Path, options: &Options) -> anyhow::Result<()
             runs.push(drive(&cluster.endpoints, &cluster.pids(), &rows, true).await?);
         }
     }
-    let [mut coracle, mut etcd] = runs.map(|runs| Side { rows: medians(&runs), figures: None });
+    let [mut coracle, mut etcd] =
+        runs.map(|runs| ServerResults { rows: medians(&runs), figures: None });
     if !options.no_figures {
         for (program, side) in programs.iter().zip([&mut coracle, &mut etcd]) {
             eprintln!("{}: start, idle, memory", program.name);

@@ -1,4 +1,4 @@
-//! How long writes stand still when the leader's process is killed.
+//! Fail-over benchmark: how long writes are blocked after the leader's process is killed.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -16,30 +16,30 @@ use crate::wire::{Connection, Endpoint};
 const STATUS: &str = "/etcdserverpb.Maintenance/Status";
 const MEMBERS: usize = 3;
 
-/// Between two puts to one member.
+/// Time between two puts to one member.
 const PAUSE: Duration = Duration::from_millis(20);
-/// How long a fail-over may take before the measurement is given up.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout of one fail-over; ends the measurement.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Args)]
 pub struct Options {
     /// A real etcd to measure as well (`bench/peers/build etcd` makes one)
     #[arg(long, value_name = "FILE")]
     etcd: Option<PathBuf>,
-    /// Leaders that are killed
+    /// Number of leaders to kill
     #[arg(long, default_value_t = 20)]
     rounds: usize,
     /// Milliseconds between the end of one round and the next kill
     #[arg(long, default_value_t = 500)]
     settle: u64,
-    /// Stop the leader's process (SIGSTOP) in place of killing it: it falls silent, as one does
-    /// whose machine lost its power
+    /// Stop the leader's process (SIGSTOP) instead of killing it: it stops answering with its
+    /// connections open, as after a power loss of its machine
     #[arg(long)]
     silent: bool,
     /// Without TLS
     #[arg(long)]
     plain: bool,
-    /// Where the data goes
+    /// Directory for the data
     #[arg(long, default_value = "target/bench", value_name = "DIR")]
     dir: PathBuf,
 }
@@ -85,14 +85,14 @@ async fn measure(
             .filter(|member| *member != leader)
             .map(|member| cluster.endpoints[member].clone())
             .collect();
-        // All is well before.
+        // Every member accepts writes before the kill.
         for other in &others {
             put(&mut Connection::open(other).await?).await?;
         }
         let signal = if options.silent { Signal::SIGSTOP } else { Signal::SIGKILL };
         cluster.signal(leader, signal)?;
         let killed = Instant::now();
-        tokio::time::timeout(PATIENCE, first_put(&others)).await.context("no write goes on")?;
+        tokio::time::timeout(TIMEOUT, first_put(&others)).await.context("no write goes on")?;
         seconds.push(killed.elapsed().as_secs_f64());
         cluster.signal(leader, Signal::SIGKILL)?;
         cluster.restart(leader).await?;
@@ -100,12 +100,12 @@ async fn measure(
     Ok(seconds)
 }
 
-/// Which member leads.
+/// Index of the leader.
 async fn leader(endpoints: &[Endpoint]) -> anyhow::Result<usize> {
     for (number, endpoint) in endpoints.iter().enumerate() {
         let mut connection = Connection::open(endpoint).await?;
         let status: pb::StatusResponse =
-            connection.ask(STATUS, &pb::StatusRequest::default()).await?;
+            connection.call(STATUS, &pb::StatusRequest::default()).await?;
         if status.header.is_some_and(|header| header.member_id == status.leader) {
             return Ok(number);
         }
@@ -113,8 +113,8 @@ async fn leader(endpoints: &[Endpoint]) -> anyhow::Result<usize> {
     anyhow::bail!("no member leads")
 }
 
-/// Returns when one of these members has acknowledged a put. New ones are sent all the while: a
-/// server may hold one that came too early until its time is up, as etcd does.
+/// Returns when one of these members has acknowledged a put. Sends new puts all the time: a server
+/// may hold one that came too early until its timeout, as etcd does.
 async fn first_put(endpoints: &[Endpoint]) {
     let mut tasks = tokio::task::JoinSet::new();
     let mut next = tokio::time::interval(PAUSE);
@@ -132,5 +132,5 @@ async fn first_put(endpoints: &[Endpoint]) {
 async fn put(connection: &mut Connection) -> anyhow::Result<()> {
     let put =
         pb::PutRequest { key: "/bench/failover".into(), value: "1".into(), ..Default::default() };
-    connection.ask::<pb::PutResponse>(PUT, &put).await.map(drop)
+    connection.call::<pb::PutResponse>(PUT, &put).await.map(drop)
 }

@@ -1,4 +1,4 @@
-//! What a server costs apart from its rows: start, idle, and memory once it holds something.
+//! Resource use of a server besides the rows: start time, idle load, and memory with data.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,8 +10,8 @@ use super::row;
 use super::servers::{Cluster, Pki, Program};
 use crate::process;
 
-/// Rest after the start before memory and CPU count as idle, and how long they are watched.
-const SETTLE: Duration = Duration::from_secs(3);
+/// Time to settle after the start, and length of the idle measurement of memory and CPU.
+const SETTLE_TIME: Duration = Duration::from_secs(3);
 const IDLE: Duration = Duration::from_secs(10);
 
 /// Figures of one server.
@@ -21,14 +21,15 @@ pub struct Figures {
     pub idle_mib: f64,
     /// Percent of one core.
     pub idle_cpu: f64,
-    /// After 100,000 puts of 1 KiB to as many keys, at rest, and at most on the way.
+    /// Memory after 100,000 puts of 1 KiB to as many keys, when idle again; `full_peak_mib` is the
+    /// peak.
     pub full_mib: f64,
     pub full_peak_mib: f64,
     pub disk_mib: f64,
 }
 
 impl Figures {
-    /// Names and values, in the order of the table; fewer is better in all.
+    /// Names, units and values, in the order of the table; lower is better for all.
     pub fn all(&self) -> [(&'static str, &'static str, f64); 6] {
         [
             ("start to first answer", "s", self.ready_seconds),
@@ -53,19 +54,19 @@ pub async fn measure(
 ) -> anyhow::Result<Figures> {
     let cluster = Cluster::start(program, members, pki, dir).await?;
     let pids = cluster.pids();
-    // Of each member, for members do not differ much.
+    // The mean per member, since members differ little.
     let each = |figure: fn(u32) -> anyhow::Result<f64>| -> anyhow::Result<f64> {
         let all: Vec<_> = pids.iter().map(|pid| figure(*pid)).collect::<Result<_, _>>()?;
         Ok(all.iter().sum::<f64>() / all.len() as f64)
     };
     let cpu = |pid| process::cpu(pid).map(|cpu| cpu.as_secs_f64());
-    tokio::time::sleep(SETTLE).await;
+    tokio::time::sleep(SETTLE_TIME).await;
     let before = each(cpu)?;
     tokio::time::sleep(IDLE).await;
     let idle_cpu = (each(cpu)? - before) / IDLE.as_secs_f64() * 100.0;
     let idle_mib = each(process::resident)?;
     row::fill(&cluster.endpoints, 100_000, 1024, key, 1000).await?;
-    tokio::time::sleep(SETTLE).await;
+    tokio::time::sleep(SETTLE_TIME).await;
     Ok(Figures {
         ready_seconds: cluster.ready_in.as_secs_f64(),
         idle_mib,

@@ -1,4 +1,4 @@
-//! Latencies in buckets of 3 %, all there from the start.
+//! Latency histogram with fixed buckets of 3 %, allocated once.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ fn bucket(nanoseconds: u64) -> usize {
     ((octave + 1) * PER_OCTAVE + within).min(BUCKETS - 1)
 }
 
-/// The least value of a bucket.
+/// Lower bound of a bucket.
 fn floor(bucket: usize) -> u64 {
     if bucket < PER_OCTAVE {
         return bucket as u64;
@@ -44,7 +44,7 @@ impl Histogram {
         self.greatest = self.greatest.max(nanoseconds);
     }
 
-    /// The latency that `fraction` of all stay within, in milliseconds.
+    /// The latency that this fraction of all samples does not exceed, in milliseconds.
     pub fn at(&self, fraction: f64) -> f64 {
         let wanted = (self.total as f64 * fraction).ceil() as u64;
         let mut seen = 0;

@@ -1,4 +1,4 @@
-//! The row of lease keepalives: one stream per connection, as clientv3 has it.
+//! Benchmark of lease keep-alives: one stream per connection, as clientv3 does.
 
 use std::collections::{HashMap, VecDeque};
 use std::rc::Rc;
@@ -13,33 +13,33 @@ use crate::wire::{Connection, Endpoint, Fields, Frame, Http2};
 
 const GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
 const KEEP_ALIVE: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
-/// Seconds that the leases last unless they are kept.
+/// TTL of the leases in seconds.
 const TTL: i64 = 600;
 
-struct Keeper {
+struct KeepAliveClient {
     stream: u32,
     began: HashMap<u64, Instant>,
-    held: VecDeque<u64>,
+    blocked: VecDeque<u64>,
     pending: Vec<u8>,
     recorder: Rc<Recorder>,
 }
 
-impl Keeper {
+impl KeepAliveClient {
     fn begin(&mut self, lease: u64, now: Instant, http: &mut Http2) {
         if self.recorder.take() {
             self.began.insert(lease, now);
-            self.held.push_back(lease);
+            self.blocked.push_back(lease);
             self.send(http);
         }
     }
 
     fn send(&mut self, http: &mut Http2) {
-        while let Some(lease) = self.held.front() {
+        while let Some(lease) = self.blocked.front() {
             let request = pb::LeaseKeepAliveRequest { id: *lease as i64 };
             if !http.send(self.stream, &request.encode_to_vec()) {
                 return;
             }
-            self.held.pop_front();
+            self.blocked.pop_front();
         }
     }
 
@@ -56,7 +56,9 @@ impl Keeper {
             };
             let (lease, ttl) = (number(2), number(3));
             ensure!(ttl > 0, "a lease was lost");
-            let Some(began) = self.began.remove(&lease) else { bail!("an answer to nobody") };
+            let Some(began) = self.began.remove(&lease) else {
+                bail!("a response for an unknown lease")
+            };
             self.recorder.done(began, now);
             self.begin(lease, now, http);
             at += 5 + length;
@@ -72,35 +74,35 @@ async fn keep(endpoint: Endpoint, leases: usize, recorder: Rc<Recorder>) -> anyh
     let mut ids = Vec::with_capacity(leases);
     for _ in 0..leases {
         let request = pb::LeaseGrantRequest { ttl: TTL, id: 0 };
-        let granted: pb::LeaseGrantResponse = connection.ask(GRANT, &request).await?;
+        let granted: pb::LeaseGrantResponse = connection.call(GRANT, &request).await?;
         ids.push(granted.id as u64);
     }
-    let mut keeper = Keeper {
+    let mut client = KeepAliveClient {
         stream: connection.http.open(KEEP_ALIVE),
         began: HashMap::with_capacity(leases),
-        held: VecDeque::with_capacity(leases),
+        blocked: VecDeque::with_capacity(leases),
         pending: Vec::new(),
         recorder,
     };
     let now = Instant::now();
     for id in ids {
-        keeper.begin(id, now, &mut connection.http);
+        client.begin(id, now, &mut connection.http);
     }
-    while !keeper.began.is_empty() {
+    while !client.began.is_empty() {
         let mut now = None;
         connection
-            .turn(|frame, http| {
+            .poll(|frame, http| {
                 let now = *now.get_or_insert_with(Instant::now);
                 match frame {
-                    Frame::Data { stream, bytes, .. } if stream == keeper.stream => {
-                        keeper.answers(bytes, now, http)
+                    Frame::Data { stream, bytes, .. } if stream == client.stream => {
+                        client.answers(bytes, now, http)
                     }
-                    Frame::Head { stream, end: true } if stream == keeper.stream => {
+                    Frame::Head { stream, end: true } if stream == client.stream => {
                         bail!("the server ended the keepalives")
                     }
                     Frame::Reset { code, .. } => bail!("the server reset a stream ({code})"),
                     Frame::Window => {
-                        keeper.send(http);
+                        client.send(http);
                         Ok(())
                     }
                     _ => Ok(()),

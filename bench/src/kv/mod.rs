@@ -1,4 +1,4 @@
-//! The store's benchmark: any etcd v3 endpoint, and Coracle's store beside a real etcd.
+//! Benchmark of the store, against any etcd v3 endpoint or in comparison with a real etcd.
 
 mod compare;
 mod failover;
@@ -31,7 +31,7 @@ pub use {
     compare::run as compare, failover::run as failover, serve::run as serve, wal::run as wal,
 };
 
-/// How results are printed.
+/// Output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Output {
     #[default]
@@ -39,7 +39,7 @@ pub enum Output {
     Json,
 }
 
-/// Which rows, and how long.
+/// Selection and length of the rows.
 #[derive(Args, Clone, Debug)]
 pub struct Selection {
     /// Rows whose name contains one of these; all by default
@@ -69,7 +69,7 @@ fn names() -> String {
 
 #[derive(Args)]
 pub struct Options {
-    /// Where the server listens, http or https
+    /// URL of the server, http or https
     #[arg(
         long,
         value_delimiter = ',',
@@ -83,14 +83,14 @@ pub struct Options {
     cert: Option<PathBuf>,
     #[arg(long, requires = "cert", value_name = "FILE")]
     key: Option<PathBuf>,
-    /// The server's processes, to tell their CPU time and memory
+    /// Process ids of the server, to measure its CPU time and memory
     #[arg(long, value_delimiter = ',', value_name = "PID")]
     pid: Vec<u32>,
     #[command(flatten)]
     selection: Selection,
 }
 
-/// Drives a server that runs already.
+/// Measures a running server.
 pub async fn run(options: &Options) -> anyhow::Result<()> {
     let tls = match &options.cacert {
         None => None,
@@ -128,7 +128,7 @@ async fn drive(
     Ok(measured)
 }
 
-/// Runs futures side by side on this thread; the first failure ends the wait.
+/// Runs futures concurrently on this thread; returns at the first failure.
 async fn all(
     futures: Vec<impl Future<Output = anyhow::Result<()>> + 'static>,
 ) -> anyhow::Result<()> {

@@ -1,4 +1,4 @@
-//! What a row measures, from the end of its warm-up to its last answer.
+//! Measurements of one row, from the end of its warm-up to its last response.
 
 use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
@@ -9,7 +9,7 @@ use crate::process;
 
 /// Shared by the connections of a row, all of which run on one thread.
 pub struct Recorder {
-    /// Requests that may still be sent.
+    /// Number of requests that may still be sent.
     left: Cell<u64>,
     warm: u64,
     done: Cell<u64>,
@@ -48,14 +48,14 @@ impl Recorder {
         recorder
     }
 
-    /// Whether one more operation may begin.
+    /// Returns true if one more operation may begin, and counts it.
     pub fn take(&self) -> bool {
         let left = self.left.get();
         self.left.set(left.saturating_sub(1));
         left > 0
     }
 
-    /// An operation ended.
+    /// Records a completed operation.
     pub fn done(&self, began: Instant, now: Instant) {
         let done = self.done.get() + 1;
         self.done.set(done);

@@ -1,4 +1,4 @@
-//! The rows of the benchmark, and what each measures.
+//! The rows of the benchmark and their results.
 
 use std::rc::Rc;
 
@@ -8,12 +8,12 @@ use store_proto::etcdserverpb as pb;
 
 use super::recorder::Recorder;
 use super::unary::{self, Workload};
-use super::watchers::Fan;
+use super::watchers::FanOut;
 use super::workloads::*;
 use super::{leases, watchers};
 use crate::wire::{Connection, Endpoint};
 
-/// One row of one run. Latencies are in milliseconds, CPU in seconds.
+/// Results of one row in one run. Latencies are in milliseconds, CPU in seconds.
 #[derive(Clone, Debug, Serialize)]
 pub struct Measured {
     pub row: String,
@@ -22,7 +22,7 @@ pub struct Measured {
     pub p90: f64,
     pub p99: f64,
     pub max: f64,
-    /// Seconds of the server's CPU per 1,000 operations, where the server's process is known.
+    /// Seconds of the server's CPU time per 1,000 operations, if the server's process is known.
     pub cpu_per_1000: Option<f64>,
     pub peak_mib: Option<f64>,
 }
@@ -34,11 +34,11 @@ pub enum Work {
     Range,
     Update,
     Mixed,
-    Watch(Fan),
+    Watch(FanOut),
     KeepAlive,
 }
 
-/// A row: what is done, by how many clients, how often.
+/// A row: the workload, the number of clients, and the number of operations.
 #[derive(Clone, Copy, Debug)]
 pub struct Row {
     pub name: &'static str,
@@ -52,7 +52,7 @@ const fn row(name: &'static str, clients: usize, count: u64, work: Work) -> Row 
 }
 
 const fn fan(streams: usize, watchers_per_stream: usize, in_flight: usize, puts: u64) -> Work {
-    Work::Watch(Fan { connections: 10, streams, watchers_per_stream, in_flight, puts })
+    Work::Watch(FanOut { connections: 10, streams, watchers_per_stream, in_flight, puts })
 }
 
 const SMALL: Work = Work::Put { size: 256 };
@@ -60,7 +60,7 @@ const LARGE: Work = Work::Put { size: 4096 };
 const GET: Work = Work::Get { serializable: false };
 const LOCAL: Work = Work::Get { serializable: true };
 
-/// All of them, in the order of a run. Counts are chosen so that a row takes etcd some seconds.
+/// All rows, in the order of a run. The counts are chosen so that a row takes etcd some seconds.
 pub const ROWS: &[Row] = &[
     row("put-1-256B", 1, 10_000, SMALL),
     row("put-100-256B", 100, 60_000, SMALL),
@@ -86,17 +86,17 @@ pub const ROWS: &[Row] = &[
     row("keepalive-1000", 1000, 200_000, Work::KeepAlive),
 ];
 
-/// Keys that the reading rows read, and the size of their values.
+/// Number of keys that the reading rows read.
 const DATA_KEYS: u64 = 10_000;
 const DATA_SIZE: usize = 256;
-/// Keys that the writing rows write.
+/// Number of keys that the writing rows write.
 const PUT_KEYS: u64 = 50_000;
-/// Keys of one range.
+/// Number of keys in one range.
 const SPAN: u64 = 1_000;
-/// The size of a small Kubernetes object.
+/// Size of a small Kubernetes object.
 const OBJECT_SIZE: usize = 1024;
 
-/// Connections that so many clients share.
+/// Number of connections that this many clients share.
 pub const fn connections(clients: usize) -> usize {
     match clients {
         0..4 => 1,
@@ -106,7 +106,7 @@ pub const fn connections(clients: usize) -> usize {
 }
 
 impl Row {
-    /// The row with its operations scaled.
+    /// The row with its number of operations scaled.
     pub fn scaled(mut self, scale: f64) -> Self {
         let scaled = |count: u64| ((count as f64 * scale) as u64).max(20);
         self.count = scaled(self.count);
@@ -150,7 +150,7 @@ impl Row {
                 self.unary(endpoints, &recorder, ranges).await?;
             }
             Work::Update => {
-                // Objects of an earlier row would have revisions that this one does not know.
+                // Objects left by an earlier row have revisions that this one does not know.
                 delete(&endpoints[0], "/registry/").await?;
                 let value = value(OBJECT_SIZE);
                 let per = self.clients.div_ceil(connections(self.clients));
@@ -189,7 +189,7 @@ impl Row {
     }
 }
 
-/// Runs clients, spread over their connections and these over the endpoints.
+/// Runs the clients, distributed over connections and these over the endpoints.
 pub async fn spread<W: Workload>(
     endpoints: &[Endpoint],
     clients: usize,
@@ -204,7 +204,7 @@ pub async fn spread<W: Workload>(
     super::all(runs.collect()).await
 }
 
-/// Puts `count` distinct keys, each connection its share.
+/// Puts `count` distinct keys, distributed over the connections.
 pub async fn fill(
     endpoints: &[Endpoint],
     count: u64,
@@ -223,7 +223,7 @@ pub async fn fill(
     super::all(runs.collect()).await
 }
 
-/// Puts what the reading rows read.
+/// Writes the data that the reading rows read.
 pub async fn prepare(endpoints: &[Endpoint]) -> anyhow::Result<()> {
     fill(endpoints, DATA_KEYS, DATA_SIZE, data_key, 100).await
 }
@@ -235,20 +235,20 @@ async fn delete(endpoint: &Endpoint, prefix: &'static str) -> anyhow::Result<()>
     let request =
         pb::DeleteRangeRequest { key: prefix.into(), range_end: end.into(), ..Default::default() };
     let path = "/etcdserverpb.KV/DeleteRange";
-    connection.ask::<pb::DeleteRangeResponse>(path, &request).await.map(|_| ())
+    connection.call::<pb::DeleteRangeResponse>(path, &request).await.map(|_| ())
 }
 
-/// Forgets history, as kube-apiserver does every few minutes, so that rows do not carry each other's.
-/// `compacted` is the revision of the last time.
+/// Compacts the history, as kube-apiserver does every few minutes, so that no row is slowed by the
+/// history of another. `compacted` is the revision of the last compaction.
 pub async fn compact(endpoint: &Endpoint, compacted: &mut i64) -> anyhow::Result<()> {
     let mut connection = Connection::open(endpoint).await?;
     let get = pb::RangeRequest { key: "\0".into(), ..Default::default() };
-    let answer: pb::RangeResponse = connection.ask(RANGE, &get).await?;
+    let answer: pb::RangeResponse = connection.call(RANGE, &get).await?;
     let revision = answer.header.map_or(0, |header| header.revision);
     if std::mem::replace(compacted, revision) == revision {
         return Ok(()); // A row that only read.
     }
     let request = pb::CompactionRequest { revision, physical: true };
     let path = "/etcdserverpb.KV/Compact";
-    connection.ask::<pb::CompactionResponse>(path, &request).await.map(|_| ())
+    connection.call::<pb::CompactionResponse>(path, &request).await.map(|_| ())
 }

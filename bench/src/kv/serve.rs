@@ -1,5 +1,5 @@
-//! A member of its own with nothing around it, for profiling: `coracle store` without the rest of the
-//! binary, and far quicker to build.
+//! A single store member for profiling: `coracle store` without the rest of the binary, which
+//! builds far faster.
 
 use std::path::PathBuf;
 
@@ -21,7 +21,7 @@ pub struct Options {
     key_file: Option<PathBuf>,
     #[arg(long)]
     trusted_ca_file: Option<PathBuf>,
-    /// Taken and left aside: there is one member.
+    /// This flag and those below are passed to every server; a single member needs none of them.
     #[arg(hide = true, long)]
     client_cert_auth: Option<String>,
     #[arg(hide = true, long)]

@@ -1,4 +1,4 @@
-//! Servers to compare: started the same way, with the same flags, certificates and disk.
+//! Start and stop of the servers to compare, with the same flags, certificates and disk.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -13,22 +13,22 @@ use store_proto::etcdserverpb as pb;
 use super::workloads::RANGE;
 use crate::wire::{Connection, Endpoint, client_tls};
 
-/// How long a server may take until it answers.
+/// Timeout of a server's first response.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A program that takes etcd's flags.
+/// A program that accepts etcd's flags.
 #[derive(Clone, Debug)]
 pub struct Program {
     pub name: &'static str,
     pub binary: PathBuf,
-    /// What comes before the flags.
+    /// Arguments before the flags.
     pub leading: Vec<&'static str>,
-    /// Flags that the other does not know or need.
+    /// Flags that the other program does not know or need.
     pub own: Vec<String>,
 }
 
-/// Certificates of one authority for all servers and the driver.
+/// Certificates of one authority for all servers and the client.
 pub struct Pki {
     dir: PathBuf,
     pub client: Arc<ClientConfig>,
@@ -74,7 +74,7 @@ pub struct Cluster {
     children: Vec<Child>,
     pub endpoints: Vec<Endpoint>,
     dir: PathBuf,
-    /// From the start of the first process to the first linearizable answer of each member.
+    /// Time from the start of the first process to the first linearizable response of every member.
     pub ready_in: Duration,
 }
 
@@ -118,7 +118,7 @@ impl Cluster {
             command.args(pki.map(Pki::flags).unwrap_or_default());
             command.args(&program.own);
             if program.name == "etcd" && pki.is_some() {
-                // Under TLS, etcd's gRPC is quicker where HTTP has a port of its own.
+                // With TLS, etcd's gRPC is faster if HTTP has its own port.
                 command.arg(format!("--listen-client-http-urls={}", url(ports[member * 3 + 2])));
             }
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
@@ -133,7 +133,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Waits until a member answers.
+    /// Waits until a member responds.
     async fn answers(&mut self, member: usize) -> anyhow::Result<()> {
         let deadline = Instant::now() + START_TIMEOUT;
         while !answers(&self.endpoints[member]).await {
@@ -153,7 +153,7 @@ impl Cluster {
         Ok(nix::sys::signal::kill(pid, signal)?)
     }
 
-    /// Starts a member again that was killed, and waits until it answers.
+    /// Restarts a killed member, and waits until it responds.
     pub async fn restart(&mut self, member: usize) -> anyhow::Result<()> {
         self.children[member].wait()?;
         self.children[member] = spawn(&mut self.commands[member])?;
@@ -164,7 +164,7 @@ impl Cluster {
         self.children.iter().map(Child::id).collect()
     }
 
-    /// Bytes of its files.
+    /// Size of the cluster's files in bytes.
     pub fn disk(&self) -> u64 {
         fn size(path: &Path) -> u64 {
             let Ok(entries) = std::fs::read_dir(path) else { return 0 };
@@ -184,7 +184,7 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         for member in 0..self.children.len() {
-            // It may have ended already.
+            // The process may have exited already.
             let _ = self.signal(member, Signal::SIGTERM);
         }
         let deadline = Instant::now() + STOP_TIMEOUT;
@@ -205,14 +205,14 @@ fn spawn(command: &mut Command) -> anyhow::Result<Child> {
     command.spawn().with_context(|| format!("cannot start {}", binary.display()))
 }
 
-/// Whether a server answers a linearizable read.
+/// True if the server responds to a linearizable read.
 async fn answers(endpoint: &Endpoint) -> bool {
-    let ask = async {
+    let next_request = async {
         let mut connection = Connection::open(endpoint).await?;
         let get = pb::RangeRequest { key: "a".into(), ..Default::default() };
-        connection.ask::<pb::RangeResponse>(RANGE, &get).await
+        connection.call::<pb::RangeResponse>(RANGE, &get).await
     };
-    let answer = tokio::time::timeout(Duration::from_secs(1), ask).await;
+    let answer = tokio::time::timeout(Duration::from_secs(1), next_request).await;
     matches!(answer, Ok(Ok(_)))
 }
 

@@ -1,10 +1,10 @@
-//! Results as Markdown or JSON.
+//! Output of the results as Markdown or JSON.
 
 use super::Output;
-use super::compare::Side;
+use super::compare::ServerResults;
 use super::row::Measured;
 
-/// One server's rows.
+/// Prints the rows of one server.
 pub fn runs(output: Output, rows: &[Measured]) -> anyhow::Result<()> {
     if output == Output::Json {
         println!("{}", serde_json::to_string_pretty(rows)?);
@@ -31,8 +31,8 @@ pub fn runs(output: Output, rows: &[Measured]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Both servers' rows with their ratios: above 1 ours is better, in every column.
-pub fn compared(output: Output, ours: &Side, etcd: &Side) -> anyhow::Result<()> {
+/// Prints the rows of both servers with their ratios: above 1 Coracle is better, in every column.
+pub fn compared(output: Output, ours: &ServerResults, etcd: &ServerResults) -> anyhow::Result<()> {
     if output == Output::Json {
         let both = serde_json::json!({ "coracle": ours, "etcd": etcd });
         println!("{}", serde_json::to_string_pretty(&both)?);

@@ -1,4 +1,4 @@
-//! Rows of single calls: clients that each ask again as soon as they are answered.
+//! Benchmarks of unary calls: each client sends its next request as soon as it has the response.
 
 use std::collections::{HashMap, VecDeque};
 use std::rc::Rc;
@@ -9,16 +9,16 @@ use anyhow::bail;
 use super::recorder::Recorder;
 use crate::wire::{Connection, Endpoint, Frame, Http2};
 
-/// What the clients of one connection ask.
+/// The requests of the clients of one connection.
 pub trait Workload: 'static {
-    /// Writes the client's next request into `message` and names the method.
-    fn ask(&mut self, client: usize, message: &mut Vec<u8>) -> &'static str;
+    /// Writes the client's next request into `message` and returns the method.
+    fn next_request(&mut self, client: usize, message: &mut Vec<u8>) -> &'static str;
 
-    /// Looks at an answer: its first [`KEPT`] bytes and its whole length.
-    fn answered(&mut self, client: usize, kept: &[u8], length: usize) -> anyhow::Result<()>;
+    /// Handles a response: its first [`KEPT`] bytes and its total length.
+    fn on_response(&mut self, client: usize, kept: &[u8], length: usize) -> anyhow::Result<()>;
 }
 
-/// Bytes of an answer that are kept for the workload to look at.
+/// Number of bytes of a response that are kept for the workload.
 pub const KEPT: usize = 2048;
 
 struct Client {
@@ -31,8 +31,8 @@ struct Clients<W> {
     workload: W,
     clients: Vec<Client>,
     calls: HashMap<u32, usize>,
-    /// Requests for which the server's window had no room.
-    held: VecDeque<(usize, &'static str, Vec<u8>)>,
+    /// Requests that wait for the server's flow-control window.
+    blocked: VecDeque<(usize, &'static str, Vec<u8>)>,
     message: Vec<u8>,
     recorder: Rc<Recorder>,
 }
@@ -43,29 +43,29 @@ impl<W: Workload> Clients<W> {
             return;
         }
         self.message.clear();
-        let path = self.workload.ask(client, &mut self.message);
+        let path = self.workload.next_request(client, &mut self.message);
         let state = &mut self.clients[client];
         state.began = now;
         state.kept.clear();
         state.length = 0;
-        if self.held.is_empty() && http.takes(self.message.len()) {
+        if self.blocked.is_empty() && http.takes(self.message.len()) {
             self.calls.insert(http.call(path, &self.message), client);
         } else {
-            self.held.push_back((client, path, self.message.clone()));
+            self.blocked.push_back((client, path, self.message.clone()));
         }
     }
 
-    fn send_held(&mut self, http: &mut Http2) {
-        while let Some((client, path, message)) = self.held.front() {
+    fn send_blocked(&mut self, http: &mut Http2) {
+        while let Some((client, path, message)) = self.blocked.front() {
             if !http.takes(message.len()) {
                 return;
             }
             self.calls.insert(http.call(path, message), *client);
-            self.held.pop_front();
+            self.blocked.pop_front();
         }
     }
 
-    fn look(&mut self, frame: Frame<'_>, now: Instant, http: &mut Http2) -> anyhow::Result<()> {
+    fn on_frame(&mut self, frame: Frame<'_>, now: Instant, http: &mut Http2) -> anyhow::Result<()> {
         let (stream, ended) = match frame {
             Frame::Data { stream, bytes, end } => {
                 let Some(client) = self.calls.get(&stream) else { return Ok(()) };
@@ -80,7 +80,7 @@ impl<W: Workload> Clients<W> {
                 bail!("the server reset a stream ({code})")
             }
             Frame::Window => {
-                self.send_held(http);
+                self.send_blocked(http);
                 return Ok(());
             }
             _ => return Ok(()),
@@ -88,7 +88,7 @@ impl<W: Workload> Clients<W> {
         if ended && let Some(client) = self.calls.remove(&stream) {
             let state = &self.clients[client];
             let Some(kept) = state.kept.get(5..) else { bail!("the server refused a request") };
-            self.workload.answered(client, kept, state.length - 5)?;
+            self.workload.on_response(client, kept, state.length - 5)?;
             self.recorder.done(state.began, now);
             self.begin(client, now, http);
         }
@@ -96,7 +96,8 @@ impl<W: Workload> Clients<W> {
     }
 }
 
-/// Runs `count` clients on one connection until the recorder gives out no more and all is answered.
+/// Runs `count` clients on one connection until the recorder's operations are used up and all
+/// responses have arrived.
 pub async fn run<W: Workload>(
     endpoint: Endpoint,
     count: usize,
@@ -110,20 +111,20 @@ pub async fn run<W: Workload>(
         workload,
         clients: std::iter::repeat_with(client).take(count).collect(),
         calls: HashMap::with_capacity(count * 2),
-        held: VecDeque::with_capacity(count),
+        blocked: VecDeque::with_capacity(count),
         message: Vec::with_capacity(8 * 1024),
         recorder,
     };
     for client in 0..count {
         clients.begin(client, now, &mut connection.http);
     }
-    while !(clients.calls.is_empty() && clients.held.is_empty()) {
+    while !(clients.calls.is_empty() && clients.blocked.is_empty()) {
         let mut now = None;
         connection
-            .turn(|frame, http| {
-                // One look at the clock for all that came at once.
+            .poll(|frame, http| {
+                // Reads the clock once for all responses that arrived together.
                 let now = *now.get_or_insert_with(Instant::now);
-                clients.look(frame, now, http)
+                clients.on_frame(frame, now, http)
             })
             .await?;
     }

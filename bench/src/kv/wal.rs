@@ -1,4 +1,4 @@
-//! In process: how near the store's puts come to what the write-ahead log alone can take.
+//! In-process benchmark of the store's puts against its write-ahead log alone.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::workloads::value;
 
 #[derive(Args)]
 pub struct Options {
-    /// How many append, or put, at once
+    /// Numbers of concurrent writers
     #[arg(long, value_delimiter = ',', default_value = "1,16,256,1000")]
     appenders: Vec<usize>,
     /// Seconds of each measurement
@@ -19,7 +19,7 @@ pub struct Options {
     seconds: f64,
     #[arg(long, default_value_t = 256)]
     size: usize,
-    /// Where the files go: the disk that is measured
+    /// Directory for the files: its disk is what is measured
     #[arg(long, default_value = "target/bench", value_name = "DIR")]
     dir: PathBuf,
 }

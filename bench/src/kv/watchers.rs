@@ -1,4 +1,4 @@
-//! The fan-out row: a writer, and many watchers that are all told of each put.
+//! Watch fan-out benchmark: one writer, and many watchers that all receive every put.
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
@@ -16,71 +16,71 @@ use crate::wire::{Connection, Endpoint, Fields, Frame, Http2, Value};
 
 const WATCH: &str = "/etcdserverpb.Watch/Watch";
 const PREFIX: &str = "/bench/watch/";
-/// Read bytes of a stream after which its window is filled up.
+/// Number of bytes read from a stream after which its flow-control window is replenished.
 const REPLENISH: u32 = 4 << 20;
 
-/// How many watchers, and on what.
+/// Parameters of the fan-out benchmark.
 #[derive(Clone, Copy, Debug)]
-pub struct Fan {
+pub struct FanOut {
     pub connections: usize,
     pub streams: usize,
     pub watchers_per_stream: usize,
-    /// Puts of which not all watchers have been told yet.
+    /// Maximum number of puts that not all watchers have received yet.
     pub in_flight: usize,
     pub puts: u64,
 }
 
-impl Fan {
+impl FanOut {
     pub fn watchers(&self) -> usize {
         self.connections * self.streams * self.watchers_per_stream
     }
 }
 
-/// What the writer and the watchers share.
+/// State shared by the writer and the watchers.
 struct Shared {
     recorder: Rc<Recorder>,
     ready: Cell<usize>,
-    /// When each put was sent, and how many watchers have not been told of it.
+    /// Send time of each put, and the number of watchers that have not received it.
     sent: RefCell<Vec<(Instant, usize)>>,
-    /// Puts of which all watchers know.
-    told: Cell<u64>,
-    /// For the writer: something it waits for has happened.
+    /// Number of puts that all watchers have received.
+    delivered: Cell<u64>,
+    /// Wakes the writer when a put has been delivered or a watch was created.
     notify: tokio::sync::Notify,
-    /// For the watchers: nothing more will come.
+    /// Tells the watchers that no more puts follow.
     over: tokio::sync::Notify,
 }
 
 impl Shared {
-    /// A watcher has been told of put `number`.
+    /// Records that a watcher received put `number`.
     fn event(&self, number: usize, now: Instant) -> anyhow::Result<()> {
         let mut sent = self.sent.borrow_mut();
-        let Some((began, missing)) = sent.get_mut(number) else { bail!("an event of no put") };
+        let Some((began, missing)) = sent.get_mut(number) else { bail!("an event without a put") };
         self.recorder.done(*began, now);
-        ensure!(*missing > 0, "an event came twice");
+        ensure!(*missing > 0, "an event was delivered twice");
         *missing -= 1;
         if *missing == 0 {
-            self.told.set(self.told.get() + 1);
+            self.delivered.set(self.delivered.get() + 1);
             self.notify.notify_one();
         }
         Ok(())
     }
 }
 
-/// A stream's incomplete messages.
+/// Buffer for the incomplete messages of a stream.
 #[derive(Default)]
 struct Stream {
     pending: Vec<u8>,
     read: u32,
 }
 
-/// Watches until all puts have been told.
-async fn watch(endpoint: Endpoint, fan: Fan, shared: Rc<Shared>) -> anyhow::Result<()> {
+/// Watches until all puts have been delivered.
+async fn watch(endpoint: Endpoint, fan: FanOut, shared: Rc<Shared>) -> anyhow::Result<()> {
     let mut connection = Connection::open(&endpoint).await?;
-    // The server's settings come first.
+    // The server's SETTINGS frame comes first.
     let mut settled = false;
     while !settled {
         connection
-            .turn(|frame, _| {
+            .poll(|frame, _| {
                 settled |= frame == Frame::Window;
                 Ok(())
             })
@@ -103,13 +103,13 @@ async fn watch(endpoint: Endpoint, fan: Fan, shared: Rc<Shared>) -> anyhow::Resu
     }
     while !shared.recorder.finished() {
         let mut now = None;
-        let turn = connection.turn(|frame, http| {
+        let poll = connection.poll(|frame, http| {
             let now = *now.get_or_insert_with(Instant::now);
             match frame {
                 Frame::Data { stream, bytes, end } => {
                     ensure!(!end, "the server ended a watch");
                     let Some(state) = streams.get_mut(&stream) else { return Ok(()) };
-                    state.take(stream, bytes, http, |message| look(message, &shared, now))
+                    state.take(stream, bytes, http, |message| on_frame(message, &shared, now))
                 }
                 Frame::Head { end: true, .. } => bail!("the server ended a watch"),
                 Frame::Reset { code, .. } => bail!("the server reset a watch ({code})"),
@@ -117,7 +117,7 @@ async fn watch(endpoint: Endpoint, fan: Fan, shared: Rc<Shared>) -> anyhow::Resu
             }
         });
         tokio::select! {
-            outcome = turn => outcome?,
+            outcome = poll => outcome?,
             () = shared.over.notified() => {}
         }
     }
@@ -125,13 +125,13 @@ async fn watch(endpoint: Endpoint, fan: Fan, shared: Rc<Shared>) -> anyhow::Resu
 }
 
 impl Stream {
-    /// Hands on each whole message.
+    /// Passes on each complete message.
     fn take(
         &mut self,
         id: u32,
         mut bytes: &[u8],
         http: &mut Http2,
-        mut look: impl FnMut(&[u8]) -> anyhow::Result<()>,
+        mut on_frame: impl FnMut(&[u8]) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         self.read += bytes.len() as u32;
         if self.read >= REPLENISH {
@@ -146,14 +146,14 @@ impl Stream {
             self.pending.extend_from_slice(bytes);
             let mut at = 0;
             while let Some(length) = whole(&self.pending[at..]) {
-                look(&self.pending[at + 5..at + length])?;
+                on_frame(&self.pending[at + 5..at + length])?;
                 at += length;
             }
             self.pending.drain(..at);
             return Ok(());
         }
         while let Some(length) = whole(bytes) {
-            look(&bytes[5..length])?;
+            on_frame(&bytes[5..length])?;
             bytes = &bytes[length..];
         }
         self.pending.extend_from_slice(bytes);
@@ -161,8 +161,8 @@ impl Stream {
     }
 }
 
-/// Counts the events of an answer. A put's number is the start of its value.
-fn look(message: &[u8], shared: &Shared, now: Instant) -> anyhow::Result<()> {
+/// Counts the events of a watch response. A put's number is at the start of its value.
+fn on_frame(message: &[u8], shared: &Shared, now: Instant) -> anyhow::Result<()> {
     for (field, content) in Fields(message) {
         match (field, content) {
             (3, Value::Number(1)) => {
@@ -187,16 +187,16 @@ fn look(message: &[u8], shared: &Shared, now: Instant) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Puts as long as not too many wait to be told.
-async fn write(endpoint: Endpoint, fan: Fan, shared: Rc<Shared>) -> anyhow::Result<()> {
+/// Sends puts while fewer than the maximum are undelivered.
+async fn write(endpoint: Endpoint, fan: FanOut, shared: Rc<Shared>) -> anyhow::Result<()> {
     let mut connection = Connection::open(&endpoint).await?;
     while shared.ready.get() < fan.watchers() {
         shared.notify.notified().await;
     }
     let filler = value(248);
     let (mut sent, mut calls) = (0, HashMap::new());
-    while shared.told.get() < fan.puts {
-        while sent < fan.puts && sent < shared.told.get() + fan.in_flight as u64 {
+    while shared.delivered.get() < fan.puts {
+        while sent < fan.puts && sent < shared.delivered.get() + fan.in_flight as u64 {
             let key = Bytes::from(format!("{PREFIX}{:04}", sent % 1000));
             let value = [&sent.to_be_bytes()[..], &filler].concat().into();
             let put = pb::PutRequest { key, value, ..Default::default() }.encode_to_vec();
@@ -204,7 +204,7 @@ async fn write(endpoint: Endpoint, fan: Fan, shared: Rc<Shared>) -> anyhow::Resu
             calls.insert(connection.http.call(PUT, &put), ());
             sent += 1;
         }
-        let turn = connection.turn(|frame, _| {
+        let poll = connection.poll(|frame, _| {
             match frame {
                 Frame::Head { stream, end: true } | Frame::Data { stream, end: true, .. } => {
                     calls.remove(&stream);
@@ -215,7 +215,7 @@ async fn write(endpoint: Endpoint, fan: Fan, shared: Rc<Shared>) -> anyhow::Resu
             Ok(())
         });
         tokio::select! {
-            outcome = turn => outcome?,
+            outcome = poll => outcome?,
             () = shared.notify.notified() => {}
         }
     }
@@ -223,12 +223,16 @@ async fn write(endpoint: Endpoint, fan: Fan, shared: Rc<Shared>) -> anyhow::Resu
     Ok(())
 }
 
-pub async fn run(endpoints: &[Endpoint], fan: Fan, recorder: Rc<Recorder>) -> anyhow::Result<()> {
+pub async fn run(
+    endpoints: &[Endpoint],
+    fan: FanOut,
+    recorder: Rc<Recorder>,
+) -> anyhow::Result<()> {
     let shared = Rc::new(Shared {
         recorder,
         ready: Cell::new(0),
         sent: RefCell::new(Vec::with_capacity(fan.puts as usize)),
-        told: Cell::new(0),
+        delivered: Cell::new(0),
         notify: tokio::sync::Notify::new(),
         over: tokio::sync::Notify::new(),
     });

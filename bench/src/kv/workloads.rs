@@ -1,4 +1,4 @@
-//! What clients ask in the rows of single calls.
+//! Request generators for the benchmarks of unary calls.
 
 use std::ops::Range;
 
@@ -14,7 +14,7 @@ pub const PUT: &str = "/etcdserverpb.KV/Put";
 pub const RANGE: &str = "/etcdserverpb.KV/Range";
 pub const TXN: &str = "/etcdserverpb.KV/Txn";
 
-/// A small, quick generator: xorshift.
+/// A small, fast random generator: xorshift.
 pub struct Random(u64);
 
 impl Random {
@@ -30,18 +30,18 @@ impl Random {
     }
 }
 
-/// Bytes that do not compress.
+/// A value of random bytes, which do not compress.
 pub fn value(size: usize) -> Bytes {
     let mut random = Random::new(size as u64);
     (0..size).map(|_| random.below(256) as u8).collect()
 }
 
-/// A key of the data that is read.
+/// A key of the data that the reading rows read.
 pub fn data_key(number: u64) -> Bytes {
     format!("/bench/data/{number:08}").into()
 }
 
-/// Puts to a space of keys, at random.
+/// Puts to random keys.
 pub struct Puts {
     pub random: Random,
     pub keys: u64,
@@ -58,17 +58,17 @@ impl Puts {
 }
 
 impl Workload for Puts {
-    fn ask(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
+    fn next_request(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
         self.encode(message)
     }
 
-    fn answered(&mut self, _client: usize, kept: &[u8], _length: usize) -> anyhow::Result<()> {
+    fn on_response(&mut self, _client: usize, kept: &[u8], _length: usize) -> anyhow::Result<()> {
         ensure!(revision(kept) > 0, "a put was answered without a revision");
         Ok(())
     }
 }
 
-/// Gets of one key of the data.
+/// Gets of one random key.
 pub struct Gets {
     pub random: Random,
     pub keys: u64,
@@ -77,7 +77,7 @@ pub struct Gets {
 }
 
 impl Workload for Gets {
-    fn ask(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
+    fn next_request(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
         let get = pb::RangeRequest {
             key: data_key(self.random.below(self.keys)),
             serializable: self.serializable,
@@ -87,13 +87,13 @@ impl Workload for Gets {
         RANGE
     }
 
-    fn answered(&mut self, _client: usize, _kept: &[u8], length: usize) -> anyhow::Result<()> {
+    fn on_response(&mut self, _client: usize, _kept: &[u8], length: usize) -> anyhow::Result<()> {
         ensure!(length > self.least, "a get found nothing");
         Ok(())
     }
 }
 
-/// Ranges of so many keys of the data, all of them in one answer.
+/// Ranges of a fixed number of keys, returned in one response.
 pub struct Ranges {
     pub random: Random,
     pub keys: u64,
@@ -102,7 +102,7 @@ pub struct Ranges {
 }
 
 impl Workload for Ranges {
-    fn ask(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
+    fn next_request(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
         let first = self.random.below(self.keys - self.span + 1);
         let range = pb::RangeRequest {
             key: data_key(first),
@@ -113,22 +113,23 @@ impl Workload for Ranges {
         RANGE
     }
 
-    fn answered(&mut self, _client: usize, _kept: &[u8], length: usize) -> anyhow::Result<()> {
-        ensure!(length > self.least, "a range told too little: {length} bytes");
+    fn on_response(&mut self, _client: usize, _kept: &[u8], length: usize) -> anyhow::Result<()> {
+        ensure!(length > self.least, "a range response is too short: {length} bytes");
         Ok(())
     }
 }
 
-/// What kube-apiserver does to update an object: each client has one and knows its revision.
+/// Updates of an object as kube-apiserver does them: each client has one object and knows its
+/// revision.
 pub struct Updates {
     pub value: Bytes,
-    /// The names of this connection's objects.
+    /// Numbers of this connection's objects.
     pub names: Range<usize>,
     pub revisions: Vec<i64>,
 }
 
 impl Workload for Updates {
-    fn ask(&mut self, client: usize, message: &mut Vec<u8>) -> &'static str {
+    fn next_request(&mut self, client: usize, message: &mut Vec<u8>) -> &'static str {
         use pb::compare::{CompareResult, CompareTarget, TargetUnion};
         use pb::request_op::Request;
         let number = self.names.start + client;
@@ -153,7 +154,7 @@ impl Workload for Updates {
         TXN
     }
 
-    fn answered(&mut self, client: usize, kept: &[u8], _length: usize) -> anyhow::Result<()> {
+    fn on_response(&mut self, client: usize, kept: &[u8], _length: usize) -> anyhow::Result<()> {
         let succeeded = Fields(kept).any(|field| field == (2, Value::Number(1)));
         ensure!(succeeded, "an update of the latest revision was refused");
         self.revisions[client] = revision(kept);
@@ -161,7 +162,7 @@ impl Workload for Updates {
     }
 }
 
-/// Four linearizable gets to each put, on the same keys.
+/// Four linearizable gets for each put, on the same keys.
 pub struct Mixed {
     pub random: Random,
     pub keys: u64,
@@ -169,7 +170,7 @@ pub struct Mixed {
 }
 
 impl Workload for Mixed {
-    fn ask(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
+    fn next_request(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
         let key = data_key(self.random.below(self.keys));
         if self.random.below(5) == 0 {
             let put = pb::PutRequest { key, value: self.value.clone(), ..Default::default() };
@@ -181,7 +182,7 @@ impl Workload for Mixed {
         RANGE
     }
 
-    fn answered(&mut self, _client: usize, kept: &[u8], _length: usize) -> anyhow::Result<()> {
+    fn on_response(&mut self, _client: usize, kept: &[u8], _length: usize) -> anyhow::Result<()> {
         ensure!(revision(kept) > 0, "an answer without a revision");
         Ok(())
     }
@@ -197,7 +198,7 @@ pub struct Fill {
 }
 
 impl Workload for Fill {
-    fn ask(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
+    fn next_request(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
         let key = (self.key)(self.next);
         self.next += self.step;
         let put = pb::PutRequest { key, value: self.value.clone(), ..Default::default() };
@@ -205,13 +206,13 @@ impl Workload for Fill {
         PUT
     }
 
-    fn answered(&mut self, _client: usize, kept: &[u8], _length: usize) -> anyhow::Result<()> {
+    fn on_response(&mut self, _client: usize, kept: &[u8], _length: usize) -> anyhow::Result<()> {
         ensure!(revision(kept) > 0, "a put was answered without a revision");
         Ok(())
     }
 }
 
-/// The revision in the header of any answer: field 3 of field 1.
+/// The revision in the header of any response: field 3 of field 1.
 pub fn revision(answer: &[u8]) -> i64 {
     let field = |of, wanted| Fields(of).find(|(number, _)| *number == wanted);
     let header = field(answer, 1).map_or(&[][..], |(_, header)| header.bytes());

@@ -1,4 +1,4 @@
-//! A connection and its turns: send what is queued, look at what came.
+//! An HTTP/2 connection that sends queued frames and dispatches received ones.
 
 use std::io;
 
@@ -8,7 +8,7 @@ use super::Endpoint;
 use super::frame::{Frame, Http2};
 use super::socket::Socket;
 
-/// Bytes read at once.
+/// Maximum number of bytes per read.
 const INPUT: usize = 256 * 1024;
 
 pub struct Connection {
@@ -27,8 +27,8 @@ impl Connection {
         Ok(Self { socket, http, input: vec![0; INPUT].into(), filled: 0 })
     }
 
-    /// Sends what is queued, waits for something to come and hands each whole frame to `look`.
-    pub async fn turn(
+    /// Sends queued frames, waits for input and passes each complete frame to `look`.
+    pub async fn poll(
         &mut self,
         mut look: impl FnMut(Frame<'_>, &mut Http2) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
@@ -59,8 +59,8 @@ impl Connection {
         Ok(())
     }
 
-    /// One call, for setting up: its answer.
-    pub async fn ask<A: prost::Message + Default>(
+    /// Makes one unary call during set-up; returns the response.
+    pub async fn call<A: prost::Message + Default>(
         &mut self,
         path: &'static str,
         request: &impl prost::Message,
@@ -68,7 +68,7 @@ impl Connection {
         let stream = self.http.call(path, &request.encode_to_vec());
         let (mut answer, mut ended) = (Vec::new(), false);
         while !ended {
-            self.turn(|frame, _| {
+            self.poll(|frame, _| {
                 match frame {
                     Frame::Data { stream: of, bytes, end } if of == stream => {
                         answer.extend_from_slice(bytes);

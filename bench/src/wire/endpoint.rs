@@ -1,18 +1,19 @@
-//! Where a server listens, and how its connections are made.
+//! Address and TLS settings of a server.
 
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context;
+use certs::{Authorities, ClientConfigFiles, PairFiles, Protocol, Trust};
 use rustls::ClientConfig;
 
-/// An address with what it takes to connect there.
+/// The address of a server with the settings to connect to it.
 #[derive(Clone)]
 pub struct Endpoint {
     pub authority: String,
     pub address: SocketAddr,
-    /// `None` speaks HTTP/2 in the clear.
+    /// `None` for HTTP/2 without TLS.
     pub tls: Option<Arc<ClientConfig>>,
 }
 
@@ -31,41 +32,25 @@ impl Endpoint {
         Ok(Self { authority, address, tls })
     }
 
-    /// The name or address that the server's certificate must bear.
+    /// The name or address that the server's certificate must contain.
     pub fn host(&self) -> &str {
         let host = self.authority.rsplit_once(':').map_or(&*self.authority, |(host, _)| host);
         host.trim_start_matches('[').trim_end_matches(']')
     }
 }
 
-/// The client's side of mutual TLS, from PEM files.
+/// Client configuration for mutual TLS, from PEM files.
 pub fn client_tls(
     authority: &Path,
     pair: Option<(&Path, &Path)>,
 ) -> anyhow::Result<Arc<ClientConfig>> {
-    use rustls_pki_types::pem::PemObject;
-    use rustls_pki_types::{CertificateDer, PrivateKeyDer};
-    let certificates = |path: &Path| -> anyhow::Result<Vec<CertificateDer<'static>>> {
-        CertificateDer::pem_file_iter(path)
-            .and_then(Iterator::collect)
-            .with_context(|| path.display().to_string())
-    };
-    let mut roots = rustls::RootCertStore::empty();
-    for certificate in certificates(authority)? {
-        roots.add(certificate)?;
-    }
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
-        .with_root_certificates(roots);
-    let mut config = match pair {
-        None => builder.with_no_client_auth(),
-        Some((certificate, key)) => {
-            let key =
-                PrivateKeyDer::from_pem_file(key).with_context(|| key.display().to_string())?;
-            builder.with_client_auth_cert(certificates(certificate)?, key)?
-        }
-    };
+    let pair = pair.map(|(certificate, key)| PairFiles {
+        certificate: certificate.to_owned(),
+        key: key.to_owned(),
+    });
+    let trust = Trust::Authorities(Authorities::All(authority.to_owned()));
+    let files = ClientConfigFiles::open("this client", pair, trust, Protocol::default())?;
+    let mut config = Arc::unwrap_or_clone(files.current());
     config.alpn_protocols = vec![b"h2".to_vec()];
     Ok(Arc::new(config))
 }

@@ -1,6 +1,6 @@
-//! A look at a protobuf message where it lies.
+//! Protobuf decoder that reads fields in place, without a schema.
 
-/// A field's value, as far as the wire tells it.
+/// A field's value, as far as the wire format determines it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Value<'a> {
     Number(u64),
@@ -17,7 +17,7 @@ impl<'a> Value<'a> {
     }
 }
 
-/// The fields of a message in their order. Ends early at bytes that are none.
+/// The fields of a message in order. Ends early at malformed bytes.
 pub struct Fields<'a>(pub &'a [u8]);
 
 impl Fields<'_> {
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_what_prost_writes_and_stops_at_nonsense() {
+    fn reads_prost_output_and_stops_at_invalid_bytes() {
         use prost::Message;
         let put = store_proto::etcdserverpb::PutRequest {
             key: "a".into(),

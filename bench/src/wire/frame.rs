@@ -1,18 +1,19 @@
-//! HTTP/2 as a gRPC client needs it: frames out of one buffer and into another.
+//! HTTP/2 framing, as far as a gRPC client needs it.
 //!
-//! Headers of answers are never decoded. A call that succeeded has a message, one that failed has none,
-//! and that is all a benchmark wants to know.
+//! Response headers are never decoded. A successful call has a message and a failed one has none,
+//! which is all that a benchmark needs to know.
 
 use std::collections::HashMap;
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const FRAME_HEAD: usize = 9;
-/// What every peer accepts in one frame.
+/// The maximum frame size that every peer accepts.
 const MAX_FRAME: usize = 16_384;
-/// Window of each stream and of the connection, so large that the server never waits for the client's.
+/// Flow-control windows of each stream and of the connection, so large that the server never waits
+/// for the client.
 const STREAM_WINDOW: u32 = 16 << 20;
 const CONNECTION_WINDOW: u32 = 1 << 30;
-/// The connection's window is filled up after so many bytes.
+/// Number of bytes after which the connection's window is replenished.
 const REPLENISH: u32 = 64 << 20;
 
 const DATA: u8 = 0;
@@ -27,7 +28,7 @@ const ACK: u8 = 1;
 const END_HEADERS: u8 = 4;
 const PADDED: u8 = 8;
 
-/// What a server sent.
+/// A received frame.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Frame<'a> {
     Data {
@@ -47,25 +48,25 @@ pub enum Frame<'a> {
         code: u32,
         reason: &'a [u8],
     },
-    /// A window grew: what was held back may fit now.
+    /// A window grew: queued requests may fit now.
     Window,
-    /// Dealt with.
+    /// Handled internally.
     Other,
 }
 
-/// One connection's protocol state and what it wants to send.
+/// Protocol state of one connection, and its output buffer.
 pub struct Http2 {
     pub out: Vec<u8>,
     next_stream: u32,
-    /// Bytes of messages that the server takes now.
+    /// Bytes of messages that the server accepts now.
     window: i64,
     initial_window: i64,
-    /// Windows of streams that stay open.
+    /// Windows of the long-lived streams.
     windows: HashMap<u32, i64>,
     received: u32,
     authority: String,
     tls: bool,
-    /// Header fields in the dynamic table, in the order of entry.
+    /// Header fields in the HPACK dynamic table, in the order of insertion.
     table: Vec<(&'static str, String)>,
 }
 
@@ -103,27 +104,27 @@ impl Http2 {
         self.out.extend(increment.to_be_bytes());
     }
 
-    /// Whether a message of `length` may be sent on a new stream now.
+    /// True if a message of `length` bytes may be sent on a new stream now.
     pub fn takes(&self, length: usize) -> bool {
         let length = (length + 5) as i64;
         length <= self.window && length <= self.initial_window
     }
 
-    /// Begins a call and sends its only message. The server [`takes`](Self::takes) it.
+    /// Starts a call and sends its only message. The caller has checked [`takes`](Self::takes).
     pub fn call(&mut self, path: &'static str, message: &[u8]) -> u32 {
         let stream = self.head(path);
         self.message(stream, message, true);
         stream
     }
 
-    /// Begins a call that stays open.
+    /// Starts a streaming call.
     pub fn open(&mut self, path: &'static str) -> u32 {
         let stream = self.head(path);
         self.windows.insert(stream, self.initial_window);
         stream
     }
 
-    /// Sends a message on an open call if its windows allow.
+    /// Sends a message on a streaming call if its windows allow; returns true if it was sent.
     pub fn send(&mut self, stream: u32, message: &[u8]) -> bool {
         let length = (message.len() + 5) as i64;
         let Some(window) = self.windows.get_mut(&stream) else { return false };
@@ -135,7 +136,7 @@ impl Http2 {
         true
     }
 
-    /// Lets the server send `bytes` more on an open call, for that many were read.
+    /// Grants the server `bytes` more on a streaming call, after that many were read.
     pub fn replenish(&mut self, stream: u32, bytes: u32) {
         self.window_update(stream, bytes);
     }
@@ -145,7 +146,7 @@ impl Http2 {
         let mut prefix = [0; 5];
         let length = u32::try_from(message.len()).expect("messages are small");
         prefix[1..].copy_from_slice(&length.to_be_bytes());
-        // The prefix rides in the first frame.
+        // The gRPC prefix is part of the first frame.
         let first = message.len().min(MAX_FRAME - prefix.len());
         let (head, mut rest) = message.split_at(first);
         let flag = |last: bool| if last && end { END_STREAM } else { 0 };
@@ -177,11 +178,11 @@ impl Http2 {
         stream
     }
 
-    /// Adds a header field, by its index where the connection has seen it.
+    /// Appends a header field, by its index if the connection has sent it before.
     fn field(&mut self, name: &'static str, static_name: u8, value: &str) {
         if let Some(at) = self.table.iter().position(|entry| entry.0 == name && entry.1 == value) {
             let index = 62 + self.table.len() - 1 - at;
-            // All indices fit the seven bits of a short form: there are few entries.
+            // All indices fit into the seven bits of a one-byte index: there are few entries.
             return self.out.push(0x80 | u8::try_from(index).expect("the table is small"));
         }
         self.out.push(0x40 | static_name);
@@ -198,7 +199,8 @@ impl Http2 {
         self.out.extend_from_slice(value.as_bytes());
     }
 
-    /// Takes the first frame off `input`: what it says, and its length. `None`: not all of it is there.
+    /// Decodes the first frame of `input`; returns it with its length, or `None` if it is
+    /// incomplete.
     pub fn receive<'a>(&mut self, input: &'a [u8]) -> Option<(Frame<'a>, usize)> {
         let head = input.get(..FRAME_HEAD)?;
         let length = u32::from_be_bytes([0, head[0], head[1], head[2]]) as usize;
@@ -270,7 +272,8 @@ mod tests {
         assert_eq!(http.call("/etcdserverpb.KV/Put", b"abc"), 1);
         let first = std::mem::take(&mut http.out).len();
         assert_eq!(http.call("/etcdserverpb.KV/Put", b"abc"), 3);
-        // Two static fields and five of the dynamic table, the message and its prefix.
+        // Two header fields of the static table, five of the dynamic one, the message and its
+        // prefix.
         assert_eq!(http.out.len(), FRAME_HEAD + 7 + FRAME_HEAD + 5 + 3);
         assert!(first > 80);
         assert_eq!(&http.out[FRAME_HEAD..FRAME_HEAD + 7], [0x83, 0x87, 194, 193, 192, 191, 190]);

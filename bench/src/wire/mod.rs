@@ -1,11 +1,11 @@
-//! The lightest gRPC client there can be, so that a benchmark measures the server.
+//! A minimal gRPC client, so that a benchmark measures the server and not the client.
 //!
-//! A gRPC library costs ten to twenty microseconds of CPU per call, which on a small machine is taken
-//! from the server that is measured, and levels what it should tell apart. Here a call costs about one:
-//! frames are written into one buffer by hand, header names are indexed once per connection, answers
-//! are looked at where they lie, and one thread turns all connections. Every server is driven by the
-//! same bytes. What a stock client does is kept: few connections shared by many callers, one stream per
-//! call, HPACK's dynamic table, flow control in both directions.
+//! A gRPC library costs ten to twenty microseconds of CPU per call. On a small machine that time is
+//! taken from the measured server, and it hides differences between servers. Here a call costs
+//! about one: frames are written by hand into one buffer, header names are indexed once per
+//! connection, responses are read in place, and one thread serves all connections. Every server
+//! receives the same bytes. The behaviour of a stock client is kept: few connections shared by many
+//! callers, one stream per call, HPACK's dynamic table, flow control in both directions.
 
 mod connection;
 mod endpoint;

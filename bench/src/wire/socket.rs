@@ -1,4 +1,4 @@
-//! A socket that never waits, in the clear or under TLS.
+//! A non-blocking socket, with or without TLS.
 
 use std::io::{self, Read, Write};
 
@@ -13,7 +13,7 @@ pub struct Socket {
     tls: Option<Box<ClientConnection>>,
 }
 
-/// The socket as rustls wants it.
+/// Adapter that implements `Read` and `Write` for rustls.
 struct Raw<'a>(&'a TcpStream);
 
 impl Read for Raw<'_> {
@@ -48,7 +48,7 @@ impl Socket {
         Ok(Self { tcp, tls })
     }
 
-    /// Sends as much of `out` as fits, and takes that away. Answers whether something is left to send.
+    /// Sends as much of `out` as fits, and removes it. Returns true if something is left to send.
     pub fn write(&mut self, out: &mut Vec<u8>) -> io::Result<bool> {
         match &mut self.tls {
             None => {
@@ -78,7 +78,7 @@ impl Socket {
         }
     }
 
-    /// Reads what is there; `WouldBlock` when nothing is, 0 when the server has closed.
+    /// Reads the available bytes; `WouldBlock` if there are none, 0 when the server has closed.
     pub fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let Some(tls) = &mut self.tls else { return self.tcp.try_read(buffer) };
         loop {
@@ -93,7 +93,7 @@ impl Socket {
         }
     }
 
-    /// Waits until there may be something to read, or, if `write`, room to write.
+    /// Waits until the socket may be readable or, if `write`, writable.
     pub async fn ready(&self, write: bool) -> io::Result<()> {
         let interest =
             if write { Interest::READABLE | Interest::WRITABLE } else { Interest::READABLE };

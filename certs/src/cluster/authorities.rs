@@ -1,13 +1,13 @@
 //! The three authorities of a cluster, by kubeadm's names.
 
-/// Which authority: each is trusted for one purpose alone.
+/// One of the cluster's authorities. Each is trusted for one purpose only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum AuthorityKind {
-    /// Signs what talks to or listens as the Kubernetes API, and kubelets.
+    /// Signs servers and clients of the Kubernetes API, and kubelets.
     Kubernetes,
-    /// Signs what talks to or listens as the store.
+    /// Signs servers and clients of the store.
     Etcd,
-    /// Signs the apiserver where it speaks for users to extension apiservers.
+    /// Signs the apiserver's client certificate for calls to extension apiservers on behalf of users.
     FrontProxy,
 }
 

@@ -1,5 +1,4 @@
-//! One authority of the cluster as it is on disk: its certificates and, where the key is here, the
-//! power to sign.
+//! An authority of the cluster as read from disk: its certificates and, if present, its signing key.
 
 use std::path::{Path, PathBuf};
 
@@ -7,7 +6,7 @@ use time::OffsetDateTime;
 
 use super::authorities::AuthorityKind;
 use super::bundle::{Bundle, pem_of_all};
-use super::condition::{Condition, Judge};
+use super::condition::{Condition, LeafCheck};
 use super::files::{new_key, parse_key};
 use super::settings::{Settings, Validity};
 use super::template;
@@ -18,19 +17,19 @@ use crate::x509::{
     Certificate, Issuer, KeyAlgorithm, KeyUsage, PrivateKey, Subject, Template, self_sign,
 };
 
-/// An authority of the cluster. Without its key it is managed elsewhere, and signs nothing here.
+/// An authority of the cluster. Without its key it is externally managed and cannot sign here.
 pub struct ClusterAuthority {
     kind: AuthorityKind,
     certificate_path: PathBuf,
     bundle: Bundle,
-    signing: Option<Issuer>,
+    issuer: Option<Issuer>,
     settings: Settings,
     signers_pem: String,
     roots_pem: String,
 }
 
 impl ClusterAuthority {
-    /// Reads the authority under `directory`, or founds it where there is neither file.
+    /// Reads the authority under `directory`, or generates it if neither file exists.
     pub fn ensure(
         directory: &Path,
         kind: AuthorityKind,
@@ -44,12 +43,12 @@ impl ClusterAuthority {
         if read_optional(&key)?.is_some() {
             return Err(Error::HalfPair { present: key, missing: certificate });
         }
-        write_pair(directory, kind.path(), &found(kind, settings, now)?)?;
+        write_pair(directory, kind.path(), &new_authority(kind, settings, now)?)?;
         Self::read(directory, kind, settings)?
             .ok_or(Error::HalfPair { present: directory.to_owned(), missing: certificate })
     }
 
-    /// `None` when there is no certificate.
+    /// `None` if there is no certificate.
     pub fn read(
         directory: &Path,
         kind: AuthorityKind,
@@ -63,9 +62,9 @@ impl ClusterAuthority {
         if !bundle.certificates().iter().all(may_sign) {
             return Err(Error::MayNotSign { path: certificate_path });
         }
-        let signing = match read_optional(&key_path)? {
+        let issuer = match read_optional(&key_path)? {
             None => None,
-            Some(pem) => Some(signing(&bundle, &certificate_path, &key_path, &pem)?),
+            Some(pem) => Some(find_issuer(&bundle, &certificate_path, &key_path, &pem)?),
         };
         let authority = Self {
             kind,
@@ -73,13 +72,13 @@ impl ClusterAuthority {
             roots_pem: pem_of_all(&bundle.roots()),
             certificate_path,
             bundle,
-            signing,
+            issuer,
             settings: settings.clone(),
         };
         Ok(Some(authority))
     }
 
-    /// Refuses an authority that is over.
+    /// Fails if the authority has expired.
     pub(super) fn check(&self, now: OffsetDateTime) -> Result<(), Error> {
         let not_after = self.validity().not_after;
         if not_after <= now {
@@ -103,41 +102,42 @@ impl ClusterAuthority {
         &self.bundle
     }
 
-    /// Whether its key is elsewhere: what it is to sign goes there as a request.
+    /// True if its key is not here: certificates are requested from it instead of issued.
     pub fn is_external(&self) -> bool {
-        self.signing.is_none()
+        self.issuer.is_none()
     }
 
-    /// What this cluster's own listeners and clients trust: whoever signs for it, and no one above.
+    /// Trust bundle of the cluster's own listeners and clients: the signing certificates without the
+    /// roots above them.
     pub fn certificate_pem(&self) -> &str {
         &self.signers_pem
     }
 
-    /// What users and pods are given to trust.
+    /// Trust bundle for users and pods: the roots.
     pub fn roots_pem(&self) -> &str {
         &self.roots_pem
     }
 
-    /// Of the certificate that signs; without a key, of the first in the file.
+    /// Validity of the signing certificate; without a key, of the first in the file.
     pub fn validity(&self) -> Validity {
         Validity::of(self.signer())
     }
 
     pub(crate) fn signer(&self) -> &Certificate {
-        self.signing.as_ref().map_or(self.bundle.first(), Issuer::certificate)
+        self.issuer.as_ref().map_or(self.bundle.first(), Issuer::certificate)
     }
 
-    /// With whose key it signs, if it does here.
+    /// The signing certificate and key; `None` if externally managed.
     pub(crate) fn issuer(&self) -> Option<&Issuer> {
-        self.signing.as_ref()
+        self.issuer.as_ref()
     }
 
-    /// Whether one of the certificates in its file signed this one.
+    /// True if a certificate of the authority's file signed `certificate`.
     pub(crate) fn issued(&self, certificate: &Certificate) -> bool {
         self.bundle.issuer_of(certificate).is_some()
     }
 
-    /// Issues a leaf with a new key, of the cluster's algorithm and lifetime.
+    /// Issues a leaf with a new key, with the cluster's key algorithm and lifetime.
     pub fn issue(&self, leaf: &Leaf) -> Result<Pair, Error> {
         self.issue_at(leaf, OffsetDateTime::now_utc())
     }
@@ -145,34 +145,41 @@ impl ClusterAuthority {
     pub(super) fn issue_at(&self, leaf: &Leaf, now: OffsetDateTime) -> Result<Pair, Error> {
         let Settings { key_algorithm, leaf_lifetime, .. } = self.settings;
         let validity = Validity::starting(now, leaf_lifetime);
-        self.sign(&template::of_leaf(leaf, key_algorithm, validity), key_algorithm)
+        self.issue_by_template(&template::of_leaf(leaf, key_algorithm, validity), key_algorithm)
     }
 
-    /// Issues a certificate for a user with any number of groups, of the cluster's algorithm and
-    /// lifetime.
+    /// Issues a client certificate for a user with any number of groups, with the cluster's key
+    /// algorithm and lifetime.
     pub fn issue_client(&self, user: &str, groups: &[&str]) -> Result<Pair, Error> {
         let Settings { key_algorithm, leaf_lifetime, .. } = self.settings;
         self.check(OffsetDateTime::now_utc())?;
         let validity = Validity::starting(OffsetDateTime::now_utc(), leaf_lifetime);
         let leaf = template::of_leaf(&Leaf::client(user, None), key_algorithm, validity);
         let template = Template { subject: Subject::new(user, groups), ..leaf };
-        self.sign(&template, key_algorithm)
+        self.issue_by_template(&template, key_algorithm)
     }
 
-    /// Issues once more what `certificate` says, with a new key.
+    /// Issues a certificate with the contents of `certificate` and a new key.
     pub fn reissue(
         &self,
         certificate: &Certificate,
         key_algorithm: KeyAlgorithm,
     ) -> Result<Pair, Error> {
         let validity = Validity::starting(OffsetDateTime::now_utc(), self.settings.leaf_lifetime);
-        self.sign(&template::of_certificate(certificate, key_algorithm, validity), key_algorithm)
+        self.issue_by_template(
+            &template::of_certificate(certificate, key_algorithm, validity),
+            key_algorithm,
+        )
     }
 
-    /// Signs what `template` says for a new key; no longer than the authority itself is valid.
-    pub fn sign(&self, template: &Template, key_algorithm: KeyAlgorithm) -> Result<Pair, Error> {
+    /// Issues a certificate by `template` with a new key. It ends with the authority at the latest.
+    pub fn issue_by_template(
+        &self,
+        template: &Template,
+        key_algorithm: KeyAlgorithm,
+    ) -> Result<Pair, Error> {
         let subject = template.subject.to_string();
-        let Some(issuer) = &self.signing else {
+        let Some(issuer) = &self.issuer else {
             return Err(Error::ExternalAuthority {
                 certificate: self.certificate_path.clone(),
                 subject,
@@ -192,7 +199,7 @@ impl ClusterAuthority {
         pem_of_all(&self.bundle.chain_above(signer))
     }
 
-    /// `pair` with the intermediates that its certificate lacks; `None` when it lacks none.
+    /// `pair` with missing intermediates added to its certificate; `None` if none are missing.
     pub(super) fn completed(&self, pair: &Pair) -> Option<Pair> {
         let file = Bundle::parse(&pair.certificate).ok()?;
         let [leaf] = file.certificates() else { return None };
@@ -204,26 +211,26 @@ impl ClusterAuthority {
         Some(Pair { certificate, key: pair.key.clone() })
     }
 
-    /// What is the matter with a pair that was read.
+    /// Checks a pair that was read from disk.
     pub fn condition(&self, pair: &Pair, leaf: &Leaf, now: OffsetDateTime) -> Condition {
         let file = match Bundle::parse(&pair.certificate) {
             Ok(file) => file,
             Err(reason) => return Condition::Unreadable(reason),
         };
         match PrivateKey::from_pem(&pair.key) {
-            Ok(key) => self.judge(now).condition(&file, &key, leaf),
+            Ok(key) => self.leaf_check(now).condition(&file, &key, leaf),
             Err(error) => Condition::Unreadable(format!("its key: {error}")),
         }
     }
 
-    pub(super) fn judge(&self, now: OffsetDateTime) -> Judge<'_> {
-        let signer = self.signing.as_ref().map(Issuer::certificate);
-        Judge { bundle: &self.bundle, signer, now }
+    pub(super) fn leaf_check(&self, now: OffsetDateTime) -> LeafCheck<'_> {
+        let signer = self.issuer.as_ref().map(Issuer::certificate);
+        LeafCheck { bundle: &self.bundle, signer, now }
     }
 }
 
-/// Makes a new self-signed authority.
-pub(crate) fn found(
+/// Generates a self-signed authority.
+pub(crate) fn new_authority(
     kind: AuthorityKind,
     settings: &Settings,
     now: OffsetDateTime,
@@ -239,14 +246,14 @@ pub(crate) fn found(
     Ok(Pair { certificate: certificate.to_pem(), key: key_pem })
 }
 
-/// Without a key usage at all, everything is allowed.
+/// True if the key usages allow signing certificates. A certificate without key usages allows all.
 fn may_sign(certificate: &Certificate) -> bool {
     let usages = certificate.key_usages();
     usages.is_empty() || usages.contains(KeyUsage::CertSign)
 }
 
-/// Finds the certificate that the key belongs to: in a bundle it need not be the first.
-fn signing(
+/// Pairs the key with its certificate, which need not be the first in the bundle.
+fn find_issuer(
     bundle: &Bundle,
     certificate_path: &Path,
     key_path: &Path,

@@ -1,13 +1,13 @@
-//! The certificates in an authority's file: one, an intermediate with those above it, or the old
-//! and the new authority while one takes the other's place.
+//! The certificates in an authority's file: a single one, an intermediate with its issuers, or the old
+//! and the new authority during a rollover.
 //!
-//! Two readings of the same file:
+//! Two subsets are used:
 //!
-//! - **signers** are those that issued no other one in it. Whoever verifies certificates of this
-//!   cluster trusts these, and not what stands above them: an organisation's root signs much
-//!   that must not be an administrator here.
-//! - **roots** are those that no other one in it issued. They are what users are given to trust;
-//!   servers present the chain up to them.
+//! - **signers** issued no other certificate in the file. The cluster's listeners and clients trust
+//!   only these, and not the issuers above them: an organisation's root signs many certificates that
+//!   must not be administrators here.
+//! - **roots** were issued by no other certificate in the file. Users get them to trust; servers
+//!   present the chain up to them.
 //!
 //! For a self-signed authority both are the same.
 
@@ -17,7 +17,7 @@ use crate::error::Error;
 use crate::files::read_optional;
 use crate::x509::{Certificate, PrivateKey};
 
-/// At least one certificate, each of which can be read.
+/// One or more parsed certificates.
 #[derive(Clone, Debug)]
 pub struct Bundle(Vec<Certificate>);
 
@@ -35,7 +35,7 @@ impl Bundle {
         Ok(Self(certificates))
     }
 
-    /// `None` when the file is not there.
+    /// `None` if the file does not exist.
     pub fn read(path: &Path) -> Result<Option<Self>, Error> {
         let Some(pem) = read_optional(path)? else { return Ok(None) };
         let bundle = Self::parse(&pem).map_err(|reason| Error::Malformed {
@@ -54,7 +54,7 @@ impl Bundle {
         self.0.iter().map(Certificate::to_pem).collect()
     }
 
-    /// The one in front: a leaf before its chain, an intermediate before its root.
+    /// The first one: the leaf of a chain, or an intermediate before its root.
     pub fn first(&self) -> &Certificate {
         &self.0[0]
     }
@@ -63,7 +63,7 @@ impl Bundle {
         self.0.iter().find(|certificate| key.fits(certificate))
     }
 
-    /// Who issued `certificate`, other than itself.
+    /// The issuer of `certificate`, other than itself.
     pub(super) fn issuer_of(&self, certificate: &Certificate) -> Option<&Certificate> {
         self.0.iter().find(|issuer| *issuer != certificate && issued(issuer, certificate))
     }
@@ -79,13 +79,13 @@ impl Bundle {
         self.0.iter().filter(|certificate| self.issuer_of(certificate).is_none()).collect()
     }
 
-    /// What a leaf of `signer` presents besides itself: from the signer up, without the root.
+    /// The chain that a leaf of `signer` presents after itself: the signer and up, without the root.
     pub(super) fn chain_above(&self, signer: &Certificate) -> Vec<&Certificate> {
         let mut chain = Vec::new();
         let mut at = self.0.iter().find(|certificate| *certificate == signer);
         while let Some(certificate) = at {
             let above = self.issuer_of(certificate);
-            // Bounded, should certificates have signed each other in a ring.
+            // Bounded in case certificates signed each other in a cycle.
             if above.is_none() || chain.len() == self.0.len() {
                 break;
             }
@@ -101,7 +101,7 @@ pub(super) fn pem_of_all(certificates: &[&Certificate]) -> String {
     certificates.iter().map(|certificate| certificate.to_pem()).collect()
 }
 
-/// Whether `issuer` signed `certificate` as an authority may.
+/// True if `issuer` is an authority and signed `certificate`.
 pub(super) fn issued(issuer: &Certificate, certificate: &Certificate) -> bool {
     issuer.is_authority() && certificate.verify_issued_by(issuer).is_ok()
 }

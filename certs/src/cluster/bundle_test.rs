@@ -1,9 +1,9 @@
-//! Which certificates of a file sign, which are trusted, and what leaves are held against.
+//! Tests of bundles: signers, roots, and checks of leaves.
 
 use time::{Duration, OffsetDateTime};
 
 use super::bundle::{Bundle, pem_of_all};
-use super::condition::{Condition, Judge};
+use super::condition::{Condition, LeafCheck};
 use super::settings::Validity;
 use super::template;
 use crate::leaf::{Leaf, Usage};
@@ -61,7 +61,7 @@ fn signed(issuer: &Issuer, key: &PrivateKey, leaf: &Leaf, validity: Validity) ->
 }
 
 #[test]
-fn an_intermediate_signs_and_its_root_is_given_out() {
+fn an_intermediate_signs_and_its_root_is_distributed() {
     for algorithm in [P256, KeyAlgorithm::Rsa(2048), KeyAlgorithm::EcdsaP521, KeyAlgorithm::Ed25519]
     {
         let root = root("root", algorithm);
@@ -87,7 +87,7 @@ fn a_self_signed_authority_presents_no_chain() {
 }
 
 #[test]
-fn while_one_takes_the_other_s_place_both_sign_and_are_trusted() {
+fn during_a_rollover_both_authorities_are_trusted() {
     // Of the same name, as a new authority of a cluster is.
     let (new, old) = (root("kubernetes", P256), root("kubernetes", P256));
     let bundle = bundle(&[new.certificate(), old.certificate()]);
@@ -106,7 +106,7 @@ fn an_intermediate_without_its_root_is_trusted_itself() {
 }
 
 #[test]
-fn what_holds_no_certificate_is_refused() {
+fn a_file_without_a_certificate_is_refused() {
     assert!(Bundle::parse("").is_err_and(|reason| reason.contains("BEGIN CERTIFICATE")));
     let root = root("root", P256);
     let torn = &root.certificate().to_pem()[..200];
@@ -114,7 +114,7 @@ fn what_holds_no_certificate_is_refused() {
 }
 
 #[test]
-fn each_fault_of_a_leaf_has_its_word() {
+fn each_invalid_leaf_has_its_condition() {
     let (root, stranger) = (root("root", P256), root("root", P256));
     let (mine, other) = (key(P256), key(P256));
     let bundle = bundle(&[root.certificate()]);
@@ -129,29 +129,29 @@ fn each_fault_of_a_leaf_has_its_word() {
     };
     let lacks = |what: &str| Condition::Lacks(what.to_owned());
     let rows = [
-        (signed(&root, &mine, &leaf(), good), Condition::Serves),
+        (signed(&root, &mine, &leaf(), good), Condition::Valid),
         (signed(&root, &mine, &leaf(), between(-day * 3, day)), Condition::Due),
         (signed(&root, &mine, &leaf(), between(-day * 3, -day)), Condition::Expired),
         (signed(&root, &mine, &leaf(), between(day, day * 3)), Condition::NotYetValid),
         (signed(&root, &other, &leaf(), good), Condition::WrongKey),
-        (signed(&stranger, &mine, &leaf(), good), Condition::Foreign),
+        (signed(&stranger, &mine, &leaf(), good), Condition::UnknownIssuer),
         (changed(|leaf| leaf.common_name = "other".to_owned()), lacks("the subject CN=server")),
         (changed(|leaf| leaf.organization = None), lacks("the group O=servers, alone")),
         (changed(|leaf| leaf.usage = Usage::Client), lacks("the extended key usage serverAuth")),
         (changed(|leaf| leaf.dns_names.clear()), lacks("the alternative name localhost")),
         (changed(|leaf| leaf.ip_addresses.clear()), lacks("the alternative name 127.0.0.1")),
         // More than is asked for does no harm, but for groups.
-        (changed(|leaf| leaf.usage = Usage::Both), Condition::Serves),
-        (changed(|leaf| leaf.dns_names.push("more".to_owned())), Condition::Serves),
+        (changed(|leaf| leaf.usage = Usage::Both), Condition::Valid),
+        (changed(|leaf| leaf.dns_names.push("more".to_owned())), Condition::Valid),
     ];
-    let judge = Judge { bundle: &bundle, signer: Some(root.certificate()), now };
+    let check = LeafCheck { bundle: &bundle, signer: Some(root.certificate()), now };
     for (certificate, expected) in rows {
         let file = self::bundle(&[&certificate]);
-        assert_eq!(judge.condition(&file, &mine, &leaf()), expected);
+        assert_eq!(check.condition(&file, &mine, &leaf()), expected);
     }
     let grouped = Leaf { organization: None, ..leaf() };
     let file = self::bundle(&[&signed(&root, &mine, &leaf(), good)]);
-    let condition = judge.condition(&file, &mine, &grouped);
+    let condition = check.condition(&file, &mine, &grouped);
     assert_eq!(condition, lacks("a subject without groups (it has O=servers)"));
 }
 
@@ -161,12 +161,12 @@ fn a_leaf_of_the_former_authority_serves_until_it_is_renewed() {
     let bundle = bundle(&[new.certificate(), old.certificate()]);
     let key = key(P256);
     let file = self::bundle(&[&signed(&old, &key, &leaf(), years(1))]);
-    let judge = Judge { bundle: &bundle, signer: Some(new.certificate()), now: now() };
-    let condition = judge.condition(&file, &key, &leaf());
+    let check = LeafCheck { bundle: &bundle, signer: Some(new.certificate()), now: now() };
+    let condition = check.condition(&file, &key, &leaf());
     assert_eq!(condition, Condition::Superseded);
     assert!(condition.is_usable());
-    let external = Judge { signer: None, ..judge };
-    assert_eq!(external.condition(&file, &key, &leaf()), Condition::Serves);
+    let external = LeafCheck { signer: None, ..check };
+    assert_eq!(external.condition(&file, &key, &leaf()), Condition::Valid);
 }
 
 #[test]
@@ -176,15 +176,15 @@ fn a_leaf_may_bring_the_intermediates_between_it_and_the_authority() {
     let key = key(P256);
     let certificate = signed(&middle, &key, &leaf(), years(1));
     let bundle = bundle(&[root.certificate()]);
-    let judge = Judge { bundle: &bundle, signer: None, now: now() };
+    let check = LeafCheck { bundle: &bundle, signer: None, now: now() };
     let alone = self::bundle(&[&certificate]);
-    assert_eq!(judge.condition(&alone, &key, &leaf()), Condition::Foreign);
+    assert_eq!(check.condition(&alone, &key, &leaf()), Condition::UnknownIssuer);
     let chained = self::bundle(&[&certificate, middle.certificate()]);
-    assert_eq!(judge.condition(&chained, &key, &leaf()), Condition::Serves);
+    assert_eq!(check.condition(&chained, &key, &leaf()), Condition::Valid);
 }
 
 #[test]
-fn a_leaf_that_ends_with_its_authority_is_not_renewed_over_and_over() {
+fn a_leaf_that_expires_with_its_authority_is_renewed_once() {
     let root = root("root", P256);
     let end = root.certificate().not_after();
     let validity = Validity { not_before: end - Duration::days(30), not_after: end };
@@ -192,6 +192,6 @@ fn a_leaf_that_ends_with_its_authority_is_not_renewed_over_and_over() {
     let file = self::bundle(&[&signed(&root, &key, &leaf(), validity)]);
     let bundle = bundle(&[root.certificate()]);
     let now = end - Duration::DAY;
-    let judge = Judge { bundle: &bundle, signer: Some(root.certificate()), now };
-    assert_eq!(judge.condition(&file, &key, &leaf()), Condition::Serves);
+    let check = LeafCheck { bundle: &bundle, signer: Some(root.certificate()), now };
+    assert_eq!(check.condition(&file, &key, &leaf()), Condition::Valid);
 }

@@ -1,10 +1,10 @@
-//! Random keys for what encrypts certificates on their way between control planes.
+//! Random keys for encrypting certificates in transit between control planes.
 
 use aws_lc_rs::rand;
 
 use crate::error::Error;
 
-/// Of AES-256.
+/// Key length of AES-256.
 const BYTES: usize = 32;
 
 /// A new key, in hexadecimal.

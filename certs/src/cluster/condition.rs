@@ -1,4 +1,4 @@
-//! Whether a leaf on disk still serves. Decided here from bytes, names and a time alone.
+//! Check of a leaf certificate on disk. A pure function of its bytes, the expected names and a time.
 
 use time::OffsetDateTime;
 
@@ -11,38 +11,38 @@ use crate::x509::{AlternativeNames, Certificate, ExtendedKeyUsage, PrivateKey, S
 /// No chain of authorities is longer.
 const MAX_CHAIN: usize = 8;
 
-/// What is the matter with a leaf.
+/// Result of checking a leaf.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Condition {
-    Serves,
-    /// Serves still, but two thirds of its life are over.
+    Valid,
+    /// Valid, but due for renewal: two thirds of its lifetime have passed.
     Due,
-    /// Serves still, but the authority has another key by now.
+    /// Valid, but signed by the former key of the authority.
     Superseded,
     Missing,
     KeyMissing,
-    /// The certificate or its key.
+    /// The certificate or its key cannot be parsed.
     Unreadable(String),
     WrongKey,
     NotYetValid,
     Expired,
-    /// No certificate in the authority's file has signed it.
-    Foreign,
-    /// It is for somebody or something else; says what.
+    /// Not signed by a certificate in the authority's file.
+    UnknownIssuer,
+    /// A required subject, usage or name is missing; says which.
     Lacks(String),
 }
 
 impl Condition {
-    /// Whether a listener or client can go on with it.
+    /// True if a listener or client can use it.
     pub fn is_usable(&self) -> bool {
-        matches!(self, Self::Serves | Self::Due | Self::Superseded)
+        matches!(self, Self::Valid | Self::Due | Self::Superseded)
     }
 }
 
 impl std::fmt::Display for Condition {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str(match self {
-            Self::Serves => "serves",
+            Self::Valid => "is valid",
             Self::Due => "is due for renewal",
             Self::Superseded => "was signed by the former authority",
             Self::Missing => "is missing",
@@ -51,40 +51,40 @@ impl std::fmt::Display for Condition {
             Self::WrongKey => "does not belong to its key",
             Self::NotYetValid => "is not valid yet",
             Self::Expired => "has expired",
-            Self::Foreign => "was not signed by its authority",
+            Self::UnknownIssuer => "was not signed by its authority",
             Self::Lacks(what) => return write!(formatter, "lacks {what}"),
         })
     }
 }
 
-/// What a leaf is held against.
-pub(super) struct Judge<'a> {
+/// The authority and time against which a leaf is checked.
+pub(super) struct LeafCheck<'a> {
     pub bundle: &'a Bundle,
-    /// The certificate in the bundle that signs today; none where the key is elsewhere.
+    /// The current signing certificate in the bundle; none if the authority's key is not here.
     pub signer: Option<&'a Certificate>,
     pub now: OffsetDateTime,
 }
 
-impl Judge<'_> {
-    /// `file` is the leaf, with intermediates after it or without; `key` lies beside it.
+impl LeafCheck<'_> {
+    /// `file` is the leaf, optionally followed by intermediates; `key` is its private key.
     pub fn condition(&self, file: &Bundle, key: &PrivateKey, leaf: &Leaf) -> Condition {
         let certificate = file.first();
         if !key.fits(certificate) {
             return Condition::WrongKey;
         }
-        if let Some(condition) = self.overdue(file) {
+        if let Some(condition) = self.invalidity(file) {
             return condition;
         }
-        if let Some(what) = lacking(certificate, leaf) {
+        if let Some(what) = missing_requirement(certificate, leaf) {
             return Condition::Lacks(what);
         }
-        self.age(file)
+        self.renewal_state(file)
     }
 
-    /// What is the matter whatever the certificate is for.
-    pub fn overdue(&self, file: &Bundle) -> Option<Condition> {
-        if self.anchor(file).is_none() {
-            return Some(Condition::Foreign);
+    /// Checks issuer and validity period, which do not depend on the certificate's purpose.
+    pub fn invalidity(&self, file: &Bundle) -> Option<Condition> {
+        if self.issuer_in_bundle(file).is_none() {
+            return Some(Condition::UnknownIssuer);
         }
         let validity = Validity::of(file.first());
         if validity.not_after <= self.now {
@@ -93,29 +93,31 @@ impl Judge<'_> {
         (validity.not_before > self.now).then_some(Condition::NotYetValid)
     }
 
-    /// Of one that serves: whether another should take its place.
-    pub fn age(&self, file: &Bundle) -> Condition {
-        let Some(anchor) = self.anchor(file) else { return Condition::Foreign };
-        if self.signer.is_some_and(|signer| signer != anchor) {
+    /// Tells if a valid certificate should be renewed.
+    pub fn renewal_state(&self, file: &Bundle) -> Condition {
+        let Some(issuer_in_bundle) = self.issuer_in_bundle(file) else {
+            return Condition::UnknownIssuer;
+        };
+        if self.signer.is_some_and(|signer| signer != issuer_in_bundle) {
             return Condition::Superseded;
         }
-        // A leaf that ends with its authority would gain nothing.
+        // Renewing a leaf that ends with its authority would not extend it.
         let validity = Validity::of(file.first());
-        if validity.is_due(self.now) && validity.not_after < anchor.not_after() {
+        if validity.is_due(self.now) && validity.not_after < issuer_in_bundle.not_after() {
             return Condition::Due;
         }
-        Condition::Serves
+        Condition::Valid
     }
 
-    /// The certificate of the bundle that the leaf hangs on, be it by intermediates in its file.
-    fn anchor(&self, file: &Bundle) -> Option<&Certificate> {
+    /// The certificate of the bundle that issued the leaf, directly or through intermediates in `file`.
+    fn issuer_in_bundle(&self, file: &Bundle) -> Option<&Certificate> {
         let mut at = file.first();
         for _ in 0..MAX_CHAIN {
-            // The present signer first: while it rolls over, two may have the same key.
+            // The current signer first: during a rollover two certificates may have the same key.
             let signer = self.signer.filter(|signer| issued(signer, at));
             let found = self.bundle.certificates().iter().find(|known| issued(known, at));
-            if let Some(anchor) = signer.or(found) {
-                return Some(anchor);
+            if let Some(issuer_in_bundle) = signer.or(found) {
+                return Some(issuer_in_bundle);
             }
             at = file.issuer_of(at)?;
         }
@@ -129,8 +131,8 @@ pub fn validity_of_pem(pem: &str) -> Result<Validity, String> {
     Ok(Validity::of(&certificate))
 }
 
-/// What the certificate does not say and should.
-fn lacking(certificate: &Certificate, leaf: &Leaf) -> Option<String> {
+/// The first requirement of `leaf` that the certificate does not meet.
+fn missing_requirement(certificate: &Certificate, leaf: &Leaf) -> Option<String> {
     subject_lacks(certificate.subject(), leaf)
         .or_else(|| usages_lack(certificate.extended_key_usages(), leaf.usage))
         .or_else(|| names_lack(certificate.alternative_names(), leaf))

@@ -1,4 +1,4 @@
-//! Makes a PKI directory whole. Twice in a row changes nothing.
+//! Completes a PKI directory: issues or requests missing and expiring certificates. Idempotent.
 
 use std::path::{Path, PathBuf};
 
@@ -19,7 +19,7 @@ use crate::error::Error;
 use crate::files::{Pair, read_optional, write_pair, write_private, write_public};
 use crate::leaf::Leaf;
 
-/// All certificates that a control plane needs, read from disk or made.
+/// All certificates that a control plane needs, read from disk or issued.
 pub struct ClusterPki {
     directory: PathBuf,
     host: HostNames,
@@ -35,43 +35,50 @@ pub struct ClusterPki {
     pub etcd_peer: Pair,
     pub etcd_healthcheck_client: Pair,
     pub kubelet_server: Pair,
-    /// Only where it cannot be issued here.
+    /// Set only if it cannot be issued here.
     admin: Option<Pair>,
     /// PEM of the key that signs service-account tokens.
     pub service_account_key: String,
 }
 
 impl ClusterPki {
-    /// Reads the PKI in `directory`, making what is missing, with kubeadm's lifetimes.
+    /// Reads the PKI in `directory` and issues missing certificates with kubeadm's lifetimes.
     pub fn ensure(directory: &Path, host: &HostNames) -> Result<Self, Error> {
         Self::ensure_with(directory, host, &Settings::default())
     }
 
-    /// Reads the PKI in `directory`, making what is missing or due. Where an authority's key is
-    /// elsewhere, what it has to sign is asked for by requests, and all of them are the error.
+    /// Reads the PKI in `directory` and issues certificates that are missing or due. If an authority's
+    /// key is not here, writes requests instead, and fails with the list of them.
     pub fn ensure_with(
         directory: &Path,
         host: &HostNames,
         settings: &Settings,
     ) -> Result<Self, Error> {
-        Self::ensure_at(directory, host, settings, OffsetDateTime::now_utc())
+        Self::ensure_at(directory, host, settings, None, OffsetDateTime::now_utc())
     }
 
+    /// With `former`, the PKI that a running cluster uses, certificates that only an external or expired
+    /// authority could replace are not an error: they are requested, and the former ones are kept.
     pub(crate) fn ensure_at(
         directory: &Path,
         host: &HostNames,
         settings: &Settings,
+        former: Option<&Self>,
         now: OffsetDateTime,
     ) -> Result<Self, Error> {
         let authority = |kind| {
             let authority = ClusterAuthority::ensure(directory, kind, settings, now)?;
-            authority.check(now)?;
+            match authority.check(now) {
+                Err(expired) if former.is_some() => tracing::error!("{expired}"),
+                checked => checked?,
+            }
             Ok::<_, Error>(authority)
         };
-        let mut start = Start {
+        let mut pass = Pass {
             directory,
             host,
             settings,
+            former,
             now,
             ca: authority(AuthorityKind::Kubernetes)?,
             front_proxy_ca: authority(AuthorityKind::FrontProxy)?,
@@ -81,19 +88,19 @@ impl ClusterPki {
         };
         for spec in &LEAVES {
             match spec.place {
-                Place::Pair(path) => start.leaf(spec, path)?,
-                Place::Kubeconfig(_) => start.kubeconfig(spec)?,
+                Place::Pair(path) => pass.leaf(spec, path)?,
+                Place::Kubeconfig(_) => pass.kubeconfig(spec)?,
             }
         }
-        let admin = if start.ca.is_external() { start.admin()? } else { None };
+        let admin = if pass.ca.is_external() { pass.admin()? } else { None };
         let service_account_key = ensure_service_account_key(directory, settings)?;
-        if !start.unsigned.is_empty() {
-            return Err(Error::Unsigned(UnsignedList(start.unsigned)));
+        if !pass.unsigned.is_empty() {
+            return Err(Error::Unsigned(UnsignedList(pass.unsigned)));
         }
         let mut pair = |name| {
-            let at = start.pairs.iter().position(|(known, _)| *known == name);
+            let at = pass.pairs.iter().position(|(known, _)| *known == name);
             let at = at.expect("each pair of the table is there or was asked for");
-            start.pairs.swap_remove(at).1
+            pass.pairs.swap_remove(at).1
         };
         Ok(Self {
             apiserver: pair("apiserver"),
@@ -106,16 +113,16 @@ impl ClusterPki {
             kubelet_server: pair("kubelet-server"),
             admin,
             service_account_key,
-            ca: start.ca,
-            front_proxy_ca: start.front_proxy_ca,
-            etcd_ca: start.etcd_ca,
+            ca: pass.ca,
+            front_proxy_ca: pass.front_proxy_ca,
+            etcd_ca: pass.etcd_ca,
             directory: directory.to_owned(),
             host: host.clone(),
             settings: settings.clone(),
         })
     }
 
-    /// Where the files are.
+    /// The PKI directory.
     pub fn directory(&self) -> &Path {
         &self.directory
     }
@@ -136,6 +143,21 @@ impl ClusterPki {
         }
     }
 
+    /// The pair of a leaf by its name in the table.
+    fn pair(&self, name: &str) -> Option<&Pair> {
+        Some(match name {
+            "apiserver" => &self.apiserver,
+            "apiserver-kubelet-client" => &self.apiserver_kubelet_client,
+            "apiserver-etcd-client" => &self.apiserver_etcd_client,
+            "front-proxy-client" => &self.front_proxy_client,
+            "etcd-server" => &self.etcd_server,
+            "etcd-peer" => &self.etcd_peer,
+            "etcd-healthcheck-client" => &self.etcd_healthcheck_client,
+            "kubelet-server" => &self.kubelet_server,
+            _ => return None,
+        })
+    }
+
     /// The administrator's client certificate, for a kubeconfig: a new one, or, where the
     /// authority's key is elsewhere, the one that was signed there.
     pub fn issue_admin(&self) -> Result<Pair, Error> {
@@ -152,11 +174,12 @@ impl ClusterPki {
     }
 }
 
-/// A start under way.
-struct Start<'a> {
+/// State of one pass over the directory.
+struct Pass<'a> {
     directory: &'a Path,
     host: &'a HostNames,
     settings: &'a Settings,
+    former: Option<&'a ClusterPki>,
     now: OffsetDateTime,
     ca: ClusterAuthority,
     front_proxy_ca: ClusterAuthority,
@@ -165,7 +188,7 @@ struct Start<'a> {
     unsigned: Vec<Unsigned>,
 }
 
-impl Start<'_> {
+impl Pass<'_> {
     fn authority(&self, kind: AuthorityKind) -> &ClusterAuthority {
         match kind {
             AuthorityKind::Kubernetes => &self.ca,
@@ -177,18 +200,31 @@ impl Start<'_> {
     fn leaf(&mut self, spec: &'static LeafSpec, path: &'static str) -> Result<(), Error> {
         let leaf = spec.leaf(self.host);
         let authority = self.authority(spec.authority);
+        let former = self.former.and_then(|former| former.pair(spec.name)).cloned();
+        if let Some(former) = former.clone()
+            && authority.check(self.now).is_err()
+        {
+            self.pairs.push((spec.name, former));
+            return Ok(());
+        }
         let (condition, present) = examine_pair(self.directory, path, authority, &leaf, self.now)?;
         let pair = match (action(&condition, authority.is_external()), present) {
             (Action::Use, Some(pair)) => self.completed(spec, path, pair)?,
-            (Action::UseAndAsk, Some(pair)) => {
-                self.ask_meanwhile(spec, path, condition, &leaf)?;
+            (Action::UseAndRequest, Some(pair)) => {
+                self.request_renewal(spec, path, condition, &leaf)?;
                 self.completed(spec, path, pair)?
             }
-            (Action::Ask, _) => {
-                let unsigned = self.request(spec, path, condition, &leaf)?;
-                self.unsigned.push(unsigned);
-                return Ok(());
-            }
+            (Action::Request, _) => match former {
+                Some(former) => {
+                    self.request_renewal(spec, path, condition, &leaf)?;
+                    former
+                }
+                None => {
+                    let unsigned = self.request(spec, path, condition, &leaf)?;
+                    self.unsigned.push(unsigned);
+                    return Ok(());
+                }
+            },
             _ => {
                 let pair = authority.issue_at(&leaf, self.now)?;
                 write_pair(self.directory, path, &pair)?;
@@ -199,17 +235,21 @@ impl Start<'_> {
         Ok(())
     }
 
-    /// The administrator's is kept by whoever knows where the API is, the kubelet's by the kubelet.
+    /// Skips the administrator's kubeconfig, which is written with the API's address, and the kubelet's,
+    /// which the kubelet maintains.
     fn kubeconfig(&self, spec: &LeafSpec) -> Result<(), Error> {
         if spec == LeafSpec::admin() || spec.is_kubelets_own() {
             return Ok(());
         }
+        if self.authority(spec.authority).check(self.now).is_err() {
+            return Ok(());
+        }
         let (layout, leaf) = (Layout::beside(self.directory), spec.leaf(self.host));
-        kubeconfigs::keep(&layout, spec, self.authority(spec.authority), &leaf, self.now)
+        kubeconfigs::update(&layout, spec, self.authority(spec.authority), &leaf, self.now)
     }
 
-    /// The administrator's certificate where it cannot be issued: from the kubeconfig, or a pair
-    /// that was signed elsewhere. `None` when it has to be asked for.
+    /// The administrator's certificate if it cannot be issued here: from the kubeconfig, or from a pair
+    /// that was signed elsewhere. `None` if it has to be requested.
     fn admin(&mut self) -> Result<Option<Pair>, Error> {
         const PATH: &str = "admin";
         let (spec, directory) = (LeafSpec::admin(), self.directory);
@@ -218,11 +258,14 @@ impl Start<'_> {
         let (of_file, embedded) = kubeconfigs::examine(&path, &self.ca, &leaf, self.now);
         let (of_pair, pair) = examine_pair(directory, PATH, &self.ca, &leaf, self.now)?;
         let kubeconfig = embedded.map(|embedded| embedded.pair);
-        // A pair that serves was put there to take the place of what is in the kubeconfig.
+        // A valid pair was put there to replace the one in the kubeconfig.
         let chosen = match (of_pair, of_file) {
-            (Condition::Serves, _) => pair.map(|pair| (Condition::Serves, pair)),
+            (Condition::Valid, _) => pair.map(|pair| (Condition::Valid, pair)),
             (_, file) if file.is_usable() => kubeconfig.map(|pair| (file, pair)),
             (condition, _) if condition.is_usable() => pair.map(|pair| (condition, pair)),
+            (condition, _) if self.former.is_some() => {
+                kubeconfig.or(pair).map(|pair| (condition, pair))
+            }
             (condition, _) => {
                 let unsigned = self.request(spec, PATH, condition, &leaf)?;
                 self.unsigned.push(unsigned);
@@ -230,8 +273,8 @@ impl Start<'_> {
             }
         };
         let Some((condition, pair)) = chosen else { return Ok(None) };
-        if condition != Condition::Serves {
-            self.ask_meanwhile(spec, PATH, condition, &leaf)?;
+        if condition != Condition::Valid {
+            self.request_renewal(spec, PATH, condition, &leaf)?;
         }
         Ok(Some(self.ca.completed(&pair).unwrap_or(pair)))
     }
@@ -249,7 +292,7 @@ impl Start<'_> {
         Ok(Unsigned { name: spec.name, condition, request, certificate, authority })
     }
 
-    fn ask_meanwhile(
+    fn request_renewal(
         &self,
         spec: &LeafSpec,
         path: &str,
@@ -268,8 +311,8 @@ impl Start<'_> {
         Ok(())
     }
 
-    /// A certificate that was signed elsewhere may have come without its intermediates, which
-    /// whoever dials us needs: they are put into its file.
+    /// Adds missing intermediates to the file of a certificate that was signed elsewhere: clients need
+    /// the whole chain.
     fn completed(&self, spec: &LeafSpec, path: &str, pair: Pair) -> Result<Pair, Error> {
         let Some(completed) = self.authority(spec.authority).completed(&pair) else {
             return Ok(pair);
@@ -282,8 +325,7 @@ impl Start<'_> {
     }
 }
 
-/// What is the matter with the pair at `path` under `directory`, and the pair where both files
-/// are there.
+/// Checks the pair at `path` under `directory`; returns it if both files exist.
 pub(super) fn examine_pair(
     directory: &Path,
     path: &str,

@@ -1,4 +1,4 @@
-//! What a start makes of a directory.
+//! Tests of completing a PKI directory.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -55,7 +55,7 @@ fn a_new_address_reissues_the_leaf_but_not_the_authority() {
 }
 
 #[test]
-fn without_the_authority_key_what_serves_is_used_and_nothing_is_replaced() {
+fn without_the_authority_key_valid_leaves_are_used_and_none_replaced() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let before = ensure(directory.path()).expect("made");
     let admin = before.issue_admin().expect("issued");

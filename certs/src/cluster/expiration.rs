@@ -1,4 +1,4 @@
-//! How long everything in a PKI directory still lasts: what `check-expiration` tells.
+//! Expiration dates of a PKI directory, for `check-expiration`.
 
 use time::OffsetDateTime;
 
@@ -15,14 +15,14 @@ use crate::x509::PrivateKey;
 /// One certificate or authority.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expiration {
-    /// As kubeadm calls it.
+    /// kubeadm's name for it.
     pub name: &'static str,
-    /// Who signs it; none for an authority.
+    /// Its issuer; none for an authority.
     pub authority: Option<AuthorityKind>,
-    /// None where there is no certificate to read.
+    /// None if there is no readable certificate.
     pub validity: Option<Validity>,
     pub condition: Condition,
-    /// Whether the authority's key is elsewhere.
+    /// True if the authority's key is not here.
     pub external: bool,
 }
 
@@ -33,13 +33,13 @@ pub struct Expirations {
 }
 
 impl Expirations {
-    /// What cannot be gone on with.
+    /// Certificates that cannot be used.
     pub fn faults(&self) -> impl Iterator<Item = &Expiration> {
         self.leaves.iter().chain(&self.authorities).filter(|one| !one.condition.is_usable())
     }
 }
 
-/// Reads what is there and judges it at `now`. A damaged file is a condition, not an error.
+/// Reads and checks all certificates at `now`. A damaged file is reported as a condition, not an error.
 pub fn expirations(layout: &Layout, now: OffsetDateTime) -> Expirations {
     let settings = Settings::default();
     let read = |kind| (kind, ClusterAuthority::read(&layout.pki, kind, &settings));
@@ -55,7 +55,7 @@ pub fn expirations(layout: &Layout, now: OffsetDateTime) -> Expirations {
     }
 }
 
-/// `None` for what is not there and need not be.
+/// `None` for an optional certificate that does not exist.
 fn leaf(
     layout: &Layout,
     spec: &'static LeafSpec,
@@ -69,7 +69,7 @@ fn leaf(
             None => (None, Condition::Missing),
             Some(Err(reason)) => (None, Condition::Unreadable(reason)),
             Some(Ok(file)) => {
-                let condition = whole(&file, found.key.as_deref(), authority, now);
+                let condition = check(&file, found.key.as_deref(), authority, now);
                 (Some(Validity::of(file.first())), condition)
             }
         },
@@ -83,8 +83,8 @@ fn leaf(
     })
 }
 
-/// Whatever it is for: names of the host are not known here.
-fn whole(
+/// Checks a leaf except for its names: those of the host are not known here.
+fn check(
     file: &Bundle,
     key: Option<&str>,
     authority: Option<&ClusterAuthority>,
@@ -96,9 +96,9 @@ fn whole(
         Ok(key) if !key.fits(file.first()) => return Condition::WrongKey,
         Ok(_) => {}
     }
-    let Some(authority) = authority else { return Condition::Foreign };
-    let judge = authority.judge(now);
-    judge.overdue(file).unwrap_or_else(|| judge.age(file))
+    let Some(authority) = authority else { return Condition::UnknownIssuer };
+    let check = authority.leaf_check(now);
+    check.invalidity(file).unwrap_or_else(|| check.renewal_state(file))
 }
 
 fn authority(
@@ -118,7 +118,7 @@ fn authority(
             } else if validity.is_due(now) {
                 Condition::Due
             } else {
-                Condition::Serves
+                Condition::Valid
             };
             (Some(validity), condition)
         }

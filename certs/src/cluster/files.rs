@@ -1,4 +1,4 @@
-//! Where things lie in a PKI directory, and reading them.
+//! Reading leaves and generating keys in a PKI directory.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use crate::error::Error;
 use crate::files::{Pair, pair_paths, read_optional};
 use crate::x509::{KeyAlgorithm, PrivateKey};
 
-/// A leaf's certificate and key as found, each perhaps not there.
+/// A leaf's certificate and key as read; `None` for a file that does not exist.
 #[derive(Debug, Default)]
 pub(super) struct Found {
     pub certificate: Option<String>,
@@ -33,7 +33,7 @@ pub(crate) fn parse_key(path: &Path, pem: &str) -> Result<PrivateKey, Error> {
     })
 }
 
-/// Makes a key for `subject`; also its PEM.
+/// Generates a key; returns it with its PEM. `subject` is for the error.
 pub(crate) fn new_key(
     algorithm: KeyAlgorithm,
     subject: &str,

@@ -1,13 +1,13 @@
-//! Under which names and addresses a host is reached.
+//! Names and addresses of a control-plane host.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// What the certificates of one control-plane host are made for.
+/// Names and addresses for the certificates of one control-plane host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HostNames {
     pub node_name: String,
     pub addresses: Vec<IpAddr>,
-    /// First address of the Service range, where pods find the API.
+    /// First address of the Service range, at which pods reach the API.
     pub service_address: Option<IpAddr>,
 }
 

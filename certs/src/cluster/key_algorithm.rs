@@ -1,8 +1,8 @@
-//! Kinds of keys in kubeadm's words.
+//! Key algorithms by kubeadm's names.
 
 use crate::x509::KeyAlgorithm;
 
-/// kubeadm's `encryptionAlgorithm`, and two kinds more.
+/// kubeadm's `encryptionAlgorithm` values, and two more.
 const NAMES: [(&str, KeyAlgorithm); 7] = [
     ("RSA-2048", KeyAlgorithm::Rsa(2048)),
     ("RSA-3072", KeyAlgorithm::Rsa(3072)),
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_words_are_kubeadm_s() {
+    fn the_names_are_kubeadm_s() {
         assert_eq!(key_algorithm("RSA-2048"), Ok(KeyAlgorithm::Rsa(2048)));
         assert_eq!(key_algorithm("ecdsa-p256"), Ok(KeyAlgorithm::EcdsaP256));
         assert!(key_algorithm("rsa").is_err_and(|error| error.contains("RSA-2048")));

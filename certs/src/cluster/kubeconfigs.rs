@@ -1,4 +1,4 @@
-//! kubeconfigs as homes of leaves: reading them, and keeping them up to date.
+//! Client certificates inside kubeconfigs: reading, renewing and writing them.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use crate::files::{Pair, read_optional, write_private};
 use crate::kubeconfig::{Credentials, Embedded, Kubeconfig};
 use crate::leaf::Leaf;
 
-/// Reads a kubeconfig, `None` when it is not there.
+/// Reads a kubeconfig; `None` if it does not exist.
 pub(super) fn read(path: &Path) -> Result<Option<Embedded>, Error> {
     let Some(text) = read_optional(path)? else { return Ok(None) };
     let embedded = Embedded::parse(&text).map_err(|reason| Error::Malformed {
@@ -25,7 +25,7 @@ pub(super) fn read(path: &Path) -> Result<Option<Embedded>, Error> {
     Ok(Some(embedded))
 }
 
-/// The pair inside a kubeconfig, and what is the matter with it.
+/// Checks the pair inside a kubeconfig.
 pub(super) fn examine(
     path: &Path,
     authority: &ClusterAuthority,
@@ -39,9 +39,9 @@ pub(super) fn examine(
     }
 }
 
-/// Keeps a kubeconfig that somebody had made: renews what is due in it, and lets it trust whom
-/// the cluster trusts. One that is for somebody else, or whose certificate is not inside, is left alone.
-pub(super) fn keep(
+/// Updates an existing kubeconfig: renews a certificate that is due and replaces the trusted
+/// authorities. A kubeconfig of another user, or without an embedded certificate, stays as it is.
+pub(super) fn update(
     layout: &Layout,
     spec: &LeafSpec,
     authority: &ClusterAuthority,
@@ -50,15 +50,15 @@ pub(super) fn keep(
 ) -> Result<(), Error> {
     let path = layout.of(spec);
     let (condition, Some(present)) = examine(&path, authority, leaf, now) else { return Ok(()) };
-    let over = matches!(
+    let renew = matches!(
         condition,
-        Condition::Due | Condition::Superseded | Condition::Expired | Condition::Foreign
+        Condition::Due | Condition::Superseded | Condition::Expired | Condition::UnknownIssuer
     );
-    if !over && condition != Condition::Serves {
+    if !renew && condition != Condition::Valid {
         return Ok(());
     }
     let roots = authority.roots_pem();
-    let pair = match over && !authority.is_external() {
+    let pair = match renew && !authority.is_external() {
         true => authority.issue(leaf)?,
         false if present.authorities.is_empty() || present.authorities == roots => return Ok(()),
         false => present.pair.clone(),
@@ -67,14 +67,15 @@ pub(super) fn keep(
 }
 
 impl ClusterPki {
-    /// Makes the administrator's kubeconfig at `path` one for `server`. A file that serves is left
-    /// alone; one that is due or for another server or authority is written anew.
+    /// Writes the administrator's kubeconfig for `server` to `path`, unless the present one is valid
+    /// and for the same server and authority.
     pub fn ensure_admin_kubeconfig(&self, path: &Path, server: &str) -> Result<(), Error> {
         let name = &self.settings().cluster_name;
-        self.keep_kubeconfig(LeafSpec::admin(), path, server, name, name)
+        self.write_kubeconfig(LeafSpec::admin(), path, server, name, name)
     }
 
-    /// The same for any kubeconfig of the table, with kubeadm's names of user and context.
+    /// As [`Self::ensure_admin_kubeconfig`] for any kubeconfig of the table, with kubeadm's names of
+    /// user and context.
     pub fn ensure_kubeconfig(
         &self,
         spec: &LeafSpec,
@@ -83,10 +84,10 @@ impl ClusterPki {
     ) -> Result<(), Error> {
         let user = spec.leaf(self.host()).common_name;
         let context = format!("{user}@{}", self.settings().cluster_name);
-        self.keep_kubeconfig(spec, path, server, &user, &context)
+        self.write_kubeconfig(spec, path, server, &user, &context)
     }
 
-    fn keep_kubeconfig(
+    fn write_kubeconfig(
         &self,
         spec: &LeafSpec,
         path: &Path,
@@ -96,7 +97,7 @@ impl ClusterPki {
     ) -> Result<(), Error> {
         let leaf = spec.leaf(self.host());
         let (condition, present) = examine(path, &self.ca, &leaf, OffsetDateTime::now_utc());
-        let present = present.filter(|_| condition == Condition::Serves);
+        let present = present.filter(|_| condition == Condition::Valid);
         if present.as_ref().is_some_and(|present| {
             present.server == server && present.authorities == self.ca.roots_pem()
         }) {
@@ -115,6 +116,11 @@ impl ClusterPki {
             authorities: self.ca.roots_pem(),
             credentials: Credentials::Certificate(&pair),
         };
-        write_private(path, kubeconfig.render().as_bytes())
+        let text = kubeconfig.render();
+        // An expired certificate that only an external authority can renew stays as it is.
+        if read_optional(path).is_ok_and(|present| present.as_ref() == Some(&text)) {
+            return Ok(());
+        }
+        write_private(path, text.as_bytes())
     }
 }

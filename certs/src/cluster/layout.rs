@@ -1,4 +1,4 @@
-//! Where a cluster keeps its certificates: a PKI directory, and kubeconfigs beside it.
+//! Paths of a cluster's certificates: the PKI directory, and the kubeconfigs beside it.
 
 use std::path::{Path, PathBuf};
 
@@ -12,12 +12,12 @@ use crate::files::{Pair, write_pair, write_private};
 /// The administrator's kubeconfig in a data directory; kubeadm's is `admin.conf`.
 const ADMIN: &str = "admin.kubeconfig";
 
-/// The file of the kubeconfig that the table calls `name`, beside the PKI in `directory`.
+/// Path of the kubeconfig `name` of the leaf table, beside the PKI in `directory`.
 pub fn kubeconfig_path(directory: &Path, name: &str) -> PathBuf {
     Layout::beside(directory).kubeconfig(name)
 }
 
-/// Where a cluster keeps its certificates.
+/// Directories of a cluster's certificates and kubeconfigs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layout {
     pub pki: PathBuf,
@@ -25,7 +25,7 @@ pub struct Layout {
 }
 
 impl Layout {
-    /// kubeconfigs lie beside the PKI directory: in the data directory, or in `/etc/kubernetes`.
+    /// Kubeconfigs beside the PKI directory: in the data directory, or in `/etc/kubernetes`.
     pub fn beside(pki: &Path) -> Self {
         let kubeconfigs = match pki.parent() {
             Some(parent) if parent.as_os_str().is_empty() => Path::new(".").to_owned(),
@@ -35,14 +35,14 @@ impl Layout {
         Self { pki: pki.to_owned(), kubeconfigs }
     }
 
-    /// The administrator's is `admin.kubeconfig`, unless only kubeadm's `admin.conf` is there.
+    /// The administrator's is `admin.kubeconfig`, unless only kubeadm's `admin.conf` exists.
     pub fn kubeconfig(&self, name: &str) -> PathBuf {
         let (path, ours) = (self.kubeconfigs.join(name), self.kubeconfigs.join(ADMIN));
         let is_admin = name == LeafSpec::admin().name;
         if is_admin && (ours.exists() || !path.exists()) { ours } else { path }
     }
 
-    /// The certificate of a leaf, or the kubeconfig around it.
+    /// Path of a leaf's certificate, or of the kubeconfig that contains it.
     pub fn of(&self, spec: &LeafSpec) -> PathBuf {
         match spec.place {
             Place::Pair(path) => self.pki.join(format!("{path}.crt")),
@@ -50,7 +50,7 @@ impl Layout {
         }
     }
 
-    /// Leaf and key of `spec` as they are found.
+    /// Reads the certificate and key of `spec`.
     pub(super) fn find(&self, spec: &LeafSpec) -> Result<Found, Error> {
         match spec.place {
             Place::Pair(path) => Found::read(&self.pki, path),
@@ -63,7 +63,7 @@ impl Layout {
         }
     }
 
-    /// Puts a pair in the place of what is there. A kubeconfig must be there: the rest of it stays.
+    /// Replaces the pair of `spec`. A kubeconfig must exist; the rest of its contents stays.
     pub(super) fn put(
         &self,
         spec: &LeafSpec,

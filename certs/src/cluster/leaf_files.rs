@@ -1,5 +1,4 @@
-//! One leaf of the table on disk, be it a pair of files or inside a kubeconfig: what is the matter
-//! with it, and a new one in its place.
+//! Checking and replacing one leaf of the table on disk, as a pair of files or inside a kubeconfig.
 
 use std::path::Path;
 
@@ -15,8 +14,7 @@ use crate::error::Error;
 use crate::files::Pair;
 use crate::leaf::Leaf;
 
-/// What is the matter with the leaf of `spec`, and its pair where it is whole. `directory` is that
-/// of the PKI.
+/// Checks the leaf of `spec` in the PKI `directory`; returns its pair if both parts exist.
 pub fn examine(
     directory: &Path,
     spec: &LeafSpec,
@@ -34,9 +32,9 @@ pub fn examine(
     }
 }
 
-/// Issues the leaf of `spec` with a new key and puts it in the place of what is there. A reader
-/// finds the old files or the new, and at no time a certificate without its key for longer than
-/// between two renames. A kubeconfig must be there.
+/// Issues the leaf of `spec` with a new key and replaces the present one. Each file is replaced
+/// atomically; between the two renames a reader can see the new key with the old certificate. A
+/// kubeconfig must exist.
 pub fn issue(
     directory: &Path,
     spec: &LeafSpec,

@@ -1,5 +1,5 @@
-//! The table of leaf certificates: every one that a control plane has, with kubeadm's names,
-//! subjects and usages. Nothing else in this crate knows a leaf by name.
+//! Table of all leaf certificates of a control plane, with kubeadm's names, subjects and usages. No
+//! other module of this crate refers to a leaf by name.
 
 use super::authorities::AuthorityKind;
 use super::host::HostNames;
@@ -8,9 +8,9 @@ use crate::leaf::{Leaf, Usage};
 /// One leaf of the PKI.
 #[derive(Debug, PartialEq, Eq)]
 pub struct LeafSpec {
-    /// As kubeadm's `check-expiration` and `renew` call it.
+    /// Its name in kubeadm's `check-expiration` and `renew`.
     pub name: &'static str,
-    /// For whom, in words.
+    /// Its purpose, for people.
     pub description: &'static str,
     pub place: Place,
     pub authority: AuthorityKind,
@@ -20,40 +20,39 @@ pub struct LeafSpec {
     pub names: Names,
 }
 
-/// Where a leaf is kept.
+/// Storage of a leaf.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// `.crt` and `.key` under the PKI directory. These are what `coracle up` runs on.
+    /// `.crt` and `.key` under the PKI directory. `coracle up` uses these.
     Pair(&'static str),
     /// Inside the kubeconfig of this name, beside the PKI directory. Only the administrator's is
-    /// written unasked: the components of one process need none.
+    /// always written: components in one process need none.
     Kubeconfig(&'static str),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommonName {
     Fixed(&'static str),
-    /// The name of the node, as etcd's members have it.
+    /// The name of the node, as for etcd members.
     NodeName,
     /// `system:node:` and the name of the node.
     Node,
 }
 
-/// Which names and addresses a leaf is for.
+/// Alternative names of a leaf.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Names {
-    /// A client's, that nobody dials.
+    /// None: a client certificate.
     None,
-    /// This host's.
+    /// Names and addresses of this host.
     Host,
-    /// This host's, and those under which pods find the API.
+    /// Those of this host, and those at which pods reach the API.
     Apiserver,
 }
 
-/// The group that may do everything, whatever the authorizer says. Only the administrator's
-/// kubeconfigs have it.
+/// The group that bypasses authorization. Only the administrator's kubeconfigs have it.
 pub const MASTERS: &str = "system:masters";
-/// The group of kubeadm that RBAC makes administrators.
+/// kubeadm's group that RBAC binds to `cluster-admin`.
 pub const CLUSTER_ADMINS: &str = "kubeadm:cluster-admins";
 pub const NODES: &str = "system:nodes";
 
@@ -222,7 +221,7 @@ const SERVICE_NAMES: [&str; 4] = [
 ];
 
 impl LeafSpec {
-    /// The leaf called `name`, as kubeadm calls it.
+    /// The leaf with this kubeadm name.
     pub fn named(name: &str) -> Option<&'static Self> {
         LEAVES.iter().find(|spec| spec.name == name)
     }
@@ -231,7 +230,7 @@ impl LeafSpec {
         &LEAVES[0]
     }
 
-    /// Whether a control plane can be without it: what only another layout of the cluster has.
+    /// True if a control plane works without it.
     pub fn is_optional(&self) -> bool {
         match self.place {
             Place::Pair(path) => path == "kubelet-server",
@@ -239,12 +238,12 @@ impl LeafSpec {
         }
     }
 
-    /// Whether the kubelet itself renews it.
+    /// True if the kubelet itself renews it.
     pub fn is_kubelets_own(&self) -> bool {
         self.place == Place::Kubeconfig("kubelet.conf")
     }
 
-    /// What a certificate of this kind says on `host`.
+    /// Contents of this leaf for `host`.
     pub fn leaf(&self, host: &HostNames) -> Leaf {
         let (dns_names, ip_addresses) = match self.names {
             Names::None => (Vec::new(), Vec::new()),
@@ -261,7 +260,7 @@ impl LeafSpec {
                 CommonName::NodeName => host.node_name.clone(),
                 CommonName::Node => format!("system:node:{}", host.node_name),
             },
-            // No kind has more than one.
+            // No leaf of the table has more than one.
             organization: self.organizations.first().map(|name| (*name).to_owned()),
             usage: self.usage,
             dns_names,

@@ -1,4 +1,4 @@
-//! The table against what kubeadm 1.35 makes.
+//! Comparison of the table of leaves with kubeadm 1.35.
 
 use super::leaves::{LEAVES, LeafSpec, Place};
 use super::{AuthorityKind, HostNames};
@@ -45,7 +45,7 @@ fn subjects_and_usages_are_kubeadm_s() {
 }
 
 #[test]
-fn only_the_administrator_s_kubeconfigs_are_of_the_masters() {
+fn only_admin_kubeconfigs_are_in_system_masters() {
     let masters = |spec: &&LeafSpec| spec.organizations.contains(&super::leaves::MASTERS);
     let names: Vec<&str> = LEAVES.iter().filter(masters).map(|spec| spec.name).collect();
     assert_eq!(names, ["admin.conf", "super-admin.conf"]);

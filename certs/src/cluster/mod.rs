@@ -1,10 +1,9 @@
-//! The PKI of one control plane, laid out as kubeadm does: a table of what there is
-//! ([`leaves`]), what is wrong with what is on disk ([`Condition`]), and [`ClusterPki::ensure`],
-//! which makes the directory whole.
+//! PKI of one control plane in kubeadm's layout: the table of certificates ([`leaves`]), the check of
+//! those on disk ([`Condition`]), and [`ClusterPki::ensure`], which completes the directory.
 //!
-//! An authority's file may be a [`Bundle`]: an intermediate with what stands above it, or two
-//! authorities while one takes the other's place. An authority without its key is managed
-//! elsewhere: then leaves are used as they are, and what is missing is asked for by requests.
+//! An authority's file may be a [`Bundle`]: an intermediate with its issuers, or two authorities
+//! during a rollover. An authority without its key is externally managed: its leaves are used as they
+//! are, and certificate requests are written for missing ones.
 
 mod authorities;
 mod authority;
@@ -35,11 +34,11 @@ mod renew_test;
 mod request;
 mod requests;
 mod settings;
-mod template;
+pub(crate) mod template;
 
 pub use authorities::AuthorityKind;
 pub use authority::ClusterAuthority;
-pub(crate) use authority::found;
+pub(crate) use authority::new_authority;
 pub use bundle::Bundle;
 pub use certificate_key::certificate_key;
 pub use condition::{Condition, validity_of_pem};

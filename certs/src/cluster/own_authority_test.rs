@@ -1,5 +1,5 @@
-//! Authorities of the user's own: a root, an intermediate, one whose key is elsewhere, and a
-//! directory of the shape that kubeadm leaves. All of them are made and judged by openssl.
+//! User-provided authorities: a root, an intermediate, one without its key, and a directory as
+//! kubeadm makes it. All are generated and verified by openssl.
 
 use std::fs;
 use std::path::Path;
@@ -21,16 +21,15 @@ fn host() -> HostNames {
     }
 }
 
-/// openssl in a directory of its own. Only a developer's machine may be without it.
+/// openssl in a directory of its own.
 struct Openssl {
     directory: tempfile::TempDir,
 }
 
 impl Openssl {
     fn new() -> Option<Self> {
-        let there = Command::new("openssl").arg("version").output().is_ok();
-        assert!(there || std::env::var_os("CI").is_none(), "openssl is missing: run .ci/tools");
-        there.then(|| Self { directory: tempfile::tempdir().expect("temporary directory") })
+        ::tests::find_tool(&["openssl"])?;
+        Some(Self { directory: tempfile::tempdir().expect("temporary directory") })
     }
 
     fn path(&self, name: &str) -> std::path::PathBuf {
@@ -177,7 +176,7 @@ fn an_intermediate_signs_and_leaves_carry_the_chain() {
     let root = Certificate::from_pem(&root).expect("a certificate");
     assert_eq!(pki.ca.roots_pem(), root.to_pem());
     let trusted = Certificate::all_from_pem(pki.ca.certificate_pem()).expect("certificates");
-    // Whoever else the corporate root certifies is nobody here.
+    // Other certificates of the corporate root are not accepted here.
     assert_eq!(trusted.len(), 1);
     assert_eq!(trusted[0].subject().common_name(), Some("cluster"));
     assert_eq!(pki.apiserver.certificate.matches("BEGIN CERTIFICATE").count(), 2);
@@ -188,7 +187,7 @@ fn an_intermediate_signs_and_leaves_carry_the_chain() {
 }
 
 #[test]
-fn without_keys_of_authorities_requests_are_written_and_then_the_start_goes_on() {
+fn without_authority_keys_requests_are_written_and_signed_ones_are_used() {
     let Some(openssl) = Openssl::new() else { return };
     openssl.root("corporate", "rsa:2048");
     openssl.intermediate("cluster", "corporate");
@@ -351,7 +350,7 @@ fn requests_for_all_are_verified_by_openssl_and_overwrite_nothing() {
 }
 
 #[test]
-fn an_authority_that_is_over_is_named() {
+fn an_expired_authority_is_named() {
     let Some(openssl) = Openssl::new() else { return };
     let validity = super::Validity {
         not_before: time::OffsetDateTime::now_utc() - time::Duration::days(2),
@@ -373,7 +372,7 @@ fn an_authority_that_is_over_is_named() {
 }
 
 #[test]
-fn what_is_no_authority_is_named() {
+fn a_certificate_without_ca_constraint_is_named() {
     let Some(openssl) = Openssl::new() else { return };
     for (extensions, reason) in [
         ("basicConstraints=critical,CA:FALSE", "CA:TRUE is missing"),

@@ -1,23 +1,23 @@
-//! What a start does about one leaf. Decided from its condition and from where the key of its
-//! authority is.
+//! Choice of action for one leaf: use, issue or request it. Depends on its condition and on whether
+//! the authority's key is here.
 
 use super::condition::Condition;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
     Use,
-    /// It goes on, but whoever has the authority's key should know.
-    UseAndAsk,
+    /// Usable, but a renewal is requested from the external authority.
+    UseAndRequest,
     Issue,
-    /// Nothing to go on with until it is signed elsewhere.
-    Ask,
+    /// Unusable until the external authority signs a new one.
+    Request,
 }
 
 pub(super) fn action(condition: &Condition, external: bool) -> Action {
     match condition {
-        Condition::Serves => Action::Use,
-        Condition::Due | Condition::Superseded if external => Action::UseAndAsk,
-        _ if external => Action::Ask,
+        Condition::Valid => Action::Use,
+        Condition::Due | Condition::Superseded if external => Action::UseAndRequest,
+        _ if external => Action::Request,
         _ => Action::Issue,
     }
 }
@@ -27,16 +27,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_serves_no_more_stops_a_start_without_the_authority_key() {
+    fn only_unusable_leaves_stop_a_start_without_the_authority_key() {
         let lacks = Condition::Lacks("a name".to_owned());
         for (condition, here, elsewhere) in [
-            (Condition::Serves, Action::Use, Action::Use),
-            (Condition::Due, Action::Issue, Action::UseAndAsk),
-            (Condition::Superseded, Action::Issue, Action::UseAndAsk),
-            (Condition::Missing, Action::Issue, Action::Ask),
-            (Condition::Expired, Action::Issue, Action::Ask),
-            (Condition::Foreign, Action::Issue, Action::Ask),
-            (lacks, Action::Issue, Action::Ask),
+            (Condition::Valid, Action::Use, Action::Use),
+            (Condition::Due, Action::Issue, Action::UseAndRequest),
+            (Condition::Superseded, Action::Issue, Action::UseAndRequest),
+            (Condition::Missing, Action::Issue, Action::Request),
+            (Condition::Expired, Action::Issue, Action::Request),
+            (Condition::UnknownIssuer, Action::Issue, Action::Request),
+            (lacks, Action::Issue, Action::Request),
         ] {
             assert_eq!(action(&condition, false), here, "{condition}");
             assert_eq!(action(&condition, true), elsewhere, "{condition}");

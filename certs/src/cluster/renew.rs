@@ -1,4 +1,4 @@
-//! A new certificate and key for a leaf that exists, saying what the old one says.
+//! Renewal of an existing leaf: a new certificate with the same contents and a new key.
 
 use std::path::{Path, PathBuf};
 
@@ -16,32 +16,32 @@ use crate::files::{pair_paths, write_private, write_public};
 use crate::rotation::Lock;
 use crate::x509::{KeyAlgorithm, PrivateKey};
 
-/// What became of a renewal.
+/// Outcome of a renewal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Renewal {
     Renewed(Validity),
-    /// There is nothing to renew.
+    /// There is no certificate to renew.
     Missing,
-    /// Whoever has the authority's key has to.
+    /// The authority is externally managed: it has to be signed there.
     External,
 }
 
-/// What a renewal is asked to be.
+/// Options of a renewal.
 #[derive(Clone, Debug, Default)]
 pub struct RenewalOptions {
-    /// None keeps the kind of the present key.
+    /// None keeps the algorithm of the present key.
     pub key_algorithm: Option<KeyAlgorithm>,
-    /// None is the cluster's.
+    /// None uses the cluster's lifetime.
     pub lifetime: Option<time::Duration>,
 }
 
-/// Renews the leaf of `spec`: the same subject, names and usages, another key. Processes that
-/// follow the files take it up; the old certificate stays valid to its end.
+/// Renews the leaf of `spec` with the same subject, names and usages and a new key. Processes that
+/// follow the files use it from then on; the old certificate stays valid until it expires.
 pub fn renew(layout: &Layout, spec: &LeafSpec, options: &RenewalOptions) -> Result<Renewal, Error> {
     let defaults = Settings::default();
     let settings =
         Settings { leaf_lifetime: options.lifetime.unwrap_or(defaults.leaf_lifetime), ..defaults };
-    // A running cluster keeps the same files.
+    // A running cluster maintains the same files.
     let _lock = Lock::take(&layout.pki)?;
     let Some(present) = Present::read(layout, spec)? else { return Ok(Renewal::Missing) };
     let authority = ClusterAuthority::read(&layout.pki, spec.authority, &settings)?;
@@ -62,8 +62,8 @@ pub fn renew(layout: &Layout, spec: &LeafSpec, options: &RenewalOptions) -> Resu
     Ok(Renewal::Renewed(Validity::of(anew.first())))
 }
 
-/// Writes a new key and a request for what `spec` says today into `directory`, as `NAME.key` and
-/// `NAME.csr`, to be signed elsewhere. `None` when there is nothing to renew.
+/// Writes a new key and a request with the contents of the present certificate of `spec` into
+/// `directory`, as `NAME.key` and `NAME.csr`, to be signed elsewhere. `None` if there is no certificate.
 pub fn write_renewal_request(
     layout: &Layout,
     spec: &LeafSpec,

@@ -1,4 +1,4 @@
-//! Renewals and expirations of a PKI that was made here.
+//! Renewal and expiration of a generated PKI.
 
 use std::fs;
 use std::path::Path;
@@ -12,12 +12,12 @@ use super::{
 use crate::kubeconfig::Embedded;
 use crate::x509::Certificate;
 
-struct World {
+struct TestPki {
     directory: tempfile::TempDir,
     layout: Layout,
 }
 
-impl World {
+impl TestPki {
     fn new(settings: &Settings) -> Self {
         let directory = tempfile::tempdir().expect("temporary directory");
         let layout = Layout::beside(&directory.path().join("pki"));
@@ -38,7 +38,7 @@ impl World {
     }
 }
 
-fn says(certificate: &Certificate) -> impl PartialEq + std::fmt::Debug {
+fn content_of(certificate: &Certificate) -> impl PartialEq + std::fmt::Debug {
     (
         certificate.subject().clone(),
         certificate.alternative_names().clone(),
@@ -48,15 +48,15 @@ fn says(certificate: &Certificate) -> impl PartialEq + std::fmt::Debug {
 }
 
 #[test]
-fn a_renewed_leaf_says_the_same_with_another_key() {
-    let world = World::new(&Settings::default());
+fn a_renewed_leaf_has_the_same_contents_and_a_new_key() {
+    let world = TestPki::new(&Settings::default());
     let options = RenewalOptions { lifetime: Some(Duration::days(30)), ..Default::default() };
     for spec in LEAVES.iter().filter(|spec| world.layout.of(spec).exists()) {
         let before = world.read(spec);
         let renewal = renew(&world.layout, spec, &options).expect(spec.name);
         let after = world.read(spec);
         assert!(matches!(renewal, Renewal::Renewed(_)), "{}", spec.name);
-        assert_eq!(says(&before), says(&after), "{}", spec.name);
+        assert_eq!(content_of(&before), content_of(&after), "{}", spec.name);
         assert_ne!(before.public_key_der(), after.public_key_der(), "{}", spec.name);
         let left = after.not_after() - OffsetDateTime::now_utc();
         assert!(left > Duration::days(29) && left <= Duration::days(30), "{}", spec.name);
@@ -68,16 +68,16 @@ fn a_renewed_leaf_says_the_same_with_another_key() {
 }
 
 #[test]
-fn expirations_tell_what_time_brings() {
-    let world = World::new(&Settings::default());
+fn expirations_follow_the_clock() {
+    let world = TestPki::new(&Settings::default());
     let now = OffsetDateTime::now_utc();
     let condition = |at, name: &str| {
         let all = expirations(&world.layout, at);
         let found = all.leaves.iter().chain(&all.authorities).find(|one| one.name == name);
         found.map(|one| one.condition.clone())
     };
-    assert_eq!(condition(now, "apiserver"), Some(Condition::Serves));
-    assert_eq!(condition(now, "admin.conf"), Some(Condition::Serves));
+    assert_eq!(condition(now, "apiserver"), Some(Condition::Valid));
+    assert_eq!(condition(now, "admin.conf"), Some(Condition::Valid));
     assert_eq!(condition(now, "scheduler.conf"), None);
     assert_eq!(condition(now + Duration::days(300), "apiserver"), Some(Condition::Due));
     assert_eq!(condition(now + Duration::days(366), "admin.conf"), Some(Condition::Expired));
@@ -94,10 +94,10 @@ fn expirations_tell_what_time_brings() {
 }
 
 #[test]
-fn at_two_thirds_of_its_life_a_leaf_is_issued_anew_at_start() {
+fn a_start_reissues_leaves_after_two_thirds_of_their_lifetime() {
     let lifetime = Duration::hours(3);
     let settings = Settings { leaf_lifetime: lifetime, ..Settings::default() };
-    let world = World::new(&settings);
+    let world = TestPki::new(&settings);
     let spec = LeafSpec::named("etcd-peer").expect("in the table");
     let host = HostNames { node_name: "n1".to_owned(), ..HostNames::default() };
     let pki = ClusterPki::ensure_with(&world.layout.pki, &host, &settings).expect("read");
@@ -107,18 +107,19 @@ fn at_two_thirds_of_its_life_a_leaf_is_issued_anew_at_start() {
             .expect("examined")
             .0
     };
-    assert_eq!(condition(Duration::ZERO), Condition::Serves);
-    assert_eq!(condition(lifetime / 2), Condition::Serves);
+    assert_eq!(condition(Duration::ZERO), Condition::Valid);
+    assert_eq!(condition(lifetime / 2), Condition::Valid);
     assert_eq!(condition(lifetime * 2 / 3), Condition::Due);
     assert_eq!(condition(lifetime), Condition::Expired);
 }
 
 #[test]
-fn kubeconfigs_that_were_asked_for_are_kept() {
-    let world = World::new(&Settings::default());
+fn existing_kubeconfigs_are_kept() {
+    let world = TestPki::new(&Settings::default());
     let host = HostNames { node_name: "n1".to_owned(), ..HostNames::default() };
     let ensure = |now| {
-        ClusterPki::ensure_at(&world.layout.pki, &host, &Settings::default(), now).expect("made")
+        ClusterPki::ensure_at(&world.layout.pki, &host, &Settings::default(), None, now)
+            .expect("made")
     };
     let (now, spec) = (OffsetDateTime::now_utc(), LeafSpec::named("scheduler.conf"));
     let spec = spec.expect("in the table");
@@ -141,7 +142,7 @@ fn kubeconfigs_that_were_asked_for_are_kept() {
     let (before, after) = (embedded(&renewed), embedded(&read()));
     assert_eq!(before.pair.certificate, after.pair.certificate);
     assert_eq!(after.authorities.matches("BEGIN CERTIFICATE").count(), 2);
-    // One that somebody made for another purpose stays as it is.
+    // An unrelated kubeconfig is not changed.
     let spec = LeafSpec::named("controller-manager.conf").expect("in the table");
     let theirs = renewed.replace("coracle", "theirs");
     fs::write(world.layout.of(spec), &theirs).expect("written");
@@ -149,10 +150,10 @@ fn kubeconfigs_that_were_asked_for_are_kept() {
     assert_eq!(fs::read_to_string(world.layout.of(spec)).expect("read"), theirs);
 }
 
-/// Where a crash can leave a pair: a temporary file, a new key beside the old certificate.
+/// Leftovers of a crash: a temporary file, a new key beside the old certificate.
 #[test]
-fn what_a_crash_leaves_is_mended_and_files_are_whole_all_the_while() {
-    let world = World::new(&Settings::default());
+fn a_crash_leaves_whole_files_and_is_repaired() {
+    let world = TestPki::new(&Settings::default());
     let host = HostNames { node_name: "n1".to_owned(), ..HostNames::default() };
     let at = |name: &str| world.layout.pki.join(name);
     fs::write(at(".apiserver.crt.1"), "-----BEGIN CERT").expect("written");
@@ -164,8 +165,8 @@ fn what_a_crash_leaves_is_mended_and_files_are_whole_all_the_while() {
 }
 
 #[test]
-fn what_cannot_be_written_leaves_the_old_files() {
-    let world = World::new(&Settings::default());
+fn a_failed_write_leaves_the_old_files() {
+    let world = TestPki::new(&Settings::default());
     let spec = LeafSpec::named("etcd-server").expect("in the table");
     let directory = world.layout.pki.join("etcd");
     let files = || ["server.crt", "server.key"].map(|name| fs::read(directory.join(name)).ok());

@@ -1,7 +1,7 @@
-//! Requests for what an authority elsewhere has to sign.
+//! Certificate requests to an externally managed authority.
 //!
-//! A request is always for the key that lies where the certificate will lie: it may be written
-//! again at each start, and a certificate that was signed for an earlier one still fits.
+//! A request always uses the key beside the certificate's path. So it can be written again at each
+//! start, and a certificate that was signed for an earlier request still matches the key.
 
 use std::path::{Path, PathBuf};
 
@@ -19,17 +19,17 @@ use crate::x509::{
 /// One certificate that has to be signed elsewhere.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unsigned {
-    /// As in the table of leaves.
+    /// Its name in the table of leaves.
     pub name: &'static str,
     pub condition: Condition,
     pub request: PathBuf,
-    /// Where the signed certificate goes.
+    /// Path for the signed certificate.
     pub certificate: PathBuf,
-    /// Of the authority that has to sign.
+    /// Certificate of the authority that has to sign.
     pub authority: PathBuf,
 }
 
-/// All of a start, told as one message.
+/// All certificates that have to be signed elsewhere, formatted as one message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnsignedList(pub Vec<Unsigned>);
 
@@ -58,8 +58,8 @@ impl std::fmt::Display for UnsignedList {
     }
 }
 
-/// Writes the request for `leaf` at `path` under `directory`, and a key where there is none.
-/// Returns the paths of the request and of the certificate to come.
+/// Writes the request for `leaf` at `path` under `directory`, and a key if there is none. Returns the
+/// paths of the request and of the future certificate.
 pub(super) fn write_request(
     directory: &Path,
     path: &str,
@@ -86,7 +86,7 @@ pub(super) fn request(leaf: &Leaf, key: &PrivateKey) -> Result<String, Error> {
     request_for(&template::subject(leaf), &template::alternative_names(leaf), &usages, key)
 }
 
-/// PEM of a request for what `certificate` says.
+/// PEM of a request with the contents of `certificate`.
 pub(super) fn request_again(certificate: &Certificate, key: &PrivateKey) -> Result<String, Error> {
     let usages = certificate.extended_key_usages();
     request_for(certificate.subject(), certificate.alternative_names(), usages, key)

@@ -1,5 +1,5 @@
-//! Keys and requests for all that a cluster needs, for an authority elsewhere: kubeadm's
-//! `generate-csr`.
+//! Keys and requests for all certificates of a cluster, to be signed by an external authority:
+//! kubeadm's `generate-csr`.
 
 use std::path::PathBuf;
 
@@ -13,10 +13,9 @@ use crate::error::Error;
 use crate::files::{pair_paths, write_private, write_public};
 use crate::kubeconfig::{Credentials, Kubeconfig};
 
-/// Writes a key and a request for each leaf: `NAME.key` and `NAME.csr` in the PKI directory, and
-/// for each kubeconfig one with the key inside and, beside it, `NAME.conf.csr`. What is there
-/// already is not touched without `force`: one such file and nothing is written. Returns the
-/// requests.
+/// Writes a key and a request for each leaf: `NAME.key` and `NAME.csr` in the PKI directory, and for
+/// each kubeconfig one that contains the key, with `NAME.conf.csr` beside it. Without `force` nothing
+/// is written if any of the files exists. Returns the paths of the requests.
 pub fn write_all_requests(
     layout: &Layout,
     host: &HostNames,
@@ -31,7 +30,7 @@ pub fn write_all_requests(
     LEAVES.iter().map(|spec| write(layout, spec, host, server, settings)).collect()
 }
 
-/// The key's file, then the request's.
+/// Paths of the key and of the request.
 fn paths(layout: &Layout, spec: &LeafSpec) -> [PathBuf; 2] {
     match spec.place {
         Place::Pair(path) => {

@@ -1,18 +1,18 @@
-//! How a PKI is made: keys and lifetimes. kubeadm's defaults.
+//! Key algorithm and lifetimes of a PKI, with kubeadm's defaults.
 
 use time::{Duration, OffsetDateTime};
 
 use crate::leaf::BACKDATE;
 use crate::x509::{Certificate, KeyAlgorithm};
 
-/// The choices of whoever founds a cluster.
+/// Settings for new certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Of every new key. What exists keeps its key until it is renewed.
+    /// Algorithm of new keys. Existing certificates keep their key until they are renewed.
     pub key_algorithm: KeyAlgorithm,
     pub leaf_lifetime: Duration,
     pub authority_lifetime: Duration,
-    /// Cluster, user and context of kubeconfigs.
+    /// Name of the cluster in kubeconfigs; in the administrator's also of user and context.
     pub cluster_name: String,
 }
 
@@ -27,7 +27,7 @@ impl Default for Settings {
     }
 }
 
-/// When something is valid.
+/// Validity period of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Validity {
     pub not_before: OffsetDateTime,
@@ -39,13 +39,13 @@ impl Validity {
         Self { not_before: certificate.not_before(), not_after: certificate.not_after() }
     }
 
-    /// From `now` for `lifetime`, begun a little in the past for clocks that disagree: by a tenth
-    /// of a short life, so that two thirds of it remain a time to come.
+    /// From `now` for `lifetime`. It starts slightly in the past to allow for clock skew: by at most a
+    /// tenth of a short lifetime, so that the renewal time stays in the future.
     pub fn starting(now: OffsetDateTime, lifetime: Duration) -> Self {
         Self { not_before: now - BACKDATE.min(lifetime / 10), not_after: now + lifetime }
     }
 
-    /// At two thirds of the life: from then on it is renewed.
+    /// Renewal time: two thirds of the lifetime.
     pub fn renewal(&self) -> OffsetDateTime {
         self.not_before + (self.not_after - self.not_before) * 2 / 3
     }
@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn renewal_is_at_two_thirds_of_the_life() {
+    fn renewal_is_due_after_two_thirds_of_the_lifetime() {
         let now = OffsetDateTime::UNIX_EPOCH + Duration::days(20_000);
         for seconds in [3, 10, 60, 3600, 86_400, 365 * 86_400] {
             let lifetime = Duration::seconds(seconds);

@@ -1,4 +1,4 @@
-//! From a leaf, in the cluster's few words, to what X.509 says.
+//! X.509 templates of the cluster's leaves and authorities.
 
 use super::settings::Validity;
 use crate::leaf::{Leaf, Usage};
@@ -15,7 +15,7 @@ pub(super) fn extended_key_usages(usage: Usage) -> Vec<ExtendedKeyUsage> {
     }
 }
 
-/// kubeadm says "key encipherment" of every key. It has a meaning for RSA alone.
+/// "Key encipherment" only for RSA: it has no meaning for other keys, though kubeadm always sets it.
 pub(super) fn key_usages(algorithm: KeyAlgorithm) -> KeyUsages {
     let encipherment =
         matches!(algorithm, KeyAlgorithm::Rsa(_)).then_some(KeyUsage::KeyEncipherment);
@@ -35,7 +35,7 @@ pub(super) fn alternative_names(leaf: &Leaf) -> AlternativeNames {
     }
 }
 
-pub(super) fn of_leaf(leaf: &Leaf, algorithm: KeyAlgorithm, validity: Validity) -> Template {
+pub(crate) fn of_leaf(leaf: &Leaf, algorithm: KeyAlgorithm, validity: Validity) -> Template {
     Template {
         alternative_names: alternative_names(leaf),
         key_usages: key_usages(algorithm),
@@ -44,7 +44,7 @@ pub(super) fn of_leaf(leaf: &Leaf, algorithm: KeyAlgorithm, validity: Validity) 
     }
 }
 
-/// Once more what `certificate` says, for another key and time.
+/// The contents of `certificate` with another key algorithm and validity.
 pub(super) fn of_certificate(
     certificate: &Certificate,
     algorithm: KeyAlgorithm,
@@ -58,7 +58,7 @@ pub(super) fn of_certificate(
     }
 }
 
-pub(super) fn of_authority(common_name: &str, validity: Validity) -> Template {
+pub(crate) fn of_authority(common_name: &str, validity: Validity) -> Template {
     let usages = [KeyUsage::DigitalSignature, KeyUsage::CertSign, KeyUsage::CrlSign];
     Template {
         key_usages: usages.into_iter().collect(),

@@ -1,4 +1,4 @@
-//! What a client presents and trusts.
+//! Client configuration that is looked up for each connection.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ impl From<Arc<ClientConfigFiles>> for LiveClient {
 }
 
 impl From<Arc<ClientConfig>> for LiveClient {
-    /// What never changes.
+    /// A configuration that never changes.
     fn from(config: Arc<ClientConfig>) -> Self {
         Self(Arc::new(move || Arc::clone(&config)))
     }

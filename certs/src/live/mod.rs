@@ -1,13 +1,13 @@
-//! TLS that changes under a running process: listeners and clients take what they present and
-//! demand anew for each connection.
+//! TLS configurations that can change while a process runs: listeners and clients look up the current
+//! one for each connection.
 //!
-//! The files are the truth: whoever rotates writes files, and never speaks to a listener. What is
-//! under way stays: a connection keeps what it was made with, except that one whose client was
-//! revoked is ended. Sessions are not resumed where clients show certificates, for a resumed one is
-//! not verified anew.
+//! Files are the only source: certificate rotation writes files and does not call listeners. Open
+//! connections keep the configuration they were made with, but are closed when the client's
+//! certificate is revoked. Where client certificates are used sessions are not resumed, because a
+//! resumed session is not verified again.
 //!
-//! Rejected: configurations that the rotation swaps in memory. Two ways in, files and memory, would
-//! have to agree after a crash.
+//! Rejected: rotation that swaps configurations in memory. Files and memory would have to agree after
+//! a crash.
 
 mod client;
 mod revocations;

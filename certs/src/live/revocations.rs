@@ -1,4 +1,4 @@
-//! Who is revoked as of now, for connections that exist.
+//! Current revocation lists, for closing open connections.
 
 use std::sync::Arc;
 
@@ -7,28 +7,28 @@ use tokio::sync::watch;
 
 use super::{RevocationFile, Revoked};
 use crate::error::Error;
-use crate::watched::{LOOK_INTERVAL, Watched};
+use crate::watched::{CHECK_INTERVAL, Watched};
 
-/// The revocation lists of a file, followed. Whoever opens it runs [`Revocations::follow`].
+/// Revocation lists that follow their file while [`Revocations::follow`] runs.
 pub struct Revocations {
     lists: Watched<Revoked>,
-    told: watch::Sender<Arc<Revoked>>,
+    current: watch::Sender<Arc<Revoked>>,
 }
 
 impl Revocations {
     pub fn open(file: RevocationFile) -> Result<Arc<Self>, Error> {
         let paths = vec![file.path().to_owned()];
         let lists = Watched::new("revocation lists", paths, move || file.read().map(Arc::new))?;
-        let told = watch::Sender::new(lists.current());
-        Ok(Arc::new(Self { lists, told }))
+        let current = watch::Sender::new(lists.current());
+        Ok(Arc::new(Self { lists, current }))
     }
 
-    /// Looks at the file every second, for as long as it is polled.
+    /// Checks the file every second; never returns.
     pub async fn follow(&self) {
         loop {
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
             let current = self.lists.current();
-            self.told.send_if_modified(|known| {
+            self.current.send_if_modified(|known| {
                 let changed = !Arc::ptr_eq(known, &current);
                 *known = current;
                 changed
@@ -36,10 +36,10 @@ impl Revocations {
         }
     }
 
-    /// Returns once one of `chain` is revoked, which may be now.
+    /// Waits until a certificate of `chain` is revoked.
     pub async fn revoked(&self, chain: &[CertificateDer<'_>]) {
-        let mut told = self.told.subscribe();
+        let mut current = self.current.subscribe();
         // The sender lives as long as `self`.
-        let _ = told.wait_for(|revoked| revoked.names_any_of(chain)).await;
+        let _ = current.wait_for(|revoked| revoked.names_any_of(chain)).await;
     }
 }

@@ -1,4 +1,4 @@
-//! What revocation lists name.
+//! Serial numbers in certificate revocation lists.
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -11,8 +11,9 @@ use x509_parser::revocation_list::CertificateRevocationList;
 
 use crate::error::Error;
 use crate::files::read_optional_bytes;
+use crate::x509::normalized_pem;
 
-/// A file of revocation lists, and how it is read.
+/// A file of revocation lists and its format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RevocationFile {
     path: PathBuf,
@@ -21,20 +22,20 @@ pub struct RevocationFile {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
-    /// One list, that must be there. Its issuer is not looked at: who can write the file decides.
+    /// One list; the file must exist. It applies to certificates of any issuer.
     Etcd,
-    /// Any number of lists, each for what its issuer has signed. Nothing is revoked without the
-    /// file.
+    /// Any number of lists, each for the certificates of its issuer. Without the file nothing is
+    /// revoked.
     Cluster,
 }
 
 impl RevocationFile {
-    /// As etcd's `--client-crl-file`: DER or PEM.
+    /// The format of etcd's `--client-crl-file`: DER or PEM.
     pub fn of_etcd(path: PathBuf) -> Self {
         Self { path, kind: Kind::Etcd }
     }
 
-    /// As the PKI of a cluster has it: PEM, a list for each issuer.
+    /// The format of a cluster's PKI: PEM, one list per issuer.
     pub fn of_cluster(path: PathBuf) -> Self {
         Self { path, kind: Kind::Cluster }
     }
@@ -52,7 +53,7 @@ impl RevocationFile {
         match (self.kind, read_optional_bytes(&self.path)?) {
             (Kind::Cluster, None) => Ok(Revoked::default()),
             (Kind::Cluster, Some(bytes)) => Revoked::by_issuer(&bytes).map_err(malformed),
-            (Kind::Etcd, Some(bytes)) => Revoked::whoever_issued(&bytes).map_err(malformed),
+            (Kind::Etcd, Some(bytes)) => Revoked::any_issuer(&bytes).map_err(malformed),
             (Kind::Etcd, None) => {
                 let source = std::io::ErrorKind::NotFound.into();
                 Err(Error::Read { path: self.path.clone(), source })
@@ -63,51 +64,54 @@ impl RevocationFile {
 
 type Serials = HashSet<Vec<u8>>;
 
-/// Serial numbers that revocation lists name.
+/// Revoked serial numbers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Revoked {
-    whoever_issued: Serials,
-    /// By the issuer's name in DER.
+    any_issuer: Serials,
+    /// Keyed by the issuer's name in DER.
     by_issuer: HashMap<Vec<u8>, Serials>,
 }
 
 impl Revoked {
     /// One list in DER, as etcd takes it, or in PEM.
-    fn whoever_issued(bytes: &[u8]) -> Result<Self, String> {
-        let der = match CertificateRevocationListDer::from_pem_slice(bytes) {
-            Ok(list) => list.to_vec(),
-            Err(_) => bytes.to_vec(),
-        };
-        let whoever_issued = serials(&parse(&der)?);
-        Ok(Self { whoever_issued, ..Self::default() })
+    fn any_issuer(bytes: &[u8]) -> Result<Self, String> {
+        let text = textfile::decode(bytes).unwrap_or_default();
+        let der =
+            match CertificateRevocationListDer::from_pem_slice(normalized_pem(&text).as_bytes()) {
+                Ok(list) => list.to_vec(),
+                Err(_) => bytes.to_vec(),
+            };
+        let any_issuer = serials(&parse(&der)?);
+        Ok(Self { any_issuer, ..Self::default() })
     }
 
     fn by_issuer(bytes: &[u8]) -> Result<Self, String> {
         let mut by_issuer = HashMap::<_, Serials>::new();
-        for list in CertificateRevocationListDer::pem_slice_iter(bytes) {
+        let text = textfile::decode(bytes).map_err(|error| error.to_string())?;
+        for list in CertificateRevocationListDer::pem_slice_iter(normalized_pem(&text).as_bytes()) {
             let der = list.map_err(|error| error.to_string())?;
             let list = parse(&der)?;
             by_issuer.entry(list.issuer().as_raw().to_vec()).or_default().extend(serials(&list));
         }
-        if by_issuer.is_empty() && !bytes.trim_ascii().is_empty() {
+        if by_issuer.is_empty() && !text.trim().is_empty() {
             return Err("it has no BEGIN X509 CRL".to_owned());
         }
         Ok(Self { by_issuer, ..Self::default() })
     }
 
-    /// Whether any of `chain` is revoked. One that cannot be read counts as revoked.
+    /// True if any certificate of `chain` is revoked. An unreadable one counts as revoked.
     pub fn names_any_of(&self, chain: &[CertificateDer<'_>]) -> bool {
         chain.iter().any(|certificate| self.names(certificate))
     }
 
     pub fn names(&self, certificate: &CertificateDer<'_>) -> bool {
-        if self.whoever_issued.is_empty() && self.by_issuer.is_empty() {
+        if self.any_issuer.is_empty() && self.by_issuer.is_empty() {
             return false;
         }
         let Ok((_, certificate)) = X509Certificate::from_der(certificate) else { return true };
         let serial = number(certificate.raw_serial());
         let of_issuer = self.by_issuer.get(certificate.issuer().as_raw());
-        self.whoever_issued.contains(serial)
+        self.any_issuer.contains(serial)
             || of_issuer.is_some_and(|serials| serials.contains(serial))
     }
 }

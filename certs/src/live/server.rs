@@ -1,4 +1,4 @@
-//! What a listener presents and demands.
+//! Server configuration that is looked up for each handshake, and revocation of connected clients.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ pub struct LiveServer {
 }
 
 impl LiveServer {
-    /// Follows `files`, and ends connections of clients that `revocations` come to name.
+    /// Follows `files`; with `revocations`, connections of revoked clients end.
     pub fn new(files: Arc<ServerFiles>, revocations: Option<Arc<Revocations>>) -> Self {
         Self { current: Arc::new(move || files.current()), revocations }
     }
@@ -25,8 +25,7 @@ impl LiveServer {
         (self.current)()
     }
 
-    /// Returns once a certificate of the chain that a client presented is revoked; never where
-    /// none can be.
+    /// Waits until a certificate of the client's chain is revoked; forever without revocation lists.
     pub async fn revoked(&self, chain: &[CertificateDer<'_>]) {
         match &self.revocations {
             Some(revocations) if !chain.is_empty() => revocations.revoked(chain).await,
@@ -36,7 +35,7 @@ impl LiveServer {
 }
 
 impl From<Arc<ServerConfig>> for LiveServer {
-    /// What never changes.
+    /// A configuration that never changes.
     fn from(config: Arc<ServerConfig>) -> Self {
         Self { current: Arc::new(move || Arc::clone(&config)), revocations: None }
     }

@@ -1,4 +1,4 @@
-//! Steps that somebody asks for.
+//! Rollover steps on command.
 
 use std::path::Path;
 
@@ -11,8 +11,8 @@ use super::rollover::Rollover;
 use crate::cluster::{AuthorityKind, Layout, Settings, expirations};
 use crate::error::Error;
 
-/// Takes `step` now, and tells the phase after it. What follows comes at `pace`; `None` waits for the
-/// life of a leaf, as those on disk have it.
+/// Takes `step` now and returns the resulting phase. The next steps follow at `pace`; `None` waits for
+/// the lifetime of a leaf, taken from those on disk.
 pub fn advance(
     directory: &Path,
     kind: AuthorityKind,
@@ -22,7 +22,8 @@ pub fn advance(
     now: OffsetDateTime,
 ) -> Result<Phase, Error> {
     let _lock = Lock::take(directory)?;
-    let leaf_lifetime = longest_life(directory, kind, now).unwrap_or(settings.leaf_lifetime);
+    let leaf_lifetime =
+        longest_leaf_lifetime(directory, kind, now).unwrap_or(settings.leaf_lifetime);
     let settings = Settings { leaf_lifetime, ..settings.clone() };
     let read = || {
         let rollover = Rollover::read(directory, kind, &settings, now)?;
@@ -33,11 +34,15 @@ pub fn advance(
         rollover.ok_or_else(missing)
     };
     let rollover = read()?;
-    rollover.take(step, pace.unwrap_or_else(|| rollover.own_pace(now)), now)?;
+    rollover.take(step, pace.unwrap_or_else(|| rollover.default_pace(now)), now)?;
     Ok(read()?.phase())
 }
 
-fn longest_life(directory: &Path, kind: AuthorityKind, now: OffsetDateTime) -> Option<Duration> {
+fn longest_leaf_lifetime(
+    directory: &Path,
+    kind: AuthorityKind,
+    now: OffsetDateTime,
+) -> Option<Duration> {
     let leaves = expirations(&Layout::beside(directory), now).leaves;
     let own = leaves.into_iter().filter(|leaf| leaf.authority == Some(kind));
     own.filter_map(|leaf| leaf.validity.map(|valid| valid.not_after - valid.not_before)).max()

@@ -1,4 +1,4 @@
-//! Who changes a PKI directory: one at a time, the running cluster or a command.
+//! Lock on a PKI directory: only one process changes it at a time, the running cluster or a command.
 
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::OpenOptionsExt;
@@ -8,13 +8,13 @@ use crate::error::Error;
 
 const LOCK_FILE: &str = ".lock";
 
-/// Held until it is dropped; the kernel drops it with the process.
+/// Held until dropped; the kernel releases it when the process ends.
 pub(crate) struct Lock {
     _file: File,
 }
 
 impl Lock {
-    /// Waits for whoever has it: nobody holds it for longer than some keys take to make.
+    /// Waits for the present holder. It is never held longer than generating some keys takes.
     pub fn take(directory: &Path) -> Result<Self, Error> {
         let path = directory.join(LOCK_FILE);
         let open = || {

@@ -1,9 +1,9 @@
-//! A PKI that keeps itself: leaves are renewed at two thirds of their life, authorities roll over,
-//! revoked certificates are listed.
+//! Automatic certificate rotation: renewal of leaves at two thirds of their lifetime, rollover of
+//! authorities, and revocation lists.
 //!
-//! The files are the truth, and all that there is. Listeners and clients follow them, so a rotation
-//! writes and waits, and speaks to no one; a command may do the same as the running cluster would.
-//! An authority rolls over in three steps, each of which is one rename:
+//! All state is in files. Listeners and clients follow them, so rotation only writes files, and a
+//! command can do the same as the running cluster. An authority rolls over in three steps, each of
+//! which is one rename:
 //!
 //! ```text
 //!             announce                    switch                       retire
@@ -12,22 +12,22 @@
 //! ca.key: old            ca.key: old, ca.next.key     ca.key: new
 //! ```
 //!
-//! - *announce*: everybody who reads `ca.crt` comes to trust both, and nothing is signed by the new
-//!   one yet. The rename that counts is that of `ca.crt`.
-//! - *switch*: `ca.next.key` becomes `ca.key`. What was signed by the old one is issued anew.
-//! - *retire*: the old one leaves `ca.crt`. Whoever still shows what it signed is refused.
+//! - *announce*: readers of `ca.crt` trust both authorities; the new one does not sign yet. The
+//!   decisive rename is that of `ca.crt`.
+//! - *switch*: `ca.next.key` becomes `ca.key`. All leaves are issued again by the new authority.
+//! - *retire*: the old authority is removed from `ca.crt`. Certificates that it signed are refused.
 //!
-//! The phase is read from these files, so a process that was killed between any two writes goes on
-//! where it was. When a step follows the last one stands beside them ([`Record`]). The key that
-//! signs service-account tokens rolls with the cluster's authority, in the same steps: `sa.pub`
-//! holds the old and the new one in between.
+//! The phase is derived from these files, so a process that was killed between any two writes
+//! continues where it stopped. The time of the next step is kept beside them ([`Record`]). The key that
+//! signs service-account tokens is replaced with the cluster's authority, in the same steps; in between
+//! `sa.pub` holds the old and the new public key.
 //!
-//! Left to itself, an authority waits for the life of a leaf after each step: then every kubeconfig
-//! that knows only the old one has run out, and every leaf that it signed too. Several hosts that
-//! share an authority are led by hand, one step on all of them and then the next ([`Pace::ByHand`]).
+//! By default an authority waits for the lifetime of a leaf after each step: by then all kubeconfigs
+//! that trust only the old authority, and all leaves that it signed, have expired. For several hosts
+//! that share an authority each step is taken by command on all of them ([`Pace::ByHand`]).
 
 mod advance;
-mod endings;
+mod expiry;
 mod lock;
 mod phase;
 mod record;
@@ -39,11 +39,12 @@ mod round;
 mod service_accounts;
 
 pub use advance::advance;
-pub use endings::{Ending, endings};
+pub use expiry::{Expiry, expiries};
 pub(crate) use lock::Lock;
 pub use phase::{Next, Phase, Step, next};
 pub use record::{Pace, Record};
 pub use revoke::{REVOCATION_LISTS, revoke, revoke_serial};
-pub use rollover::{Rollover, least_pace};
-pub use round::{Round, round};
+pub use rollover::{Rollover, min_pace};
+pub use round::{Round, round, round_after};
+pub(crate) use service_accounts::parse_public_keys;
 pub use service_accounts::public_keys;

@@ -1,4 +1,4 @@
-//! Where in its rollover an authority is, and what comes next. Decided from facts and a time.
+//! Phases of an authority's rollover and the choice of the next step. Pure functions of state and time.
 
 use time::OffsetDateTime;
 
@@ -7,11 +7,11 @@ use crate::cluster::Validity;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// One authority signs, and is the only one trusted.
+    /// No rollover: one authority signs and is trusted.
     Settled,
-    /// The next one is trusted too.
+    /// The new authority is trusted but does not sign yet.
     Announced { since: OffsetDateTime, pace: Pace },
-    /// The new one signs; the former is still trusted.
+    /// The new authority signs; the former one is still trusted.
     Switched { since: OffsetDateTime, pace: Pace },
 }
 
@@ -34,17 +34,17 @@ impl Step {
     }
 }
 
-/// What becomes of an authority if nobody intervenes.
+/// The next automatic step of an authority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
     Now(Step),
     At(OffsetDateTime),
-    /// It waits for a hand, or cannot be replaced from here.
+    /// None: it proceeds by command, or cannot be replaced here.
     Never,
 }
 
 impl Next {
-    /// When it has to be looked at again.
+    /// Time of the next check.
     pub fn time(self, now: OffsetDateTime) -> Option<OffsetDateTime> {
         match self {
             Self::Now(_) => Some(now),
@@ -54,7 +54,8 @@ impl Next {
     }
 }
 
-/// `validity` is that of the certificate that signs; `renewable` whether another can be made here.
+/// `validity` is that of the signing certificate. `renewable` is true if a successor can be generated
+/// here.
 pub fn next(phase: Phase, validity: &Validity, renewable: bool, now: OffsetDateTime) -> Next {
     match phase {
         Phase::Settled if !renewable => Next::Never,
@@ -82,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_authority_goes_round_at_its_pace() {
+    fn an_authority_rolls_over_at_its_pace() {
         let begin = OffsetDateTime::UNIX_EPOCH;
         let day = |days| begin + Duration::days(days);
         let validity = Validity { not_before: begin, not_after: day(3) };

@@ -1,4 +1,4 @@
-//! The file beside a rollover that says since when it is in its phase, and how fast it goes on.
+//! State file of a rollover: the last step, its time, and the pace of the next ones.
 //!
 //! ```text
 //! step announce
@@ -6,23 +6,23 @@
 //! pace 3600
 //! ```
 //!
-//! Written before what it tells of. A phase without a record waits for a hand.
+//! Written before the step itself. A phase without a record proceeds only by command.
 
 use time::format_description::well_known::Rfc3339;
 use time::{Duration, OffsetDateTime};
 
 use super::phase::Step;
 
-/// How a rollover goes on after a step.
+/// Pace of the steps after the first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pace {
-    /// By itself, this long after each step.
+    /// Automatic, this long after each step.
     Every(Duration),
-    /// By commands alone: several hosts take each step together.
+    /// Only by command, so that several hosts can take each step together.
     ByHand,
 }
 
-/// The step that was taken last.
+/// The last step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record {
     pub step: Step,
@@ -40,7 +40,7 @@ impl Record {
         format!("step {}\nsince {since}\npace {pace}\n", self.step.name())
     }
 
-    /// `None` for what is no record.
+    /// `None` if the text is not a record.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let of = |key: &str| {
             text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(' ').map(str::trim))

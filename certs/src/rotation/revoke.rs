@@ -1,4 +1,4 @@
-//! Revocation in the cluster's PKI: one file, with a list for each authority.
+//! Certificate revocation in the cluster's PKI: one file with a revocation list per authority.
 
 use std::path::Path;
 
@@ -14,15 +14,14 @@ use crate::x509::{
     Certificate, Issuer, Reason, RevocationList, RevokedCertificate, Serial, decode_pem, encode_pem,
 };
 
-/// Under the PKI directory.
+/// File name in the PKI directory.
 pub const REVOCATION_LISTS: &str = "crl.pem";
 
 const LABEL: &str = "X509 CRL";
-/// Long, for nobody here asks when a list is to be replaced: it is when someone is revoked.
+/// Long, because a list is replaced at each revocation and its expiry is not checked here.
 const LIST_LIFETIME: Duration = Duration::days(3650);
 
-/// Puts `certificate` on the list of the authority that signed it. One that is on it already stays
-/// as it is.
+/// Adds `certificate` to the list of the authority that signed it. An existing entry stays unchanged.
 pub fn revoke(
     directory: &Path,
     certificate: &Certificate,
@@ -45,7 +44,7 @@ pub fn revoke(
     Err(refuse("no authority of this cluster has signed it"))
 }
 
-/// Puts a serial number on the list of an authority.
+/// Adds a serial number to the list of an authority.
 pub fn revoke_serial(
     directory: &Path,
     kind: AuthorityKind,
@@ -80,11 +79,11 @@ pub fn revoke_serial(
     write_public(&path, (lists.others + &encode_pem(LABEL, &own)).as_bytes())
 }
 
-/// The file, taken apart.
+/// Parsed contents of the file.
 struct Lists {
-    /// The list of the issuer, empty where there is none.
+    /// The issuer's list; empty if there is none.
     own: RevocationList,
-    /// PEM of the others.
+    /// PEM of the other lists.
     others: String,
 }
 
@@ -127,7 +126,7 @@ mod tests {
     use crate::{ClusterPki, HostNames, RevocationFile};
 
     #[test]
-    fn the_revoked_are_named_by_the_list_of_their_issuer() {
+    fn revocations_are_listed_by_issuer() {
         let directory = tempfile::tempdir().expect("temporary directory");
         let directory = directory.path();
         let pki = ClusterPki::ensure(directory, &HostNames::default()).expect("made");

@@ -1,4 +1,4 @@
-//! The steps of a rollover, on files.
+//! Rollover of one authority: performs each step on its files.
 
 use std::path::{Path, PathBuf};
 
@@ -7,32 +7,32 @@ use time::{Duration, OffsetDateTime};
 use super::phase::{Next, Phase, Step, next};
 use super::record::{Pace, Record};
 use super::service_accounts;
-use crate::cluster::{AuthorityKind, Bundle, ClusterAuthority, Settings, Validity, found};
+use crate::cluster::{AuthorityKind, Bundle, ClusterAuthority, Settings, Validity, new_authority};
 use crate::error::Error;
 use crate::files::{
     Pair, move_into_place, pair_paths, read_optional, remove, write_pair, write_public,
 };
 
-/// Below this, a step could follow the last one before all have seen that.
-pub fn least_pace() -> Duration {
-    // They look every second, and may have a handshake under way.
+/// Minimum time between two steps, so that all processes have seen the last one.
+pub fn min_pace() -> Duration {
+    // Files are checked every second, and a handshake may be in progress.
     Duration::seconds(3)
 }
 
-/// One authority in a PKI directory, as its files are. The caller holds the directory's lock.
+/// State of one authority in a PKI directory. The caller holds the directory's lock.
 pub struct Rollover<'a> {
     directory: &'a Path,
     kind: AuthorityKind,
     settings: &'a Settings,
     authority: ClusterAuthority,
-    /// The next one, where both its files are whole.
+    /// The next authority, if both its files are valid.
     prepared: Option<Pair>,
     record: Option<Record>,
     phase: Phase,
 }
 
 impl<'a> Rollover<'a> {
-    /// `None` where there is no such authority.
+    /// `None` if there is no such authority.
     pub fn read(
         directory: &'a Path,
         kind: AuthorityKind,
@@ -49,7 +49,7 @@ impl<'a> Rollover<'a> {
         Ok(Some(Self { directory, kind, settings, authority, prepared, record, phase }))
     }
 
-    /// Of the certificate that signs.
+    /// Validity of the signing certificate.
     pub fn validity(&self) -> Validity {
         self.authority.validity()
     }
@@ -58,7 +58,7 @@ impl<'a> Rollover<'a> {
         self.phase
     }
 
-    /// Whether a successor can be made here.
+    /// True if a successor can be generated here.
     pub fn is_renewable(&self) -> bool {
         self.refusal().is_none()
     }
@@ -67,24 +67,24 @@ impl<'a> Rollover<'a> {
         next(self.phase, &self.authority.validity(), self.is_renewable(), now)
     }
 
-    /// How fast this authority goes when nobody says: a leaf's life, or what there is time for.
-    pub fn own_pace(&self, now: OffsetDateTime) -> Pace {
+    /// Default pace: the lifetime of a leaf, or less if the authority expires before.
+    pub fn default_pace(&self, now: OffsetDateTime) -> Pace {
         let left = self.authority.validity().not_after - now;
-        Pace::Every(self.settings.leaf_lifetime.min(left / 2).max(least_pace()))
+        Pace::Every(self.settings.leaf_lifetime.min(left / 2).max(min_pace()))
     }
 
     fn refusal(&self) -> Option<&'static str> {
         if self.authority.is_external() {
             Some("its key is not here: replace it where the key is")
         } else if !self.authority.signer().is_self_signed() {
-            Some("it is an intermediate: whoever signed it has to make its successor")
+            Some("it is an intermediate: its issuer has to sign the successor")
         } else {
             None
         }
     }
 
-    /// Takes a step now. One that was taken already is taken again, which changes nothing but the
-    /// pace; one whose turn has not come is refused.
+    /// Takes a step now. Repeating the last step changes only the pace; a step out of order is an
+    /// error.
     pub fn take(&self, step: Step, pace: Pace, now: OffsetDateTime) -> Result<(), Error> {
         let refuse = |reason: &str| {
             let (authority, reason) = (self.kind.name(), reason.to_owned());
@@ -125,7 +125,7 @@ impl<'a> Rollover<'a> {
     }
 
     fn make_successor(&self, now: OffsetDateTime) -> Result<Pair, Error> {
-        let pair = found(self.kind, self.settings, now)?;
+        let pair = new_authority(self.kind, self.settings, now)?;
         write_pair(self.directory, &next_name(self.kind), &pair)?;
         Ok(pair)
     }
@@ -143,9 +143,9 @@ impl<'a> Rollover<'a> {
 
     fn retire(&self) -> Result<(), Error> {
         if self.phase == Phase::Settled {
-            return self.tidy();
+            return self.remove_stale_record();
         }
-        // The authority's file last: without a predecessor in it there is nothing to retire.
+        // The authority's file last: it marks the step as done.
         if self.kind == AuthorityKind::Kubernetes {
             service_accounts::retire(self.directory)?;
         }
@@ -155,10 +155,10 @@ impl<'a> Rollover<'a> {
         remove(&record_path(self.directory, self.kind))
     }
 
-    /// Removes the record of a rollover that was over when the process was killed.
-    pub(super) fn tidy(&self) -> Result<(), Error> {
-        let over = self.record.is_some_and(|record| record.step != Step::Announce);
-        if self.phase == Phase::Settled && over {
+    /// Removes the record of a rollover that was complete when the process was killed.
+    pub(super) fn remove_stale_record(&self) -> Result<(), Error> {
+        let complete = self.record.is_some_and(|record| record.step != Step::Announce);
+        if self.phase == Phase::Settled && complete {
             remove(&record_path(self.directory, self.kind))?;
         }
         Ok(())
@@ -186,7 +186,7 @@ fn prepared(directory: &Path, kind: AuthorityKind) -> Result<Option<Pair>, Error
         return Ok(None);
     };
     let pair = Pair { certificate, key };
-    // A torn one is made anew: nobody has been told of it.
+    // An incomplete pair is generated again: it was not announced yet.
     Ok(pair.fits().then_some(pair))
 }
 
@@ -200,8 +200,8 @@ fn phase(
     record: Option<Record>,
     now: OffsetDateTime,
 ) -> Phase {
-    // Who has put several authorities there without a record has to take them out, too. And between
-    // the record of a switch and the switch itself it is the old key that signs.
+    // Several authorities without a record were put there by the user, who also has to remove them.
+    // Between the record of a switch and the switch itself the old key still signs.
     let (since, pace) = record.map_or((now, Pace::ByHand), |record| (record.since, record.pace));
     if prepared.is_some_and(|pair| contains(authority.bundle(), pair)) {
         return Phase::Announced { since, pace };

@@ -1,4 +1,4 @@
-//! Years of rotation, and crashes before any change of a file, on real files with a fake clock.
+//! Simulated years of rotation, and crashes before every file change, on real files with a fake clock.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use time::{Duration, OffsetDateTime};
 use super::phase::{Phase, Step};
 use super::record::Pace;
 use super::rollover::Rollover;
-use super::round::{Round, round};
+use super::round::{Round, round, round_after};
 use super::service_accounts::public_keys;
 use crate::cluster::{AuthorityKind, Bundle, HostNames, Settings, validity_of_pem};
 use crate::files::{Pair, crash};
@@ -39,7 +39,7 @@ fn phase(directory: &Path, kind: AuthorityKind, now: OffsetDateTime) -> Phase {
     rollover.expect("an authority").phase()
 }
 
-/// Whether whoever trusts `bundle` takes `pair` at `now`.
+/// True if a verifier that trusts `bundle` accepts `pair` at `now`.
 fn trusts(bundle: &str, pair: &Pair, now: OffsetDateTime) -> bool {
     let roots = crate::tls::roots(bundle).expect("a bundle");
     let provider = std::sync::Arc::new(rustls::crypto::aws_lc_rs::default_provider());
@@ -54,7 +54,7 @@ fn trusts(bundle: &str, pair: &Pair, now: OffsetDateTime) -> bool {
 }
 
 #[test]
-fn years_pass_and_everything_that_is_shown_is_always_trusted() {
+fn every_presented_certificate_is_trusted_over_years() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let directory = directory.path();
     let mut now = begin();
@@ -67,7 +67,7 @@ fn years_pass_and_everything_that_is_shown_is_always_trusted() {
         let former = last;
         last = run(directory, now);
         steps.extend(last.steps.iter().filter(|(kind, _)| *kind == AuthorityKind::Etcd));
-        // Those who have looked already and those who have not yet take each other.
+        // Processes that have reloaded the files and those that have not accept each other.
         let pairs = [&last.pki.apiserver_kubelet_client, &former.pki.apiserver_kubelet_client];
         for bundle in [last.pki.ca.certificate_pem(), former.pki.ca.certificate_pem()] {
             for pair in pairs {
@@ -77,7 +77,7 @@ fn years_pass_and_everything_that_is_shown_is_always_trusted() {
                 }
             }
         }
-        assert!(last.endings.iter().all(|one| one.validity.not_after > now), "at {now}");
+        assert!(last.expiries.iter().all(|one| one.validity.not_after > now), "at {now}");
     }
     assert!(steps.len() >= 9, "{steps:?}");
     for (at, (_, step)) in steps.iter().enumerate() {
@@ -111,7 +111,7 @@ fn files(directory: &Path) -> Vec<(String, Vec<u8>)> {
     found
 }
 
-/// Takes one step after the other by hand. A crash ends a thread before its `crash`th change.
+/// Takes one step by command, then runs a round.
 fn roll(directory: &Path, step: Step, now: OffsetDateTime) -> Result<(), crate::Error> {
     let settings = settings();
     let rollover = Rollover::read(directory, AuthorityKind::Kubernetes, &settings, now)?;
@@ -120,7 +120,7 @@ fn roll(directory: &Path, step: Step, now: OffsetDateTime) -> Result<(), crate::
 }
 
 #[test]
-fn a_crash_before_any_change_is_mended_by_doing_it_again() {
+fn a_crash_before_any_file_change_is_repaired_by_a_retry() {
     for (at, step) in Step::ALL.into_iter().enumerate() {
         let mut crashes = 0;
         loop {
@@ -134,7 +134,7 @@ fn a_crash_before_any_change_is_mended_by_doing_it_again() {
             crash::after(crashes);
             let outcome = roll(directory, step, begin());
             crash::after(usize::MAX);
-            // A start right after the crash finds a PKI that serves those who were there before.
+            // After a restart, clients from before the crash are still accepted.
             let found = run(directory, begin());
             let former = &before.pki.apiserver_kubelet_client;
             let retired = step == Step::Retire;
@@ -187,7 +187,7 @@ fn steps_have_an_order() {
 }
 
 #[test]
-fn a_successor_that_another_host_made_is_taken() {
+fn a_successor_from_another_host_is_used() {
     let (first, second) = (tempfile::tempdir(), tempfile::tempdir());
     let (first, second) = (first.expect("a directory"), second.expect("a directory"));
     let kind = AuthorityKind::Etcd;
@@ -214,6 +214,44 @@ fn a_successor_that_another_host_made_is_taken() {
 }
 
 #[test]
+fn an_expired_leaf_of_an_external_authority_stops_a_start_but_not_a_running_cluster() {
+    let directory = tempfile::tempdir().expect("temporary directory");
+    let (directory, kubeconfig) = (directory.path().join("pki"), directory.path().join("admin"));
+    let started = run(&directory, begin());
+    std::fs::remove_file(directory.join("etcd/ca.key")).expect("removed");
+    let later = begin() + Duration::days(11);
+    let refusal = round(&directory, &host(), &settings(), later).err().expect("refused");
+    assert!(matches!(refusal, crate::Error::Unsigned(_)), "{refusal}");
+
+    let kept = started.pki.etcd_peer.certificate.clone();
+    let next = round_after(&started.pki, later).expect("the round succeeds");
+    assert_eq!(next.pki.etcd_peer.certificate, kept);
+    assert_ne!(next.pki.apiserver.certificate, started.pki.apiserver.certificate, "renewed");
+    assert!(next.next > later + Duration::HOUR, "there is no busy loop");
+    next.pki.ensure_admin_kubeconfig(&kubeconfig, "https://a:1").expect("the others go on");
+    let peer = next.expiries.iter().find(|one| one.name == "etcd-peer").expect("listed");
+    assert!(peer.needs_manual_renewal(later));
+
+    // The request's certificate is used as soon as it is there.
+    let read = |name: &str| std::fs::read_to_string(directory.join(name)).expect("read");
+    let request = crate::x509::Request::from_pem(&read("etcd/peer.csr")).expect("a request");
+    let key = crate::x509::PrivateKey::from_pem(&read("etcd/peer.key")).expect("a key");
+    assert_eq!(request.public_key_der(), key.public_key_der());
+}
+
+#[test]
+fn an_expired_external_authority_does_not_stop_a_running_cluster() {
+    let directory = tempfile::tempdir().expect("temporary directory");
+    let started = run(directory.path(), begin());
+    std::fs::remove_file(directory.path().join("front-proxy-ca.key")).expect("removed");
+    let later = begin() + Duration::days(61);
+    let refusal = round(directory.path(), &host(), &settings(), later).err().expect("refused");
+    assert!(refusal.to_string().contains("expired"), "{refusal}");
+    let next = round_after(&started.pki, later).expect("the round succeeds");
+    assert_eq!(next.pki.front_proxy_client.certificate, started.pki.front_proxy_client.certificate);
+}
+
+#[test]
 fn an_authority_without_its_key_is_left_alone() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let directory = directory.path();
@@ -226,8 +264,10 @@ fn an_authority_without_its_key_is_left_alone() {
     assert_eq!(rollover.next(later), super::Next::Never);
     let refusal = rollover.take(Step::Announce, Pace::ByHand, later).expect_err("refused");
     assert!(refusal.to_string().contains("key is not here"), "{refusal}");
-    let found = super::endings(directory, &settings, later).expect("readable");
+    let found = super::expiries(directory, &settings, later).expect("readable");
     let of = |name: &str| found.iter().find(|one| one.name == name).expect("listed");
-    assert!(of("etcd-ca").needs_a_hand(later) && of("etcd-server").needs_a_hand(later));
-    assert!(!of("ca").needs_a_hand(later) && !of("apiserver").needs_a_hand(later));
+    assert!(
+        of("etcd-ca").needs_manual_renewal(later) && of("etcd-server").needs_manual_renewal(later)
+    );
+    assert!(!of("ca").needs_manual_renewal(later) && !of("apiserver").needs_manual_renewal(later));
 }

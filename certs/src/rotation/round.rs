@@ -1,36 +1,56 @@
-//! One look after a whole PKI directory.
+//! One maintenance round over a PKI directory.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
 
 use time::{Duration, OffsetDateTime};
 
-use super::endings::{Ending, endings};
+use super::expiry::{Expiry, expiries};
 use super::lock::Lock;
 use super::phase::{Next, Phase, Step};
 use super::rollover::Rollover;
-use crate::cluster::{AuthorityKind, ClusterPki, HostNames, Settings};
+use crate::cluster::{AuthorityKind, ClusterPki, HostNames, Settings, Validity};
 use crate::error::Error;
 
-/// No PKI is left alone for longer: somebody may have changed it by hand.
-const LONGEST_REST: Duration = Duration::days(1);
+/// Maximum time between two rounds, because files may have been changed by hand.
+const MAX_INTERVAL: Duration = Duration::days(1);
 
-/// What a round found and did.
+/// Result of a round.
 pub struct Round {
-    /// As it is now.
+    /// The PKI after the round.
     pub pki: ClusterPki,
-    /// What was done to authorities.
+    /// Rollover steps that were taken.
     pub steps: Vec<(AuthorityKind, Step)>,
-    pub endings: Vec<Ending>,
-    /// When the next round is worth its while.
+    pub expiries: Vec<Expiry>,
+    /// Time of the next round.
     pub next: OffsetDateTime,
 }
 
-/// Takes the steps of rollovers whose time has come, then makes the directory whole: what is
-/// missing, due or signed by a former authority is issued. A round after a round changes nothing.
+/// Takes the rollover steps that are due, then issues leaves that are missing, due or signed by a former
+/// authority. Idempotent: a second round at the same time changes nothing.
+///
+/// Fails with the list of certificates that an external authority has to sign first.
 pub fn round(
     directory: &Path,
     host: &HostNames,
     settings: &Settings,
+    now: OffsetDateTime,
+) -> Result<Round, Error> {
+    perform(directory, host, settings, None, now)
+}
+
+/// As [`round`], for a running cluster that uses the PKI `former`. Certificates that only an external
+/// authority can renew do not fail the round, even if they have expired: they are requested and logged,
+/// and the former ones stay in use until the new ones are put there.
+pub fn round_after(former: &ClusterPki, now: OffsetDateTime) -> Result<Round, Error> {
+    perform(former.directory(), former.host(), former.settings(), Some(former), now)
+}
+
+fn perform(
+    directory: &Path,
+    host: &HostNames,
+    settings: &Settings,
+    former: Option<&ClusterPki>,
     now: OffsetDateTime,
 ) -> Result<Round, Error> {
     let _lock = Lock::take(directory)?;
@@ -38,31 +58,40 @@ pub fn round(
     for kind in AuthorityKind::ALL {
         let rollover = Rollover::read(directory, kind, settings, now)?;
         let Some(rollover) = rollover else { continue };
-        rollover.tidy()?;
+        rollover.remove_stale_record()?;
         if let Next::Now(step) = rollover.next(now) {
-            // A step goes on at the pace that the first was given.
+            // All steps of a rollover have the pace of the first.
             let pace = match rollover.phase() {
-                Phase::Settled => rollover.own_pace(now),
+                Phase::Settled => rollover.default_pace(now),
                 Phase::Announced { pace, .. } | Phase::Switched { pace, .. } => pace,
             };
             rollover.take(step, pace, now)?;
             steps.push((kind, step));
         }
     }
-    let pki = ClusterPki::ensure_at(directory, host, settings, now)?;
-    let endings = endings(directory, settings, now)?;
-    let mut next = now + LONGEST_REST;
+    let pki = ClusterPki::ensure_at(directory, host, settings, former, now)?;
+    let expiries = expiries(directory, settings, now)?;
+    let mut next = now + MAX_INTERVAL;
     for kind in AuthorityKind::ALL {
         let rollover = Rollover::read(directory, kind, settings, now)?;
         let time = rollover.and_then(|rollover| rollover.next(now).time(now));
         next = time.map_or(next, |time| next.min(time));
     }
-    for ending in endings.iter().filter(|ending| ending.renewable) {
-        let renewal = ending.validity.renewal();
-        // What is due and was not renewed gains nothing before its authority rolls over.
+    for expiry in expiries.iter().filter(|expiry| expiry.renewable) {
+        let renewal = expiry.validity.renewal() + jitter(&expiry.validity, &host.node_name);
+        // A due leaf that was not renewed ends with its authority: renewal waits for the rollover.
         if renewal > now {
             next = next.min(renewal);
         }
     }
-    Ok(Round { pki, steps, endings, next })
+    Ok(Round { pki, steps, expiries, next })
+}
+
+/// Delay of a renewal by up to a thirtieth of the lifetime, so that hosts that were set up together do not
+/// renew at the same time. It depends on the host's name alone.
+fn jitter(validity: &Validity, node_name: &str) -> Duration {
+    let mut hasher = DefaultHasher::new();
+    node_name.hash(&mut hasher);
+    let share = (hasher.finish() % 1000) as f64 / 1000.0;
+    (validity.not_after - validity.not_before) * (share / 30.0)
 }

@@ -1,5 +1,5 @@
-//! The key that signs service-account tokens, in the steps of a rollover. `sa.pub` holds a public
-//! key for each that tokens in use may be signed by.
+//! Rollover of the key that signs service-account tokens. `sa.pub` holds the public keys of all keys
+//! that may have signed tokens in use.
 
 use std::path::Path;
 
@@ -14,12 +14,17 @@ const PUBLIC: &str = "sa.pub";
 const NEXT: &str = "sa.next.key";
 const LABEL: &str = "PUBLIC KEY";
 
-/// Those that tokens may be verified with, in DER. Empty where tokens are made elsewhere.
+/// Public keys that verify tokens, in DER. Empty if tokens are signed elsewhere.
 pub fn public_keys(directory: &Path) -> Result<Vec<Vec<u8>>, Error> {
     let path = directory.join(PUBLIC);
     let Some(text) = read_optional(&path)? else { return Ok(Vec::new()) };
-    let blocks = decode_pem(&text).map_err(|error| Error::Malformed {
-        path,
+    parse_public_keys(&path, &text)
+}
+
+/// The public keys in a file's text. Other PEM blocks are passed over.
+pub fn parse_public_keys(path: &Path, text: &str) -> Result<Vec<Vec<u8>>, Error> {
+    let blocks = decode_pem(text).map_err(|error| Error::Malformed {
+        path: path.to_owned(),
         expected: "public keys",
         reason: error.to_string(),
     })?;
@@ -27,7 +32,7 @@ pub fn public_keys(directory: &Path) -> Result<Vec<Vec<u8>>, Error> {
     Ok(keys.map(|block| block.contents).collect())
 }
 
-/// Makes the next key and tells its public half.
+/// Generates the next key and publishes its public key.
 pub(super) fn announce(directory: &Path, algorithm: KeyAlgorithm) -> Result<(), Error> {
     if read_optional(&directory.join(PRIVATE))?.is_none() {
         return Ok(());
@@ -57,7 +62,7 @@ pub(super) fn switch(directory: &Path) -> Result<(), Error> {
     move_into_place(&directory.join(NEXT), &directory.join(PRIVATE))
 }
 
-/// Leaves the public half of the key that signs.
+/// Removes all public keys but that of the signing key.
 pub(super) fn retire(directory: &Path) -> Result<(), Error> {
     let path = directory.join(PRIVATE);
     let Some(text) = read_optional(&path)? else { return Ok(()) };

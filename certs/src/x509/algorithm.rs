@@ -1,4 +1,4 @@
-//! Kinds of keys and of signatures, with the names that Go's tools print.
+//! Key and signature algorithms, with the names that Go's tools print.
 
 use x509_parser::prelude::FromDer;
 use x509_parser::public_key::PublicKey;
@@ -8,8 +8,8 @@ use yasna::DERWriter;
 use super::error::Error;
 use super::identifier::{ObjectIdentifier, oid};
 
-/// What kind of key to make. RSA keys are of 2048, 3072, 4096 or 8192 bits when they are made here;
-/// keys of any size between are read.
+/// Key algorithm. RSA keys are generated with 2048, 3072, 4096 or 8192 bits; keys of any size in between
+/// can be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum KeyAlgorithm {
     Rsa(u32),
@@ -21,8 +21,8 @@ pub enum KeyAlgorithm {
 }
 
 impl KeyAlgorithm {
-    /// By the words of a CSR request: `rsa`, `ecdsa`, `ed25519` and a size in bits, which ed25519
-    /// ignores.
+    /// By the names in a CSR request: `rsa`, `ecdsa` or `ed25519`, and a size in bits, which is ignored
+    /// for ed25519.
     pub fn named(algorithm: &str, size: i64) -> Result<Self, Error> {
         let refuse =
             |reason| Err(Error::UnknownKeyKind { algorithm: algorithm.to_owned(), size, reason });
@@ -40,7 +40,7 @@ impl KeyAlgorithm {
         }
     }
 
-    /// Of a public key, a SubjectPublicKeyInfo; none for kinds that are not known here.
+    /// Algorithm of a SubjectPublicKeyInfo; none if it is not supported.
     pub fn of_public_key(public_key: &[u8]) -> Option<Self> {
         let (_, public_key) = SubjectPublicKeyInfo::from_der(public_key).ok()?;
         let kind = ObjectIdentifier::from_bytes(public_key.algorithm.algorithm.as_bytes());
@@ -78,7 +78,7 @@ impl KeyAlgorithm {
         }
     }
 
-    /// The signature that a key of this kind makes: its hash is as strong as the key.
+    /// Signature algorithm for keys of this kind. The hash matches the strength of the key.
     pub fn signature(self) -> SignatureAlgorithm {
         match self {
             Self::Rsa(4096..) => SignatureAlgorithm::RsaSha512,
@@ -92,14 +92,14 @@ impl KeyAlgorithm {
     }
 }
 
-/// How a certificate, a request or a list is signed.
+/// Signature algorithm of a certificate, request or revocation list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SignatureAlgorithm {
     RsaSha1,
     RsaSha256,
     RsaSha384,
     RsaSha512,
-    /// RSASSA-PSS; its hash stands in the parameters.
+    /// RSASSA-PSS; the hash is in the parameters.
     RsaPss,
     EcdsaSha256,
     EcdsaSha384,
@@ -142,7 +142,7 @@ impl SignatureAlgorithm {
         }
     }
 
-    /// As CFSSL prints it.
+    /// CFSSL's name for it.
     pub fn name(&self) -> &'static str {
         match self {
             Self::RsaSha1 => "SHA1WithRSA",
@@ -157,11 +157,11 @@ impl SignatureAlgorithm {
         }
     }
 
-    /// The AlgorithmIdentifier of a signature that a key here makes.
+    /// Writes the AlgorithmIdentifier.
     pub fn write(&self, writer: DERWriter<'_>) {
         writer.write_sequence(|writer| {
             self.identifier().write(writer.next());
-            // RFC 4055 wants the NULL, RFC 5758 and RFC 8410 want nothing.
+            // RFC 4055 requires NULL parameters, RFC 5758 and RFC 8410 require none.
             match self {
                 Self::RsaSha1 | Self::RsaSha256 | Self::RsaSha384 | Self::RsaSha512 => {
                     writer.next().write_null();
@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kinds_are_known_by_their_words() {
+    fn algorithms_are_parsed_by_name() {
         let rows = [
             ("rsa", 2048, KeyAlgorithm::Rsa(2048), "SHA256WithRSA"),
             ("rsa", 3072, KeyAlgorithm::Rsa(3072), "SHA384WithRSA"),

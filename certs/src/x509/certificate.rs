@@ -1,4 +1,4 @@
-//! A certificate that was read: all that anyone here asks about one.
+//! Parsed X.509 certificate.
 
 use aws_lc_rs::digest;
 use time::OffsetDateTime;
@@ -28,12 +28,12 @@ pub struct Certificate {
     public_key: Vec<u8>,
     signature_algorithm: SignatureAlgorithm,
     extensions: Vec<Extension>,
-    facts: Facts,
+    known: KnownExtensions,
 }
 
-/// What the extensions say.
+/// Values of the known extensions.
 #[derive(Clone, Default, PartialEq, Eq)]
-struct Facts {
+struct KnownExtensions {
     alternative_names: AlternativeNames,
     key_usages: KeyUsages,
     extended_key_usages: Vec<ExtendedKeyUsage>,
@@ -85,7 +85,7 @@ impl Certificate {
             public_key: parsed.public_key().raw.to_vec(),
             signature_algorithm: SignatureAlgorithm::of(&identifier),
             extensions: parsed.extensions().iter().map(Extension::parsed).collect(),
-            facts: Facts::of(&parsed)?,
+            known: KnownExtensions::of(&parsed)?,
         })
     }
 
@@ -122,14 +122,14 @@ impl Certificate {
         &self.public_key
     }
 
-    /// The key itself, without what kind it is of.
+    /// The public key without its algorithm identifier.
     pub(super) fn public_key_bits(&self) -> Vec<u8> {
         let (_, parsed) = SubjectPublicKeyInfo::from_der(&self.public_key)
             .expect("the key was read with the certificate");
         parsed.subject_public_key.data.into_owned()
     }
 
-    /// None for kinds of keys that are not known here.
+    /// None if the algorithm is not supported.
     pub fn key_algorithm(&self) -> Option<KeyAlgorithm> {
         KeyAlgorithm::of_public_key(&self.public_key)
     }
@@ -143,44 +143,44 @@ impl Certificate {
     }
 
     pub fn alternative_names(&self) -> &AlternativeNames {
-        &self.facts.alternative_names
+        &self.known.alternative_names
     }
 
     pub fn key_usages(&self) -> KeyUsages {
-        self.facts.key_usages
+        self.known.key_usages
     }
 
     pub fn extended_key_usages(&self) -> &[ExtendedKeyUsage] {
-        &self.facts.extended_key_usages
+        &self.known.extended_key_usages
     }
 
     pub fn is_authority(&self) -> bool {
-        self.facts.constraints.is_authority
+        self.known.constraints.is_authority
     }
 
-    /// How many authorities may follow below this one; any number when none.
+    /// Maximum number of authorities below this one; none is unlimited.
     pub fn path_len(&self) -> Option<u32> {
-        self.facts.constraints.path_len
+        self.known.constraints.path_len
     }
 
     pub fn subject_key_id(&self) -> Option<&[u8]> {
-        self.facts.subject_key_id.as_deref()
+        self.known.subject_key_id.as_deref()
     }
 
     pub fn authority_key_id(&self) -> Option<&[u8]> {
-        self.facts.authority_key_id.as_deref()
+        self.known.authority_key_id.as_deref()
     }
 
     pub fn crl_urls(&self) -> &[String] {
-        &self.facts.crl_urls
+        &self.known.crl_urls
     }
 
     pub fn ocsp_urls(&self) -> &[String] {
-        &self.facts.ocsp_urls
+        &self.known.ocsp_urls
     }
 
     pub fn issuer_urls(&self) -> &[String] {
-        &self.facts.issuer_urls
+        &self.known.issuer_urls
     }
 
     pub fn sha256(&self) -> [u8; 32] {
@@ -188,8 +188,8 @@ impl Certificate {
         digest.as_ref().try_into().expect("SHA-256 has 32 bytes")
     }
 
-    /// Whether it names `issuer` and its signature is by that certificate's key. Neither times nor
-    /// constraints are looked at.
+    /// Checks that it names `issuer` and is signed with its key. Validity and constraints are not
+    /// checked.
     pub fn verify_issued_by(&self, issuer: &Self) -> Result<(), Error> {
         if self.issuer != issuer.subject {
             return Err(Error::BadSignature { what: "certificate" });
@@ -212,9 +212,9 @@ impl Certificate {
     }
 }
 
-impl Facts {
+impl KnownExtensions {
     fn of(certificate: &X509Certificate<'_>) -> Result<Self, Error> {
-        let mut facts = Self::default();
+        let mut known = Self::default();
         for extension in certificate.extensions() {
             match extension.parsed_extension() {
                 ParsedExtension::ParseError { error } => {
@@ -225,31 +225,31 @@ impl Facts {
                     ));
                 }
                 ParsedExtension::SubjectAlternativeName(names) => {
-                    facts.alternative_names = AlternativeNames::parsed(&names.general_names);
+                    known.alternative_names = AlternativeNames::parsed(&names.general_names);
                 }
-                ParsedExtension::KeyUsage(usage) => facts.key_usages = KeyUsages(usage.flags),
+                ParsedExtension::KeyUsage(usage) => known.key_usages = KeyUsages(usage.flags),
                 ParsedExtension::ExtendedKeyUsage(_) => {
-                    facts.extended_key_usages = extended_key_usages(extension.value)?;
+                    known.extended_key_usages = extended_key_usages(extension.value)?;
                 }
                 ParsedExtension::BasicConstraints(constraints) => {
-                    facts.constraints = BasicConstraints {
+                    known.constraints = BasicConstraints {
                         is_authority: constraints.ca,
                         path_len: constraints.path_len_constraint,
                     };
                 }
                 ParsedExtension::SubjectKeyIdentifier(identifier) => {
-                    facts.subject_key_id = Some(identifier.0.to_vec());
+                    known.subject_key_id = Some(identifier.0.to_vec());
                 }
                 ParsedExtension::AuthorityKeyIdentifier(authority) => {
                     let identifier = authority.key_identifier.as_ref();
-                    facts.authority_key_id = identifier.map(|identifier| identifier.0.to_vec());
+                    known.authority_key_id = identifier.map(|identifier| identifier.0.to_vec());
                 }
                 ParsedExtension::CRLDistributionPoints(points) => {
                     for point in points.iter() {
                         if let Some(DistributionPointName::FullName(names)) =
                             &point.distribution_point
                         {
-                            facts.crl_urls.extend(names.iter().filter_map(uri));
+                            known.crl_urls.extend(names.iter().filter_map(uri));
                         }
                     }
                 }
@@ -257,16 +257,16 @@ impl Facts {
                     for description in access.iter() {
                         let method = description.access_method.as_bytes();
                         if method == oid::ocsp_access().as_bytes() {
-                            facts.ocsp_urls.extend(uri(&description.access_location));
+                            known.ocsp_urls.extend(uri(&description.access_location));
                         } else if method == oid::issuer_access().as_bytes() {
-                            facts.issuer_urls.extend(uri(&description.access_location));
+                            known.issuer_urls.extend(uri(&description.access_location));
                         }
                     }
                 }
                 _ => {}
             }
         }
-        Ok(facts)
+        Ok(known)
     }
 }
 
@@ -277,7 +277,7 @@ fn uri(name: &GeneralName<'_>) -> Option<String> {
     }
 }
 
-/// In their order, which x509-parser's flags do not tell.
+/// The usages in their order, which x509-parser does not keep.
 fn extended_key_usages(value: &[u8]) -> Result<Vec<ExtendedKeyUsage>, Error> {
     let identifiers = yasna::parse_der(value, |reader| {
         reader.collect_sequence_of(|reader| {
@@ -290,7 +290,7 @@ fn extended_key_usages(value: &[u8]) -> Result<Vec<ExtendedKeyUsage>, Error> {
     Ok(identifiers.iter().map(ExtendedKeyUsage::of).collect())
 }
 
-/// The SHA-1 of the key's bits, by which RFC 5280 links certificates.
+/// Key identifier by RFC 5280: the SHA-1 of the public key's bits.
 pub(super) fn key_identifier(public_key: &[u8]) -> Result<Vec<u8>, Error> {
     let (_, parsed) = SubjectPublicKeyInfo::from_der(public_key)
         .map_err(|error| Error::malformed("public key", error))?;

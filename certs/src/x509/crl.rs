@@ -3,15 +3,15 @@
 use time::OffsetDateTime;
 use yasna::{DERWriter, construct_der};
 
+use super::asn1_time;
 use super::error::Error;
 use super::identifier::{ObjectIdentifier, oid};
 use super::issuer::Issuer;
-use super::moment;
 use super::names::context;
 use super::reason::Reason;
 use super::serial::Serial;
 
-/// One line of a list.
+/// One entry of a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RevokedCertificate {
     pub serial: Serial,
@@ -19,13 +19,13 @@ pub struct RevokedCertificate {
     pub reason: Reason,
 }
 
-/// What a list says; whose certificates it is about comes with the signature.
+/// Contents of a list. The issuer is added on signing.
 #[derive(Clone, Debug)]
 pub struct RevocationList {
     pub revoked: Vec<RevokedCertificate>,
     pub this_update: OffsetDateTime,
     pub next_update: OffsetDateTime,
-    /// Grows from one list of an issuer to the next.
+    /// Sequence number; must increase with each list of an issuer.
     pub number: u64,
 }
 
@@ -49,8 +49,8 @@ impl RevocationList {
             writer.next().write_u8(1); // Version 2.
             issuer.key().signature_algorithm().write(writer.next());
             issuer.certificate().subject().write(writer.next());
-            moment::write(writer.next(), self.this_update);
-            moment::write(writer.next(), self.next_update);
+            asn1_time::write(writer.next(), self.this_update);
+            asn1_time::write(writer.next(), self.next_update);
             // An empty SEQUENCE is forbidden here.
             if !self.revoked.is_empty() {
                 writer.next().write_sequence(|writer| {
@@ -75,8 +75,8 @@ impl RevokedCertificate {
     fn write(&self, writer: DERWriter<'_>) {
         writer.write_sequence(|writer| {
             self.serial.write(writer.next());
-            moment::write(writer.next(), self.at);
-            // Absence says "unspecified", and RFC 5280 prefers it.
+            asn1_time::write(writer.next(), self.at);
+            // RFC 5280 prefers to omit the reason "unspecified".
             if self.reason != Reason::Unspecified {
                 let reason = construct_der(|writer| self.reason.write(writer));
                 writer.next().write_sequence(|writer| {
@@ -103,7 +103,7 @@ fn key_identifier(identifier: &[u8]) -> Vec<u8> {
     })
 }
 
-/// An extension that nobody must understand.
+/// Writes a non-critical extension.
 pub(super) fn write_extension(writer: DERWriter<'_>, id: &ObjectIdentifier, value: &[u8]) {
     writer.write_sequence(|writer| {
         id.write(writer.next());
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_signed_is_what_is_read() {
+    fn a_signed_list_is_read_back() {
         for algorithm in [
             KeyAlgorithm::EcdsaP256,
             KeyAlgorithm::EcdsaP384,

@@ -1,4 +1,4 @@
-//! Why a key, a request or a certificate could not be read or made. Whoever knows the file names it.
+//! Errors of reading and making keys, requests and certificates. Callers add the file's name.
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -33,7 +33,7 @@ pub enum Error {
 }
 
 impl Error {
-    pub(super) fn malformed(what: &'static str, reason: impl ToString) -> Self {
+    pub(crate) fn malformed(what: &'static str, reason: impl ToString) -> Self {
         Self::Malformed { what, reason: reason.to_string() }
     }
 }

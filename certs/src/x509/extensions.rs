@@ -1,4 +1,4 @@
-//! Extensions of certificates and requests: each with the bytes of its value.
+//! Encoding and decoding of certificate extensions.
 
 use x509_parser::extensions::X509Extension;
 use x509_parser::prelude::FromDer;
@@ -16,7 +16,7 @@ pub struct Extension {
     pub value: Vec<u8>,
 }
 
-/// Whether a certificate is an authority, and how many may stand below it.
+/// The basic constraints extension.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BasicConstraints {
     pub is_authority: bool,
@@ -57,8 +57,7 @@ impl Extension {
         Self { identifier: oid::basic_constraints(), critical: true, value }
     }
 
-    /// Reads the value of a basic constraints extension. CFSSL writes a path length of -1 into its
-    /// requests, for none.
+    /// Parses a basic constraints extension. CFSSL's requests have a path length of -1 for none.
     pub fn as_basic_constraints(&self) -> Result<BasicConstraints, Error> {
         let parsed = yasna::parse_der(&self.value, |reader| {
             reader.read_sequence(|reader| {
@@ -73,7 +72,7 @@ impl Extension {
         parsed.map_err(|error| Error::malformed("basic constraints extension", error))
     }
 
-    /// "Empty on purpose" for an OCSP responder's certificate.
+    /// `id-pkix-ocsp-nocheck` for an OCSP responder's certificate.
     pub fn ocsp_no_check() -> Self {
         Self { identifier: oid::ocsp_no_check(), critical: false, value: vec![5, 0] }
     }
@@ -170,7 +169,7 @@ fn write_uri(writer: DERWriter<'_>, uri: &str) {
     writer.write_tagged_implicit(context(URI), |writer| writer.write_bytes(uri.as_bytes()));
 }
 
-/// Reads the value of a request's extension attribute: a SET with one SEQUENCE OF Extension.
+/// Parses the extension attribute of a request: a SET with one SEQUENCE OF Extension.
 pub(super) fn parse_requested(der: &[u8]) -> Result<Vec<Extension>, Error> {
     let elements = yasna::parse_der(der, |reader| {
         reader.read_set(|reader| {
@@ -209,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn basic_constraints_come_back() {
+    fn basic_constraints_round_trip() {
         let rows = [(true, Some(0)), (true, Some(3)), (true, None), (false, None)];
         for (is_authority, path_len) in rows {
             let constraints = BasicConstraints { is_authority, path_len };

@@ -1,4 +1,4 @@
-//! Object identifiers, kept as they are encoded so that any of them survives.
+//! Object identifiers, stored in their encoding so that unknown ones are preserved.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,7 +11,7 @@ use super::error::Error;
 pub struct ObjectIdentifier(Vec<u8>);
 
 impl ObjectIdentifier {
-    /// Of its arcs; none when they make no identifier.
+    /// From its arcs; none if they are not a valid identifier.
     pub fn of(arcs: &[u64]) -> Option<Self> {
         let (&first, rest) = arcs.split_first()?;
         let (&second, rest) = rest.split_first()?;
@@ -24,7 +24,7 @@ impl ObjectIdentifier {
         Some(Self(bytes))
     }
 
-    /// Of the contents of its encoding.
+    /// From its encoding without tag and length.
     pub fn from_bytes(bytes: &[u8]) -> Self {
         Self(bytes.to_vec())
     }
@@ -96,7 +96,7 @@ impl FromStr for ObjectIdentifier {
     }
 }
 
-/// Identifiers that are written here.
+/// Registered identifiers.
 pub mod oid {
     use super::ObjectIdentifier;
 

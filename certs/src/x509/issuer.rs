@@ -1,5 +1,6 @@
-//! An authority: a certificate, its key, and the act of signing.
+//! Signing certificates, by an authority or by a certificate's own key.
 
+use super::asn1_time;
 use super::certificate::{Certificate, key_identifier};
 use super::error::Error;
 use super::key::PrivateKey;
@@ -7,7 +8,6 @@ use super::names::context;
 use super::serial::Serial;
 use super::subject::Subject;
 use super::template::Template;
-use time::OffsetDateTime;
 
 #[derive(Debug)]
 pub struct Issuer {
@@ -16,8 +16,8 @@ pub struct Issuer {
 }
 
 impl Issuer {
-    /// Refuses a key that does not belong to the certificate. Whether it is an authority and in its
-    /// time is for the caller to judge: CFSSL signs with either.
+    /// Fails if the key does not belong to the certificate. The caller checks validity and CA flag:
+    /// CFSSL signs without these checks.
     pub fn new(certificate: Certificate, key: PrivateKey) -> Result<Self, Error> {
         if !key.fits(&certificate) {
             return Err(Error::KeyMismatch);
@@ -37,20 +37,20 @@ impl Issuer {
         &self.key
     }
 
-    /// Signs what `template` says, for the key in `public_key`, a SubjectPublicKeyInfo.
+    /// Signs a certificate by `template` for `public_key`, a SubjectPublicKeyInfo.
     pub fn sign(&self, template: &Template, public_key: &[u8]) -> Result<Certificate, Error> {
         let authority_key = self.certificate.subject_key_id();
-        sign(template, public_key, self.certificate.subject(), authority_key, &self.key)
+        build(template, public_key, self.certificate.subject(), authority_key, &self.key)
     }
 }
 
-/// Signs what `template` says with the key that it is for: a root, or a certificate that trusts
-/// nobody else.
+/// Makes a self-signed certificate.
 pub fn self_sign(template: &Template, key: &PrivateKey) -> Result<Certificate, Error> {
-    sign(template, key.public_key_der(), &template.subject, None, key)
+    build(template, key.public_key_der(), &template.subject, None, key)
 }
 
-fn sign(
+/// Encodes the certificate and signs it with `key`.
+fn build(
     template: &Template,
     public_key: &[u8],
     issuer: &Subject,
@@ -70,8 +70,8 @@ fn sign(
             key.signature_algorithm().write(writer.next());
             issuer.write(writer.next());
             writer.next().write_sequence(|writer| {
-                write_time(writer.next(), template.not_before);
-                write_time(writer.next(), template.not_after);
+                asn1_time::write(writer.next(), template.not_before);
+                asn1_time::write(writer.next(), template.not_after);
             });
             template.subject.write(writer.next());
             writer.next().write_der(public_key);
@@ -90,16 +90,4 @@ fn sign(
             writer.next().write_bitvec_bytes(&signature, signature.len() * 8);
         });
     }))
-}
-
-/// RFC 5280: UTCTime up to 2049, GeneralizedTime from then on, both to the second.
-pub(super) fn write_time(writer: yasna::DERWriter<'_>, time: OffsetDateTime) {
-    use yasna::models::{GeneralizedTime, UTCTime};
-    let time = time.to_offset(time::UtcOffset::UTC);
-    let time = time.replace_nanosecond(0).expect("zero is a nanosecond");
-    if (1950..2050).contains(&time.year()) {
-        writer.write_utctime(&UTCTime::from_datetime(time));
-    } else {
-        writer.write_generalized_time(&GeneralizedTime::from_datetime(time));
-    }
 }

@@ -1,10 +1,10 @@
-//! An authority for tests.
+//! Test authority.
 
 use time::{Duration, OffsetDateTime};
 
 use super::*;
 
-/// A new one at every call, and no two have the same name.
+/// Generates an authority with a unique name.
 pub(crate) fn test_issuer(algorithm: KeyAlgorithm) -> Issuer {
     let key = PrivateKey::generate(algorithm).expect("generated");
     let name = Serial::random().expect("random").to_string();

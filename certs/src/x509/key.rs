@@ -1,4 +1,4 @@
-//! Private keys: made, read, written, and what they sign.
+//! Private keys: generating, reading, writing and signing.
 
 use aws_lc_rs::encoding::{AsDer, EcPrivateKeyRfc5915Der, Pkcs8V1Der, PublicKeyX509Der};
 use aws_lc_rs::rand::SystemRandom;
@@ -61,13 +61,13 @@ impl PrivateKey {
         Self::new(pair, algorithm)
     }
 
-    /// Reads the first private key of a PEM text: PKCS#8, PKCS#1 or SEC1. The `EC PARAMETERS` that
-    /// openssl puts before a key are skipped.
+    /// Reads the first private key of a PEM text: PKCS#8, PKCS#1 or SEC1. Other blocks are skipped, such
+    /// as the `EC PARAMETERS` that openssl writes before a key.
     pub fn from_pem(text: &str) -> Result<Self, Error> {
         if text.contains("ENCRYPTED") && text.contains("PRIVATE KEY") {
             return Err(Error::EncryptedKey);
         }
-        // CFSSL labels its own "Ed25519 PRIVATE KEY".
+        // CFSSL's label is "Ed25519 PRIVATE KEY".
         let block =
             pem::decode(text)?.into_iter().find(|block| block.label.ends_with("PRIVATE KEY"));
         Self::from_der(&block.ok_or(Error::NotPem { expected: "a private key" })?.contents)
@@ -119,7 +119,7 @@ impl PrivateKey {
         certificate.public_key_der() == self.public_key
     }
 
-    /// As CFSSL and kubeadm write it: PKCS#1 for RSA, SEC1 for ECDSA. Ed25519 has only PKCS#8.
+    /// PEM in the formats of CFSSL and kubeadm: PKCS#1 for RSA, SEC1 for ECDSA, PKCS#8 for Ed25519.
     pub fn to_pem(&self) -> Result<String, Error> {
         match &self.pair {
             KeyMaterial::Rsa(_) => {
@@ -138,7 +138,7 @@ impl PrivateKey {
         Ok(pem::encode("PRIVATE KEY", &self.to_pkcs8()?))
     }
 
-    fn to_pkcs8(&self) -> Result<Vec<u8>, Error> {
+    pub(crate) fn to_pkcs8(&self) -> Result<Vec<u8>, Error> {
         let failed = |_| Error::UnknownKey;
         match &self.pair {
             KeyMaterial::Rsa(pair) => {
@@ -195,7 +195,7 @@ fn key_size(bits: u32) -> Result<rsa::KeySize, Error> {
     }
 }
 
-/// The key inside PKCS#8: what PKCS#1 calls an RSAPrivateKey.
+/// The RSAPrivateKey (PKCS#1) inside PKCS#8.
 fn pkcs8_contents(der: &[u8]) -> Result<Vec<u8>, Error> {
     let contents = yasna::parse_der(der, |reader| {
         reader.read_sequence(|reader| {
@@ -213,7 +213,7 @@ mod tests {
     use crate::x509::signature::verify_with_key as verify;
 
     #[test]
-    fn every_kind_comes_back_and_signs() {
+    fn every_key_algorithm_round_trips_and_signs() {
         let kinds = [
             (KeyAlgorithm::Rsa(2048), "RSA PRIVATE KEY"),
             (KeyAlgorithm::EcdsaP256, "EC PRIVATE KEY"),
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_plain_key_is_named() {
+    fn encrypted_and_unknown_keys_are_named() {
         let encrypted =
             "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED PRIVATE KEY-----\n";
         assert_eq!(PrivateKey::from_pem(encrypted).err(), Some(Error::EncryptedKey));

@@ -1,5 +1,5 @@
-//! X.509 as a tool for certificate authorities needs it: keys of every common kind, requests from
-//! anywhere, certificates with any extension.
+//! X.509 for certificate authorities: keys, requests, certificates with any extension, revocation
+//! lists and OCSP.
 //!
 //! ```text
 //! Request (verified) ─┐
@@ -8,12 +8,12 @@
 //!                                     PrivateKey
 //! ```
 //!
-//! Names keep their order, their grouping and the encoding of their values, and extensions that
-//! nobody here knows are kept as bytes: a foreign request loses nothing. That is why nothing here
-//! goes through rcgen, whose names hold one value per attribute and whose requests refuse unknown
-//! extensions. Decoding is x509-parser's, encoding yasna's, signatures are made by aws-lc.
+//! Names keep the order, grouping and encoding of their values, and unknown extensions are kept as
+//! bytes, so nothing in a request is lost. x509-parser decodes, yasna encodes, and aws-lc signs. Rejected:
+//! rcgen, whose names hold one value per attribute and which refuses requests with unknown extensions.
 
 mod algorithm;
+mod asn1_time;
 mod certificate;
 mod crl;
 mod error;
@@ -21,7 +21,7 @@ mod extensions;
 mod identifier;
 mod issuer;
 mod key;
-mod moment;
+
 mod names;
 mod ocsp;
 mod pem;
@@ -35,11 +35,11 @@ mod template;
 mod usage;
 
 #[cfg(test)]
-mod foreign_test;
-#[cfg(test)]
-mod hostile_test;
+mod damaged_test;
 #[cfg(test)]
 mod issuer_test;
+#[cfg(test)]
+mod openssl_test;
 #[cfg(test)]
 use issuer_test::test_issuer;
 
@@ -56,7 +56,7 @@ pub use ocsp::{
     Answer, CertificateId, CertificateStatus, Hash, OcspError, OcspRequest, OcspResponse, Refusal,
     Responder,
 };
-pub use pem::{Block, decode as decode_pem, encode as encode_pem};
+pub use pem::{Block, decode as decode_pem, encode as encode_pem, normalized as normalized_pem};
 pub use policy::{Policy, Qualifier};
 pub use reason::{Reason, UnknownReason};
 pub use request::Request;

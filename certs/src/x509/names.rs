@@ -1,4 +1,4 @@
-//! The names and addresses that a certificate is for.
+//! Subject alternative names.
 
 use std::net::IpAddr;
 
@@ -20,8 +20,8 @@ pub struct AlternativeNames {
 }
 
 impl AlternativeNames {
-    /// Sorts out what CFSSL calls hosts: each is an address, an e-mail address, a URI or, if none of
-    /// these, a DNS name. Empty ones, which example files are full of, say nothing and are skipped.
+    /// Classifies CFSSL's `hosts`: each is an IP address, an e-mail address, a URI or otherwise a DNS
+    /// name. Empty ones, which are common in example files, are skipped.
     pub fn of_hosts<S: AsRef<str>>(hosts: impl IntoIterator<Item = S>) -> Result<Self, Error> {
         let mut names = Self::default();
         for host in hosts {
@@ -49,7 +49,7 @@ impl AlternativeNames {
         Ok(names)
     }
 
-    /// Of a certificate that was verified; one that cannot be read has none.
+    /// Names of a verified certificate; none if it cannot be parsed.
     pub fn of(certificate: &CertificateDer<'_>) -> Self {
         let Ok((_, certificate)) = X509Certificate::from_der(certificate) else {
             return Self::default();
@@ -59,7 +59,7 @@ impl AlternativeNames {
             .map_or_else(Self::default, |extension| Self::parsed(&extension.value.general_names))
     }
 
-    /// Of the value of the extension.
+    /// Parses the value of the extension.
     pub(super) fn of_value(value: &[u8]) -> Result<Self, Error> {
         let (_, names) = SubjectAlternativeName::from_der(value)
             .map_err(|error| Error::malformed("list of alternative names", error))?;
@@ -91,7 +91,7 @@ impl AlternativeNames {
             && self.uris.is_empty()
     }
 
-    /// The extension, none when there are no names. It is critical when the subject says nothing.
+    /// The extension; none if there are no names. It must be critical if the subject is empty.
     pub(super) fn extension(&self, critical: bool) -> Option<Extension> {
         const EMAIL: u64 = 1;
         const DNS: u64 = 2;

@@ -1,5 +1,6 @@
-//! PEM: labelled base64.
+//! PEM encoding and decoding.
 
+use std::borrow::Cow;
 use std::io::Cursor;
 
 use base64::Engine;
@@ -14,8 +15,28 @@ pub struct Block {
     pub contents: Vec<u8>,
 }
 
-/// All blocks of a text; what stands between them is skipped.
+/// PEM text in which parsers find every block. They silently skip blocks whose first line is indented,
+/// or follows a byte-order mark or the end of another block, as in files joined by `cat`.
+pub fn normalized(text: &str) -> Cow<'_, str> {
+    const JOINED: &str = "----------BEGIN ";
+    let is_indented =
+        |line: &str| line.starts_with([' ', '\t']) && line.trim_start().starts_with("-----BEGIN ");
+    let has_old_mac_line_ends = text.contains('\r') && !text.contains('\n');
+    if !has_old_mac_line_ends
+        && !text.contains('\u{feff}')
+        && !text.contains(JOINED)
+        && !text.lines().any(is_indented)
+    {
+        return Cow::Borrowed(text);
+    }
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    let text = text.replace('\u{feff}', "").replace(JOINED, "-----\n-----BEGIN ");
+    Cow::Owned(text.lines().flat_map(|line| [line.trim(), "\n"]).collect())
+}
+
+/// All blocks of a text. Text between them is skipped.
 pub fn decode(text: &str) -> Result<Vec<Block>, Error> {
+    let text = normalized(text);
     let blocks: PemIterator<Cursor<&[u8]>> = Pem::iter_from_buffer(text.as_bytes());
     blocks
         .map(|block| match block {
@@ -52,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn blocks_come_back_whatever_their_length() {
+    fn blocks_of_any_length_round_trip() {
         for length in [0, 1, 47, 48, 49, 500] {
             let contents: Vec<u8> = (0..length).map(|byte| byte as u8).collect();
             let text = format!("Bag Attributes\n{}\n", encode("CERTIFICATE", &contents));
@@ -63,5 +84,23 @@ mod tests {
         }
         assert!(decode("-----BEGIN X-----\n%%%\n-----END X-----\n").is_err());
         assert!(decode("nothing").expect("no block is no error").is_empty());
+    }
+
+    #[test]
+    fn blocks_are_found_as_people_join_and_indent_them() {
+        let one = encode("CERTIFICATE", &[1; 60]);
+        let other = encode("CERTIFICATE", &[2; 60]);
+        let indented: String = other.lines().map(|line| format!("    {line}\r\n")).collect();
+        for text in [
+            format!("{one}\u{feff}{other}"),
+            format!("{}{other}", one.trim_end()),
+            format!("{one}# the second\n{indented}"),
+            format!("{one}{other}").replace('\n', "\r"),
+        ] {
+            let blocks = decode(&text).expect(&text);
+            let contents: Vec<_> = blocks.iter().map(|block| block.contents[0]).collect();
+            assert_eq!(contents, [1, 2], "{text}");
+        }
+        assert!(matches!(normalized(&(one + &other)), Cow::Borrowed(_)));
     }
 }

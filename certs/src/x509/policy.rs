@@ -1,4 +1,4 @@
-//! Certificate policies with their qualifiers.
+//! The certificate policies extension.
 
 use super::extensions::Extension;
 use super::identifier::{ObjectIdentifier, oid};
@@ -11,7 +11,7 @@ pub struct Policy {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Qualifier {
-    /// Where the certification practice statement is; ASCII.
+    /// URI of the certification practice statement; ASCII.
     PracticeStatement(String),
     UserNotice(String),
 }

@@ -1,4 +1,4 @@
-//! Why a certificate was revoked, as RFC 5280 numbers it.
+//! Revocation reasons.
 
 /// Reason codes of RFC 5280, section 5.3.1. Seven is not one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,14 +31,14 @@ const NAMED: [(Reason, &str); 10] = [
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error(
-    "{0:?} is no reason for a revocation: one of unspecified, keyCompromise, cACompromise, \
+    "{0:?} is not a revocation reason: use unspecified, keyCompromise, cACompromise, \
      affiliationChanged, superseded, cessationOfOperation, certificateHold, removeFromCRL, \
      privilegeWithdrawn, aACompromise, or its number (0 to 6, 8 to 10)"
 )]
 pub struct UnknownReason(pub String);
 
 impl Reason {
-    /// By name, in any case, or by number; nothing at all is unspecified.
+    /// Parses a name in any case, or a number. Empty is `unspecified`.
     pub fn parse(text: &str) -> Result<Self, UnknownReason> {
         let text = text.trim();
         let unknown = || UnknownReason(text.to_owned());

@@ -1,4 +1,4 @@
-//! PKCS#10 requests: whoever holds the key asks for a certificate.
+//! PKCS#10 certificate requests.
 
 use x509_parser::certification_request::X509CertificationRequest;
 use x509_parser::prelude::FromDer;
@@ -15,7 +15,7 @@ use super::subject::Subject;
 
 const LABELS: [&str; 2] = ["CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST"];
 
-/// A request whose signature was verified: its sender holds the key.
+/// A request with a verified signature, which proves possession of the key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
     der: Vec<u8>,
@@ -62,7 +62,7 @@ impl Request {
         })
     }
 
-    /// Makes and signs a request. `extensions` are asked for besides the alternative names.
+    /// Makes and signs a request for the alternative names and `extensions`.
     pub fn new(
         key: &PrivateKey,
         subject: &Subject,
@@ -116,7 +116,7 @@ impl Request {
         &self.public_key
     }
 
-    /// All extensions that are asked for, the alternative names too.
+    /// All requested extensions, including the alternative names.
     pub fn extensions(&self) -> &[Extension] {
         &self.extensions
     }
@@ -125,13 +125,13 @@ impl Request {
         self.extensions.iter().find(|extension| extension.identifier == *identifier)
     }
 
-    /// None when the request does not say.
+    /// None if the request has no such extension.
     pub fn basic_constraints(&self) -> Result<Option<BasicConstraints>, Error> {
         let extension = self.extension(&oid::basic_constraints());
         extension.map(Extension::as_basic_constraints).transpose()
     }
 
-    /// What the signature is over.
+    /// The bytes that are signed.
     pub fn signed_part(&self) -> &[u8] {
         &self.signed_part
     }

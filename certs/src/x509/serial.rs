@@ -1,4 +1,4 @@
-//! Serial numbers of certificates: positive, as large as RFC 5280 allows.
+//! Serial numbers of certificates.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,8 +11,7 @@ use super::error::Error;
 /// RFC 5280 allows 20 octets; the first bit of a positive number is 0.
 const RANDOM_OCTETS: usize = 20;
 
-/// Octets that a number may have which is read: three times what RFC 5280 allows. Printing one takes
-/// time with the square of its length.
+/// Maximum size of a parsed number: three times what RFC 5280 allows. Formatting takes quadratic time.
 const MAX_READ_OCTETS: usize = 64;
 
 /// Big endian, without leading zeros; empty is zero.
@@ -29,13 +28,13 @@ impl Serial {
         Ok(Self::from_bytes(&bytes))
     }
 
-    /// Of an unsigned number in big-endian order.
+    /// From an unsigned big-endian number.
     pub fn from_bytes(bytes: &[u8]) -> Self {
         let zeros = bytes.iter().take_while(|byte| **byte == 0).count();
         Self(bytes[zeros..].to_vec())
     }
 
-    /// As [`Self::from_bytes`], of a number that somebody else wrote.
+    /// As [`Self::from_bytes`] with a size limit, for untrusted input.
     pub(super) fn read(bytes: &[u8]) -> Result<Self, Error> {
         let serial = Self::from_bytes(bytes);
         if serial.0.len() > MAX_READ_OCTETS {
@@ -54,7 +53,7 @@ impl Serial {
     }
 }
 
-/// In decimal, as CFSSL prints and takes it.
+/// Decimal, as in CFSSL.
 impl fmt::Display for Serial {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut number = self.0.clone();

@@ -1,4 +1,4 @@
-//! Whether a signature fits: the table of what can be verified.
+//! Signature verification.
 
 use aws_lc_rs::signature::{
     ECDSA_P256_SHA256_ASN1, ECDSA_P256_SHA384_ASN1, ECDSA_P256_SHA512_ASN1, ECDSA_P384_SHA256_ASN1,
@@ -105,7 +105,7 @@ fn ecdsa(
     row.map(|(_, _, verifier)| verifier)
 }
 
-/// The salt is as long as the hash, as in TLS; other lengths the library does not verify.
+/// Requires a salt as long as the hash, as in TLS; aws-lc does not verify other lengths.
 fn pss(algorithm: &AlgorithmIdentifier<'_>) -> Option<&'static dyn VerificationAlgorithm> {
     let parameters = RsaSsaPssParams::try_from(algorithm.parameters.as_ref()?).ok()?;
     let hash = ObjectIdentifier::from_bytes(parameters.hash_algorithm_oid().as_bytes());
@@ -119,7 +119,7 @@ fn pss(algorithm: &AlgorithmIdentifier<'_>) -> Option<&'static dyn VerificationA
     row.map(|(_, _, verifier)| verifier)
 }
 
-/// Verifies what `key` signed, as anyone who has its public key and algorithm would.
+/// Verifies a signature by `key` with its public key and algorithm.
 #[cfg(test)]
 pub(super) fn verify_with_key(
     key: &super::PrivateKey,

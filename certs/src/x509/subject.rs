@@ -1,4 +1,4 @@
-//! Distinguished names: ordered, with repeated attributes, each value as it was encoded.
+//! Distinguished names with order, repeated attributes and the original encoding of each value.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use yasna::DERWriter;
 use super::error::Error;
 use super::identifier::{ObjectIdentifier, oid};
 
-/// One attribute: what kind, what it says, and the DER of that.
+/// One attribute: its type, its text and the DER of its value.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Attribute {
     pub kind: ObjectIdentifier,
@@ -34,7 +34,7 @@ impl Attribute {
         let value = attribute.attr_value();
         let text = match attribute.as_str() {
             Ok(text) => text.to_owned(),
-            // A BMPString is UTF-16; what is left is taken as Latin-1, as a T61String mostly is.
+            // A BMPString is UTF-16; other strings are read as Latin-1, which T61Strings usually are.
             Err(_) if value.tag().0 == BMP_STRING => {
                 let units = value.data.chunks_exact(2);
                 let units: Vec<u16> =
@@ -65,7 +65,7 @@ fn is_printable(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b" '()+,-./:=?".contains(&byte)
 }
 
-/// A primitive value of a universal tag below 31, as every string type is.
+/// DER of a primitive value with a universal tag below 31, such as all string types.
 fn tag_length_value(tag: u32, value: &[u8]) -> Vec<u8> {
     let tag = yasna::Tag { tag_class: yasna::TagClass::Universal, tag_number: tag.into() };
     yasna::construct_der(|writer| {
@@ -80,7 +80,7 @@ pub struct Subject {
 }
 
 impl Subject {
-    /// With a common name and, before it, organizations: what Kubernetes reads as user and groups.
+    /// Organizations followed by a common name: groups and user in Kubernetes.
     pub fn new(common_name: &str, organizations: &[&str]) -> Self {
         let mut subject = Self::default();
         subject.push(oid::organization(), organizations.iter().copied());
@@ -88,8 +88,8 @@ impl Subject {
         subject
     }
 
-    /// Adds one set with all `values` that are not empty, as Go lays out names that have several
-    /// values of one kind. Without any, nothing is added.
+    /// Adds one set with all non-empty `values`, as Go encodes several values of one type. Without any
+    /// nothing is added.
     pub fn push<'a>(&mut self, kind: ObjectIdentifier, values: impl IntoIterator<Item = &'a str>) {
         let values = values.into_iter().filter(|value| !value.is_empty());
         let mut set: Vec<Attribute> =
@@ -118,7 +118,7 @@ impl Subject {
     pub fn write(&self, writer: DERWriter<'_>) {
         writer.write_sequence(|writer| {
             for set in &self.sets {
-                // Not `write_set_of`, which would put a foreign name into another order.
+                // `write_set_of` would sort the attributes of a parsed name.
                 writer.next().write_set(|writer| {
                     for attribute in set {
                         attribute.write(writer.next());
@@ -152,7 +152,7 @@ impl Subject {
     }
 }
 
-/// For people: `O=system:masters, CN=admin`.
+/// Human-readable: `O=system:masters, CN=admin`.
 impl fmt::Display for Subject {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (position, attribute) in self.attributes().enumerate() {

@@ -1,4 +1,4 @@
-//! What a certificate shall say, before it is signed.
+//! Contents of a certificate before it is signed.
 
 use time::OffsetDateTime;
 
@@ -9,16 +9,16 @@ use super::serial::Serial;
 use super::subject::Subject;
 use super::usage::{ExtendedKeyUsage, KeyUsages};
 
-/// How deep an authority may go.
+/// Constraints of an authority.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AuthorityConstraint {
-    /// How many authorities may follow below; any number when none.
+    /// Maximum number of authorities below it; none is unlimited.
     pub path_len: Option<u32>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Template {
-    /// Random when none.
+    /// None generates a random number.
     pub serial: Option<Serial>,
     pub subject: Subject,
     pub alternative_names: AlternativeNames,
@@ -26,18 +26,18 @@ pub struct Template {
     pub not_after: OffsetDateTime,
     pub key_usages: KeyUsages,
     pub extended_key_usages: Vec<ExtendedKeyUsage>,
-    /// None is a leaf, and says `CA:FALSE`.
+    /// None is a leaf with `CA:FALSE`.
     pub authority: Option<AuthorityConstraint>,
     pub crl_urls: Vec<String>,
     pub ocsp_urls: Vec<String>,
     pub issuer_urls: Vec<String>,
     pub policies: Vec<Policy>,
-    /// Written after all others; one of a kind that is made above replaces it.
+    /// Written last. They replace generated extensions of the same type.
     pub extra_extensions: Vec<Extension>,
 }
 
 impl Template {
-    /// A leaf that says nothing but whose it is and how long.
+    /// A leaf with only a subject and a validity period.
     pub fn new(subject: Subject, not_before: OffsetDateTime, not_after: OffsetDateTime) -> Self {
         Self {
             serial: None,

@@ -1,4 +1,4 @@
-//! What a key may be used for, and the words for it that CFSSL and Kubernetes share.
+//! Key usages and extended key usages, with the names that CFSSL and Kubernetes share.
 
 use std::ops::{BitOr, BitOrAssign};
 
@@ -110,7 +110,7 @@ impl ExtendedKeyUsage {
     }
 }
 
-/// What one word of a signing profile, or of a Kubernetes request's `spec.usages`, stands for.
+/// A usage name in a signing profile or in `spec.usages` of a Kubernetes CertificateSigningRequest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Usage {
     Key(KeyUsage),
@@ -118,8 +118,8 @@ pub enum Usage {
 }
 
 impl Usage {
-    /// All words, in the order in which they are told to people.
-    pub const WORDS: [(&str, Usage); 23] = [
+    /// All names, in the order in which messages list them.
+    pub const NAMES: [(&str, Usage); 23] = [
         ("signing", Self::Key(KeyUsage::DigitalSignature)),
         ("digital signature", Self::Key(KeyUsage::DigitalSignature)),
         ("content commitment", Self::Key(KeyUsage::ContentCommitment)),
@@ -145,8 +145,8 @@ impl Usage {
         ("netscape sgc", Self::Extended(ExtendedKeyUsage::NetscapeSgc)),
     ];
 
-    pub fn of_word(word: &str) -> Option<Self> {
-        Self::WORDS.into_iter().find(|(known, _)| *known == word).map(|(_, usage)| usage)
+    pub fn from_name(word: &str) -> Option<Self> {
+        Self::NAMES.into_iter().find(|(known, _)| *known == word).map(|(_, usage)| usage)
     }
 }
 
@@ -155,13 +155,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_word_has_an_extension_that_reads_back() {
-        for (word, usage) in Usage::WORDS {
-            assert_eq!(Usage::of_word(word), Some(usage.clone()));
+    fn every_usage_round_trips() {
+        for (word, usage) in Usage::NAMES {
+            assert_eq!(Usage::from_name(word), Some(usage.clone()));
             if let Usage::Extended(usage) = usage {
                 assert_eq!(ExtendedKeyUsage::of(&usage.identifier()), usage, "{word}");
             }
         }
-        assert_eq!(Usage::of_word("server"), None);
+        assert_eq!(Usage::from_name("server"), None);
     }
 }

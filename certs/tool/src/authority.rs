@@ -1,4 +1,4 @@
-//! New authorities that sign themselves, and their renewal.
+//! Generating and renewing self-signed authorities.
 
 use certs::x509::{
     self, AuthorityConstraint, Certificate, Extension, KeyUsage, PrivateKey, Request, Template,
@@ -33,7 +33,7 @@ pub(crate) enum Error {
     X509(#[from] x509::Error),
 }
 
-/// A new key, a request by it, and the certificate that it signs for itself.
+/// Generates a key, a request and a self-signed certificate.
 pub(crate) fn create(
     spec: &RequestSpec,
     now: OffsetDateTime,
@@ -47,7 +47,7 @@ pub(crate) fn create(
     Ok((key, request, certificate))
 }
 
-/// The same with a key that exists.
+/// As [`create`], with an existing key.
 pub(crate) fn create_with_key(
     spec: &RequestSpec,
     key: &PrivateKey,
@@ -86,8 +86,8 @@ fn certify(
     Ok(certificate)
 }
 
-/// The same authority for another time as long as it had: same subject, same key, and the same key
-/// identifier, so that all it has signed stays valid under the new certificate.
+/// Renews an authority for its former lifetime. Subject, key and key identifier stay the same, so
+/// certificates that it signed stay valid under the new one.
 pub(crate) fn renew(
     certificate: &Certificate,
     key: &PrivateKey,
@@ -104,7 +104,7 @@ pub(crate) fn renew(
     }
     let not_before = rounded(now) - BACKDATE;
     let lifetime = certificate.not_after() - certificate.not_before();
-    // An authority for ever ends with the year 9999 again.
+    // An authority without expiry has the year 9999, which must not overflow.
     let not_after = not_before.saturating_add(lifetime);
     let mut template = Template::new(certificate.subject().clone(), not_before, not_after);
     template.authority = Some(AuthorityConstraint { path_len: certificate.path_len() });

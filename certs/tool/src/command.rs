@@ -1,10 +1,10 @@
-//! What a command is.
+//! The description of a command: name, help, flags and function.
 
-use crate::Host;
 use crate::failure::Usage;
 use crate::flag::{Flag, Flags, Order};
+use crate::{Host, Program};
 
-/// The groups under which `--help` tells the commands.
+/// Groups of commands in `--help`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Group {
     Make,
@@ -23,10 +23,10 @@ impl Group {
         match self {
             Self::Make => "Make keys, requests and authorities",
             Self::Sign => "Sign",
-            Self::Inspect => "Look at what there is",
+            Self::Inspect => "Inspect",
             Self::Revoke => "Revoke",
             Self::Serve => "Serve",
-            Self::Cluster => "Care for the PKI of a cluster",
+            Self::Cluster => "Manage the PKI of a cluster",
         }
     }
 }
@@ -36,18 +36,19 @@ pub(crate) struct Command {
     pub group: Group,
     /// One line, without a full stop.
     pub summary: &'static str,
-    /// What stands after the name, one way a line.
+    /// Synopses without the command's name, one per line.
     pub usage: &'static [&'static str],
     /// The rest of the help: arguments, notes and at least one example.
     pub help: &'static str,
-    /// The flags that it honours, `-loglevel` apart.
+    /// Supported flags besides `-loglevel`.
     pub flags: &'static [Flag],
     pub order: Order,
     pub run: fn(&Call<'_>) -> anyhow::Result<()>,
 }
 
-/// One call of a command.
+/// One invocation of a command.
 pub(crate) struct Call<'a> {
+    pub program: Program,
     pub command: &'static Command,
     pub flags: Flags,
     pub arguments: Vec<String>,
@@ -55,12 +56,12 @@ pub(crate) struct Call<'a> {
 }
 
 impl Call<'_> {
-    /// Refuses arguments, for commands that take only flags.
+    /// Fails if there are arguments, for commands that take only flags.
     pub fn no_arguments(&self) -> anyhow::Result<()> {
         match self.arguments.first() {
             None => Ok(()),
             Some(argument) => Err(Usage::error(format!(
-                "{} takes no arguments, and {argument:?} is one: see --help",
+                "{} takes no arguments, but got {argument:?}: see --help",
                 self.command.name
             ))),
         }

@@ -1,4 +1,4 @@
-//! How a command ends when it does not succeed.
+//! Errors in the use of a command.
 
 /// A mistake in the command line: exit code 2.
 #[derive(Debug, thiserror::Error)]

@@ -1,4 +1,4 @@
-//! The help of the program and of its commands.
+//! `--help` texts of the program and its commands.
 
 use std::fmt::Write;
 
@@ -10,7 +10,7 @@ use crate::flag::{Flag, Kind, catalog};
 pub(crate) fn of_program(program: Program) -> String {
     let name = program.name();
     let mut text = format!(
-        "Makes, signs, inspects and revokes certificates, as CFSSL does, and keeps a cluster's.\n\n\
+        "Makes, signs, inspects and revokes certificates, as CFSSL does, and manages a cluster's.\n\n\
          Usage: {name} COMMAND [FLAGS] [ARGUMENTS]\n"
     );
     for group in Group::ALL {
@@ -23,10 +23,7 @@ pub(crate) fn of_program(program: Program) -> String {
             push(&mut text, format_args!("  {:<18} {}\n", command.name, command.summary));
         }
     }
-    let json = match program {
-        Program::Certs => "coracle certs json",
-        Program::Cfssl | Program::CfsslJson => "cfssljson",
-    };
+    let json = program.json_writer();
     push(
         &mut text,
         format_args!(
@@ -35,7 +32,7 @@ pub(crate) fn of_program(program: Program) -> String {
              \x20 {name} gencert -initca csr.json | {json} -bare ca\n\
              \x20 {name} gencert -ca ca.pem -ca-key ca-key.pem -hostname a.example csr.json |\n\
              \x20     {json} -bare server\n\n\
-             Flags stand before the arguments; `{name} COMMAND --help` tells those of a command.\n"
+             Flags come before the arguments; `{name} COMMAND --help` lists those of a command.\n"
         ),
     );
     text
@@ -44,16 +41,17 @@ pub(crate) fn of_program(program: Program) -> String {
 pub(crate) fn of_command(program: Program, command: &Command) -> String {
     let name = program.name();
     let mut text = format!("{}\n\nUsage:\n", command.summary);
+    let called = match program.only_command() {
+        Some(_) => name.to_owned(),
+        None => format!("{name} {}", command.name),
+    };
     for usage in command.usage {
-        push(&mut text, format_args!("  {name} {} {usage}\n", command.name));
+        push(&mut text, format_args!("  {called} {usage}\n"));
     }
-    let help = command.help.replace("{name}", name).replace(
-        "{json}",
-        match program {
-            Program::Certs => "coracle certs json",
-            Program::Cfssl | Program::CfsslJson => "cfssljson",
-        },
-    );
+    let own_example = format!("{{name}} {}", command.name);
+    let help = command.help.replace(&own_example, &called);
+    let cfssl = if program.only_command().is_some() { "cfssl" } else { name };
+    let help = help.replace("{name}", cfssl).replace("{json}", program.json_writer());
     push(&mut text, format_args!("\n{}\n\nFlags:\n", help.trim()));
     for flag in command.flags.iter().chain([&catalog::LOGLEVEL]) {
         push_flag(&mut text, flag);

@@ -1,5 +1,5 @@
-//! What commands read: files, standard input for `-`, and, as CFSSL has it, `env:VARIABLE` and
-//! `file:FILE` where an authority is named.
+//! Inputs of commands: files, `-` for standard input, and CFSSL's `env:VARIABLE` and `file:FILE` for
+//! authorities and keys.
 
 use std::fs;
 use std::io::Read;
@@ -11,24 +11,17 @@ use certs::x509::{Certificate, Issuer, PrivateKey, Request};
 use crate::json::Document;
 use crate::log;
 
-/// How an input is called in messages.
+/// Name of an input in messages.
 pub(crate) fn name_of(file: &str) -> &str {
     if file == "-" { "standard input" } else { file }
 }
 
-/// A file, or standard input for `-`.
+/// Reads a text file, or standard input for `-`.
 pub(crate) fn read(file: &str) -> anyhow::Result<String> {
-    String::from_utf8(read_bytes(file)?)
-        .map_err(|_| anyhow::anyhow!("{} is not text: PEM or JSON is expected", name_of(file)))
-}
-
-pub(crate) fn read_bytes(file: &str) -> anyhow::Result<Vec<u8>> {
-    if file == "-" {
-        let mut bytes = Vec::new();
-        std::io::stdin().read_to_end(&mut bytes).context("cannot read standard input")?;
-        return Ok(bytes);
+    match file {
+        "-" => Ok(textfile::read_from(std::io::stdin().lock(), name_of(file))?),
+        _ => Ok(textfile::read(file.as_ref())?),
     }
-    fs::read(file).with_context(|| format!("cannot read {file}"))
 }
 
 /// `FILE`, `file:FILE` or `env:VARIABLE`.
@@ -36,10 +29,24 @@ pub(crate) fn read_prefixed(place: &str) -> anyhow::Result<String> {
     match place.split_once(':') {
         None => read(place),
         Some(("file", file)) => read(file),
-        Some(("env", variable)) => std::env::var(variable)
-            .map_err(|_| anyhow::anyhow!("the environment variable {variable} is not set")),
+        Some(("env", variable)) => read_environment(variable),
         Some((prefix, _)) => {
             bail!("{place}: the prefix {prefix}: is not known, only file: and env: are")
+        }
+    }
+}
+
+/// PEM in an environment variable. Its line breaks may be written as `\n`, because files with one variable
+/// per line cannot contain real ones.
+fn read_environment(variable: &str) -> anyhow::Result<String> {
+    match std::env::var(variable) {
+        Ok(text) if !text.contains('\n') => Ok(text.replace("\\n", "\n")),
+        Ok(text) => Ok(text),
+        Err(std::env::VarError::NotPresent) => {
+            bail!("the environment variable {variable} is not set")
+        }
+        Err(std::env::VarError::NotUnicode(_)) => {
+            bail!("the environment variable {variable} is not UTF-8")
         }
     }
 }
@@ -52,16 +59,25 @@ pub(crate) fn read_certificate(place: &str) -> anyhow::Result<Certificate> {
     Certificate::from_pem(&read_prefixed(place)?).with_context(|| name_of(place).to_owned())
 }
 
-/// All certificates of a file, in PEM or one in DER; at least one.
+/// All certificates of a file: one or more in PEM, or one in DER.
 pub(crate) fn read_certificates(file: &str) -> anyhow::Result<Vec<Certificate>> {
-    let bytes = read_bytes(file)?;
-    let certificates = match std::str::from_utf8(&bytes) {
-        Ok(text) => Certificate::all_from_pem(text),
-        Err(_) => Certificate::from_der(&bytes).map(|certificate| vec![certificate]),
+    let name = name_of(file);
+    let mut bytes = Vec::new();
+    let reading = match file {
+        "-" => std::io::stdin().lock().read_to_end(&mut bytes),
+        _ => fs::File::open(file).and_then(|mut file| file.read_to_end(&mut bytes)),
     };
-    let certificates = certificates.with_context(|| name_of(file).to_owned())?;
+    reading.with_context(|| format!("cannot read {name}"))?;
+    let certificates = match textfile::decode(&bytes) {
+        Ok(text) => Certificate::all_from_pem(&text),
+        Err(textfile::NotText::Der) => {
+            Certificate::from_der(&bytes).map(|certificate| vec![certificate])
+        }
+        Err(reason) => bail!("{name} is not text: {reason}"),
+    };
+    let certificates = certificates.with_context(|| name.to_owned())?;
     if certificates.is_empty() {
-        bail!("{}: no PEM block of a certificate is in it", name_of(file));
+        bail!("{name}: no PEM block of a certificate is in it");
     }
     Ok(certificates)
 }
@@ -75,13 +91,13 @@ pub(crate) fn parse_request(file: &str, text: &str) -> anyhow::Result<Request> {
     Request::from_pem(text).with_context(|| name_of(file).to_owned())
 }
 
-/// A private key. That others may read its file is told, with what to do.
+/// Reads a private key. Warns if others can read its file.
 pub(crate) fn read_key(place: &str) -> anyhow::Result<PrivateKey> {
     warn_of_readers(place);
     PrivateKey::from_pem(&read_prefixed(place)?).with_context(|| name_of(place).to_owned())
 }
 
-/// An authority with its key, which must fit.
+/// An authority's certificate and key, which must belong together.
 pub(crate) fn read_issuer(certificate: &str, key: &str) -> anyhow::Result<Issuer> {
     let issuer = Issuer::new(read_certificate(certificate)?, read_key(key)?);
     issuer.with_context(|| format!("{} and {}", name_of(certificate), name_of(key)))

@@ -1,4 +1,4 @@
-//! CFSSL's commands over the `certs` library, and the care of a cluster's PKI.
+//! CFSSL's commands and server, and kubeadm's commands for a cluster's PKI, on the `certs` library.
 //!
 //! ```text
 //! arguments ─ flag ─▶ command ─▶ commands/* ─▶ output (JSON on stdout, log lines on stderr)
@@ -6,8 +6,8 @@
 //!             request, config ──────┴─▶ sign ─▶ certs::x509
 //! ```
 //!
-//! The commands read and write files and print; what they decide is decided in plain functions
-//! that the server behind `certs serve` uses too.
+//! Commands read and write files and print. Decisions are in pure functions that the server behind
+//! `certs serve` uses too.
 
 mod authority;
 mod bundle;
@@ -41,52 +41,91 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// Which program this is, by its name.
+/// The program that the binary was called as.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Program {
     /// `coracle certs`.
     Certs,
     Cfssl,
     CfsslJson,
+    CfsslCertinfo,
+    CfsslBundle,
+    CfsslNewkey,
+    CfsslScan,
+    /// A program of CFSSL that is not included.
+    Mkbundle,
+    Multirootca,
 }
 
 impl Program {
-    /// The program that answers to a name of its own.
+    /// The program for the name that the binary was called by.
     pub fn called(name: &str) -> Option<Self> {
-        match name {
-            "cfssl" => Some(Self::Cfssl),
-            "cfssljson" => Some(Self::CfsslJson),
-            _ => None,
-        }
+        const NAMED: [Program; 8] = [
+            Program::Cfssl,
+            Program::CfsslJson,
+            Program::CfsslCertinfo,
+            Program::CfsslBundle,
+            Program::CfsslNewkey,
+            Program::CfsslScan,
+            Program::Mkbundle,
+            Program::Multirootca,
+        ];
+        NAMED.into_iter().find(|program| program.name() == name)
     }
 
-    /// How people type it.
+    /// Its name on the command line.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Certs => "coracle certs",
             Self::Cfssl => "cfssl",
             Self::CfsslJson => "cfssljson",
+            Self::CfsslCertinfo => "cfssl-certinfo",
+            Self::CfsslBundle => "cfssl-bundle",
+            Self::CfsslNewkey => "cfssl-newkey",
+            Self::CfsslScan => "cfssl-scan",
+            Self::Mkbundle => "mkbundle",
+            Self::Multirootca => "multirootca",
+        }
+    }
+
+    /// The command that the program consists of; none if it has several or is not included.
+    pub(crate) fn only_command(self) -> Option<&'static str> {
+        match self {
+            Self::Certs | Self::Cfssl | Self::Mkbundle | Self::Multirootca => None,
+            Self::CfsslJson => Some("json"),
+            Self::CfsslCertinfo => Some("certinfo"),
+            Self::CfsslBundle => Some("bundle"),
+            Self::CfsslNewkey => Some("genkey"),
+            Self::CfsslScan => Some("scan"),
+        }
+    }
+
+    /// The program that writes JSON output to files, for examples in help texts.
+    pub(crate) fn json_writer(self) -> &'static str {
+        match self {
+            Self::Certs => "coracle certs json",
+            _ => "cfssljson",
         }
     }
 }
 
-/// What the binary around this program provides.
+/// Defaults that the calling binary provides.
 #[derive(Debug, Default)]
 pub struct Host {
-    /// Where a cluster of this host lives unless told otherwise.
+    /// Default data directory of a cluster on this host.
     pub default_data_dir: Option<PathBuf>,
     /// This host's name as a node of a cluster.
     pub node_name: String,
-    /// Under which others reach this host.
+    /// Address at which other hosts reach this one.
     pub address: Option<IpAddr>,
 }
 
-/// Runs `program` with the words after its name: 0 done, 1 failed, 2 wrong usage.
+/// Runs `program` with its arguments. Exit codes: 0 success, 1 failure, 2 wrong usage.
 pub fn run(program: Program, words: Vec<OsString>, host: &Host) -> ExitCode {
     program::run(program, words, host)
 }
 
-/// A command, as shell completion tells it.
+/// A command for shell completion.
 pub struct CommandOverview {
     pub name: &'static str,
     pub summary: &'static str,

@@ -1,4 +1,4 @@
-//! Log lines on standard error, as CFSSL writes them. Times are UTC.
+//! Logging to standard error in CFSSL's format. Times are UTC.
 
 use std::fmt;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -17,7 +17,7 @@ pub(crate) enum Level {
 /// The lowest level that is written, by CFSSL's numbers.
 static THRESHOLD: AtomicI64 = AtomicI64::new(Level::Info as i64);
 
-/// Sets the lowest level that is written. One process runs one command.
+/// Sets the lowest level that is written, for the whole process.
 pub(crate) fn set_threshold(level: i64) {
     THRESHOLD.store(level, Ordering::Relaxed);
 }

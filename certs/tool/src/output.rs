@@ -1,4 +1,4 @@
-//! What commands print and write.
+//! Output of commands: JSON on standard output, and files.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Write};
@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use serde_json::{Map, Value};
 
-/// What gencert and its like print: the members that there are, in PEM.
+/// Result of commands such as gencert, in PEM.
 #[derive(Clone, Default)]
 pub(crate) struct Material {
     pub certificate: Option<String>,
@@ -31,7 +31,7 @@ impl Material {
     }
 }
 
-/// Prints a result. That nobody listens is an error: a key must not be lost unseen.
+/// Prints a result. A closed pipe is an error, because a generated key would be lost.
 pub(crate) fn print_line(text: &str) -> anyhow::Result<()> {
     let mut output = std::io::stdout().lock();
     let written = writeln!(output, "{text}").and_then(|()| output.flush());
@@ -47,17 +47,17 @@ pub(crate) struct NewFile {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Existing {
-    /// A file that is there with other contents is left, and the whole run fails.
+    /// An existing file is not replaced, and nothing is written.
     Keep,
     Replace,
 }
 
-/// Writes all files or none: each is written whole beside its place first.
+/// Writes all files or none: each is written to a temporary file in its directory first.
 pub(crate) fn write_all(files: &[NewFile], existing: Existing) -> anyhow::Result<()> {
     let mut written = Vec::new();
     let result = stage_and_place(files, existing, &mut written);
     if result.is_err() {
-        // What was placed by this run goes again; a temporary file that stays is nobody's key.
+        // Remove the files of this run, and temporary files, which may contain keys.
         written.iter().for_each(|path| drop(fs::remove_file(path)));
     }
     result
@@ -75,13 +75,15 @@ fn stage_and_place(
     }
     let mut staged = Vec::new();
     for file in files {
-        let temporary = beside(&file.path);
+        // A link to a file is kept, and the file behind it replaced.
+        let target = fs::canonicalize(&file.path).unwrap_or_else(|_| file.path.clone());
+        let temporary = beside(&target);
         written.push(temporary.clone());
         stage(&temporary, file).with_context(|| format!("cannot write {}", file.path.display()))?;
-        staged.push((temporary, file));
+        staged.push((temporary, target, file));
     }
-    for (temporary, file) in staged {
-        place(&temporary, &file.path, existing)
+    for (temporary, target, file) in staged {
+        place(&temporary, &target, existing)
             .with_context(|| format!("cannot write {}", file.path.display()))?;
         if existing == Existing::Keep {
             written.push(file.path.clone());
@@ -93,7 +95,7 @@ fn stage_and_place(
 fn refuse_existing(file: &NewFile) -> anyhow::Result<()> {
     if file.path.symlink_metadata().is_ok() {
         bail!(
-            "{} exists already and is not overwritten: remove it, or say -force",
+            "{} exists already and is not overwritten: remove it, or use -force",
             file.path.display()
         );
     }
@@ -112,7 +114,8 @@ fn stage(temporary: &Path, file: &NewFile) -> std::io::Result<()> {
     output.sync_all()
 }
 
-/// A link does not replace what another process made meanwhile, a rename would.
+/// Links instead of renaming where existing files must stay: a rename would replace a file that another
+/// process has created in the meantime.
 fn place(temporary: &Path, path: &Path, existing: Existing) -> std::io::Result<()> {
     let linked = match existing {
         Existing::Keep => fs::hard_link(temporary, path),

@@ -1,4 +1,4 @@
-//! From the words of the command line to a command and its exit code.
+//! Command-line dispatch: finds the command, parses its flags, runs it and sets the exit code.
 
 use std::ffi::OsString;
 use std::io::Write;
@@ -24,8 +24,11 @@ fn parsed(program: Program, words: Vec<OsString>, host: &Host) -> anyhow::Result
         words.into_iter().map(OsString::into_string).collect();
     let words =
         words.map_err(|word| Usage::error(format!("the argument {word:?} is not valid UTF-8")))?;
-    if program == Program::CfsslJson {
-        return call(program, commands::named("json").expect("it is in the table"), &words, host);
+    if let Some(alternative) = not_included(program.name()) {
+        return Err(Usage::error(alternative));
+    }
+    if let Some(command) = program.only_command() {
+        return call(program, commands::named(command).expect("it is in the table"), &words, host);
     }
     // `cfssl help gencert`, `cfssl -h`, `cfssl`.
     match words.split_first() {
@@ -46,6 +49,9 @@ fn parsed(program: Program, words: Vec<OsString>, host: &Host) -> anyhow::Result
 
 fn command(program: Program, name: &str) -> anyhow::Result<&'static Command> {
     commands::named(name).ok_or_else(|| {
+        if let Some(alternative) = not_included(name) {
+            return Usage::error(alternative);
+        }
         let program = program.name();
         Usage::error(format!("there is no command {name:?}: `{program} --help` lists them"))
     })
@@ -60,10 +66,11 @@ fn call(
     let always = [catalog::LOGLEVEL];
     let known = [command.flags, &always, catalog::ALL];
     let line = read(words, &known, command.order).map_err(|refusal| {
-        let name = if program == Program::CfsslJson { "" } else { command.name };
-        let called = format!("{} {name}", program.name());
-        let called = called.trim_end();
-        Usage::error(format!("{called}: {refusal}: `{called} --help` tells its flags"))
+        let called = match program.only_command() {
+            Some(_) => program.name().to_owned(),
+            None => format!("{} {}", program.name(), command.name),
+        };
+        Usage::error(format!("{called}: {refusal}: `{called} --help` lists its flags"))
     })?;
     let (flags, arguments) = match line {
         Line::Help => {
@@ -82,10 +89,20 @@ fn call(
             log::warning!("-{name} does nothing for {}", command.name);
         }
     }
-    (command.run)(&Call { command, flags, arguments, host })
+    (command.run)(&Call { program, command, flags, arguments, host })
 }
 
-/// A closed pipe under `--help | head` is no failure.
+/// The message for programs of CFSSL that are not included, with the alternative.
+fn not_included(name: &str) -> Option<String> {
+    let alternative = match name {
+        "mkbundle" => "join the PEM files of the intermediates for -int-bundle, or use -int-dir",
+        "multirootca" => "run one `coracle certs serve` per authority",
+        _ => return None,
+    };
+    Some(format!("{name} is not included: {alternative}"))
+}
+
+/// Prints help. A closed pipe, as in `--help | head`, is not an error.
 fn print(text: &str) {
     let _ = std::io::stdout().write_all(text.as_bytes());
 }
@@ -95,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_command_teaches() {
+    fn every_command_has_help() {
         for command in commands::all() {
             assert!(!command.summary.ends_with('.'), "{}", command.name);
             assert!(!command.usage.is_empty(), "{}", command.name);

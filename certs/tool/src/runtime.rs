@@ -1,15 +1,15 @@
-//! Running what is asynchronous from commands, which are not.
+//! Running asynchronous code from synchronous commands.
 
 use std::future::Future;
 
 use anyhow::Context;
 
-/// In this thread: for commands that wait for one thing.
+/// On this thread, for commands.
 pub(crate) fn block_on<T>(future: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     run(tokio::runtime::Builder::new_current_thread(), future)
 }
 
-/// On all processors: for servers.
+/// On all processors, for servers.
 pub(crate) fn block_on_all<T>(
     future: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {

@@ -1,4 +1,4 @@
-//! Certificates that trust nobody but themselves, for tests.
+//! Self-signed certificates for tests.
 
 use certs::x509::{self, Certificate, PrivateKey, Template, self_sign};
 use time::{Duration, OffsetDateTime};
@@ -8,10 +8,10 @@ use crate::request::RequestSpec;
 use crate::sign::Refusal;
 
 const BACKDATE: Duration = Duration::minutes(5);
-/// Three months, unless a configuration says otherwise.
+/// Default lifetime: three months.
 pub(crate) const LIFETIME: Duration = Duration::hours(2190);
 
-/// The certificate that `key` signs for `spec` by `profile`. It starts five minutes ago.
+/// Makes a self-signed certificate for `spec` by `profile`.
 pub(crate) fn certify(
     spec: &RequestSpec,
     key: &PrivateKey,

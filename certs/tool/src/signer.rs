@@ -1,4 +1,4 @@
-//! Signs what is asked: here, or where the profile says, and records what was signed here.
+//! Issuing certificates: signs locally or by a remote server, and records local ones in the database.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::failure::Usage;
 use crate::flag::{Flags, catalog};
 use crate::input;
 use crate::remote::{AuthKey, Info, Remote, RemoteError, RemoteFiles};
-use crate::sign::{Refusal, SignRequest, sign};
+use crate::sign::{Refusal, SignRequest, sign_locally};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SignError {
@@ -19,26 +19,26 @@ pub(crate) enum SignError {
     Refused(#[from] Refusal),
     #[error(transparent)]
     Remote(#[from] RemoteError),
-    /// Then the certificate is not handed out: nobody could revoke it.
+    /// The certificate is not returned, because it could not be revoked.
     #[error("the certificate could not be recorded: {0}")]
     Database(#[from] DatabaseError),
     #[error("the profile {profile:?} signs here, and no key is here: -ca and -ca-key name it")]
     NoKey { profile: String },
 }
 
-/// Who signs, by which rules.
+/// An authority or remote server with its signing configuration.
 pub(crate) struct Signer {
     pub config: SigningConfig,
     pub issuer: Option<Arc<Issuer>>,
-    /// Where everything is signed, whatever the profiles say: `-remote`.
+    /// Server that signs for all profiles: `-remote`.
     pub remote: Option<String>,
-    /// The TLS towards remote servers.
+    /// TLS files for remote servers.
     pub remote_files: RemoteFiles,
     pub database: Option<Arc<dyn Database>>,
 }
 
 impl Default for Signer {
-    /// Nobody who signs.
+    /// Cannot sign.
     fn default() -> Self {
         Self {
             config: SigningConfig::built_in(),
@@ -51,8 +51,8 @@ impl Default for Signer {
 }
 
 impl Signer {
-    /// As `-ca`, `-ca-key`, `-config`, `-remote` and its TLS say. Without `-config` everything is
-    /// signed by the built-in profile.
+    /// From `-ca`, `-ca-key`, `-config`, `-remote` and its TLS flags. Without `-config` the built-in
+    /// profile applies.
     pub fn from_flags(flags: &Flags, database: Option<Arc<dyn Database>>) -> anyhow::Result<Self> {
         let config = match flags.text(catalog::CONFIG) {
             Some(file) => SigningConfig::read(&input::read_json(file)?)?,
@@ -61,19 +61,19 @@ impl Signer {
         let issuer = match (flags.text(catalog::CA), flags.text(catalog::CA_KEY)) {
             (Some(certificate), Some(key)) => Some(Arc::new(input::read_issuer(certificate, key)?)),
             (None, Some(_)) => return Err(Usage::error("-ca-key needs -ca beside it")),
-            // `-ca` alone belongs to an OCSP responder.
+            // `-ca` without a key is for an OCSP responder.
             (_, None) => None,
         };
         let remote_files = RemoteFiles::from_flags(flags);
         let remote = flags.text(catalog::REMOTE).map(str::to_owned);
         if let Some(remote) = &remote {
-            // Mistakes are told now, not at the first request.
+            // Reports errors now instead of at the first request.
             Remote::new(remote, &remote_files)?;
         }
         Ok(Self { config, issuer, remote, remote_files, database })
     }
 
-    /// Whether there is anybody to sign; the reason if not.
+    /// Fails with the reason if no profile can be signed.
     pub fn check(&self) -> Result<(), String> {
         let profiles = || self.profiles().filter(|profile| profile.remote.is_none());
         match (&self.remote, &self.issuer) {
@@ -84,12 +84,13 @@ impl Signer {
         }
     }
 
-    /// The default one first.
+    /// All profiles, the default one first.
     pub fn profiles(&self) -> impl Iterator<Item = &Profile> {
         std::iter::once(&self.config.default).chain(self.config.profiles.values())
     }
 
-    /// A server elsewhere has profiles of its own: one that is not known here may be there.
+    /// The profile `name`. With `-remote` the default one for an unknown name, because the server may
+    /// know it.
     pub fn profile(&self, name: &str) -> Result<&Profile, UnknownProfile> {
         match self.config.profile(name) {
             Err(_) if self.remote.is_some() => Ok(&self.config.default),
@@ -97,26 +98,31 @@ impl Signer {
         }
     }
 
-    /// The certificate in PEM. What is signed here is in the database when this returns.
-    pub async fn sign(&self, ask: &SignRequest, now: OffsetDateTime) -> Result<String, SignError> {
-        let profile = self.profile(&ask.profile).map_err(Refusal::from)?;
-        if let Some((remote, key)) = self.elsewhere(profile)? {
-            return Ok(remote.sign(&ask.to_json(), key, now).await?);
+    /// Issues a certificate and returns its PEM. One that was signed here is in the database by then.
+    pub async fn issue(
+        &self,
+        sign_request: &SignRequest,
+        now: OffsetDateTime,
+    ) -> Result<String, SignError> {
+        let profile = self.profile(&sign_request.profile).map_err(Refusal::from)?;
+        if let Some((remote, key)) = self.remote_for(profile)? {
+            return Ok(remote.sign(&sign_request.to_json(), key, now).await?);
         }
         let issuer = self.issuer(profile)?;
-        let certificate = sign(ask, &self.config, issuer, now)?;
+        let certificate = sign_locally(sign_request, &self.config, issuer, now)?;
         if let Some(database) = &self.database {
-            let metadata = ask.metadata.clone();
-            let record = CertificateRecord::issued(&certificate, &ask.label, metadata, now);
+            let metadata = sign_request.metadata.clone();
+            let record =
+                CertificateRecord::issued(&certificate, &sign_request.label, metadata, now);
             database.insert(record).await?;
         }
         Ok(certificate.to_pem())
     }
 
-    /// What CFSSL's `info` tells of a profile.
+    /// The result of CFSSL's `info` for a profile.
     pub async fn info(&self, label: &str, profile: &str) -> Result<Info, SignError> {
         let found = self.profile(profile).map_err(Refusal::from)?;
-        if let Some((remote, _)) = self.elsewhere(found)? {
+        if let Some((remote, _)) = self.remote_for(found)? {
             return Ok(remote.info(label, profile).await?);
         }
         Ok(Info {
@@ -131,8 +137,8 @@ impl Signer {
         self.issuer.as_deref().ok_or_else(missing)
     }
 
-    /// Who signs instead of us, and with which key we prove who asks.
-    fn elsewhere<'a>(
+    /// The remote server for a profile, if any, with the key that authenticates requests to it.
+    fn remote_for<'a>(
         &self,
         profile: &'a Profile,
     ) -> Result<Option<(Remote, Option<&'a AuthKey>)>, RemoteError> {

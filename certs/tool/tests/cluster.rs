@@ -1,4 +1,4 @@
-//! The commands for a cluster's PKI, as a user types them.
+//! Tests of the commands for a cluster's PKI.
 
 mod common;
 
@@ -8,25 +8,25 @@ use std::path::Path;
 
 use certs::Embedded;
 use certs::x509::{Certificate, KeyAlgorithm, Request};
-use common::{OURS, Place, texts};
+use common::{OURS, TestDir, texts};
 use serde_json::Value;
 
 const INIT: &str = "init --cert-dir pki --node-name n1 --apiserver-advertise-address 192.0.2.7";
 
-fn place() -> Place {
-    Place::new(KeyAlgorithm::EcdsaP256)
+fn dir() -> TestDir {
+    TestDir::new(KeyAlgorithm::EcdsaP256)
 }
 
-fn certificate(place: &Place, name: &str) -> Certificate {
-    Certificate::from_pem(&place.read(name)).expect("a certificate")
+fn certificate(dir: &TestDir, name: &str) -> Certificate {
+    Certificate::from_pem(&dir.read(name)).expect("a certificate")
 }
 
 /// Exit code 2, which names the flag or word.
-fn misused(place: &Place, words: &str, named: &str) {
-    let output = place.output(OURS, words);
-    let told = texts(&output).1;
-    assert_eq!(output.status.code(), Some(2), "{words}: {told}");
-    assert!(told.contains(named), "{words}: {told}");
+fn misused(dir: &TestDir, words: &str, named: &str) {
+    let output = dir.output(OURS, words);
+    let printed = texts(&output).1;
+    assert_eq!(output.status.code(), Some(2), "{words}: {printed}");
+    assert!(printed.contains(named), "{words}: {printed}");
 }
 
 fn keys_are_private(directory: &Path) {
@@ -42,17 +42,20 @@ fn keys_are_private(directory: &Path) {
 }
 
 #[test]
-fn a_pki_is_made_told_of_and_renewed() {
-    let place = place();
-    place.ours(&format!("{INIT} --key-algorithm RSA-2048 --kubeconfig-dir ."));
-    keys_are_private(place.directory.path());
-    let told = place.ours("check-expiration --cert-dir pki");
-    assert!(told.starts_with("CERTIFICATE  ") && told.contains("\nscheduler.conf "), "{told}");
+fn a_pki_is_created_listed_and_renewed() {
+    let dir = dir();
+    dir.ours(&format!("{INIT} --key-algorithm RSA-2048 --kubeconfig-dir ."));
+    keys_are_private(dir.directory.path());
+    let printed = dir.ours("check-expiration --cert-dir pki");
+    assert!(
+        printed.starts_with("CERTIFICATE  ") && printed.contains("\nscheduler.conf "),
+        "{printed}"
+    );
 
-    let told = place.ours("check-expiration --cert-dir=pki -o json");
-    let told: Value = serde_json::from_str(&told).expect("JSON");
-    assert_eq!(told["kind"], "CertificateExpirationInfo");
-    let names: Vec<&str> = told["certificates"]
+    let printed = dir.ours("check-expiration --cert-dir=pki -o json");
+    let printed: Value = serde_json::from_str(&printed).expect("JSON");
+    assert_eq!(printed["kind"], "CertificateExpirationInfo");
+    let names: Vec<&str> = printed["certificates"]
         .as_array()
         .expect("a list")
         .iter()
@@ -61,96 +64,98 @@ fn a_pki_is_made_told_of_and_renewed() {
     for name in ["admin.conf", "apiserver", "etcd-server", "front-proxy-client"] {
         assert!(names.contains(&name), "{name}: {names:?}");
     }
-    assert!(place.ours("check-expiration -cert-dir pki -o yaml").contains("\ncertificates:\n- "));
+    assert!(dir.ours("check-expiration -cert-dir pki -o yaml").contains("\ncertificates:\n- "));
 
-    let (before, other) =
-        (certificate(&place, "pki/apiserver.crt"), place.read("pki/etcd/peer.crt"));
-    place.ours("renew apiserver --cert-dir pki --validity-period 48h");
-    let after = certificate(&place, "pki/apiserver.crt");
+    let (before, other) = (certificate(&dir, "pki/apiserver.crt"), dir.read("pki/etcd/peer.crt"));
+    dir.ours("renew apiserver --cert-dir pki --validity-period 48h");
+    let after = certificate(&dir, "pki/apiserver.crt");
     assert_eq!(before.subject(), after.subject());
     assert_eq!(before.alternative_names(), after.alternative_names());
     assert_ne!(before.public_key_der(), after.public_key_der());
     assert!(after.not_after() < before.not_after());
-    assert_eq!(place.read("pki/etcd/peer.crt"), other);
+    assert_eq!(dir.read("pki/etcd/peer.crt"), other);
 
-    let kubeconfig = place.read("admin.conf");
-    let told = place.ours("renew all --cert-dir pki");
-    assert!(told.contains("etcd-peer renewed") && !told.contains("kubelet.conf"), "{told}");
-    let renewed = place.read("admin.conf");
+    let kubeconfig = dir.read("admin.conf");
+    let printed = dir.ours("renew all --cert-dir pki");
+    assert!(
+        printed.contains("etcd-peer renewed") && !printed.contains("kubelet.conf"),
+        "{printed}"
+    );
+    let renewed = dir.read("admin.conf");
     let pair = |text: &str| Embedded::parse(text).expect("a kubeconfig").pair;
     assert_ne!(pair(&kubeconfig).key, pair(&renewed).key);
-    place.ours("check-expiration --cert-dir pki");
-    keys_are_private(place.directory.path());
+    dir.ours("check-expiration --cert-dir pki");
+    keys_are_private(dir.directory.path());
     // Making it once more makes nothing.
-    let ca = place.read("pki/ca.crt");
-    place.ours(INIT);
-    assert_eq!(place.read("pki/ca.crt"), ca);
-    assert_eq!(place.read("admin.conf"), renewed);
+    let ca = dir.read("pki/ca.crt");
+    dir.ours(INIT);
+    assert_eq!(dir.read("pki/ca.crt"), ca);
+    assert_eq!(dir.read("admin.conf"), renewed);
 }
 
 #[test]
-fn what_is_missing_or_managed_elsewhere_is_told_and_fails() {
-    let place = place();
-    place.ours(INIT);
-    fs::remove_file(place.path("pki/etcd/server.crt")).expect("removed");
-    fs::remove_file(place.path("pki/ca.key")).expect("removed");
-    let output = place.output(OURS, "check-expiration --cert-dir pki");
-    let (told, errors) = texts(&output);
+fn missing_and_external_certificates_are_reported() {
+    let dir = dir();
+    dir.ours(INIT);
+    fs::remove_file(dir.path("pki/etcd/server.crt")).expect("removed");
+    fs::remove_file(dir.path("pki/ca.key")).expect("removed");
+    let output = dir.output(OURS, "check-expiration --cert-dir pki");
+    let (printed, errors) = texts(&output);
     assert_eq!(output.status.code(), Some(1));
-    assert!(told.contains("!MISSING! etcd-server") && errors.contains("etcd-server is missing"));
-    let apiserver = told.lines().find(|line| line.starts_with("apiserver "));
-    assert!(apiserver.is_some_and(|line| line.ends_with("yes")), "{told}");
+    assert!(printed.contains("!MISSING! etcd-server") && errors.contains("etcd-server is missing"));
+    let apiserver = printed.lines().find(|line| line.starts_with("apiserver "));
+    assert!(apiserver.is_some_and(|line| line.ends_with("yes")), "{printed}");
 
-    let refused = place.refused("renew apiserver --cert-dir pki");
+    let refused = dir.refused("renew apiserver --cert-dir pki");
     assert!(refused.contains("--csr-only --csr-dir"), "{refused}");
-    let refused = place.refused("renew etcd-server --cert-dir pki");
+    let refused = dir.refused("renew etcd-server --cert-dir pki");
     assert!(refused.contains("etcd/server.crt"), "{refused}");
-    place.ours("renew apiserver --cert-dir pki --csr-only --csr-dir requests");
-    let request = Request::from_pem(&place.read("requests/apiserver.csr")).expect("a request");
-    let present = certificate(&place, "pki/apiserver.crt");
+    dir.ours("renew apiserver --cert-dir pki --csr-only --csr-dir requests");
+    let request = Request::from_pem(&dir.read("requests/apiserver.csr")).expect("a request");
+    let present = certificate(&dir, "pki/apiserver.crt");
     assert_eq!(request.alternative_names(), present.alternative_names());
-    keys_are_private(&place.path("requests"));
-    let refused = place.refused("renew apiserver --cert-dir pki --csr-only --csr-dir requests");
+    keys_are_private(&dir.path("requests"));
+    let refused = dir.refused("renew apiserver --cert-dir pki --csr-only --csr-dir requests");
     assert!(refused.contains("apiserver.key is there already"), "{refused}");
-    let refused = place.refused("kubeconfig user --client-name jane --server x --cert-dir pki");
+    let refused = dir.refused("kubeconfig user --client-name jane --server x --cert-dir pki");
     assert!(refused.contains("has no key here"), "{refused}");
     // A start without the key lists what it needs; nothing that is there is replaced.
-    let refused = place.refused("init --cert-dir pki --node-name other");
+    let refused = dir.refused("init --cert-dir pki --node-name other");
     assert!(refused.contains("apiserver lacks the alternative name other"), "{refused}");
-    assert_eq!(certificate(&place, "pki/apiserver.crt"), present);
+    assert_eq!(certificate(&dir, "pki/apiserver.crt"), present);
 }
 
 #[test]
 fn requests_are_written_once() {
-    let place = place();
+    let dir = dir();
     let words = "generate-csr --cert-dir pki --kubeconfig-dir conf --node-name n1 \
                  --apiserver-advertise-address 2001:db8::7 --service-cidr fd00::/112";
-    let told = place.ours(words);
-    assert_eq!(told.lines().count(), 13, "{told}");
-    let request = Request::from_pem(&place.read("pki/apiserver.csr")).expect("a request");
+    let printed = dir.ours(words);
+    assert_eq!(printed.lines().count(), 13, "{printed}");
+    let request = Request::from_pem(&dir.read("pki/apiserver.csr")).expect("a request");
     let addresses: Vec<String> =
         request.alternative_names().addresses.iter().map(ToString::to_string).collect();
     assert_eq!(addresses, ["127.0.0.1", "::1", "2001:db8::7", "fd00::1"]);
-    assert!(place.read("conf/admin.conf").contains("https://[2001:db8::7]:6443"));
-    let key = place.read("pki/apiserver.key");
-    assert!(place.refused(words).contains("--force"));
-    assert_eq!(place.read("pki/apiserver.key"), key);
-    place.ours(&format!("{words} --force"));
-    assert_ne!(place.read("pki/apiserver.key"), key);
-    keys_are_private(place.directory.path());
+    assert!(dir.read("conf/admin.conf").contains("https://[2001:db8::7]:6443"));
+    let key = dir.read("pki/apiserver.key");
+    assert!(dir.refused(words).contains("--force"));
+    assert_eq!(dir.read("pki/apiserver.key"), key);
+    dir.ours(&format!("{words} --force"));
+    assert_ne!(dir.read("pki/apiserver.key"), key);
+    keys_are_private(dir.directory.path());
 }
 
 #[test]
 fn a_user_gets_a_kubeconfig() {
-    let place = place();
-    place.ours(&format!("{INIT} --kubeconfig-dir . --server https://api.example:6443"));
-    let told = place.ours(
+    let dir = dir();
+    dir.ours(&format!("{INIT} --kubeconfig-dir . --server https://api.example:6443"));
+    let printed = dir.ours(
         "kubeconfig user --client-name jane --org developers --org ops,more --validity-period 24h \
          --cert-dir pki",
     );
-    let embedded = Embedded::parse(&told).expect("a kubeconfig");
+    let embedded = Embedded::parse(&printed).expect("a kubeconfig");
     assert_eq!(embedded.server, "https://api.example:6443");
-    assert_eq!(embedded.authorities, place.read("pki/ca.crt"));
+    assert_eq!(embedded.authorities, dir.read("pki/ca.crt"));
     let certificate = Certificate::from_pem(&embedded.pair.certificate).expect("a certificate");
     assert_eq!(certificate.subject().common_name(), Some("jane"));
     let mut groups = certificate.subject().organizations();
@@ -158,14 +163,14 @@ fn a_user_gets_a_kubeconfig() {
     assert_eq!(groups, ["developers", "more", "ops"]);
     let lifetime = certificate.not_after() - certificate.not_before();
     assert!(lifetime.whole_hours() == 24, "{lifetime}");
-    let told = place.ours("kubeconfig user --client-name jane --token secret --cert-dir pki");
-    assert!(told.contains("token: secret") && !told.contains("client-key-data"), "{told}");
+    let printed = dir.ours("kubeconfig user --client-name jane --token secret --cert-dir pki");
+    assert!(printed.contains("token: secret") && !printed.contains("client-key-data"), "{printed}");
 }
 
 #[test]
 fn a_certificate_key_has_32_bytes() {
-    let place = place();
-    let (one, two) = (place.ours("certificate-key"), place.ours("certificate-key"));
+    let dir = dir();
+    let (one, two) = (dir.ours("certificate-key"), dir.ours("certificate-key"));
     assert_eq!(one.trim().len(), 64);
     assert!(one.trim().bytes().all(|byte| byte.is_ascii_hexdigit()));
     assert_ne!(one, two);
@@ -173,13 +178,13 @@ fn a_certificate_key_has_32_bytes() {
 
 #[test]
 fn misuse_names_its_flag() {
-    let place = place();
-    place.ours(INIT);
+    let dir = dir();
+    dir.ours(INIT);
     for (words, named) in [
         ("check-expiration --cert-dir pki -o xml", "-o xml"),
-        ("check-expiration --cert-dir pki --data-dir .", "say one"),
+        ("check-expiration --cert-dir pki --data-dir .", "exclude each other"),
         ("check-expiration pki", "\"pki\""),
-        ("renew --cert-dir pki", "say what to renew"),
+        ("renew --cert-dir pki", "name what to renew"),
         ("renew ca --cert-dir pki", "\"ca\""),
         ("renew all --config kubeadm.yaml", "--config"),
         ("renew all --profile x", "--profile"),
@@ -195,12 +200,12 @@ fn misuse_names_its_flag() {
             "--apiserver-advertise-address",
         ),
         ("kubeconfig user --cert-dir pki", "--client-name"),
-        ("kubeconfig --client-name x --cert-dir pki", "say user"),
+        ("kubeconfig --client-name x --cert-dir pki", "user"),
         ("kubeconfig user --client-name x --token t --org o --cert-dir pki", "--org"),
     ] {
-        misused(&place, words, named);
+        misused(&dir, words, named);
     }
-    assert!(!place.path("other").exists());
-    let refused = place.refused("check-expiration --cert-dir nowhere");
+    assert!(!dir.path("other").exists());
+    let refused = dir.refused("check-expiration --cert-dir nowhere");
     assert!(refused.contains("nowhere") && refused.contains("--data-dir"), "{refused}");
 }

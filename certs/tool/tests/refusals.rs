@@ -1,30 +1,30 @@
-//! What goes wrong is told with the file, the place in it and the field, and nothing is made.
+//! Tests of error messages: they name file, position and field, and nothing is written.
 
 mod common;
 
 use std::os::unix::fs::PermissionsExt;
 
 use certs::x509::{AuthorityConstraint, KeyAlgorithm, PrivateKey, Subject, Template, self_sign};
-use common::{OURS, Place, texts};
+use common::{OURS, TestDir, texts};
 use time::{Duration, OffsetDateTime};
 
-fn place() -> Place {
-    let place = Place::new(KeyAlgorithm::EcdsaP256);
-    place.write("request.json", r#"{"CN": "a", "hosts": ["a.example"]}"#);
-    place.write(
+fn dir() -> TestDir {
+    let dir = TestDir::new(KeyAlgorithm::EcdsaP256);
+    dir.write("request.json", r#"{"CN": "a", "hosts": ["a.example"]}"#);
+    dir.write(
         "config.json",
         r#"{"signing": {"profiles": {
             "server": {"expiry": "1h", "usages": ["server auth"], "name_whitelist": "example$"},
             "past": {"expiry": "1h", "usages": ["any"], "not_after": "2001-01-01T00:00:00Z"}}}}"#,
     );
-    place
+    dir
 }
 
 const GENCERT: &str = "gencert -ca ca.pem -ca-key ca-key.pem -config config.json";
 
 #[test]
 fn json_that_is_wrong_names_file_line_and_field() {
-    let place = place();
+    let dir = dir();
     let requests = [
         ("{\"CN\": \"a\",\n \"hosts\": [\"a\",]}", "bad.json:2:16: not valid JSON: trailing comma"),
         ("{\"CN\": \"a\"", "bad.json:1:10: not valid JSON"),
@@ -37,38 +37,72 @@ fn json_that_is_wrong_names_file_line_and_field() {
         ("{\"CN\": \"a\", \"ca\": {\"expiry\": \"1h\"}}", "bad.json: ca: such a section belongs"),
     ];
     for (text, expected) in requests {
-        place.write("bad.json", text);
-        let refused = place.refused(&format!("{GENCERT} bad.json"));
+        dir.write("bad.json", text);
+        let refused = dir.refused(&format!("{GENCERT} bad.json"));
         assert!(refused.contains(expected), "{text}: {refused}");
     }
     let configs = [
         ("{\"signing\": {\"default\": {}}}", "bad.json:1:25: signing.default: expiry is missing"),
         (
             "{\"signing\": {\"profiles\": {\"x\": {\"expiry\": \"1h\", \"usages\": [\"sever\"]}}}}",
-            "signing.profiles.x.usages[0]: \"sever\" is no usage",
+            "signing.profiles.x.usages[0]: \"sever\" is not a usage",
         ),
         ("{}", "bad.json:1:1: signing is missing"),
     ];
     for (text, expected) in configs {
-        place.write("bad.json", text);
+        dir.write("bad.json", text);
         let words = "gencert -ca ca.pem -ca-key ca-key.pem -config bad.json request.json";
-        let refused = place.refused(words);
+        let refused = dir.refused(words);
         assert!(refused.contains(expected), "{text}: {refused}");
     }
 }
 
+/// `text` as Notepad, PowerShell and Windows editors save it.
+fn saved_otherwise(text: &str) -> [(&'static str, Vec<u8>); 4] {
+    let crlf = text.replace('\n', "\r\n");
+    let utf16 = |unit: fn(u16) -> [u8; 2]| {
+        format!("\u{feff}{crlf}").encode_utf16().flat_map(unit).collect::<Vec<u8>>()
+    };
+    [
+        ("byte-order mark", format!("\u{feff}{text}").into_bytes()),
+        ("CRLF", crlf.clone().into_bytes()),
+        ("UTF-16 LE", utf16(u16::to_le_bytes)),
+        ("UTF-16 BE", utf16(u16::to_be_bytes)),
+    ]
+}
+
+#[test]
+fn files_are_read_however_they_were_saved() {
+    let dir = dir();
+    let files = ["request.json", "config.json", "ca.pem", "ca-key.pem", "db.json"];
+    dir.write("db.json", r#"{"driver": "file", "data_source": "certificates.jsonl"}"#);
+    let words = format!("{GENCERT} -db-config db.json request.json");
+    for file in files {
+        let original = dir.read(file);
+        for (name, bytes) in saved_otherwise(&original) {
+            dir.write(file, bytes);
+            assert!(dir.ours(&words).contains("BEGIN CERTIFICATE"), "{file} with {name}");
+        }
+        dir.write(file, original);
+    }
+    dir.write("latin.json", b"{\"CN\": \"a\",\n \"names\": [{\"O\": \"Zo\xeb\"}]}");
+    let refused = dir.refused(&format!("{GENCERT} latin.json"));
+    let expected = "latin.json is not text: line 2, column 21: byte 0xeb is not UTF-8";
+    assert!(refused.contains(expected), "{refused}");
+}
+
 #[test]
 fn authorities_that_cannot_sign_are_named() {
-    let place = place();
+    let dir = dir();
     let now = OffsetDateTime::now_utc();
     let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).expect("generated");
     let mut old =
         Template::new(Subject::new("old", &[]), now - Duration::WEEK, now - Duration::DAY);
     old.authority = Some(AuthorityConstraint::default());
-    place.write("old.pem", self_sign(&old, &key).expect("signed").to_pem());
-    place.write("other-key.pem", key.to_pem().expect("written"));
-    place.write("garbage.pem", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
-    place.write("locked.pem", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n");
+    dir.write("old.pem", self_sign(&old, &key).expect("signed").to_pem());
+    dir.write("other-key.pem", key.to_pem().expect("written"));
+    dir.write("garbage.pem", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
+    dir.write("locked.pem", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n");
     let rows = [
         ("-ca old.pem -ca-key other-key.pem", "old.pem: the authority's certificate expired at"),
         (
@@ -86,18 +120,18 @@ fn authorities_that_cannot_sign_are_named() {
         ("-config config.json", "need a CA certificate (provide one with -ca)"),
     ];
     for (flags, expected) in rows {
-        let refused = place.refused(&format!("gencert {flags} request.json"));
+        let refused = dir.refused(&format!("gencert {flags} request.json"));
         assert!(refused.contains(expected), "{flags}: {refused}");
         assert!(!refused.contains("generating key"), "{flags}: a key was made in vain");
     }
-    let renewed = place.refused("gencert -renewca -ca old.pem -ca-key ca-key.pem");
+    let renewed = dir.refused("gencert -renewca -ca old.pem -ca-key ca-key.pem");
     assert!(renewed.contains("-ca old.pem, -ca-key ca-key.pem: "), "{renewed}");
 }
 
 #[test]
 fn profiles_refuse_by_name() {
-    let place = place();
-    place.write("other.json", r#"{"CN": "a", "hosts": ["other.test"]}"#);
+    let dir = dir();
+    dir.write("other.json", r#"{"CN": "a", "hosts": ["other.test"]}"#);
     let rows = [
         ("-profile sever request.json", "no profile \"sever\": the profiles are past, server"),
         (
@@ -105,49 +139,49 @@ fn profiles_refuse_by_name() {
             "does not match the name_whitelist of the profile \"server\"",
         ),
         ("-profile past request.json", "which is past"),
-        ("-profile server request.json extra", "only one argument is accepted, and \"extra\""),
+        ("-profile server request.json extra", "only one argument is accepted, but \"extra\""),
         ("-profile server", "CSRJSON is missing"),
         ("-profil server request.json", "there is no flag -profil"),
     ];
     for (words, expected) in rows {
-        let refused = place.refused(&format!("{GENCERT} {words}"));
+        let refused = dir.refused(&format!("{GENCERT} {words}"));
         assert!(refused.contains(expected), "{words}: {refused}");
     }
     // The request asks to be an authority, the profile makes none.
-    let made = place.ours("genkey -initca request.json");
+    let made = dir.ours("genkey -initca request.json");
     let made: serde_json::Value = serde_json::from_str(&made).expect("JSON");
-    place.write("key.pem", made["key"].as_str().expect("a key"));
-    place.write("ca.json", r#"{"CN": "example", "hosts": [], "ca": {"pathlen": 1}}"#);
-    let made = place.ours("gencsr -key key.pem ca.json");
+    dir.write("key.pem", made["key"].as_str().expect("a key"));
+    dir.write("ca.json", r#"{"CN": "example", "hosts": [], "ca": {"pathlen": 1}}"#);
+    let made = dir.ours("gencsr -key key.pem ca.json");
     let made: serde_json::Value = serde_json::from_str(&made).expect("JSON");
-    place.write("ca.csr", made["csr"].as_str().expect("a request"));
+    dir.write("ca.csr", made["csr"].as_str().expect("a request"));
     let words = "sign -ca ca.pem -ca-key ca-key.pem -config config.json -profile server ca.csr";
-    let refused = place.refused(words);
+    let refused = dir.refused(words);
     assert!(refused.contains("\"server\" forbids authorities"), "{refused}");
 }
 
 #[test]
 fn a_request_whose_signature_is_wrong_is_not_signed() {
-    let place = place();
-    let made = place.ours("genkey request.json");
+    let dir = dir();
+    let made = dir.ours("genkey request.json");
     let made: serde_json::Value = serde_json::from_str(&made).expect("JSON");
     let request = made["csr"].as_str().expect("a request");
     // Another letter in the middle of the base64 is another key.
     let middle = request.len() / 2;
     let other = if &request[middle..=middle] == "A" { "B" } else { "A" };
-    place.write("bad.csr", format!("{}{other}{}", &request[..middle], &request[middle + 1..]));
-    let refused = place.refused("sign -ca ca.pem -ca-key ca-key.pem bad.csr");
+    dir.write("bad.csr", format!("{}{other}{}", &request[..middle], &request[middle + 1..]));
+    let refused = dir.refused("sign -ca ca.pem -ca-key ca-key.pem bad.csr");
     assert!(refused.contains("bad.csr: "), "{refused}");
 }
 
 #[test]
 fn warnings_name_what_to_do() {
-    let place = place();
+    let dir = dir();
     let open = std::fs::Permissions::from_mode(0o644);
-    std::fs::set_permissions(place.path("ca-key.pem"), open).expect("changed");
-    place.write("nameless.json", r#"{"CN": "a", "host": ["a"]}"#);
+    std::fs::set_permissions(dir.path("ca-key.pem"), open).expect("changed");
+    dir.write("nameless.json", r#"{"CN": "a", "host": ["a"]}"#);
     let words = "gencert -ca ca.pem -ca-key ca-key.pem -domain x nameless.json";
-    let output = place.output(OURS, words);
+    let output = dir.output(OURS, words);
     let (printed, log) = texts(&output);
     assert!(output.status.success() && printed.contains("\"cert\""), "{log}");
     for expected in [
@@ -161,24 +195,24 @@ fn warnings_name_what_to_do() {
 }
 
 #[test]
-fn what_a_command_of_cfssl_has_and_ours_has_not_is_refused() {
-    let place = place();
+fn unsupported_flags_of_cfssl_are_refused() {
+    let dir = dir();
     for words in ["scan -csv hosts.csv", "scan -num-workers 4 127.0.0.1:1"] {
-        let refused = place.refused(words);
+        let refused = dir.refused(words);
         assert!(refused.contains("is not here"), "{words}: {refused}");
     }
 }
 
 #[test]
-fn a_pipe_that_broke_leaves_no_file() {
-    let place = place();
-    place.write("empty.json", "");
-    place.write("key.json", r#"{"key": "k"}"#);
-    let refused = place.refused("json -bare -f empty.json server");
+fn a_broken_pipe_leaves_no_file() {
+    let dir = dir();
+    dir.write("empty.json", "");
+    dir.write("key.json", r#"{"key": "k"}"#);
+    let refused = dir.refused("json -bare -f empty.json server");
     assert!(refused.contains("empty.json is empty"), "{refused}");
-    let refused = place.refused("json -f key.json server");
+    let refused = dir.refused("json -f key.json server");
     assert!(refused.contains("-bare"), "{refused}");
-    let refused = place.refused("json -bare -f key.json no/server");
+    let refused = dir.refused("json -bare -f key.json no/server");
     assert!(refused.contains("cannot write no/server-key.pem"), "{refused}");
-    assert!(!place.path("server-key.pem").exists() && !place.path("cert-key.pem").exists());
+    assert!(!dir.path("server-key.pem").exists() && !dir.path("cert-key.pem").exists());
 }

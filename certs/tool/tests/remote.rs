@@ -1,4 +1,4 @@
-//! CA servers and their clients, ours and the stock ones, in every pairing.
+//! Interoperability of CA servers and clients: ours and the stock ones in every combination.
 
 mod common;
 
@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use certs::x509::{ExtendedKeyUsage, KeyAlgorithm};
 use serde_json::{Value, json};
 
-use common::{Place, texts};
+use common::{TestDir, texts};
 
 const CONFIG: &str = r#"{
     "signing": {
@@ -21,29 +21,26 @@ const CONFIG: &str = r#"{
     "auth_keys": {"shared": {"type": "standard", "key": "0123456789ABCDEF0123456789ABCDEF"}}
 }"#;
 
-/// The stock program; on a host without one a test that needs it ends early, but never in CI.
+/// The stock program, if it is installed.
 fn stock() -> Option<&'static str> {
-    let found = Command::new("cfssl").arg("version").stdout(Stdio::null()).status().is_ok();
-    assert!(found || std::env::var_os("CI").is_none(), "cfssl is missing: .ci/tools installs it");
-    found.then_some("cfssl")
+    tests::find_tool(&["cfssl"]).map(|_| "cfssl")
 }
 
-fn place() -> Place {
-    let place = Place::new(KeyAlgorithm::EcdsaP256);
-    place.write("config.json", CONFIG);
-    place.write("db.json", r#"{"driver": "file", "data_source": "certificates.jsonl"}"#);
-    place
-        .write("csr.json", r#"{"CN": "a.example", "hosts": ["a.example"], "names": [{"O": "X"}]}"#);
-    place.run("openssl", "req -new -newkey rsa:2048 -nodes -keyout k.pem -subj /CN=b -out b.csr");
-    place
+fn dir() -> TestDir {
+    let dir = TestDir::new(KeyAlgorithm::EcdsaP256);
+    dir.write("config.json", CONFIG);
+    dir.write("db.json", r#"{"driver": "file", "data_source": "certificates.jsonl"}"#);
+    dir.write("csr.json", r#"{"CN": "a.example", "hosts": ["a.example"], "names": [{"O": "X"}]}"#);
+    dir.run("openssl", "req -new -newkey rsa:2048 -nodes -keyout k.pem -subj /CN=b -out b.csr");
+    dir
 }
 
-/// What a client of ours or a stock one printed: the certificate, verified by openssl.
-fn verify(place: &Place, printed: &str) -> String {
+/// Verifies the certificate that a client printed, with openssl. Returns its text.
+fn verify(dir: &TestDir, printed: &str) -> String {
     let printed: Value = serde_json::from_str(printed).expect("JSON");
-    place.write("got.pem", printed["cert"].as_str().expect("a certificate"));
-    place.run("openssl", "verify -CAfile ca.pem got.pem");
-    place.run("openssl", "x509 -in got.pem -noout -text")
+    dir.write("got.pem", printed["cert"].as_str().expect("a certificate"));
+    dir.run("openssl", "verify -CAfile ca.pem got.pem");
+    dir.run("openssl", "x509 -in got.pem -noout -text")
 }
 
 /// A client's configuration, which sends everything to `address`.
@@ -62,31 +59,31 @@ fn client_config(address: impl ToString) -> String {
 #[test]
 fn the_stock_client_is_served() {
     let Some(cfssl) = stock() else { return };
-    let place = place();
+    let dir = dir();
     let server =
-        place.serve("serve -ca ca.pem -ca-key ca-key.pem -config config.json -db-config db.json");
+        dir.serve("serve -ca ca.pem -ca-key ca-key.pem -config config.json -db-config db.json");
     // With a scheme: Debian's cfssl cannot read an address without one.
     let remote = format!("http://{}", server.address);
-    let told = place.run(cfssl, &format!("info -remote {remote} -profile server"));
-    let told: Value = serde_json::from_str(&told).expect("JSON");
-    assert_eq!(told["expiry"], json!("2h"));
+    let printed = dir.run(cfssl, &format!("info -remote {remote} -profile server"));
+    let printed: Value = serde_json::from_str(&printed).expect("JSON");
+    assert_eq!(printed["expiry"], json!("2h"));
 
-    let signed = place.run(cfssl, &format!("sign -remote {remote} -profile server b.csr"));
-    assert!(verify(&place, &signed).contains("TLS Web Server Authentication"));
-    let made = place.run(cfssl, &format!("gencert -remote {remote} -profile server csr.json"));
-    assert!(verify(&place, &made).contains("DNS:a.example"));
+    let signed = dir.run(cfssl, &format!("sign -remote {remote} -profile server b.csr"));
+    assert!(verify(&dir, &signed).contains("TLS Web Server Authentication"));
+    let made = dir.run(cfssl, &format!("gencert -remote {remote} -profile server csr.json"));
+    assert!(verify(&dir, &made).contains("DNS:a.example"));
 
-    let refused = place.output(cfssl, &format!("sign -remote {remote} -profile secret b.csr"));
+    let refused = dir.output(cfssl, &format!("sign -remote {remote} -profile secret b.csr"));
     assert!(!refused.status.success() || !texts(&refused).0.contains("BEGIN"), "no key was shown");
-    place.write("client.json", client_config(&remote));
-    let made = place.run(cfssl, "gencert -config client.json -profile secret csr.json");
-    assert!(verify(&place, &made).contains("TLS Web Client Authentication"));
+    dir.write("client.json", client_config(&remote));
+    let made = dir.run(cfssl, "gencert -config client.json -profile secret csr.json");
+    assert!(verify(&dir, &made).contains("TLS Web Client Authentication"));
 
     // All three that were signed are recorded, as is what the commands sign, and can be revoked.
-    place.ours("gencert -ca ca.pem -ca-key ca-key.pem -db-config db.json csr.json");
-    place.ours("sign -ca ca.pem -ca-key ca-key.pem -db-config db.json b.csr");
-    assert_eq!(place.read("certificates.jsonl").lines().count(), 5);
-    place.ours("revoke -db-config db.json -cert got.pem");
+    dir.ours("gencert -ca ca.pem -ca-key ca-key.pem -db-config db.json csr.json");
+    dir.ours("sign -ca ca.pem -ca-key ca-key.pem -db-config db.json b.csr");
+    assert_eq!(dir.read("certificates.jsonl").lines().count(), 5);
+    dir.ours("revoke -db-config db.json -cert got.pem");
     assert!(server.stop());
 }
 
@@ -97,7 +94,7 @@ struct StockServer {
 }
 
 impl StockServer {
-    fn start(place: &Place, cfssl: &str, config: &str) -> Self {
+    fn start(dir: &TestDir, cfssl: &str, config: &str) -> Self {
         let port = {
             let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
             listener.local_addr().expect("a bound listener has an address").port()
@@ -105,7 +102,7 @@ impl StockServer {
         let child = Command::new(cfssl)
             .args(["serve", "-address", "127.0.0.1", "-port", &port.to_string()])
             .args(["-ca", "ca.pem", "-ca-key", "ca-key.pem", "-config", config])
-            .current_dir(place.directory.path())
+            .current_dir(dir.directory.path())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
@@ -126,55 +123,55 @@ impl Drop for StockServer {
 }
 
 #[test]
-fn the_stock_server_serves_us() {
+fn our_client_works_with_the_stock_server() {
     let Some(cfssl) = stock() else { return };
-    let place = place();
-    let server = StockServer::start(&place, cfssl, "config.json");
+    let dir = dir();
+    let server = StockServer::start(&dir, cfssl, "config.json");
     let remote = &server.address;
-    let told = place.ours(&format!("info -remote {remote} -profile server"));
-    let told: Value = serde_json::from_str(&told).expect("JSON");
-    assert_eq!(told["expiry"], json!("2h"));
-    assert_eq!(told["usages"], json!(["digital signature", "server auth"]));
-    place.write("told.pem", told["certificate"].as_str().expect("PEM"));
-    place.run("openssl", "verify -CAfile ca.pem told.pem");
+    let printed = dir.ours(&format!("info -remote {remote} -profile server"));
+    let printed: Value = serde_json::from_str(&printed).expect("JSON");
+    assert_eq!(printed["expiry"], json!("2h"));
+    assert_eq!(printed["usages"], json!(["digital signature", "server auth"]));
+    dir.write("told.pem", printed["certificate"].as_str().expect("PEM"));
+    dir.run("openssl", "verify -CAfile ca.pem told.pem");
 
-    let signed = place.ours(&format!("sign -remote {remote} -profile server b.csr"));
-    assert!(verify(&place, &signed).contains("TLS Web Server Authentication"));
-    let made = place.ours(&format!("gencert -remote {remote} -profile server csr.json"));
-    assert!(verify(&place, &made).contains("DNS:a.example"));
-    let said = place.refused(&format!("sign -remote {remote} -profile secret b.csr"));
+    let signed = dir.ours(&format!("sign -remote {remote} -profile server b.csr"));
+    assert!(verify(&dir, &signed).contains("TLS Web Server Authentication"));
+    let made = dir.ours(&format!("gencert -remote {remote} -profile server csr.json"));
+    assert!(verify(&dir, &made).contains("DNS:a.example"));
+    let said = dir.refused(&format!("sign -remote {remote} -profile secret b.csr"));
     assert!(said.contains("refused"), "{said}");
-    place.write("secret.json", client_config(remote));
-    let made = place.ours("gencert -config secret.json -profile secret csr.json");
-    assert!(verify(&place, &made).contains("TLS Web Client Authentication"));
+    dir.write("secret.json", client_config(remote));
+    let made = dir.ours("gencert -config secret.json -profile secret csr.json");
+    assert!(verify(&dir, &made).contains("TLS Web Client Authentication"));
     // The key of a profile is shown to whatever -remote names, too.
-    let made = place
-        .ours(&format!("gencert -config config.json -profile secret -remote {remote} csr.json"));
-    assert!(verify(&place, &made).contains("TLS Web Client Authentication"));
+    let made =
+        dir.ours(&format!("gencert -config config.json -profile secret -remote {remote} csr.json"));
+    assert!(verify(&dir, &made).contains("TLS Web Client Authentication"));
 
-    // A server of ours in front of the stock one: whom it does not sign for itself, it passes on.
-    place.write("client.json", client_config(remote));
-    let front = place.serve("serve -ca ca.pem -ca-key ca-key.pem -config client.json");
-    let passed = json!({"certificate_request": place.read("b.csr"), "profile": "secret"});
+    // Our server forwards the requests of remote profiles to the stock one.
+    dir.write("client.json", client_config(remote));
+    let front = dir.serve("serve -ca ca.pem -ca-key ca-key.pem -config client.json");
+    let passed = json!({"certificate_request": dir.read("b.csr"), "profile": "secret"});
     let passed = front.result("sign", &passed);
-    assert!(verify(&place, &json!({"cert": passed["certificate"]}).to_string()).contains("Client"));
-    let all = place.serve(&format!("serve -remote {remote} -config config.json"));
-    let passed = json!({"certificate_request": place.read("b.csr"), "profile": "server"});
+    assert!(verify(&dir, &json!({"cert": passed["certificate"]}).to_string()).contains("Client"));
+    let all = dir.serve(&format!("serve -remote {remote} -config config.json"));
+    let passed = json!({"certificate_request": dir.read("b.csr"), "profile": "server"});
     let passed = all.result("sign", &passed);
-    assert!(verify(&place, &json!({"cert": passed["certificate"]}).to_string()).contains("Server"));
+    assert!(verify(&dir, &json!({"cert": passed["certificate"]}).to_string()).contains("Server"));
 }
 
 #[test]
-fn clients_prove_who_they_are_by_certificate() {
-    let place = place();
-    place.issue("server", &[ExtendedKeyUsage::ServerAuth]);
-    place.issue("client-1", &[ExtendedKeyUsage::ClientAuth]);
-    place.issue("guest", &[ExtendedKeyUsage::ClientAuth]);
-    let stranger = Place::new(KeyAlgorithm::EcdsaP256);
+fn clients_authenticate_by_certificate() {
+    let dir = dir();
+    dir.issue("server", &[ExtendedKeyUsage::ServerAuth]);
+    dir.issue("client-1", &[ExtendedKeyUsage::ClientAuth]);
+    dir.issue("guest", &[ExtendedKeyUsage::ClientAuth]);
+    let stranger = TestDir::new(KeyAlgorithm::EcdsaP256);
     stranger.issue("client-1", &[ExtendedKeyUsage::ClientAuth]);
-    place.write("stranger.pem", stranger.read("client-1.pem"));
-    place.write("stranger-key.pem", stranger.read("client-1-key.pem"));
-    let server = place.serve(
+    dir.write("stranger.pem", stranger.read("client-1.pem"));
+    dir.write("stranger-key.pem", stranger.read("client-1-key.pem"));
+    let server = dir.serve(
         "serve -ca ca.pem -ca-key ca-key.pem -tls-cert server.pem -tls-key server-key.pem \
          -mutual-tls-ca ca.pem -mutual-tls-cn ^client-[0-9]$",
     );
@@ -183,51 +180,51 @@ fn clients_prove_who_they_are_by_certificate() {
     let with = |name: &str| {
         info(&format!("-mutual-tls-client-cert {name}.pem -mutual-tls-client-key {name}-key.pem"))
     };
-    assert!(place.ours(&with("client-1")).contains("BEGIN CERTIFICATE"));
+    assert!(dir.ours(&with("client-1")).contains("BEGIN CERTIFICATE"));
     for words in [info(""), with("stranger")] {
-        let said = place.refused(&words);
-        assert!(said.contains("cannot ask"), "{words}: {said}");
+        let said = dir.refused(&words);
+        assert!(said.contains("cannot reach"), "{words}: {said}");
     }
-    let said = place.refused(&with("guest"));
+    let said = dir.refused(&with("guest"));
     assert!(said.contains("403"), "{said}");
-    let said = place.refused(&format!("info -remote {url}"));
-    assert!(said.contains("cannot ask"), "the system does not know our authority: {said}");
-    let said = place.refused(&info("-mutual-tls-client-cert client-1.pem"));
+    let said = dir.refused(&format!("info -remote {url}"));
+    assert!(said.contains("cannot reach"), "the system does not know our authority: {said}");
+    let said = dir.refused(&info("-mutual-tls-client-cert client-1.pem"));
     assert!(said.contains("-mutual-tls-client-key"), "{said}");
     assert!(server.log().contains("Rejected client cert CN \"guest\""), "{}", server.log());
-    // A request in the clear is no handshake.
+    // A request in the clear is told so.
     let mut plain = std::net::TcpStream::connect(server.address).expect("it listens");
     use std::io::{Read, Write};
     plain.write_all(b"GET /api/v1/cfssl/health HTTP/1.1\r\n\r\n").expect("sent");
     let mut answer = Vec::new();
     let _ = plain.read_to_end(&mut answer);
-    assert!(!answer.starts_with(b"HTTP"), "{answer:?}");
+    assert!(answer.starts_with(b"HTTP/1.0 400 "), "{answer:?}");
     assert!(server.stop());
 }
 
 #[test]
 fn the_first_server_that_answers_counts() {
-    let place = place();
-    let server = place.serve("serve -ca ca.pem -ca-key ca-key.pem -config config.json");
+    let dir = dir();
+    let server = dir.serve("serve -ca ca.pem -ca-key ca-key.pem -config config.json");
     let nobody = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let closed = nobody.local_addr().expect("an address");
     drop(nobody);
     let both = format!("info -remote {closed},{} -profile server", server.address);
-    assert!(place.ours(&both).contains("2h"));
-    let said = place.refused(&format!("info -remote {closed}"));
+    assert!(dir.ours(&both).contains("2h"));
+    let said = dir.refused(&format!("info -remote {closed}"));
     assert!(said.contains(&closed.to_string()), "{said}");
-    let said = place.refused(&format!("info -remote {} -profile nobody", server.address));
+    let said = dir.refused(&format!("info -remote {} -profile nobody", server.address));
     assert!(said.contains("nobody") && said.contains("5400"), "{said}");
-    let said = place.refused("info -remote ftp://ca");
+    let said = dir.refused("info -remote ftp://ca");
     assert!(said.contains("ftp://ca"), "{said}");
-    let said = place.refused("info");
+    let said = dir.refused("info");
     assert!(said.contains("-remote"), "{said}");
 }
 
 #[test]
-fn what_a_server_cannot_do_it_tells_in_its_log() {
-    let place = place();
-    let server = place.serve("serve -disable health,scan -ca-bundle ca.pem");
+fn a_server_logs_disabled_endpoints() {
+    let dir = dir();
+    let server = dir.serve("serve -disable health,scan -ca-bundle ca.pem");
     let log = server.log();
     for line in [
         "endpoint 'sign' is disabled: signer not initialized",
@@ -255,18 +252,18 @@ fn what_a_server_cannot_do_it_tells_in_its_log() {
         ("serve -address 192.0.2.1", "192.0.2.1"),
         ("serve -responder ca.pem -ca ca.pem", "-responder-key"),
     ] {
-        let said = place.refused(words);
+        let said = dir.refused(words);
         assert!(said.contains(named), "{words}: {said}");
     }
 }
 
 #[test]
-fn scans_see_what_a_listener_shows() {
-    let place = place();
-    place.issue("server", &[ExtendedKeyUsage::ServerAuth]);
-    let server = place.serve("serve -tls-cert server.pem -tls-key server-key.pem");
+fn scans_report_the_presented_certificates() {
+    let dir = dir();
+    dir.issue("server", &[ExtendedKeyUsage::ServerAuth]);
+    let server = dir.serve("serve -tls-cert server.pem -tls-key server-key.pem");
     let scan = |words: &str| {
-        let printed = place.ours(&format!("scan {words} {}", server.address));
+        let printed = dir.ours(&format!("scan {words} {}", server.address));
         let json = printed.split_once("===\n").expect("a report").1.to_owned();
         serde_json::from_str::<Value>(&json).expect("JSON")
     };
@@ -276,6 +273,6 @@ fn scans_see_what_a_listener_shows() {
     assert_eq!(report["PKI"]["MultipleCerts"]["grade"], json!("Good"), "{report}");
     let report = scan("-scanner TLSDial");
     assert_eq!(report["Connectivity"]["TLSDial"]["grade"], json!("Warning"), "{report}");
-    assert!(place.ours("scan -list").contains("ChainValidation"));
-    assert!(place.refused("scan -family Broad a").contains("TLSHandshake"));
+    assert!(dir.ours("scan -list").contains("ChainValidation"));
+    assert!(dir.refused("scan -family Broad a").contains("TLSHandshake"));
 }

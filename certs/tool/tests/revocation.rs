@@ -1,4 +1,4 @@
-//! Revocation from end to end, as openssl sees it.
+//! End-to-end tests of revocation, verified with openssl.
 
 mod common;
 
@@ -8,17 +8,17 @@ use certs::x509::{Certificate, ExtendedKeyUsage, KeyAlgorithm};
 use serde_json::json;
 use time::format_description::well_known::Rfc3339;
 
-use common::{Place, Server, texts};
+use common::{Server, TestDir, texts};
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// A place whose database is a file.
-fn place(algorithm: KeyAlgorithm) -> Place {
-    let place = Place::new(algorithm);
-    place.write("db.json", r#"{"driver": "file", "data_source": "certificates.jsonl"}"#);
-    place
+fn dir(algorithm: KeyAlgorithm) -> TestDir {
+    let dir = TestDir::new(algorithm);
+    dir.write("db.json", r#"{"driver": "file", "data_source": "certificates.jsonl"}"#);
+    dir
 }
 
 /// Puts a certificate into the database, through the server.
@@ -36,8 +36,8 @@ fn add(server: &Server, certificate: &Certificate) {
 }
 
 /// Decodes what `crl` and `gencrl` print.
-fn keep_list(place: &Place, name: &str, printed: &str) {
-    place.write(name, STANDARD.decode(printed.trim()).expect("base64"));
+fn save_list(dir: &TestDir, name: &str, printed: &str) {
+    dir.write(name, STANDARD.decode(printed.trim()).expect("base64"));
 }
 
 #[test]
@@ -49,31 +49,31 @@ fn lists_are_what_openssl_verifies() {
         KeyAlgorithm::EcdsaP521,
         KeyAlgorithm::Ed25519,
     ] {
-        let place = place(algorithm);
-        let leaf = place.issue("leaf", &[ExtendedKeyUsage::ClientAuth]);
-        place.write("serials", format!("{}\n17\n", leaf.serial()));
-        keep_list(&place, "list.der", &place.ours("gencrl serials ca.pem ca-key.pem 3600"));
+        let dir = dir(algorithm);
+        let leaf = dir.issue("leaf", &[ExtendedKeyUsage::ClientAuth]);
+        dir.write("serials", format!("{}\n17\n", leaf.serial()));
+        save_list(&dir, "list.der", &dir.ours("gencrl serials ca.pem ca-key.pem 3600"));
         let verify = "crl -inform DER -in list.der -CAfile ca.pem -noout -text";
-        let text = place.run("openssl", verify);
+        let text = dir.run("openssl", verify);
         assert!(text.contains("Serial Number: 11\n"), "{algorithm:?}: {text}");
         assert!(text.contains("X509v3 CRL Number"), "{text}");
-        place.run("openssl", "crl -inform DER -in list.der -out list.pem");
+        dir.run("openssl", "crl -inform DER -in list.der -out list.pem");
         let revoked =
-            place.output("openssl", "verify -CAfile ca.pem -CRLfile list.pem -crl_check leaf.pem");
+            dir.output("openssl", "verify -CAfile ca.pem -CRLfile list.pem -crl_check leaf.pem");
         let said = format!("{:?}", texts(&revoked));
         assert!(!revoked.status.success() && said.contains("certificate revoked"), "{said}");
-        place.issue("other", &[ExtendedKeyUsage::ClientAuth]);
-        place.run("openssl", "verify -CAfile ca.pem -CRLfile list.pem -crl_check other.pem");
+        dir.issue("other", &[ExtendedKeyUsage::ClientAuth]);
+        dir.run("openssl", "verify -CAfile ca.pem -CRLfile list.pem -crl_check other.pem");
     }
 }
 
 #[test]
 fn gencrl_names_what_is_wrong() {
-    let place = place(KeyAlgorithm::EcdsaP256);
-    let other = Place::new(KeyAlgorithm::EcdsaP256);
-    place.write("other-key.pem", other.read("ca-key.pem"));
-    place.write("serials", "1\nzwei\n");
-    place.write("good", "1\n");
+    let dir = dir(KeyAlgorithm::EcdsaP256);
+    let other = TestDir::new(KeyAlgorithm::EcdsaP256);
+    dir.write("other-key.pem", other.read("ca-key.pem"));
+    dir.write("serials", "1\nzwei\n");
+    dir.write("good", "1\n");
     for (words, named) in [
         ("gencrl serials ca.pem ca-key.pem", "line 2"),
         ("gencrl missing ca.pem ca-key.pem", "missing"),
@@ -82,20 +82,20 @@ fn gencrl_names_what_is_wrong() {
         ("gencrl good ca.pem", "INPUTFILE"),
         ("gencrl - - ca-key.pem", "standard input"),
     ] {
-        let said = place.refused(words);
+        let said = dir.refused(words);
         assert!(said.contains(named), "{words}: {said}");
     }
 }
 
 #[test]
-fn a_revocation_outlives_the_server_and_shows_in_the_list() {
-    let place = place(KeyAlgorithm::EcdsaP256);
+fn a_revocation_survives_a_restart_and_is_in_the_list() {
+    let dir = dir(KeyAlgorithm::EcdsaP256);
     let certificates: Vec<_> = ["a", "b", "c"]
         .iter()
-        .map(|name| place.issue(name, &[ExtendedKeyUsage::ServerAuth]))
+        .map(|name| dir.issue(name, &[ExtendedKeyUsage::ServerAuth]))
         .collect();
     let words = "serve -db-config db.json -ca ca.pem -ca-key ca-key.pem";
-    let server = place.serve(words);
+    let server = dir.serve(words);
     certificates.iter().for_each(|certificate| add(&server, certificate));
     let revoke = |certificate: &Certificate| {
         json!({
@@ -108,34 +108,34 @@ fn a_revocation_outlives_the_server_and_shows_in_the_list() {
     server.kill();
 
     // By the command too, while a server has the database open.
-    let server = place.serve(words);
-    place.ours("revoke -db-config db.json -cert b.pem -reason 4");
+    let server = dir.serve(words);
+    dir.ours("revoke -db-config db.json -cert b.pem -reason 4");
     let (status, answer) = server.ask("GET", "/api/v1/cfssl/crl?expiry=2h", b"");
     assert_eq!(status, 200);
     let answer: serde_json::Value = serde_json::from_slice(&answer).expect("JSON");
     let lists = [
         answer["result"].as_str().expect("base64").to_owned(),
-        place.ours("crl -db-config db.json -ca ca.pem -ca-key ca-key.pem -expiry 2h"),
+        dir.ours("crl -db-config db.json -ca ca.pem -ca-key ca-key.pem -expiry 2h"),
     ];
     for printed in lists {
-        keep_list(&place, "list.der", &printed);
-        let text = place.run("openssl", "crl -inform DER -in list.der -CAfile ca.pem -noout -text");
+        save_list(&dir, "list.der", &printed);
+        let text = dir.run("openssl", "crl -inform DER -in list.der -CAfile ca.pem -noout -text");
         assert_eq!(text.matches("Serial Number:").count(), 2, "{text}");
         assert!(text.contains("Key Compromise") && text.contains("Superseded"), "{text}");
     }
     assert!(server.stop(), "SIGTERM ends it in order");
-    let missing = place.refused("revoke -db-config db.json -serial 5 -aki 00");
+    let missing = dir.refused("revoke -db-config db.json -serial 5 -aki 00");
     assert!(missing.contains("certificate not found"), "{missing}");
 }
 
 #[test]
-fn what_was_answered_before_a_kill_is_in_the_database() {
+fn issued_certificates_survive_sigkill() {
     const CLIENTS: usize = 4;
-    const ENOUGH: usize = 40;
-    let place = place(KeyAlgorithm::EcdsaP256);
-    place.run("openssl", "req -new -newkey ed25519 -nodes -keyout k.pem -subj /CN=a -out a.csr");
-    let body = json!({"certificate_request": place.read("a.csr")}).to_string();
-    let server = place.serve("serve -ca ca.pem -ca-key ca-key.pem -db-config db.json");
+    const MIN_ANSWERS: usize = 40;
+    let dir = dir(KeyAlgorithm::EcdsaP256);
+    dir.run("openssl", "req -new -newkey ed25519 -nodes -keyout k.pem -subj /CN=a -out a.csr");
+    let body = json!({"certificate_request": dir.read("a.csr")}).to_string();
+    let server = dir.serve("serve -ca ca.pem -ca-key ca-key.pem -db-config db.json");
     let address = server.address;
     let (answered, answers) = std::sync::mpsc::channel();
     let clients: Vec<_> = (0..CLIENTS)
@@ -151,11 +151,11 @@ fn what_was_answered_before_a_kill_is_in_the_database() {
         })
         .collect();
     drop(answered);
-    let mut signed: Vec<Vec<u8>> = answers.iter().take(ENOUGH).collect();
+    let mut signed: Vec<Vec<u8>> = answers.iter().take(MIN_ANSWERS).collect();
     server.kill();
     clients.into_iter().for_each(|client| client.join().expect("a client ends"));
     signed.extend(answers.iter());
-    let server = place.serve("serve -ca ca.pem -ca-key ca-key.pem -db-config db.json");
+    let server = dir.serve("serve -ca ca.pem -ca-key ca-key.pem -db-config db.json");
     for answer in &signed {
         let answer: serde_json::Value = serde_json::from_slice(answer).expect("JSON");
         let pem = answer["result"]["certificate"].as_str().expect("PEM");
@@ -166,14 +166,14 @@ fn what_was_answered_before_a_kill_is_in_the_database() {
         });
         assert_eq!(server.result("certinfo", &asked)["pem"].as_str(), Some(pem));
     }
-    assert!(signed.len() >= ENOUGH);
+    assert!(signed.len() >= MIN_ANSWERS);
 }
 
-/// What openssl says of a certificate, when it believes the answer.
-fn ocsp(place: &Place, server: &Server, certificate: &str, more: &str) -> String {
+/// The certificate's status according to openssl, which must verify the response.
+fn ocsp(dir: &TestDir, server: &Server, certificate: &str, more: &str) -> String {
     let url = format!("http://{}", server.address);
     let words = format!("ocsp -issuer ca.pem {more} -cert {certificate} -url {url} -CAfile ca.pem");
-    let output = place.output("openssl", &words);
+    let output = dir.output("openssl", &words);
     let (stdout, stderr) = texts(&output);
     assert!(stderr.contains("Response verify OK"), "{words}: {stdout}{stderr}");
     assert!(!stderr.contains("WARNING"), "{words}: {stderr}");
@@ -182,26 +182,26 @@ fn ocsp(place: &Place, server: &Server, certificate: &str, more: &str) -> String
 }
 
 #[test]
-fn openssl_is_answered_as_it_asks() {
+fn openssl_accepts_ocsp_responses() {
     for algorithm in [KeyAlgorithm::EcdsaP256, KeyAlgorithm::Rsa(2048), KeyAlgorithm::Ed25519] {
-        let place = place(algorithm);
-        let good = place.issue("good", &[ExtendedKeyUsage::ServerAuth]);
-        let revoked = place.issue("revoked", &[ExtendedKeyUsage::ServerAuth]);
-        place.issue("stranger", &[ExtendedKeyUsage::ServerAuth]);
-        place.issue("responder", &[ExtendedKeyUsage::OcspSigning]);
-        let server = place.serve("serve -db-config db.json -ca ca.pem -ca-key ca-key.pem");
+        let dir = dir(algorithm);
+        let good = dir.issue("good", &[ExtendedKeyUsage::ServerAuth]);
+        let revoked = dir.issue("revoked", &[ExtendedKeyUsage::ServerAuth]);
+        dir.issue("stranger", &[ExtendedKeyUsage::ServerAuth]);
+        dir.issue("responder", &[ExtendedKeyUsage::OcspSigning]);
+        let server = dir.serve("serve -db-config db.json -ca ca.pem -ca-key ca-key.pem");
         [&good, &revoked].iter().for_each(|certificate| add(&server, certificate));
-        place.ours("revoke -db-config db.json -cert revoked.pem -reason keyCompromise");
+        dir.ours("revoke -db-config db.json -cert revoked.pem -reason keyCompromise");
         let responders = [
             "-responder ca.pem -responder-key ca-key.pem",
             "-responder responder.pem -key responder-key.pem",
         ];
         for responder in responders {
             let words = format!("ocspserve -db-config db.json -ca ca.pem {responder}");
-            let responder = place.serve(&words);
+            let responder = dir.serve(&words);
             for digest in ["", "-sha256", "-sha512"] {
                 let ask = |name: &str, more: &str| {
-                    ocsp(&place, &responder, &format!("{name}.pem"), &format!("{digest} {more}"))
+                    ocsp(&dir, &responder, &format!("{name}.pem"), &format!("{digest} {more}"))
                 };
                 assert_eq!(ask("good", ""), "good");
                 assert_eq!(ask("good", "-no_nonce"), "good");
@@ -214,38 +214,38 @@ fn openssl_is_answered_as_it_asks() {
 
 #[test]
 fn prepared_answers_are_served_from_database_and_file_over_get_and_post() {
-    let place = place(KeyAlgorithm::EcdsaP256);
-    let good = place.issue("good", &[ExtendedKeyUsage::ServerAuth]);
-    let revoked = place.issue("revoked", &[ExtendedKeyUsage::ServerAuth]);
-    place.issue("stranger", &[ExtendedKeyUsage::ServerAuth]);
-    let server = place.serve("serve -db-config db.json -ca ca.pem -ca-key ca-key.pem");
+    let dir = dir(KeyAlgorithm::EcdsaP256);
+    let good = dir.issue("good", &[ExtendedKeyUsage::ServerAuth]);
+    let revoked = dir.issue("revoked", &[ExtendedKeyUsage::ServerAuth]);
+    dir.issue("stranger", &[ExtendedKeyUsage::ServerAuth]);
+    let server = dir.serve("serve -db-config db.json -ca ca.pem -ca-key ca-key.pem");
     [&good, &revoked].iter().for_each(|certificate| add(&server, certificate));
-    place.ours("revoke -db-config db.json -cert revoked.pem -reason keyCompromise");
-    place.ours(
+    dir.ours("revoke -db-config db.json -cert revoked.pem -reason keyCompromise");
+    dir.ours(
         "ocsprefresh -db-config db.json -ca ca.pem -responder ca.pem -responder-key ca-key.pem",
     );
-    let dumped = place.ours("ocspdump -db-config db.json");
+    let dumped = dir.ours("ocspdump -db-config db.json");
     assert_eq!(dumped.lines().count(), 2);
-    place.write("responses", dumped);
+    dir.write("responses", dumped);
     for words in ["ocspserve -db-config db.json", "ocspserve -responses responses"] {
-        let responder = place.serve(words);
-        assert_eq!(ocsp(&place, &responder, "good.pem", "-no_nonce"), "good");
-        assert_eq!(ocsp(&place, &responder, "revoked.pem", "-no_nonce"), "revoked");
+        let responder = dir.serve(words);
+        assert_eq!(ocsp(&dir, &responder, "good.pem", "-no_nonce"), "good");
+        assert_eq!(ocsp(&dir, &responder, "revoked.pem", "-no_nonce"), "revoked");
         let url = format!("http://{}", responder.address);
         let words = format!("ocsp -issuer ca.pem -cert stranger.pem -url {url} -CAfile ca.pem");
-        let (stdout, stderr) = texts(&place.output("openssl", &words));
+        let (stdout, stderr) = texts(&dir.output("openssl", &words));
         assert!(format!("{stdout}{stderr}").contains("unauthorized"), "{stdout}{stderr}");
 
         // GET, with the request in the path.
-        place.run("openssl", "ocsp -issuer ca.pem -cert good.pem -no_nonce -reqout request.der");
-        let request = std::fs::read(place.path("request.der")).expect("read");
+        dir.run("openssl", "ocsp -issuer ca.pem -cert good.pem -no_nonce -reqout request.der");
+        let request = std::fs::read(dir.path("request.der")).expect("read");
         let escaped = STANDARD.encode(&request).replace('+', "%2B").replace('/', "%2F");
         let (status, got) = responder.ask("GET", &format!("/{escaped}"), b"");
         let (_, posted) = responder.ask("POST", "/", &request);
         assert_eq!((status, &got), (200, &posted));
-        place.write("response.der", got);
+        dir.write("response.der", got);
         let check = "ocsp -respin response.der -issuer ca.pem -cert good.pem -CAfile ca.pem";
-        assert!(place.run("openssl", check).contains("good.pem: good"));
+        assert!(dir.run("openssl", check).contains("good.pem: good"));
 
         for (method, body, expected) in
             [("POST", &b"nonsense"[..], 400), ("GET", b"", 400), ("PUT", &request, 405)]
@@ -257,26 +257,26 @@ fn prepared_answers_are_served_from_database_and_file_over_get_and_post() {
 }
 
 #[test]
-fn an_answer_signed_by_hand_is_believed() {
-    let place = place(KeyAlgorithm::EcdsaP256);
-    place.issue("leaf", &[ExtendedKeyUsage::ServerAuth]);
-    place.issue("client", &[ExtendedKeyUsage::ClientAuth]);
+fn a_response_of_ocspsign_is_accepted() {
+    let dir = dir(KeyAlgorithm::EcdsaP256);
+    dir.issue("leaf", &[ExtendedKeyUsage::ServerAuth]);
+    dir.issue("client", &[ExtendedKeyUsage::ClientAuth]);
     let sign = "ocspsign -ca ca.pem -responder ca.pem -responder-key ca-key.pem -cert leaf.pem";
     for (more, expected) in [
         ("", "good"),
         ("-status revoked -reason superseded -revoked-at 2025-01-02", "revoked"),
         ("-status unknown", "unknown"),
     ] {
-        let printed = place.ours(&format!("{sign} {more}"));
+        let printed = dir.ours(&format!("{sign} {more}"));
         let printed: serde_json::Value = serde_json::from_str(&printed).expect("JSON");
         let der = printed["ocspResponse"].as_str().expect("base64");
-        place.write("response.der", STANDARD.decode(der).expect("base64"));
+        dir.write("response.der", STANDARD.decode(der).expect("base64"));
         let check = "ocsp -respin response.der -issuer ca.pem -cert leaf.pem -CAfile ca.pem";
-        let told = place.run("openssl", check);
-        assert!(told.contains(&format!("leaf.pem: {expected}")), "{told}");
+        let printed = dir.run("openssl", check);
+        assert!(printed.contains(&format!("leaf.pem: {expected}")), "{printed}");
     }
-    let other = Place::new(KeyAlgorithm::EcdsaP256);
-    place.write("other.pem", other.read("ca.pem"));
+    let other = TestDir::new(KeyAlgorithm::EcdsaP256);
+    dir.write("other.pem", other.read("ca.pem"));
     for (words, named) in [
         (format!("{sign} -status lost"), "lost"),
         (format!("{sign} -status revoked -revoked-at today"), "today"),
@@ -285,7 +285,7 @@ fn an_answer_signed_by_hand_is_believed() {
         (format!("{sign} -responder client.pem -responder-key client-key.pem"), "ocsp signing"),
         (format!("{sign} -responder leaf.pem"), "does not fit"),
     ] {
-        let said = place.refused(&words);
+        let said = dir.refused(&words);
         assert!(said.contains(named), "{words}: {said}");
     }
 }

@@ -1,4 +1,4 @@
-//! Beside the stock cfssl and openssl: the same inputs, the same certificates.
+//! Comparison with stock cfssl and openssl: the same inputs must make the same certificates.
 
 mod common;
 
@@ -7,18 +7,8 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use certs::x509::{Certificate, KeyAlgorithm, Request};
-use common::{OURS, Place, texts};
+use common::{OURS, TestDir, texts};
 use serde_json::Value;
-
-/// Whether a stock program is here; on CI it must be.
-fn stock(program: &str, probe: &str) -> bool {
-    let found = Command::new(program).arg(probe).output().is_ok();
-    assert!(found || std::env::var_os("CI").is_none(), "{program} is missing: run .ci/tools");
-    if !found {
-        eprintln!("no {program} here: skipped");
-    }
-    found
-}
 
 const CONFIG: &str = r#"{"signing": {
     "default": {"expiry": "43800h", "usages": ["signing", "any"]},
@@ -40,17 +30,17 @@ const REQUEST: &str = r#"{"CN": "server.example", "hosts": ["server.example", "1
 const AUTHORITY: &str = r#"{"CN": "An authority", "key": {"algo": "rsa", "size": 2048},
     "names": [{"C": "DE", "O": "Tests"}], "ca": {"expiry": "87600h", "pathlen": 2}}"#;
 
-fn place() -> Place {
-    let place = Place::new(KeyAlgorithm::EcdsaP256);
-    place.write("config.json", CONFIG);
-    place.write("request.json", REQUEST);
-    place.write("authority.json", AUTHORITY);
-    place
+fn dir() -> TestDir {
+    let dir = TestDir::new(KeyAlgorithm::EcdsaP256);
+    dir.write("config.json", CONFIG);
+    dir.write("request.json", REQUEST);
+    dir.write("authority.json", AUTHORITY);
+    dir
 }
 
 /// The JSON that a program prints.
-fn json(place: &Place, program: &str, words: &str) -> Value {
-    let printed = place.run(program, words);
+fn json(dir: &TestDir, program: &str, words: &str) -> Value {
+    let printed = dir.run(program, words);
     serde_json::from_str(&printed).unwrap_or_else(|error| panic!("{words}: {error}: {printed}"))
 }
 
@@ -59,12 +49,12 @@ fn certificate(printed: &Value) -> Certificate {
 }
 
 /// Runs a program with `input` on standard input.
-fn fed(place: &Place, program: &str, name: &str, words: &str, input: &str) -> Output {
+fn run_with_input(dir: &TestDir, program: &str, name: &str, words: &str, input: &str) -> Output {
     use std::os::unix::process::CommandExt;
     let mut child = Command::new(program)
         .arg0(name)
         .args(words.split_whitespace())
-        .current_dir(place.directory.path())
+        .current_dir(dir.directory.path())
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -77,8 +67,8 @@ fn fed(place: &Place, program: &str, name: &str, words: &str, input: &str) -> Ou
     output
 }
 
-/// What two programs must agree on: everything but serial number, times and signature.
-fn facts(certificate: &Certificate) -> impl PartialEq + std::fmt::Debug {
+/// The contents that must be equal: all but serial number, times and signature.
+fn comparable(certificate: &Certificate) -> impl PartialEq + std::fmt::Debug {
     let extensions = certificate.extensions().iter().map(|extension| {
         (extension.identifier.to_string(), extension.critical, extension.value.clone())
     });
@@ -96,67 +86,67 @@ fn facts(certificate: &Certificate) -> impl PartialEq + std::fmt::Debug {
 
 #[test]
 fn both_sign_a_request_into_the_same_certificate() {
-    if !stock("cfssl", "version") {
+    if tests::find_tool(&["cfssl"]).is_none() {
         return;
     }
-    let place = place();
+    let dir = dir();
     for maker in [OURS, "cfssl"] {
-        let made = json(&place, maker, "genkey request.json");
-        place.write("a.csr", made["csr"].as_str().expect("a request"));
+        let made = json(&dir, maker, "genkey request.json");
+        dir.write("a.csr", made["csr"].as_str().expect("a request"));
         for profile in ["", "server", "client", "peer", "intermediate"] {
             for more in ["", "-hostname=b.example,10.0.0.2"] {
                 let words = format!(
                     "sign -ca ca.pem -ca-key ca-key.pem -config config.json -profile={profile} \
                      {more} a.csr"
                 );
-                let [ours, stock] = [OURS, "cfssl"].map(|program| json(&place, program, &words));
+                let [ours, stock] = [OURS, "cfssl"].map(|program| json(&dir, program, &words));
                 assert_eq!(ours["csr"], stock["csr"]);
                 let [ours, stock] = [ours, stock].map(|printed| certificate(&printed));
-                assert_eq!(facts(&ours), facts(&stock), "{maker}: {words}");
+                assert_eq!(comparable(&ours), comparable(&stock), "{maker}: {words}");
             }
         }
     }
 }
 
 #[test]
-fn both_make_the_same_of_a_request_file() {
-    if !stock("cfssl", "version") {
+fn both_read_a_request_file_alike() {
+    if tests::find_tool(&["cfssl"]).is_none() {
         return;
     }
-    let place = place();
-    let [ours, stock] = [OURS, "cfssl"].map(|program| json(&place, program, "genkey request.json"));
+    let dir = dir();
+    let [ours, stock] = [OURS, "cfssl"].map(|program| json(&dir, program, "genkey request.json"));
     let [ours, stock] = [ours, stock].map(|printed| {
         Request::from_pem(printed["csr"].as_str().expect("a request")).expect("readable")
     });
     assert_eq!(ours.subject(), stock.subject());
     assert_eq!(ours.extensions(), stock.extensions());
 
-    let made = json(&place, OURS, "gencert -initca authority.json");
-    place.write("key.pem", made["key"].as_str().expect("a key"));
+    let made = json(&dir, OURS, "gencert -initca authority.json");
+    dir.write("key.pem", made["key"].as_str().expect("a key"));
     let words = "gencert -initca -ca-key key.pem authority.json";
-    let [ours, stock] = [OURS, "cfssl"].map(|program| certificate(&json(&place, program, words)));
-    assert_eq!(facts(&ours), facts(&stock));
+    let [ours, stock] = [OURS, "cfssl"].map(|program| certificate(&json(&dir, program, words)));
+    assert_eq!(comparable(&ours), comparable(&stock));
     let [ours, stock] = [OURS, "cfssl"].map(|program| {
-        place.write("old.pem", ours.to_pem());
-        certificate(&json(&place, program, "gencert -renewca -ca old.pem -ca-key key.pem"))
+        dir.write("old.pem", ours.to_pem());
+        certificate(&json(&dir, program, "gencert -renewca -ca old.pem -ca-key key.pem"))
     });
-    assert_eq!(facts(&ours), facts(&stock));
+    assert_eq!(comparable(&ours), comparable(&stock));
 }
 
 #[test]
-fn both_tell_the_same_of_a_certificate() {
-    if !stock("cfssl", "version") {
+fn both_describe_a_certificate_alike() {
+    if tests::find_tool(&["cfssl"]).is_none() {
         return;
     }
-    let place = place();
+    let dir = dir();
     let words = "gencert -ca ca.pem -ca-key ca-key.pem -config config.json -profile peer \
                  -hostname a.example,::1 request.json";
     for maker in [OURS, "cfssl"] {
-        let made = json(&place, maker, words);
-        place.write("a.pem", made["cert"].as_str().expect("a certificate"));
+        let made = json(&dir, maker, words);
+        dir.write("a.pem", made["cert"].as_str().expect("a certificate"));
         for file in ["a.pem", "ca.pem"] {
             let words = format!("certinfo -cert {file}");
-            let [ours, mut stock] = [OURS, "cfssl"].map(|program| json(&place, program, &words));
+            let [ours, mut stock] = [OURS, "cfssl"].map(|program| json(&dir, program, &words));
             pad_key_ids(&mut stock);
             assert_eq!(ours, stock, "{maker}");
         }
@@ -164,22 +154,23 @@ fn both_tell_the_same_of_a_certificate() {
 }
 
 /// Old versions leave out leading zeros.
-fn pad_key_ids(told: &mut Value) {
+fn pad_key_ids(printed: &mut Value) {
     for field in ["authority_key_id", "subject_key_id"] {
-        let bytes = told[field].as_str().unwrap_or_default().split(':');
+        let bytes = printed[field].as_str().unwrap_or_default().split(':');
         let bytes = bytes.filter(|byte| !byte.is_empty());
-        told[field] = bytes.map(|byte| format!("{byte:0>2}")).collect::<Vec<_>>().join(":").into();
+        printed[field] =
+            bytes.map(|byte| format!("{byte:0>2}")).collect::<Vec<_>>().join(":").into();
     }
 }
 
 #[test]
-fn a_script_of_pipes_makes_a_pki_that_openssl_verifies() {
-    if !stock("openssl", "version") {
+fn piped_commands_make_a_pki_that_openssl_verifies() {
+    if tests::find_tool(&["openssl"]).is_none() {
         return;
     }
-    let place = place();
-    let made = texts(&place.output(OURS, "gencert -initca authority.json")).0;
-    let written = fed(&place, OURS, "cfssljson", "-bare root -", &made);
+    let dir = dir();
+    let made = texts(&dir.output(OURS, "gencert -initca authority.json")).0;
+    let written = run_with_input(&dir, OURS, "cfssljson", "-bare root -", &made);
     assert!(written.status.success(), "{:?}", texts(&written));
     let cases = [
         ("rsa", 2048, "server", "sslserver"),
@@ -196,25 +187,63 @@ fn a_script_of_pipes_makes_a_pki_that_openssl_verifies() {
         let words = format!(
             "gencert -ca=root.pem -ca-key=root-key.pem -config=config.json -profile={profile} -"
         );
-        let made = fed(&place, OURS, "cfssl", &words, &request);
+        let made = run_with_input(&dir, OURS, "cfssl", &words, &request);
         let (printed, log) = texts(&made);
         assert!(made.status.success(), "{log}");
         assert!(log.contains("[INFO] generate received request"), "{log}");
-        let written = fed(&place, OURS, "cfssljson", "-bare -force leaf", &printed);
+        let written = run_with_input(&dir, OURS, "cfssljson", "-bare -force leaf", &printed);
         assert!(written.status.success(), "{:?}", texts(&written));
         let verify = format!("verify -purpose {purpose} -CAfile root.pem leaf.pem");
-        assert!(place.run("openssl", &verify).contains("leaf.pem: OK"));
-        let public = place.run("openssl", "pkey -in leaf-key.pem -pubout");
-        assert_eq!(place.run("openssl", "x509 -in leaf.pem -noout -pubkey"), public);
-        place.run("openssl", "req -in leaf.csr -verify -noout");
+        assert!(dir.run("openssl", &verify).contains("leaf.pem: OK"));
+        let public = dir.run("openssl", "pkey -in leaf-key.pem -pubout");
+        assert_eq!(dir.run("openssl", "x509 -in leaf.pem -noout -pubkey"), public);
+        dir.run("openssl", "req -in leaf.csr -verify -noout");
     }
-    assert_private(&place.path("leaf-key.pem"));
-    // Without -force nothing is replaced.
-    let before = place.read("root.pem");
-    let again = fed(&place, OURS, "cfssljson", "-bare root", &made);
-    let refused = texts(&again).1;
-    assert!(!again.status.success() && refused.contains("root.pem exists already"), "{refused}");
-    assert_eq!(place.read("root.pem"), before);
+    assert_private(&dir.path("leaf-key.pem"));
+}
+
+#[test]
+fn cfssljson_replaces_files_and_the_command_json_only_with_force() {
+    let dir = dir();
+    dir.write("real.pem", "old");
+    std::os::unix::fs::symlink("real.pem", dir.path("a.pem")).expect("linked");
+    let made = |text: &str| format!(r#"{{"cert": "{text}", "csr": "request"}}"#);
+    let run = |name: &str, words: &str, text: &str| {
+        let output = run_with_input(&dir, OURS, name, words, &made(text));
+        (output.status.success(), texts(&output).1)
+    };
+    let (refused, log) = run("cfssl", "json -bare a", "new");
+    assert!(!refused && log.contains("a.pem exists already") && log.contains("-force"), "{log}");
+    assert!(!dir.path("a.csr").exists(), "all files are written or none");
+    let (written, log) = run("cfssljson", "-bare a", "new");
+    assert!(written && log.contains("replaced a.pem\n"), "{log}");
+    // The link stays, as with the stock program.
+    assert_eq!((dir.read("real.pem"), dir.read("a.csr")), ("new".into(), "request".into()));
+    let (written, log) = run("cfssl", "json -bare -force a", "newer");
+    assert!(written && log.contains("replaced a.pem, a.csr"), "{log}");
+    assert_eq!(dir.read("real.pem"), "newer");
+    let printed = texts(&run_with_input(&dir, OURS, "cfssljson", "-bare -json b", &made("c"))).0;
+    let printed: Value = serde_json::from_str(&printed).expect("JSON");
+    assert_eq!(printed, serde_json::json!({"b.pem": "c", "b.csr": "request"}));
+    assert!(!dir.path("b.pem").exists());
+}
+
+#[test]
+fn the_other_programs_of_cfssl_have_their_names() {
+    let dir = dir();
+    let run = |name: &str, words: &str| run_with_input(&dir, OURS, name, words, "");
+    let (printed, _) = texts(&run("cfssl-certinfo", "-cert ca.pem"));
+    assert_eq!(printed, dir.ours("certinfo -cert ca.pem"));
+    let (help, _) = texts(&run("cfssl-certinfo", "--help"));
+    assert!(help.contains("  cfssl-certinfo -domain HOST[:PORT]\n"), "{help}");
+    assert!(help.contains("  cfssl-certinfo -domain 127.0.0.1:6443\n"), "{help}");
+    assert!(texts(&run("cfssl-newkey", "request.json")).0.contains("CERTIFICATE REQUEST"));
+    for (name, words) in [("mkbundle", ""), ("cfssl", "mkbundle"), ("multirootca", "-a :8888")] {
+        let refused = run(name, words);
+        let message = texts(&refused).1;
+        assert_eq!(refused.status.code(), Some(2), "{name}: {message}");
+        assert!(message.contains("is not included: "), "{name}: {message}");
+    }
 }
 
 fn assert_private(path: &Path) {
@@ -225,35 +254,35 @@ fn assert_private(path: &Path) {
 
 #[test]
 fn both_bundle_the_same_chain() {
-    if !stock("cfssl", "version") {
+    if tests::find_tool(&["cfssl"]).is_none() {
         return;
     }
-    let place = place();
+    let dir = dir();
     let intermediate = "gencert -ca ca.pem -ca-key ca-key.pem -config config.json \
                         -profile intermediate request.json";
-    let made = json(&place, OURS, intermediate);
-    place.write("int.pem", made["cert"].as_str().expect("a certificate"));
-    place.write("int-key.pem", made["key"].as_str().expect("a key"));
+    let made = json(&dir, OURS, intermediate);
+    dir.write("int.pem", made["cert"].as_str().expect("a certificate"));
+    dir.write("int-key.pem", made["key"].as_str().expect("a key"));
     let leaf = "gencert -ca int.pem -ca-key int-key.pem -config config.json -profile server \
                 request.json";
-    let made = json(&place, OURS, leaf);
-    place.write("leaf.pem", made["cert"].as_str().expect("a certificate"));
-    place.write("leaf-key.pem", made["key"].as_str().expect("a key"));
+    let made = json(&dir, OURS, leaf);
+    dir.write("leaf.pem", made["cert"].as_str().expect("a certificate"));
+    dir.write("leaf-key.pem", made["key"].as_str().expect("a key"));
     for flavor in ["ubiquitous", "optimal", "force"] {
         let words = format!(
             "bundle -cert leaf.pem -key leaf-key.pem -ca-bundle ca.pem -int-bundle int.pem \
              -flavor {flavor}"
         );
-        let [mut ours, mut stock] = [OURS, "cfssl"].map(|program| json(&place, program, &words));
-        for told in [&mut ours, &mut stock] {
+        let [mut ours, mut stock] = [OURS, "cfssl"].map(|program| json(&dir, program, &words));
+        for printed in [&mut ours, &mut stock] {
             // The stock one warns of systems of twenty years ago, lists names in any order, and in
             // old versions counts the root's end.
-            told["status"] = Value::Null;
-            told["expires"] = Value::Null;
+            printed["status"] = Value::Null;
+            printed["expires"] = Value::Null;
             let mut hosts: Vec<String> =
-                serde_json::from_value(told["hostnames"].take()).expect("a list");
+                serde_json::from_value(printed["hostnames"].take()).expect("a list");
             hosts.sort();
-            told["hostnames"] = hosts.into();
+            printed["hostnames"] = hosts.into();
         }
         for (field, value) in stock.as_object().expect("an object") {
             assert_eq!(&ours[field], value, "{flavor}: {field}");
@@ -262,16 +291,16 @@ fn both_bundle_the_same_chain() {
 }
 
 #[test]
-fn a_live_listener_is_told_as_its_file_is() {
-    let place = place();
-    place.issue("server", &[certs::x509::ExtendedKeyUsage::ServerAuth]);
+fn a_listener_is_described_like_its_file() {
+    let dir = dir();
+    dir.issue("server", &[certs::x509::ExtendedKeyUsage::ServerAuth]);
     // It wants a certificate from its clients: what it shows itself is seen all the same.
-    let server = place.serve(
+    let server = dir.serve(
         "serve -ca ca.pem -ca-key ca-key.pem -tls-cert server.pem -tls-key server-key.pem \
          -mutual-tls-ca ca.pem",
     );
     let words = format!("certinfo -domain {}", server.address);
-    assert_eq!(json(&place, OURS, &words), json(&place, OURS, "certinfo -cert server.pem"));
+    assert_eq!(json(&dir, OURS, &words), json(&dir, OURS, "certinfo -cert server.pem"));
     let words = format!("bundle -domain {} -ca-bundle ca.pem", server.address);
-    assert_eq!(json(&place, OURS, &words)["hostnames"][0], "server");
+    assert_eq!(json(&dir, OURS, &words)["hostnames"][0], "server");
 }

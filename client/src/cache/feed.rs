@@ -1,4 +1,4 @@
-//! The loop that keeps a cache: list, watch from there, resume, list again when told to.
+//! Task that feeds a cache: list, watch from there, resume, and list again after a 410.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -16,17 +16,18 @@ use crate::backoff::{Backoff, Bounds};
 /// Objects per LIST request: bounds the memory of a list as client-go's pager does.
 const PAGE: u32 = 500;
 
-/// The server ends a watch after 290 s (kube's default); one that is silent for longer is dead.
-const SILENCE: Duration = Duration::from_secs(300);
+/// Longest silence of a watch. The server ends one after 290 s (kube's default), so a watch that is
+/// silent for longer is dead.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// A list and watch that lived this long was a good one, so the next may start at once. What ends
-/// sooner, in peace or not, is backed off from: else a server that ends every watch is hammered.
-const GOOD_STEP: Duration = Duration::from_secs(1);
+/// A list and watch that lasted this long resets the back-off. A shorter one is backed off from,
+/// error or not: otherwise a server that ends every watch would be hammered.
+const MIN_STABLE_STEP: Duration = Duration::from_secs(1);
 
-/// From quick enough not to be felt at start-up to client-go's reflector maximum.
+/// From imperceptible at start-up to the maximum of client-go's reflector.
 const BACKOFF: Bounds = Bounds { base: Duration::from_millis(50), max: Duration::from_secs(30) };
 
-/// What a cache holds of its kind. The default is everything.
+/// Selectors of the objects that a cache holds. The default is all objects of the kind.
 #[derive(Clone, Debug, Default)]
 pub struct Config {
     pub label_selector: Option<String>,
@@ -77,7 +78,7 @@ where
                 position = None;
             }
         }
-        if started.elapsed() >= GOOD_STEP {
+        if started.elapsed() >= MIN_STABLE_STEP {
             backoff.reset();
         } else {
             tokio::time::sleep(backoff.next(rand::random())).await;
@@ -85,8 +86,8 @@ where
     }
 }
 
-/// Lists if there is no position to watch from, then watches until the watch ends. Keeps in
-/// `position` the resourceVersion up to which the cache is complete.
+/// Lists if there is no position to watch from, then watches until the watch ends. `position` is
+/// the resourceVersion up to which the cache is complete.
 async fn step<K>(
     source: &Source<K>,
     cache: &Cache<K>,
@@ -149,7 +150,7 @@ where
     };
     let events = api.watch(&params, version).await.map_err(gone_or_failed(version))?;
     let mut events = events.map_err(FeedError::from).boxed();
-    while let Ok(Some(event)) = tokio::time::timeout(SILENCE, events.next()).await {
+    while let Ok(Some(event)) = tokio::time::timeout(IDLE_TIMEOUT, events.next()).await {
         match event? {
             WatchEvent::Added(mut object) | WatchEvent::Modified(mut object) => {
                 *version = version_of(&object)?;

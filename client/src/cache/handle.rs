@@ -1,4 +1,4 @@
-//! What the readers of a cache hold.
+//! Cache handle: reads, and registration of change handlers.
 
 use std::fmt::Debug;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -19,8 +19,8 @@ pub struct Cache<K>(Arc<Shared<K>>);
 
 struct Shared<K> {
     index: RwLock<Index<K>>,
-    /// Held while a change is applied and told, so that every handler sees every change once and
-    /// in order. Taken before `index`, never the other way round.
+    /// Locked while a change is applied and passed on, so that every handler gets every change once
+    /// and in order. Locked before `index`, never after it.
     handlers: Mutex<Vec<Handler<K>>>,
     synced: watch::Sender<bool>,
 }
@@ -38,8 +38,8 @@ impl<K: Resource> Default for Cache<K> {
 }
 
 impl<K: Resource> Cache<K> {
-    /// Starts the task that keeps the cache; it ends when `cancel` does. Must be called within a
-    /// tokio runtime. Returns at once: await [`Cache::synced`] before the content is relied upon.
+    /// Starts the task that feeds the cache; it ends with `cancel`. Must be called within a tokio
+    /// runtime. Returns at once: await [`Cache::synced`] before relying on the content.
     pub fn start(api: Api<K>, config: Config, cancel: CancellationToken) -> Self
     where
         K: Clone + Debug + DeserializeOwned + Send + Sync + 'static,
@@ -47,8 +47,8 @@ impl<K: Resource> Cache<K> {
         Self::start_pruned(api, config, cancel, |_| {})
     }
 
-    /// As `start`, of objects from which `prune` takes what nobody reads here, before they are
-    /// kept or told. It must leave the metadata's name, namespace, uid, resourceVersion and owners.
+    /// As `start`, but `prune` removes unused fields from each object before it is stored or passed
+    /// on. It must keep the metadata's name, namespace, uid, resourceVersion and owners.
     pub fn start_pruned(
         api: Api<K>,
         config: Config,
@@ -66,7 +66,7 @@ impl<K: Resource> Cache<K> {
         cache
     }
 
-    /// A cache that nothing feeds, of a known content: for tests of what reads caches.
+    /// A cache with fixed content and no feeding task, for tests.
     pub fn of(objects: impl IntoIterator<Item = K>) -> Self {
         let cache = Self::empty();
         cache.replace(objects.into_iter().map(Arc::new).collect());
@@ -85,17 +85,17 @@ impl<K: Resource> Cache<K> {
         self.find(&key.namespace, &key.name)
     }
 
-    /// As `get`, without a key at hand. The namespace of a cluster-scoped object is empty.
+    /// As `get`, by namespace and name. The namespace of a cluster-scoped object is empty.
     pub fn find(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
         self.read(|index| index.get(namespace, name).cloned())
     }
 
-    /// Everything, in no particular order.
+    /// All objects, in no particular order.
     pub fn list(&self) -> Vec<Arc<K>> {
         self.read(|index| index.iter().cloned().collect())
     }
 
-    /// The objects of one namespace, by name.
+    /// The objects of one namespace, sorted by name.
     pub fn list_namespace(&self, namespace: &str) -> Vec<Arc<K>> {
         self.read(|index| index.namespace(namespace).cloned().collect())
     }
@@ -113,11 +113,11 @@ impl<K: Resource> Cache<K> {
         self.len() == 0
     }
 
-    /// Returns once the first complete list is in the cache and was told to the handlers. Never
+    /// Returns once the first complete list is in the cache and was passed to the handlers. Never
     /// returns if the feeding task is cancelled before that: race it against the same token.
     pub async fn synced(&self) {
         let mut synced = self.0.synced.subscribe();
-        // The sender lives in `self`, so the channel cannot close under us.
+        // The sender lives in `self`, so the channel cannot close here.
         let _ = synced.wait_for(|synced| *synced).await;
     }
 
@@ -127,8 +127,8 @@ impl<K: Resource> Cache<K> {
 
     /// Calls `handler` for every object now in the cache (as `Added`), then for every change, in
     /// order. Handlers run on the feeding task: they must be quick and must not block. They may
-    /// read caches, this one too, which then holds at least the told change. They must not
-    /// register handlers on this cache.
+    /// read caches, including this one, which then contains at least the reported change. They must
+    /// not register handlers on this cache.
     pub fn on_change(&self, handler: impl Fn(&Delta<K>) + Send + Sync + 'static) {
         let mut handlers = self.0.handlers.lock().unwrap_or_else(PoisonError::into_inner);
         for object in self.list() {
@@ -145,7 +145,7 @@ impl<K: Resource> Cache<K> {
         self.change(|index| index.remove(Arc::new(object)));
     }
 
-    /// Takes the result of a complete list; the cache is synced from here on.
+    /// Stores the result of a complete list; from then on the cache is synced.
     pub(super) fn replace(&self, all: Vec<Arc<K>>) {
         self.change(|index| index.replace(all));
         self.0.synced.send_replace(true);

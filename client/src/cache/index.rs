@@ -1,4 +1,4 @@
-//! The objects of one kind by namespace, name and owner. Plain state, no IO.
+//! Index of one kind's objects by namespace, name and owner. Synchronous, no IO.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -7,8 +7,8 @@ use kube::Resource;
 
 use crate::ObjectKey;
 
-/// One change of a cache. Consumers reconcile from the cache's state; a delta only tells them
-/// where to look.
+/// One change of a cache. Consumers reconcile from the cache's state; a delta only tells which
+/// object changed.
 #[derive(Clone, Debug)]
 pub enum Delta<K> {
     Added(Arc<K>),
@@ -17,7 +17,7 @@ pub enum Delta<K> {
 }
 
 impl<K> Delta<K> {
-    /// The object after the change, or the last one seen when it is gone.
+    /// The object after the change, or its last known state if it was deleted.
     pub fn object(&self) -> &Arc<K> {
         match self {
             Delta::Added(object) | Delta::Deleted(object) => object,
@@ -60,8 +60,8 @@ impl<K: Resource> Index<K> {
         keys.filter_map(|key| self.get(&key.namespace, &key.name))
     }
 
-    /// Stores the object. One with another uid took the place of a deleted one, whose deletion the
-    /// watch did not show: both changes are told.
+    /// Stores the object. If its uid differs from the stored one, the watch missed a deletion: both
+    /// changes are returned.
     pub fn upsert(&mut self, new: Arc<K>) -> Vec<Delta<K>> {
         let meta = new.meta();
         let (namespace, name) = (
@@ -84,15 +84,15 @@ impl<K: Resource> Index<K> {
         }
     }
 
-    /// Removes the object and tells its last state as the server gave it. `None` when it was not
-    /// there.
+    /// Removes the object and returns the deletion with the last state from the server. `None` if
+    /// the object was not in the index.
     pub fn remove(&mut self, last: Arc<K>) -> Option<Delta<K>> {
         let key = ObjectKey::of(&*last);
         self.take(&key)?;
         Some(Delta::Deleted(last))
     }
 
-    /// Makes the content equal to `all`, the result of a complete list.
+    /// Replaces the content with `all`, the result of a complete list.
     pub fn replace(&mut self, all: Vec<Arc<K>>) -> Vec<Delta<K>> {
         let listed: HashSet<ObjectKey> =
             all.iter().map(|object| ObjectKey::of(&**object)).collect();

@@ -1,13 +1,13 @@
-//! A map that forgets its oldest entries.
+//! Map of limited size that drops its oldest entries.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::Hash;
 
-/// At most `capacity` entries; a new one beyond it takes the place of the one that came first.
+/// Holds at most `capacity` entries; a new one beyond that replaces the oldest.
 pub(super) struct Bounded<K, V> {
     capacity: usize,
     entries: HashMap<K, V>,
-    /// First come first; each key of `entries` once.
+    /// Keys of `entries`, oldest first.
     order: VecDeque<K>,
 }
 

@@ -1,5 +1,5 @@
-//! Decides what becomes of an event: a new object, one more count of a known one, a part of a
-//! combined one, or nothing. No clock, no IO. The rules and figures are client-go's.
+//! Event correlation: creates an Event, increments the count of a known one, combines similar ones,
+//! or drops it. No clock, no IO. The rules and limits are client-go's.
 
 use std::collections::HashSet;
 
@@ -8,20 +8,21 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::bounded::Bounded;
 
-/// Entries of each of the tables.
+/// Capacity of each table.
 const KNOWN: usize = 4096;
 
-/// So many different messages of one object and reason are told apart; further ones are combined.
+/// Number of different messages per object and reason that get their own Event; further ones are
+/// combined.
 const SIMILAR: usize = 10;
 
-/// Similar events further apart than this begin anew.
+/// Similar events that are further apart than this are not combined.
 const SIMILAR_SECONDS: i64 = 600;
 
-/// Events of one object that are written at once, and how long it takes to earn one more.
+/// Burst of Events that one object may write, and the time until it may write one more.
 const BURST: f64 = 25.0;
 const SECONDS_PER_EVENT: f64 = 300.0;
 
-/// An object with one reason to tell something about it.
+/// An object with the type and reason of an event.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Subject {
     object: Object,
@@ -38,18 +39,18 @@ struct Object {
     field_path: String,
 }
 
-/// What one event object of the API counts. `None` counts the combined ones.
+/// Key of an Event object in the API. `None` as message is the key of the combined ones.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Key {
     subject: Subject,
     message: Option<String>,
 }
 
-/// One event object of the API, as it should be now.
+/// Current state of an Event object in the API.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Series {
     pub event_name: String,
-    /// 1 asks for a creation, more for a patch.
+    /// With 1 the Event is created, with more it is patched.
     pub count: i32,
     pub first: Timestamp,
     pub message: String,
@@ -102,7 +103,8 @@ impl Subject {
 }
 
 impl Correlator {
-    /// Counts one occurrence. `None`: the object has had too many, this one is not written.
+    /// Counts one occurrence. `None` if the object is over its rate limit: the event is not
+    /// written.
     pub fn observe(
         &mut self,
         subject: &Subject,
@@ -114,12 +116,12 @@ impl Correlator {
         self.admit(&subject.object, now).then_some((key, series))
     }
 
-    /// The server refused the event: the next occurrence begins anew.
+    /// Forgets an Event that the server refused: the next occurrence creates a new one.
     pub fn forget(&mut self, key: &Key) {
         self.counted.remove(key);
     }
 
-    /// The event object is gone (expired or deleted): this occurrence is the first of a new one.
+    /// Starts a new Event with this occurrence, because the old one is gone (expired or deleted).
     pub fn restart(&mut self, key: &Key, message: String, now: Timestamp) -> Series {
         self.forget(key);
         self.count(key, message, now)
@@ -166,12 +168,12 @@ impl Correlator {
     }
 }
 
-/// Never negative: a clock set back earns nothing.
+/// Never negative: a clock that is set back adds no tokens.
 fn seconds_between(from: Timestamp, to: Timestamp) -> f64 {
     to.duration_since(from).as_secs_f64().max(0.0)
 }
 
-/// `<object>.<hexadecimal nanoseconds>`, upstream's way to a unique name.
+/// `<object>.<hexadecimal nanoseconds>`, upstream's form of a unique name.
 fn event_name(object: &str, now: Timestamp) -> String {
     format!("{object}.{:x}", now.as_nanosecond())
 }

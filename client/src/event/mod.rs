@@ -1,7 +1,8 @@
-//! core/v1 Events, counted as upstream counts them.
+//! Recording of core/v1 Events, with upstream's counting.
 //!
-//! `record` puts an event into a bounded queue and returns; one task correlates and writes. An
-//! event is a hint to a human: when the queue is full, it is dropped and counted, never waited for.
+//! `record` puts an event into a bounded queue and returns; one task correlates and writes. Events
+//! are hints for people: if the queue is full, an event is dropped and counted, and the caller
+//! never waits.
 
 mod bounded;
 mod correlate;

@@ -1,4 +1,4 @@
-//! The handle that components record events with, and the task behind it.
+//! Event recorder: the handle for components, and the task that writes the Events.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::correlate::{Correlator, Series, Subject};
 
-/// Events that may wait to be written; upstream's broadcaster queues 1,000 too.
+/// Events that can wait to be written; upstream's broadcaster also queues 1,000.
 const QUEUE: usize = 1000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -47,9 +47,9 @@ struct Occurrence {
 }
 
 impl EventRecorder {
-    /// Starts the task that writes; it ends with the last clone of the recorder or with `cancel`.
-    /// `component` is the events' source, `host` the node it runs on (empty when it has none).
-    /// Must be called within a tokio runtime.
+    /// Starts the writing task; it ends with the last clone of the recorder or with `cancel`.
+    /// `component` is the Events' source, `host` the node it runs on (empty if there is none). Must
+    /// be called within a tokio runtime.
     pub fn start(client: Client, component: &str, host: &str, cancel: CancellationToken) -> Self {
         let (queue, occurrences) = mpsc::channel(QUEUE);
         let writer = Writer {
@@ -66,8 +66,8 @@ impl EventRecorder {
         Self { queue, dropped: Arc::default() }
     }
 
-    /// Records an event about `object`. Never blocks, never fails: an event that finds the queue
-    /// full is dropped.
+    /// Records an event about `object`. Never blocks and never fails: if the queue is full, the
+    /// event is dropped.
     pub fn event<K>(&self, object: &K, kind: EventType, reason: &str, message: impl Into<String>)
     where
         K: Resource<DynamicType = ()>,
@@ -77,7 +77,7 @@ impl EventRecorder {
         self.event_about(regarding, kind, reason, message);
     }
 
-    /// As `event`, about a reference: for what is not at hand as an object, or for a part of one
+    /// As `event`, but for a reference: to an object that is not at hand, or to a part of one
     /// (`fieldPath`).
     pub fn event_about(
         &self,
@@ -125,12 +125,12 @@ impl Writer {
         let Occurrence { regarding, kind, reason, message, at } = occurrence;
         let subject = Subject::new(regarding, kind.as_str(), reason);
         let Some((key, series)) = self.correlator.observe(&subject, message, *at) else {
-            return Ok(()); // One too many of this object.
+            return Ok(()); // The object is over its rate limit.
         };
         if series.count == 1 {
             let result = self.create(occurrence, &series).await;
             if result.is_err() {
-                // Whatever the server holds now, the next occurrence must not patch a guess.
+                // It is unknown what the server stored, so the next occurrence must not patch it.
                 self.correlator.forget(&key);
             }
             return result;
@@ -181,7 +181,7 @@ impl Writer {
     }
 }
 
-/// Events about cluster-scoped objects live in `default`, as upstream's do.
+/// Events about cluster-scoped objects are in namespace `default`, as upstream.
 fn namespace_of(regarding: &ObjectReference) -> &str {
     match regarding.namespace.as_deref() {
         None | Some("") => "default",

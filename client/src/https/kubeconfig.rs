@@ -1,18 +1,15 @@
-//! A kubeconfig: which server, whom to trust, and who one is.
+//! Server, trusted authority and credentials of a kubeconfig's current context.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use certs::kubeconfig::{CurrentContext, User, decode_pem};
 use certs::{Authorities, ClientConfigFiles, LiveClient, Pair, PairFiles, Protocol, Trust};
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
 
 #[derive(Debug, thiserror::Error)]
 pub enum KubeconfigError {
-    #[error("cannot read kubeconfig {path}")]
-    Read { path: PathBuf, source: std::io::Error },
+    #[error(transparent)]
+    Read(#[from] textfile::Error),
     #[error("kubeconfig {path}: {reason}")]
     Wrong { path: PathBuf, reason: String },
     #[error("the certificates of kubeconfig {path} cannot be used")]
@@ -29,7 +26,7 @@ pub struct Kubeconfig {
     pub credentials: Credentials,
 }
 
-/// Who signs the server's certificate.
+/// Authorities that sign the server's certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Authority {
     File(PathBuf),
@@ -37,7 +34,7 @@ pub enum Authority {
     Inline(String),
 }
 
-/// Who the user is.
+/// Credentials of the user.
 #[derive(Clone)]
 pub enum Credentials {
     Nobody,
@@ -58,116 +55,57 @@ impl std::fmt::Debug for Credentials {
     }
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "kebab-case")]
-struct File {
-    current_context: Option<String>,
-    #[serde(default)]
-    contexts: Option<Vec<Named>>,
-    #[serde(default)]
-    clusters: Option<Vec<Named>>,
-    #[serde(default)]
-    users: Option<Vec<Named>>,
-}
-
-#[derive(Clone, Deserialize)]
-struct Named {
-    name: String,
-    #[serde(alias = "context", alias = "cluster", alias = "user", default)]
-    value: serde_json::Value,
-}
-
-#[derive(Deserialize)]
-struct ContextEntry {
-    cluster: String,
-    user: String,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "kebab-case")]
-struct ClusterEntry {
-    server: String,
-    certificate_authority: Option<PathBuf>,
-    certificate_authority_data: Option<String>,
-    #[serde(default)]
-    insecure_skip_tls_verify: bool,
-    proxy_url: Option<String>,
-    tls_server_name: Option<String>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "kebab-case", default)]
-struct UserEntry {
-    token: Option<String>,
-    #[serde(rename = "tokenFile")]
-    token_file: Option<PathBuf>,
-    client_certificate: Option<PathBuf>,
-    client_certificate_data: Option<String>,
-    client_key: Option<PathBuf>,
-    client_key_data: Option<String>,
-    username: Option<String>,
-    exec: Option<serde_json::Value>,
-    auth_provider: Option<serde_json::Value>,
-}
-
 impl Kubeconfig {
     /// Reads the current context. Paths in the file are relative to it.
     pub fn read(path: &Path) -> Result<Self, KubeconfigError> {
-        let text = std::fs::read_to_string(path)
-            .map_err(|source| KubeconfigError::Read { path: path.to_owned(), source })?;
+        let text = textfile::read(path)?;
         Self::parse(path, &text)
             .map_err(|reason| KubeconfigError::Wrong { path: path.to_owned(), reason })
     }
 
     fn parse(path: &Path, text: &str) -> Result<Self, String> {
-        let file: File = serde_saphyr::from_str(text).map_err(|error| error.to_string())?;
-        let current = file.current_context.unwrap_or_default();
-        if current.is_empty() {
-            return Err("it has no current-context".to_owned());
-        }
-        let context: ContextEntry = find(file.contexts, "context", &current)?;
-        let cluster: ClusterEntry = find(file.clusters, "cluster", &context.cluster)?;
-        let user: UserEntry = find(file.users, "user", &context.user)?;
+        let CurrentContext { cluster, user } = CurrentContext::parse(text)?;
         let directory = path.parent().unwrap_or(Path::new("."));
-        if !cluster.server.starts_with("https://") {
-            let server = &cluster.server;
-            return Err(format!("the server {server:?} of its cluster is no https:// address"));
+        let server = cluster.server.unwrap_or_default();
+        if !server.starts_with("https://") {
+            return Err(format!(
+                "the server {server:?} of its cluster does not begin with https://"
+            ));
         }
-        for (is_there, field) in [
-            (cluster.insecure_skip_tls_verify, "insecure-skip-tls-verify"),
+        for (is_present, field) in [
+            (cluster.insecure_skip_tls_verify == Some(true), "insecure-skip-tls-verify"),
             (cluster.proxy_url.is_some(), "proxy-url"),
             (cluster.tls_server_name.is_some(), "tls-server-name"),
             (user.username.is_some(), "username"),
             (user.exec.is_some(), "exec"),
             (user.auth_provider.is_some(), "auth-provider"),
         ] {
-            if is_there {
+            if is_present {
                 return Err(format!("{field} is not supported"));
             }
         }
         let authority = match (cluster.certificate_authority_data, cluster.certificate_authority) {
-            (Some(data), _) => Authority::Inline(decode("certificate-authority-data", &data)?),
+            (Some(data), _) => Authority::Inline(decode_pem("certificate-authority-data", &data)?),
             (None, Some(file)) => Authority::File(directory.join(file)),
             (None, None) => return Err("its cluster has no certificate-authority".to_owned()),
         };
         Ok(Self {
             path: path.to_owned(),
-            server: cluster.server.trim_end_matches('/').to_owned(),
+            server: server.trim_end_matches('/').to_owned(),
             authority,
             credentials: credentials(user, directory)?,
         })
     }
 
-    /// The PEM of whom to trust.
+    /// PEM of the trusted authorities.
     pub fn authority_pem(&self) -> Result<String, KubeconfigError> {
         match &self.authority {
             Authority::Inline(pem) => Ok(pem.clone()),
-            Authority::File(path) => std::fs::read_to_string(path)
-                .map_err(|source| KubeconfigError::Read { path: path.clone(), source }),
+            Authority::File(path) => Ok(textfile::read(path)?),
         }
     }
 
-    /// How to connect. What is in files is followed; a file beside something inline is read once.
+    /// TLS configuration. It follows files, except that files beside inline data are read once.
     pub fn tls(&self) -> Result<LiveClient, KubeconfigError> {
         let refused = |source| KubeconfigError::Certificates { path: self.path.clone(), source };
         let pair = match &self.credentials {
@@ -189,75 +127,81 @@ impl Kubeconfig {
                 Ok(certs::client_config(pem, None).map_err(refused)?.into())
             }
             (Authority::Inline(pem), Some(files)) => {
-                let read = |path: &Path| {
-                    std::fs::read_to_string(path)
-                        .map_err(|source| KubeconfigError::Read { path: path.to_owned(), source })
-                };
-                let pair = Pair { certificate: read(&files.certificate)?, key: read(&files.key)? };
+                let certificate = textfile::read(&files.certificate)?;
+                let pair = Pair { certificate, key: textfile::read(&files.key)? };
                 Ok(certs::client_config(pem, Some(&pair)).map_err(refused)?.into())
             }
         }
     }
 
-    /// A client of that user. Must be called within a tokio runtime.
-    pub fn client(&self) -> Result<kube::Client, KubeconfigError> {
+    /// A client of that user for a component, such as `kubelet`. Must be called within a tokio runtime.
+    pub fn client(&self, component: &'static str) -> Result<kube::Client, KubeconfigError> {
         let token = match &self.credentials {
             Credentials::Token(token) => Some(token.as_str()),
             Credentials::Nobody | Credentials::Files(_) | Credentials::Inline(_) => None,
         };
-        super::client(&self.server, self.tls()?, token)
+        super::client(&self.server, self.tls()?, token, component)
             .map_err(|reason| KubeconfigError::Wrong { path: self.path.clone(), reason })
     }
 
-    /// A connector for components that take one: whoever is asked for, it is this file's user.
-    pub fn connector(&self) -> Result<crate::Connector, KubeconfigError> {
-        let client = self.client()?;
+    /// A connector that uses this file's user for every identity.
+    pub fn connector(&self, component: &'static str) -> Result<crate::Connector, KubeconfigError> {
+        let client = self.client(component)?;
         Ok(Arc::new(move |_identity| client.clone()))
     }
 }
 
-fn find<T: DeserializeOwned>(
-    entries: Option<Vec<Named>>,
-    kind: &str,
-    name: &str,
-) -> Result<T, String> {
-    let found = entries.into_iter().flatten().find(|entry| entry.name == name);
-    let found = found.ok_or_else(|| format!("it has no {kind} called {name:?}"))?;
-    let value = if found.value.is_null() { serde_json::json!({}) } else { found.value };
-    serde_json::from_value(value).map_err(|error| format!("{kind} {name:?}: {error}"))
-}
-
-fn credentials(user: UserEntry, directory: &Path) -> Result<Credentials, String> {
-    let certificate_data = user
-        .client_certificate_data
-        .map(|data| decode("client-certificate-data", &data))
-        .transpose()?;
-    let key_data = user.client_key_data.map(|data| decode("client-key-data", &data)).transpose()?;
-    match (certificate_data, key_data, user.client_certificate, user.client_key) {
-        (Some(certificate), Some(key), _, _) => {
-            return Ok(Credentials::Inline(Pair { certificate, key }));
+fn credentials(user: User, directory: &Path) -> Result<Credentials, String> {
+    let certificate = Source::of(user.client_certificate_data, user.client_certificate, directory);
+    let key = Source::of(user.client_key_data, user.client_key, directory);
+    match (certificate, key) {
+        (Some(Source::File(certificate)), Some(Source::File(key))) => {
+            return Ok(Credentials::Files(PairFiles { certificate, key }));
         }
-        (None, None, Some(certificate), Some(key)) => {
-            let files =
-                PairFiles { certificate: directory.join(certificate), key: directory.join(key) };
-            return Ok(Credentials::Files(files));
+        (Some(certificate), Some(key)) => {
+            let pair = Pair {
+                certificate: certificate.read("client-certificate-data")?,
+                key: key.read("client-key-data")?,
+            };
+            return Ok(Credentials::Inline(pair));
         }
-        (None, None, None, None) => {}
+        (None, None) => {}
         _ => return Err("its user has only one of client certificate and key".to_owned()),
     }
-    if let Some(token) = user.token.filter(|token| !token.is_empty()) {
+    if let Some(token) = user.token {
         return Ok(Credentials::Token(token));
     }
     let Some(file) = user.token_file else { return Ok(Credentials::Nobody) };
-    let file = directory.join(file);
-    let token = std::fs::read_to_string(&file)
-        .map_err(|error| format!("its tokenFile {}: {error}", file.display()))?;
+    let token =
+        textfile::read(&directory.join(file)).map_err(|error| with_cause("tokenFile", error))?;
     Ok(Credentials::Token(token.trim().to_owned()))
 }
 
-fn decode(field: &str, data: &str) -> Result<String, String> {
-    let bytes = STANDARD.decode(data.trim()).map_err(|error| format!("{field}: {error}"))?;
-    String::from_utf8(bytes).map_err(|_| format!("{field} is no PEM"))
+/// A certificate or key: base64 data, which takes precedence as in kubectl, or a file.
+enum Source {
+    Data(String),
+    File(PathBuf),
+}
+
+impl Source {
+    fn of(data: Option<String>, file: Option<String>, directory: &Path) -> Option<Self> {
+        data.map(Self::Data).or_else(|| file.map(|file| Self::File(directory.join(file))))
+    }
+
+    /// The PEM. `field` is the name of the data field, for errors.
+    fn read(self, field: &str) -> Result<String, String> {
+        match self {
+            Self::Data(data) => decode_pem(field, &data),
+            Self::File(path) => textfile::read(&path).map_err(|error| with_cause(field, error)),
+        }
+    }
+}
+
+fn with_cause(field: &str, error: textfile::Error) -> String {
+    match std::error::Error::source(&error) {
+        Some(source) => format!("{field}: {error}: {source}"),
+        None => format!("{field}: {error}"),
+    }
 }
 
 #[cfg(test)]
@@ -280,7 +224,7 @@ mod tests {
     const CLUSTER: &str = "server: 'https://a:1/', certificate-authority: ca.crt";
 
     #[test]
-    fn who_is_told_by_token_files_or_inline() {
+    fn credentials_are_a_token_files_or_inline() {
         let kubeconfig = parse(CLUSTER, "token: abc").expect("readable");
         assert_eq!(kubeconfig.server, "https://a:1");
         assert_eq!(kubeconfig.authority, Authority::File("/etc/k/ca.crt".into()));
@@ -299,13 +243,14 @@ mod tests {
     }
 
     #[test]
-    fn faults_name_their_field() {
+    fn errors_name_the_field() {
         for (cluster, user, part) in [
             ("server: 'http://a', certificate-authority: b", "", "https://"),
             ("server: 'https://a'", "", "certificate-authority"),
             (&format!("{CLUSTER}, insecure-skip-tls-verify: true"), "", "insecure-skip"),
             (CLUSTER, "exec: {command: x}", "exec is not supported"),
             (CLUSTER, "client-key: a", "only one of"),
+            (CLUSTER, "client-key: /none/such, client-certificate-data: YQ==", "/none/such"),
             (CLUSTER, "client-key-data: '%', client-certificate-data: YQ==", "client-key-data"),
             (CLUSTER, "tokenFile: /none/such", "/none/such"),
         ] {

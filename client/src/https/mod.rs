@@ -1,7 +1,7 @@
-//! A kube client over https, as a kubeconfig says: for components that run elsewhere than the API.
+//! Kube client over https from a kubeconfig, for components outside the API server's process.
 //!
-//! `kubeconfig` reads the file, `service` is the connection. Certificates that the file names are
-//! taken up when they change; connections that were made with the former ones are then left to end.
+//! `kubeconfig` reads the file, `service` manages connections. When the certificate files change,
+//! new requests use new connections; requests on the former ones finish.
 
 mod kubeconfig;
 mod service;

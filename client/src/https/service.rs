@@ -1,4 +1,4 @@
-//! Requests to one server, over connections that are made anew when the certificates change.
+//! HTTP client for one server, with new connections when the certificates change.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
@@ -19,50 +19,58 @@ use kube::client::Body;
 use rustls::ClientConfig;
 use tower::{BoxError, Service};
 
-use crate::connect::AGENT;
+use crate::connect::agent;
 
-/// For a connection to be made.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
-/// Between two pings on a connection, as client-go, and for the answer to one.
-const PING_EVERY: Duration = Duration::from_secs(30);
-const PING_PATIENCE: Duration = Duration::from_secs(15);
+/// Timeout for establishing a connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Interval of HTTP/2 pings, as in client-go, and timeout for the response.
+const PING_INTERVAL: Duration = Duration::from_secs(30);
+const PING_TIMEOUT: Duration = Duration::from_secs(15);
 
 type Connections = Pool<HttpsConnector<HttpConnector>, Body>;
 
-/// Connections, and with what they were made.
-type Made = (Arc<ClientConfig>, Connections);
+/// Connections with the TLS configuration that they use.
+type Current = (Arc<ClientConfig>, Connections);
 
-/// A kube client of `server` (`https://host:port`). Must be called within a tokio runtime.
-pub fn client(server: &str, tls: LiveClient, token: Option<&str>) -> Result<kube::Client, String> {
+/// A kube client of `server` (`https://host:port`) for a component, such as `kubelet`. Must be called
+/// within a tokio runtime.
+pub fn client(
+    server: &str,
+    tls: LiveClient,
+    token: Option<&str>,
+    component: &'static str,
+) -> Result<kube::Client, String> {
     let uri: Uri = server.parse().map_err(|error| format!("the server {server:?}: {error}"))?;
     let authority = uri.authority().cloned();
     let authority = authority.ok_or_else(|| format!("the server {server:?} names no host"))?;
     let bearer = token
         .map(|token| {
             let mut value = HeaderValue::from_str(&format!("Bearer {token}"))
-                .map_err(|_| "the token holds what no header can".to_owned())?;
+                .map_err(|_| "the token contains characters that a header cannot".to_owned())?;
             value.set_sensitive(true);
             Ok::<_, String>(value)
         })
         .transpose()?;
     let prefix = uri.path().trim_end_matches('/').into();
-    let https = Https { authority, prefix, bearer, tls, connections: Arc::default() };
+    let agent = agent(component);
+    let https = Https { authority, prefix, bearer, agent, tls, connections: Arc::default() };
     Ok(kube::Client::new(https, "default"))
 }
 
 #[derive(Clone)]
 struct Https {
     authority: Authority,
-    /// Of every path, without a slash at its end.
+    /// Prefix of all paths, without a trailing slash.
     prefix: Arc<str>,
     bearer: Option<HeaderValue>,
+    agent: HeaderValue,
     tls: LiveClient,
-    connections: Arc<Mutex<Option<Made>>>,
+    connections: Arc<Mutex<Option<Current>>>,
 }
 
 impl Https {
-    /// The connections for a request now. Those of a former certificate serve what is under way on
-    /// them, and nothing new.
+    /// The connection pool for a new request. A pool with former certificates only finishes its
+    /// requests.
     fn connections(&self) -> Connections {
         let current = self.tls.current();
         let mut held = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
@@ -85,7 +93,7 @@ impl Https {
             .build()?;
         *request.uri_mut() = uri;
         let headers = request.headers_mut();
-        headers.entry(USER_AGENT).or_insert(HeaderValue::from_static(AGENT));
+        headers.entry(USER_AGENT).or_insert_with(|| self.agent.clone());
         if let Some(bearer) = &self.bearer {
             headers.insert(AUTHORIZATION, bearer.clone());
         }
@@ -97,7 +105,7 @@ fn pool(tls: &ClientConfig) -> Connections {
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
-    tcp.set_connect_timeout(Some(CONNECT_PATIENCE));
+    tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
     let mut tls = tls.clone();
     // The builder sets them by what is enabled.
     tls.alpn_protocols.clear();
@@ -109,8 +117,8 @@ fn pool(tls: &ClientConfig) -> Connections {
         .wrap_connector(tcp);
     Pool::builder(TokioExecutor::new())
         .timer(TokioTimer::new())
-        .http2_keep_alive_interval(PING_EVERY)
-        .http2_keep_alive_timeout(PING_PATIENCE)
+        .http2_keep_alive_interval(PING_INTERVAL)
+        .http2_keep_alive_timeout(PING_TIMEOUT)
         .http2_keep_alive_while_idle(true)
         .build(https)
 }

@@ -1,11 +1,11 @@
-//! Metadata without what no component reads.
+//! Object metadata without the parts that no component reads.
 
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference, Time};
 use serde::{Deserialize, Deserializer};
 
-/// kubectl's copy of the whole object, the one annotation that is as large as the object itself.
+/// kubectl's copy of the whole object, the only annotation that is as large as the object itself.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 #[derive(Deserialize)]
@@ -27,7 +27,7 @@ struct Light {
 }
 
 /// Reads ObjectMeta without managedFields and without kubectl's last-applied copy.
-pub(super) fn light<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
+pub fn light<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
     let light = Light::deserialize(deserializer)?;
     let annotations = light.annotations.and_then(|mut annotations| {
         annotations.remove(LAST_APPLIED);
@@ -55,8 +55,8 @@ pub(super) fn light<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Object
     })
 }
 
-/// Reads `null` as the default. Go writes an empty slice as `null`, and a stored object holds what
-/// the client sent.
+/// Reads `null` as the default. Go writes an empty slice as `null`, and a stored object keeps the
+/// form that the client sent.
 pub(super) fn nullable<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where
     D: Deserializer<'de>,
@@ -65,7 +65,8 @@ where
     Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }
 
-/// Reads a list without the slack it grew with: a list of one would keep room for four.
+/// Reads a list without spare capacity: a growing list reserves room for four even if it has one
+/// item.
 pub(super) fn compact<'de, D, T>(deserializer: D) -> Result<Vec<T>, D::Error>
 where
     D: Deserializer<'de>,

@@ -1,4 +1,4 @@
-//! A light Node: without images, volumes and system details.
+//! Light Node: without images, volumes and system details.
 
 use std::borrow::Cow;
 
@@ -63,7 +63,7 @@ pub struct DaemonEndpoints {
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct DaemonEndpoint {
-    /// Upstream capitalises this one field.
+    /// Upstream capitalises the JSON name of this field only.
     #[serde(rename = "Port", default)]
     pub port: i32,
 }
@@ -73,7 +73,7 @@ impl Node {
         self.status.conditions.iter().find(|condition| condition.type_ == kind)
     }
 
-    /// Whether condition Ready is True.
+    /// True if condition Ready is True.
     pub fn is_ready(&self) -> bool {
         self.condition("Ready").is_some_and(|condition| condition.status == "True")
     }

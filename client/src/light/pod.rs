@@ -1,4 +1,4 @@
-//! A light Pod.
+//! Light Pod: scheduling, containers, status and addresses.
 
 use std::borrow::Cow;
 
@@ -37,10 +37,10 @@ pub struct PodSpec {
     pub tolerations: Vec<Toleration>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub affinity: Option<Box<Affinity>>,
-    /// Label by value, as in the map it is in JSON.
+    /// Required value of each label. A ResourceList, because both are maps of strings in JSON.
     #[serde(skip_serializing_if = "ResourceList::is_empty", deserialize_with = "meta::nullable")]
     pub node_selector: ResourceList,
-    /// Raw: only some components read it.
+    /// Unparsed, because only some components read it.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub topology_spread_constraints: Vec<serde_json::Value>,
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
@@ -144,12 +144,12 @@ pub struct ContainerStatus {
 }
 
 impl Pod {
-    /// Neither Succeeded nor Failed, and not being deleted: counts towards a replica count.
+    /// Neither Succeeded nor Failed, and not terminating: counts as a replica.
     pub fn is_active(&self) -> bool {
         !self.is_finished() && self.metadata.deletion_timestamp.is_none()
     }
 
-    /// Succeeded or Failed: no container of it runs again.
+    /// Succeeded or Failed: none of its containers runs again.
     pub fn is_finished(&self) -> bool {
         matches!(self.status.phase.as_deref(), Some("Succeeded" | "Failed"))
     }
@@ -158,7 +158,7 @@ impl Pod {
         self.status.conditions.iter().find(|condition| condition.type_ == kind)
     }
 
-    /// Whether condition Ready is True.
+    /// True if condition Ready is True.
     pub fn is_ready(&self) -> bool {
         self.condition("Ready").is_some_and(|condition| condition.status == "True")
     }

@@ -1,12 +1,12 @@
-//! Amounts of resources by name, as written.
+//! Resource quantities by name, as strings.
 
 use std::fmt;
 
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A `ResourceList`: quantities as strings (`"cpu": "100m"`). A map of two entries in a slice of
-/// two entries, where a BTreeMap takes a node of eleven.
+/// A `ResourceList`: quantities as strings (`"cpu": "100m"`). Two entries take a slice of two,
+/// where a BTreeMap allocates a node of eleven.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ResourceList(Box<[(Box<str>, Box<str>)]>);
 
@@ -59,7 +59,7 @@ impl<'de> Visitor<'de> for Entries {
     }
 }
 
-/// A quantity may be written as a number too; stored objects hold what the client sent.
+/// A quantity may also be a number in JSON; stored objects keep the form that the client sent.
 struct Amount(Box<str>);
 
 impl<'de> Deserialize<'de> for Amount {

@@ -1,4 +1,4 @@
-//! Keys that are to be queued later, and how much later a failing key is.
+//! Delayed keys, and the delay of a failing key.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap};
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::backoff::{Bounds, exponential};
 
-/// Bounds of the delay after failures in a row. The default is client-go's.
+/// Minimum and maximum delay after consecutive failures. The default is client-go's.
 #[derive(Clone, Copy, Debug)]
 pub struct RateLimit {
     pub base: Duration,
@@ -22,7 +22,7 @@ impl Default for RateLimit {
     }
 }
 
-/// Failures in a row, by key.
+/// Number of consecutive failures, by key.
 pub(super) struct Failures<K> {
     bounds: Bounds,
     counts: HashMap<K, u32>,
@@ -49,10 +49,11 @@ impl<K: Hash + Eq + Clone> Failures<K> {
     }
 }
 
-/// Keys by the time they are due. A key waits once, for the earliest time it was given.
+/// Delayed keys, ordered by due time. A key is queued once, at the earliest of its due times.
 pub(super) struct Waiting<K> {
     due: HashMap<K, Instant>,
-    /// May hold times that `due` has since brought forward; those are skipped.
+    /// May contain outdated times of keys that `due` has moved to an earlier one; those are
+    /// skipped.
     order: BinaryHeap<Reverse<(Instant, u64)>>,
     keys: HashMap<u64, K>,
     next: u64,
@@ -77,7 +78,7 @@ impl<K: Hash + Eq + Clone> Waiting<K> {
         self.order.peek().map(|Reverse((at, _))| *at)
     }
 
-    /// Takes one key that is due.
+    /// Removes and returns one key that is due.
     pub fn pop_due(&mut self, now: Instant) -> Option<K> {
         while self.next_due().is_some_and(|at| at <= now) {
             let Reverse((at, ticket)) = self.order.pop()?;

@@ -1,4 +1,4 @@
-//! The queue's state and rules, without waiting.
+//! State and rules of the work queue. Synchronous.
 
 use std::collections::{HashSet, VecDeque};
 use std::hash::Hash;
@@ -9,15 +9,15 @@ use super::delay::{Failures, RateLimit, Waiting};
 
 pub(super) enum Next<K> {
     Ready(K),
-    /// Nothing now; a delayed key is due at this time, if there is one.
+    /// No key is ready; the next delayed key, if there is one, is due at this time.
     Wait(Option<Instant>),
-    /// Shut down and drained.
+    /// The queue is shut down and drained.
     End,
 }
 
 pub(super) struct State<K> {
     ready: VecDeque<K>,
-    /// Keys to be handled: those of `ready`, and those added while in `processing`.
+    /// Keys to handle: those in `ready`, and those added while in `processing`.
     dirty: HashSet<K>,
     processing: HashSet<K>,
     pub failures: Failures<K>,
@@ -71,7 +71,7 @@ impl<K: Hash + Eq + Clone> State<K> {
         }
     }
 
-    /// No key comes in any more; those that are ready may still be taken.
+    /// Drops new keys from now on; those that are ready can still be taken.
     pub fn shut_down(&mut self) {
         self.shut_down = true;
         self.waiting.clear();

@@ -1,4 +1,4 @@
-//! The queue that others hold.
+//! Work queue handle, shared by watch handlers and workers.
 
 use std::hash::Hash;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,7 +17,7 @@ pub struct WorkQueue<K>(Arc<Shared<K>>);
 
 struct Shared<K> {
     state: Mutex<State<K>>,
-    /// One permit per thing to look at: who takes a key passes it on if there is more.
+    /// Wakes one worker per change; a worker that takes a key wakes the next one.
     changed: Notify,
 }
 
@@ -38,15 +38,15 @@ impl<K: Hash + Eq + Clone> WorkQueue<K> {
         Self(Arc::new(Shared { state: Mutex::new(State::new(limit)), changed: Notify::new() }))
     }
 
-    /// Queues the key, unless it is queued already. One that is being handled is queued again when
-    /// its handling is done. After `shutdown` keys are dropped.
+    /// Queues the key, unless it is queued already. A key that is being handled is queued again
+    /// after [`WorkQueue::done`]. After `shutdown` keys are dropped.
     pub fn add(&self, key: K) {
         self.state().add(key);
         self.0.changed.notify_one();
     }
 
-    /// Queues the key when `delay` has passed. Of several times given to one key the earliest
-    /// counts; `add` does not cancel it.
+    /// Queues the key after `delay`. If a key has several due times, the earliest counts; `add`
+    /// does not cancel it.
     pub fn add_after(&self, key: K, delay: Duration) {
         if delay.is_zero() {
             return self.add(key);
@@ -61,7 +61,7 @@ impl<K: Hash + Eq + Clone> WorkQueue<K> {
         self.add_after(key, delay);
     }
 
-    /// Ends the key's row of failures.
+    /// Resets the key's count of consecutive failures.
     pub fn forget(&self, key: &K) {
         self.state().failures.forget(key);
     }
@@ -71,9 +71,8 @@ impl<K: Hash + Eq + Clone> WorkQueue<K> {
         self.state().failures.count(key)
     }
 
-    /// The next key, as soon as there is one; `None` after shutdown once the queue is drained.
-    /// Each key must be given back with [`WorkQueue::done`]. Cancel safe: a key is taken in the
-    /// poll that returns it.
+    /// Waits for the next key; `None` after shutdown once the queue is drained. Each key must be
+    /// returned with [`WorkQueue::done`]. Cancel safe: a key is taken in the poll that returns it.
     pub async fn get(&self) -> Option<K> {
         loop {
             let next = self.state().next(Instant::now());
@@ -88,20 +87,20 @@ impl<K: Hash + Eq + Clone> WorkQueue<K> {
                 }
                 Next::Wait(None) => self.0.changed.notified().await,
                 Next::Wait(Some(due)) => {
-                    // Late or woken, the loop looks again.
+                    // On timeout or wake-up, the loop checks again.
                     let _ = tokio::time::timeout_at(due, self.0.changed.notified()).await;
                 }
             }
         }
     }
 
-    /// The key's handling is over.
+    /// Marks the key as handled.
     pub fn done(&self, key: &K) {
         self.state().done(key);
         self.0.changed.notify_one();
     }
 
-    /// No key comes in any more; `get` hands out what is ready and then ends.
+    /// Drops new keys from now on; `get` returns the ready ones and then `None`.
     pub fn shutdown(&self) {
         self.state().shut_down();
         self.0.changed.notify_one();
@@ -111,7 +110,7 @@ impl<K: Hash + Eq + Clone> WorkQueue<K> {
         self.state().is_shut_down()
     }
 
-    /// Keys that are ready, without those delayed or being handled.
+    /// Number of ready keys, without those that are delayed or being handled.
     pub fn len(&self) -> usize {
         self.state().ready(Instant::now())
     }

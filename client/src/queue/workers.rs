@@ -1,4 +1,4 @@
-//! Workers that reconcile the keys of a queue.
+//! Worker pool that reconciles the keys of a queue.
 
 use std::fmt::Display;
 use std::hash::Hash;
@@ -9,13 +9,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::work::WorkQueue;
 
-/// Reconciles keys, `workers` at a time, until `cancel` is cancelled; then shuts the queue down
-/// and drops what is in flight at its next await, as a crash would: reconciling from state makes
-/// that safe.
+/// Reconciles keys, `workers` at a time, until `cancel` is cancelled; then shuts the queue down and
+/// drops pending reconciles at their next await, as a crash would: this is safe because reconcilers
+/// work from state.
 ///
-/// A key whose reconcile fails comes back with back-off, one that succeeds is forgotten. For a key
-/// to come back later without a failure, the reconcile itself calls `add_after`. All workers run
-/// on the caller's task: a reconcile must not block.
+/// A key whose reconcile fails is retried with back-off; a success resets its back-off. To run a
+/// key again later without a failure, the reconcile itself calls `add_after`. All workers run on
+/// the caller's task: a reconcile must not block.
 pub async fn run_workers<K, R, F, E>(
     queue: WorkQueue<K>,
     workers: usize,

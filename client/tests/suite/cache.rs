@@ -1,4 +1,4 @@
-//! Caches against a scripted server. The clock is paused: back-off takes no time.
+//! Tests of caches against a scripted server. The clock is paused: back-off takes no time.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -18,7 +18,7 @@ struct World {
     _cancel: DropGuard,
 }
 
-/// Starts a cache whose changes are told as `+name`, `~name`, `-name`.
+/// Starts a cache that records its changes as `+name`, `~name`, `-name`.
 fn start(answers: Vec<Answer>) -> World {
     let script = Script::new(answers);
     let cancel = CancellationToken::new();
@@ -44,8 +44,8 @@ fn describe(delta: &Delta<Pod>) -> String {
 }
 
 impl World {
-    /// Waits until these changes, and no others, were told.
-    async fn tells(&self, expected: &[&str]) {
+    /// Waits until exactly these changes were recorded.
+    async fn expect_changes(&self, expected: &[&str]) {
         loop {
             let told = self.told.lock().unwrap().clone();
             assert!(told.len() <= expected.len(), "told {told:?}, expected {expected:?}");
@@ -56,7 +56,7 @@ impl World {
                 expected.starts_with(&told.iter().map(|s| &**s).collect::<Vec<_>>()),
                 "{told:?}"
             );
-            // The clock is paused: this passes at once when nothing else is to be done.
+            // The clock is paused: the timeout fires at once when no task has work left.
             let change = tokio::time::timeout(Duration::from_secs(3600), self.changed.notified());
             change.await.expect("a change is told");
         }
@@ -80,7 +80,7 @@ async fn pages_then_watch() {
             event("DELETED", pod("ns", "b", "8")),
         ]),
     ]);
-    world.tells(&["+a", "+b", "+c", "~a", "-b"]).await;
+    world.expect_changes(&["+a", "+b", "+c", "~a", "-b"]).await;
     assert!(world.cache.is_synced());
     assert_eq!(world.names(), ["a", "c"]);
     assert_eq!(world.cache.len(), 2);
@@ -101,13 +101,13 @@ async fn a_lost_watch_resumes_from_the_last_bookmark() {
         ended_watch(&[event("ADDED", pod("ns", "b", "6")), bookmark("9")]),
         open_watch(&[event("ADDED", pod("ns", "c", "10"))]),
     ]);
-    world.tells(&["+a", "+b", "+c"]).await;
+    world.expect_changes(&["+a", "+b", "+c"]).await;
     let seen = world.script.seen();
     assert_eq!(seen.len(), 3, "no second list: {seen:?}");
     assert!(seen[2].query.contains("resourceVersion=9"), "{}", seen[2].query);
 }
 
-/// Both ways a server says 410; the second list tells what changed meanwhile.
+/// The server reports a 410 in two ways; the second list shows the changes made meanwhile.
 #[tokio::test(start_paused = true)]
 async fn gone_lists_again() {
     for gone in
@@ -118,7 +118,7 @@ async fn gone_lists_again() {
             gone,
             page("20", "", &[pod("ns", "a", "1"), pod("ns", "c", "15"), pod("ns", "d", "16")]),
         ]);
-        world.tells(&["+a", "+b", "+c", "-b", "~c", "+d"]).await;
+        world.expect_changes(&["+a", "+b", "+c", "-b", "~c", "+d"]).await;
         assert_eq!(world.names(), ["a", "c", "d"]);
     }
 }
@@ -134,7 +134,7 @@ async fn errors_are_retried() {
         open_watch(&[event("ADDED", pod("ns", "b", "6"))]),
     ]);
     world.cache.synced().await;
-    world.tells(&["+a", "+b"]).await;
+    world.expect_changes(&["+a", "+b"]).await;
     assert!(world.script.seen()[5].query.contains("resourceVersion=5"));
 }
 
@@ -144,11 +144,11 @@ async fn a_name_taken_by_another_object_is_a_deletion_too() {
     reborn["metadata"]["uid"] = "other".into();
     let world =
         start(vec![page("5", "", &[pod("ns", "a", "1")]), open_watch(&[event("ADDED", reborn)])]);
-    world.tells(&["+a", "-a", "+a"]).await;
+    world.expect_changes(&["+a", "-a", "+a"]).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn late_handlers_see_the_present() {
+async fn new_handlers_get_existing_objects() {
     let world = start(vec![page("5", "", &[pod("ns", "a", "1"), pod("ns", "b", "2")])]);
     world.cache.synced().await;
     let told = Arc::<Mutex<Vec<String>>>::default();
@@ -173,7 +173,7 @@ async fn owners_are_indexed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pruned_objects_are_kept_and_told_without_the_rest() {
+async fn pruned_objects_are_cached_and_reported_pruned() {
     let script = Script::new(vec![
         page("5", "", &[pod("ns", "a", "1")]),
         open_watch(&[event("ADDED", pod("ns", "b", "6"))]),

@@ -1,4 +1,4 @@
-//! Events against a scripted server.
+//! Tests of the event recorder against a scripted server.
 
 use std::time::Duration;
 

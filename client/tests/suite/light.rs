@@ -1,4 +1,4 @@
-//! Light types read what an API server stores.
+//! Tests of light types with objects as an API server stores them.
 
 use client::light::{Node, Pod};
 use serde_json::json;

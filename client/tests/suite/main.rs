@@ -1,4 +1,4 @@
-//! The client's tests, in one binary.
+//! Tests of the client crate, in one binary.
 
 mod cache;
 mod events;

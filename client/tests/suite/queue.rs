@@ -1,4 +1,5 @@
-//! Queue semantics. The clock is paused: it moves only when every task waits.
+//! Tests of the work queue's semantics. The clock is paused: it advances only when every task
+//! waits.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -51,9 +52,9 @@ async fn a_delayed_key_comes_at_its_earliest_time() {
     assert!(timeout(1000 * MS, queue.get()).await.is_err(), "a came twice");
 }
 
-/// A worker that waits for a far key must notice a nearer one.
+/// A worker that waits for a delayed key must notice one that is due earlier.
 #[tokio::test(start_paused = true)]
-async fn a_waiting_worker_notices_a_nearer_key() {
+async fn a_waiting_worker_wakes_for_an_earlier_key() {
     let queue = WorkQueue::default();
     queue.add_after("far", 1000 * MS);
     let worker = tokio::spawn({
@@ -105,7 +106,7 @@ async fn shutdown_drains_and_ends_every_worker() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn workers_retry_what_fails_and_stop_when_told() {
+async fn workers_retry_failures_and_stop_on_shutdown() {
     let (queue, cancel) = (WorkQueue::default(), CancellationToken::new());
     queue.add("good");
     queue.add("bad");

@@ -1,4 +1,4 @@
-//! An API server that answers from a script: each request takes the next answer.
+//! Scripted API server: each request gets the next prepared answer.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 pub type Answer = Response<UnsyncBoxBody<Bytes, Infallible>>;
 
-/// What a request said.
+/// A received request.
 #[derive(Clone, Debug)]
 pub struct Seen {
     pub method: String,
@@ -26,7 +26,7 @@ pub struct Seen {
     pub body: Value,
 }
 
-/// Requests beyond the script are left hanging.
+/// Requests beyond the end of the script get no answer.
 #[derive(Clone, Default)]
 pub struct Script {
     answers: Arc<Mutex<VecDeque<Answer>>>,
@@ -109,12 +109,12 @@ pub fn bookmark(version: &str) -> Value {
     event("BOOKMARK", json!({"kind": "Pod", "apiVersion": "v1", "metadata": meta}))
 }
 
-/// A watch that gives these lines and ends.
+/// A watch that sends these events and ends.
 pub fn ended_watch(events: &[Value]) -> Answer {
     watch(events, false)
 }
 
-/// A watch that gives these lines and stays open.
+/// A watch that sends these events and stays open.
 pub fn open_watch(events: &[Value]) -> Answer {
     watch(events, true)
 }

@@ -1,4 +1,4 @@
-//! Optimistic updates against a scripted server.
+//! Tests of optimistic updates against a scripted server.
 
 use client::{UpdateError, update_with_retry};
 use k8s_openapi::api::core::v1::ConfigMap;

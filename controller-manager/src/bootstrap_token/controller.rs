@@ -1,22 +1,22 @@
-//! Follows the Secrets that hold tokens.
+//! Controller that deletes expired bootstrap tokens.
 
 use client::{Delta, ObjectKey, WorkQueue};
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::DeleteParams;
 
-use super::plan::due;
+use super::plan::deletion_time;
 use crate::clock::wait;
 use crate::context::{Context, reconcile_all};
 use crate::error::{failed, is_conflict, is_not_found};
 use crate::objects::Light;
 use crate::write;
 
-/// Of the Secrets that hold bootstrap tokens.
+/// Type of the Secrets that hold bootstrap tokens.
 pub const TYPE: &str = "bootstrap.kubernetes.io/token";
 
 const CONTROLLER: &str = "token-cleaner";
 
-/// Tokens removed at a time.
+/// Tokens deleted at a time.
 const WORKERS: usize = 1;
 
 /// Runs until cancelled.
@@ -29,8 +29,10 @@ pub async fn run(context: Context) {
     tokens.synced().await;
     let again = queue.clone();
     reconcile_all(queue, WORKERS, context.cancel, |key| {
-        let found = tokens.get(&key).and_then(|secret| Some((due(&secret)?, secret)));
-        let left = found.as_ref().map(|(due, _)| due.duration_since(context.clock.now()));
+        let found = tokens.get(&key).and_then(|secret| Some((deletion_time(&secret)?, secret)));
+        let left = found
+            .as_ref()
+            .map(|(deletion_time, _)| deletion_time.duration_since(context.clock.now()));
         let (client, again) = (&client, &again);
         async move {
             let (Some((_, secret)), Some(left)) = (found, left) else { return Ok(()) };

@@ -1,5 +1,5 @@
-//! Removes bootstrap tokens that have expired. The apiserver no longer takes them by then; this is
-//! so that they do not pile up.
+//! Cleanup of expired bootstrap tokens. The API server no longer accepts them by then; deletion
+//! keeps them from piling up.
 
 mod controller;
 mod plan;

@@ -1,10 +1,11 @@
-//! When a token is over.
+//! Expiry of bootstrap tokens.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 
-/// The end that the token names; at once where it names one that cannot be read, never where none.
-pub fn due(secret: &Secret) -> Option<Timestamp> {
+/// Time at which to delete the token: its `expiration`, at once if that is invalid, never if
+/// absent.
+pub fn deletion_time(secret: &Secret) -> Option<Timestamp> {
     let expiration = secret.data.as_ref()?.get("expiration")?;
     let parsed = str::from_utf8(&expiration.0).ok().and_then(|text| text.parse().ok());
     Some(parsed.unwrap_or(Timestamp::UNIX_EPOCH))
@@ -17,11 +18,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tokens_say_when_they_end() {
+    fn a_token_is_deleted_at_its_expiration() {
         let due_of = |expiration: Option<&str>| {
             let entry = expiration
                 .map(|text| ("expiration".to_owned(), ByteString(text.as_bytes().to_vec())));
-            due(&Secret { data: Some(entry.into_iter().collect()), ..Secret::default() })
+            deletion_time(&Secret { data: Some(entry.into_iter().collect()), ..Secret::default() })
         };
         assert_eq!(due_of(None), None);
         let end = due_of(Some("2026-01-01T00:00:00Z")).map(Timestamp::as_second);

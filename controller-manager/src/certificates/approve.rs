@@ -1,10 +1,10 @@
-//! Which requests are approved without a person.
+//! Automatic approval of certificate requests.
 //!
-//! Client certificates of kubelets as upstream: one that joins asks for any node, a node for
-//! itself. Serving certificates are left to people upstream, because a node says itself which
-//! addresses it has. Here a node's own request is approved if it names nothing but the node and the
-//! addresses that its Node object has by then, and no name by which others find the API: who runs a
-//! node can already answer for these addresses.
+//! Client certificates of kubelets follow upstream: a joining kubelet may request one for any node,
+//! a node for itself. Upstream leaves serving certificates to people, because a node reports its
+//! own addresses. Here a node's own request is approved if it names only the node and the addresses
+//! that its Node object has by then, and no name by which clients find the API: whoever runs a node
+//! can already answer at these addresses.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -13,48 +13,55 @@ use api::resource::certificate_signing_request::{APISERVER_CLIENT_KUBELET, KUBEL
 use client::light::Node;
 
 use super::kubelet::{check_client, check_serving, node_of};
-use super::request::Asked;
+use super::request::ParsedRequest;
 
 const NODES: &str = "system:nodes";
-/// Who may ask for a certificate of any node.
-const INTRODUCERS: [&str; 2] = ["system:bootstrappers", "system:masters"];
+/// Groups whose members may request a certificate for any node.
+const BOOTSTRAP_GROUPS: [&str; 2] = ["system:bootstrappers", "system:masters"];
 
-/// Why a request is approved, for its condition; `None` leaves it pending.
+/// Reason for the approval, for the request's condition; `None` leaves the request pending.
 ///
-/// `node` finds the Node object of a name.
-pub fn approval(asked: &Asked<'_>, node: impl Fn(&str) -> Option<Node>) -> Option<&'static str> {
-    match asked.signer {
-        APISERVER_CLIENT_KUBELET => client_approval(asked),
-        KUBELET_SERVING => serving_approval(asked, node),
+/// `node` looks up the Node object of a name.
+pub fn approval(
+    parsed: &ParsedRequest<'_>,
+    node: impl Fn(&str) -> Option<Node>,
+) -> Option<&'static str> {
+    match parsed.signer {
+        APISERVER_CLIENT_KUBELET => client_approval(parsed),
+        KUBELET_SERVING => serving_approval(parsed, node),
         _ => None,
     }
 }
 
-fn client_approval(asked: &Asked<'_>) -> Option<&'static str> {
-    check_client(&asked.request, &asked.usages).ok()?;
-    if is_own(asked) {
-        return Some("Auto approving self kubelet client certificate: a node asks for itself.");
+fn client_approval(parsed: &ParsedRequest<'_>) -> Option<&'static str> {
+    check_client(&parsed.request, &parsed.usages).ok()?;
+    if is_self_request(parsed) {
+        return Some(
+            "Auto approving self kubelet client certificate: the node requests its own certificate.",
+        );
     }
-    let introduces = INTRODUCERS.iter().any(|group| asked.is_in(group));
-    introduces.then_some("Auto approving kubelet client certificate: asked for by who may join.")
+    let may_bootstrap = BOOTSTRAP_GROUPS.iter().any(|group| parsed.is_in(group));
+    may_bootstrap
+        .then_some("Auto approving kubelet client certificate: the requester may join nodes.")
 }
 
 fn serving_approval(
-    asked: &Asked<'_>,
+    parsed: &ParsedRequest<'_>,
     node: impl Fn(&str) -> Option<Node>,
 ) -> Option<&'static str> {
-    check_serving(&asked.request, &asked.usages).ok()?;
-    let name = node_of(&asked.request).filter(|_| is_own(asked))?;
+    check_serving(&parsed.request, &parsed.usages).ok()?;
+    let name = node_of(&parsed.request).filter(|_| is_self_request(parsed))?;
     let addresses = addresses_of(&node(name)?);
-    let names = asked.request.alternative_names();
-    let is_the_nodes = names.hosts.iter().all(|host| host == name && !finds_the_api(host))
+    let names = parsed.request.alternative_names();
+    let names_only_the_node = names.hosts.iter().all(|host| host == name && !is_api_host(host))
         && names.addresses.iter().all(|address| addresses.contains(address));
-    is_the_nodes.then_some("Auto approving kubelet serving certificate: it names its node alone.")
+    names_only_the_node
+        .then_some("Auto approving kubelet serving certificate: it names its node alone.")
 }
 
-/// A node that asks for itself.
-fn is_own(asked: &Asked<'_>) -> bool {
-    asked.is_in(NODES) && asked.request.subject().common_name() == Some(asked.user)
+/// True if a node requests a certificate for itself.
+fn is_self_request(parsed: &ParsedRequest<'_>) -> bool {
+    parsed.is_in(NODES) && parsed.request.subject().common_name() == Some(parsed.user)
 }
 
 fn addresses_of(node: &Node) -> BTreeSet<IpAddr> {
@@ -62,7 +69,7 @@ fn addresses_of(node: &Node) -> BTreeSet<IpAddr> {
     addresses.filter_map(|address| address.address.parse().ok()).collect()
 }
 
-fn finds_the_api(host: &str) -> bool {
+fn is_api_host(host: &str) -> bool {
     let host = host.trim_end_matches('.');
     host == "localhost" || host == "kubernetes" || host.starts_with("kubernetes.")
 }
@@ -87,12 +94,12 @@ mod tests {
         Some(node)
     }
 
-    /// Whether it is approved: signer, who asks (user and group), for which node, names.
+    /// True if the request is approved. Arguments: signer, requester (user and group), node, names.
     fn approved(signer: &str, by: (&str, &str), name: &str, names: &[&str]) -> bool {
         let usages = if signer == KUBELET_SERVING { SERVING } else { CLIENT };
         let subject = format!("system:node:{name}");
         let csr = csr(signer, by.0, &[by.1], &subject, &["system:nodes"], names, &usages);
-        approval(&Asked::read(&csr).expect("readable"), node).is_some()
+        approval(&ParsedRequest::read(&csr).expect("readable"), node).is_some()
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Approves what `approve` says.
+//! Controller that approves certificate requests as `approve` decides.
 
 use api::resource::certificate_signing_request::{APPROVED, KUBELET_SERVING};
 use client::light::Node;
@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::CONTROLLER;
 use super::approve::approval;
-use super::request::{Asked, conditions, is_open};
+use super::request::{ParsedRequest, conditions, is_open};
 use crate::context::{Context, reconcile_all};
 use crate::error::{Result, failed, is_not_found};
 use crate::objects::Light;
@@ -30,7 +30,8 @@ pub async fn run(context: Context) {
             changed.add(ObjectKey::of(&**delta.object()));
         }
     });
-    // A serving certificate waits for its Node, and for the addresses on it.
+    // A request for a serving certificate stays pending until its Node exists and has the
+    // addresses.
     let (changed, waiting) = (queue.clone(), requests.clone());
     nodes.on_change(move |delta: &Delta<Node>| {
         let user = format!("system:node:{}", delta.object().name());
@@ -47,15 +48,15 @@ pub async fn run(context: Context) {
         let (client, nodes) = (&client, &nodes);
         async move {
             let Some(csr) = csr else { return Ok(()) };
-            let asked = match Asked::read(&csr) {
-                Ok(asked) => asked,
+            let parsed = match ParsedRequest::read(&csr) {
+                Ok(parsed) => parsed,
                 Err(error) => {
                     tracing::warn!(csr = %key, error, "a request cannot be read");
                     return Ok(());
                 }
             };
             let node = |name: &str| nodes.find("", name).map(|node| (*node).clone());
-            match approval(&asked, node) {
+            match approval(&parsed, node) {
                 Some(reason) => approve(client, &csr, reason).await,
                 None => Ok(()),
             }

@@ -1,21 +1,21 @@
-//! With what is signed.
+//! The signing authority: certificate and key.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use certs::x509::Issuer;
 
-/// The authority that signs now. It is asked anew for each certificate, because authorities roll
-/// over.
+/// Source of the current signing authority. Read again for each certificate, because authorities
+/// are rotated.
 pub trait Authority: Send + Sync {
-    /// The error says why there is none, and what to do.
+    /// The error says why there is no authority, and how to get one.
     fn current(&self) -> Result<Arc<Issuer>, String>;
 }
 
-/// What the signer is told.
+/// Configuration of the signer.
 #[derive(Clone)]
 pub struct Signing {
     pub authority: Arc<dyn Authority>,
-    /// Nothing is signed for longer (`--cluster-signing-duration`).
+    /// Longest validity of a certificate (`--cluster-signing-duration`).
     pub duration: Duration,
 }

@@ -1,4 +1,4 @@
-//! Which requests have had their time.
+//! Expiry of certificate requests.
 
 use api::resource::certificate_signing_request::{APPROVED, DENIED, FAILED};
 use certs::x509::Certificate;
@@ -7,22 +7,23 @@ use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 
 use super::request::{certificate, condition, conditions};
 
-const ANSWERED: SignedDuration = SignedDuration::from_hours(1);
-const PENDING: SignedDuration = SignedDuration::from_hours(24);
+const COMPLETED_TTL: SignedDuration = SignedDuration::from_hours(1);
+const PENDING_TTL: SignedDuration = SignedDuration::from_hours(24);
 
-/// When this request is to be removed, if it stays as it is: an hour after it was answered (issued,
-/// denied or failed) or when its certificate ends, and a day after it was made when nobody answers.
-pub fn due(csr: &CertificateSigningRequest) -> Option<Timestamp> {
-    let answered = [DENIED, FAILED]
+/// Time at which to delete the request: one hour after it was issued, denied or failed, or when its
+/// certificate expires if that is earlier; 24 hours after its creation if it is still pending.
+/// `None` if it is approved and not yet signed.
+pub fn deletion_time(csr: &CertificateSigningRequest) -> Option<Timestamp> {
+    let completed = [DENIED, FAILED]
         .into_iter()
         .chain(certificate(csr).is_some().then_some(APPROVED))
         .filter_map(|kind| condition(csr, kind)?.last_update_time.as_ref())
-        .map(|at| at.0.saturating_add(ANSWERED).unwrap_or(Timestamp::MAX));
+        .map(|at| at.0.saturating_add(COMPLETED_TTL).unwrap_or(Timestamp::MAX));
     let made = csr.metadata.creation_timestamp.as_ref();
-    let forgotten = made
+    let pending = made
         .filter(|_| conditions(csr).is_empty() && certificate(csr).is_none())
-        .map(|at| at.0.saturating_add(PENDING).unwrap_or(Timestamp::MAX));
-    answered.chain(forgotten).chain(certificate_end(csr)).min()
+        .map(|at| at.0.saturating_add(PENDING_TTL).unwrap_or(Timestamp::MAX));
+    completed.chain(pending).chain(certificate_end(csr)).min()
 }
 
 fn certificate_end(csr: &CertificateSigningRequest) -> Option<Timestamp> {
@@ -43,40 +44,46 @@ mod tests {
     use crate::clock::stamp;
     use crate::fixtures::at;
 
-    const MADE: i64 = 1_000_000;
-    const SAID: i64 = 1_000_500;
+    const CREATED: i64 = 1_000_000;
+    const UPDATED: i64 = 1_000_500;
 
-    fn due_with(kind: Option<&str>, certificate: Option<&str>) -> Option<i64> {
+    fn deletion_time_with(kind: Option<&str>, certificate: Option<&str>) -> Option<i64> {
         let mut csr = CertificateSigningRequest::default();
-        csr.metadata.creation_timestamp = Some(stamp(at(MADE)));
+        csr.metadata.creation_timestamp = Some(stamp(at(CREATED)));
         let condition = kind.map(|kind| CertificateSigningRequestCondition {
             type_: kind.to_owned(),
             status: "True".to_owned(),
-            last_update_time: Some(stamp(at(SAID))),
+            last_update_time: Some(stamp(at(UPDATED))),
             ..CertificateSigningRequestCondition::default()
         });
         csr.status = Some(CertificateSigningRequestStatus {
             certificate: certificate.map(|pem| ByteString(pem.as_bytes().to_vec())),
             conditions: condition.map(|condition| vec![condition]),
         });
-        due(&csr).map(Timestamp::as_second)
+        deletion_time(&csr).map(Timestamp::as_second)
     }
 
     fn ending(second: i64) -> String {
         let time = |second| OffsetDateTime::from_unix_timestamp(second).expect("a time");
         let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).expect("a key");
-        let template = Template::new(Subject::new("a", &[]), time(MADE), time(second));
+        let template = Template::new(Subject::new("a", &[]), time(CREATED), time(second));
         self_sign(&template, &key).expect("a certificate").to_pem()
     }
 
     #[test]
-    fn each_has_its_time() {
-        assert_eq!(due_with(None, None), Some(MADE + 24 * 3600));
-        assert_eq!(due_with(Some("Denied"), None), Some(SAID + 3600));
-        assert_eq!(due_with(Some("Failed"), None), Some(SAID + 3600));
-        assert_eq!(due_with(Some("Approved"), None), None, "still to be signed");
-        assert_eq!(due_with(Some("Approved"), Some(&ending(SAID + 9000))), Some(SAID + 3600));
-        assert_eq!(due_with(Some("Approved"), Some(&ending(SAID + 60))), Some(SAID + 60));
-        assert_eq!(due_with(Some("Approved"), Some("broken")), Some(SAID + 3600));
+    fn each_state_has_its_ttl() {
+        assert_eq!(deletion_time_with(None, None), Some(CREATED + 24 * 3600));
+        assert_eq!(deletion_time_with(Some("Denied"), None), Some(UPDATED + 3600));
+        assert_eq!(deletion_time_with(Some("Failed"), None), Some(UPDATED + 3600));
+        assert_eq!(deletion_time_with(Some("Approved"), None), None, "still to be signed");
+        assert_eq!(
+            deletion_time_with(Some("Approved"), Some(&ending(UPDATED + 9000))),
+            Some(UPDATED + 3600)
+        );
+        assert_eq!(
+            deletion_time_with(Some("Approved"), Some(&ending(UPDATED + 60))),
+            Some(UPDATED + 60)
+        );
+        assert_eq!(deletion_time_with(Some("Approved"), Some("broken")), Some(UPDATED + 3600));
     }
 }

@@ -1,18 +1,18 @@
-//! Removes requests when `clean` says they are due.
+//! Controller that deletes certificate requests once `clean` finds them expired.
 
 use client::{Delta, ObjectKey, WorkQueue};
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use kube::api::DeleteParams;
 
 use super::CONTROLLER;
-use super::clean::due;
+use super::clean::deletion_time;
 use crate::clock::wait;
 use crate::context::{Context, reconcile_all};
 use crate::error::{failed, is_conflict, is_not_found};
 use crate::objects::Light;
 use crate::write;
 
-/// Requests removed at a time.
+/// Requests deleted at a time.
 const WORKERS: usize = 1;
 
 /// Runs until cancelled.
@@ -27,8 +27,10 @@ pub async fn run(context: Context) {
     requests.synced().await;
     let again = queue.clone();
     reconcile_all(queue, WORKERS, context.cancel, |key| {
-        let found = requests.get(&key).and_then(|csr| Some((due(&csr)?, csr)));
-        let left = found.as_ref().map(|(due, _)| due.duration_since(context.clock.now()));
+        let found = requests.get(&key).and_then(|csr| Some((deletion_time(&csr)?, csr)));
+        let left = found
+            .as_ref()
+            .map(|(deletion_time, _)| deletion_time.duration_since(context.clock.now()));
         let (client, again) = (&client, &again);
         async move {
             let (Some((_, csr)), Some(left)) = (found, left) else { return Ok(()) };

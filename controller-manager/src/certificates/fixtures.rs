@@ -1,4 +1,4 @@
-//! Requests for tests.
+//! Certificate requests for tests.
 
 use certs::x509::{AlternativeNames, KeyAlgorithm, PrivateKey, Request, Subject};
 use k8s_openapi::ByteString;

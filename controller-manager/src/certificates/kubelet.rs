@@ -1,4 +1,4 @@
-//! The forms of a kubelet's requests, as upstream demands them.
+//! Validation of kubelets' certificate requests, by upstream's rules.
 
 use std::collections::BTreeSet;
 
@@ -7,9 +7,9 @@ use certs::x509::{Request, oid};
 const NODES: &str = "system:nodes";
 const USER_PREFIX: &str = "system:node:";
 
-/// Why a request is not of that form.
+/// Reason why a request is not a valid kubelet request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum Violation {
     #[error("subject organization is not system:nodes")]
     Organization,
     #[error("subject common name does not begin with system:node:")]
@@ -24,8 +24,8 @@ pub enum Fault {
     Usages(&'static str),
 }
 
-/// Whether this asks for a client certificate of a kubelet.
-pub fn check_client(request: &Request, usages: &BTreeSet<&str>) -> Result<(), Fault> {
+/// Checks a request for a kubelet's client certificate.
+pub fn check_client(request: &Request, usages: &BTreeSet<&str>) -> Result<(), Violation> {
     check_organization(request)?;
     let names = request.alternative_names();
     for (kind, is_absent) in [
@@ -35,53 +35,55 @@ pub fn check_client(request: &Request, usages: &BTreeSet<&str>) -> Result<(), Fa
         ("URI", names.uris.is_empty()),
     ] {
         if !is_absent {
-            return Err(Fault::Names(kind));
+            return Err(Violation::Names(kind));
         }
     }
     check_common_name(request)?;
     if is_exactly(usages, "client auth") {
         return Ok(());
     }
-    Err(Fault::Usages("client auth digital signature key encipherment"))
+    Err(Violation::Usages("client auth digital signature key encipherment"))
 }
 
-/// Whether this asks for a serving certificate of a kubelet.
-pub fn check_serving(request: &Request, usages: &BTreeSet<&str>) -> Result<(), Fault> {
+/// Checks a request for a kubelet's serving certificate.
+pub fn check_serving(request: &Request, usages: &BTreeSet<&str>) -> Result<(), Violation> {
     check_organization(request)?;
     let names = request.alternative_names();
     if names.hosts.is_empty() && names.addresses.is_empty() {
-        return Err(Fault::NoNames);
+        return Err(Violation::NoNames);
     }
     for (kind, is_absent) in [("Email", names.emails.is_empty()), ("URI", names.uris.is_empty())] {
         if !is_absent {
-            return Err(Fault::Names(kind));
+            return Err(Violation::Names(kind));
         }
     }
     if !is_exactly(usages, "server auth") {
-        return Err(Fault::Usages("digital signature key encipherment server auth"));
+        return Err(Violation::Usages("digital signature key encipherment server auth"));
     }
     check_common_name(request)
 }
 
-/// The node that a request's subject names.
+/// The node named by the request's subject.
 pub fn node_of(request: &Request) -> Option<&str> {
     let node = request.subject().common_name()?.strip_prefix(USER_PREFIX)?;
     (!node.is_empty()).then_some(node)
 }
 
-fn check_organization(request: &Request) -> Result<(), Fault> {
-    if request.subject().organizations() == [NODES] { Ok(()) } else { Err(Fault::Organization) }
+fn check_organization(request: &Request) -> Result<(), Violation> {
+    if request.subject().organizations() == [NODES] { Ok(()) } else { Err(Violation::Organization) }
 }
 
-/// One common name, so that whoever reads the certificate reads the one that was looked at.
-fn check_common_name(request: &Request) -> Result<(), Fault> {
+/// Requires exactly one common name, so that every reader of the certificate sees the one checked
+/// here.
+fn check_common_name(request: &Request) -> Result<(), Violation> {
     if request.subject().values(&oid::common_name()).len() > 1 {
-        return Err(Fault::SeveralNames);
+        return Err(Violation::SeveralNames);
     }
-    if node_of(request).is_some() { Ok(()) } else { Err(Fault::CommonName) }
+    if node_of(request).is_some() { Ok(()) } else { Err(Violation::CommonName) }
 }
 
-/// `purpose` and digital signature, with or without key encipherment, which only RSA can do.
+/// True if the usages are `purpose` and digital signature, with or without key encipherment, which
+/// only RSA keys support.
 fn is_exactly(usages: &BTreeSet<&str>, purpose: &str) -> bool {
     let mut rest = usages.clone();
     rest.remove("key encipherment");
@@ -106,27 +108,34 @@ mod tests {
         assert_eq!(check("system:node:n", nodes, &[], &CLIENT), Ok(()));
         let with_rsa = ["key encipherment", "digital signature", "client auth"];
         assert_eq!(check("system:node:n", nodes, &[], &with_rsa), Ok(()));
-        for (name, organizations, hosts, usages, fault) in [
+        for (name, organizations, hosts, usages, violation) in [
             (
                 "system:node:n",
                 &["system:nodes", "a"][..],
                 &[][..],
                 &CLIENT[..],
-                Fault::Organization,
+                Violation::Organization,
             ),
-            ("system:node:n", &[], &[], &CLIENT, Fault::Organization),
-            ("jane", nodes, &[], &CLIENT, Fault::CommonName),
-            ("system:node:", nodes, &[], &CLIENT, Fault::CommonName),
-            ("system:node:n", nodes, &["n"], &CLIENT, Fault::Names("DNS")),
-            ("system:node:n", nodes, &["10.0.0.1"], &CLIENT, Fault::Names("IP")),
-            ("system:node:n", nodes, &["a@b.c"], &CLIENT, Fault::Names("Email")),
-            ("system:node:n", nodes, &["urn:a:b"], &CLIENT, Fault::Names("URI")),
+            ("system:node:n", &[], &[], &CLIENT, Violation::Organization),
+            ("jane", nodes, &[], &CLIENT, Violation::CommonName),
+            ("system:node:", nodes, &[], &CLIENT, Violation::CommonName),
+            ("system:node:n", nodes, &["n"], &CLIENT, Violation::Names("DNS")),
+            ("system:node:n", nodes, &["10.0.0.1"], &CLIENT, Violation::Names("IP")),
+            ("system:node:n", nodes, &["a@b.c"], &CLIENT, Violation::Names("Email")),
+            ("system:node:n", nodes, &["urn:a:b"], &CLIENT, Violation::Names("URI")),
         ] {
-            assert_eq!(check(name, organizations, hosts, usages), Err(fault), "{name} {hosts:?}");
+            assert_eq!(
+                check(name, organizations, hosts, usages),
+                Err(violation),
+                "{name} {hosts:?}"
+            );
         }
         for usages in [&["client auth"][..], &SERVING, &["digital signature", "client auth", "any"]]
         {
-            assert!(matches!(check("system:node:n", nodes, &[], usages), Err(Fault::Usages(_))));
+            assert!(matches!(
+                check("system:node:n", nodes, &[], usages),
+                Err(Violation::Usages(_))
+            ));
         }
     }
 
@@ -137,10 +146,13 @@ mod tests {
             check_serving(&request(name, &["system:nodes"], hosts), &usages)
         };
         assert_eq!(check("system:node:n", &["n", "10.0.0.1"], &SERVING), Ok(()));
-        assert_eq!(check("system:node:n", &[], &SERVING), Err(Fault::NoNames));
-        assert_eq!(check("system:node:n", &["n", "urn:a:b"], &SERVING), Err(Fault::Names("URI")));
-        assert_eq!(check("jane", &["n"], &SERVING), Err(Fault::CommonName));
-        assert!(matches!(check("system:node:n", &["n"], &CLIENT), Err(Fault::Usages(_))));
+        assert_eq!(check("system:node:n", &[], &SERVING), Err(Violation::NoNames));
+        assert_eq!(
+            check("system:node:n", &["n", "urn:a:b"], &SERVING),
+            Err(Violation::Names("URI"))
+        );
+        assert_eq!(check("jane", &["n"], &SERVING), Err(Violation::CommonName));
+        assert!(matches!(check("system:node:n", &["n"], &CLIENT), Err(Violation::Usages(_))));
     }
 
     #[test]
@@ -151,6 +163,6 @@ mod tests {
         let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).unwrap();
         let request = Request::new(&key, &subject, &AlternativeNames::default(), &[]).unwrap();
         let checked = check_client(&request, &CLIENT.into_iter().collect());
-        assert_eq!(checked, Err(Fault::SeveralNames));
+        assert_eq!(checked, Err(Violation::SeveralNames));
     }
 }

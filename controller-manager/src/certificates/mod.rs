@@ -1,14 +1,14 @@
-//! CertificateSigningRequests: approved where the answer is known, signed, and cleared away.
+//! CertificateSigningRequests: automatic approval, signing and cleanup.
 //!
 //! ```text
 //! kubelet ── request ──► approver ──► signer ──► status.certificate ──► kubelet
-//!                           │            └─ the authority, as it is now
-//!                           └─ who asks, for whom, with which names
+//!                           │            └─ the current signing authority
+//!                           └─ checks requester, node and names
 //! ```
 //!
-//! Three controllers over one cache. `kubelet` knows the forms of a kubelet's requests, `approve`,
-//! `sign` and `clean` decide without a clock or a client of their own. What nobody here knows stays
-//! pending for a person (`kubectl certificate approve`) or for another signer.
+//! Three controllers share one cache. `kubelet` validates kubelets' requests; `approve`, `sign` and
+//! `clean` decide without a clock or a client. Other requests stay pending for another
+//! signer or for a person (`kubectl certificate approve`).
 
 mod approve;
 mod approver;
@@ -27,5 +27,5 @@ pub use authority::{Authority, Signing};
 pub use cleaner::run as run_cleaner;
 pub use signer::run as run_signer;
 
-/// All three act under one account, as upstream.
+/// All three controllers use one service account, as upstream.
 const CONTROLLER: &str = "certificate-controller";

@@ -1,4 +1,4 @@
-//! A CertificateSigningRequest with the request inside it read.
+//! A CertificateSigningRequest with its PKCS#10 request parsed.
 
 use std::collections::BTreeSet;
 
@@ -7,8 +7,8 @@ use k8s_openapi::api::certificates::v1::{
     CertificateSigningRequest, CertificateSigningRequestCondition as Condition,
 };
 
-/// What is asked, by whom, of which signer.
-pub struct Asked<'a> {
+/// Signer, requester and content of a certificate request.
+pub struct ParsedRequest<'a> {
     pub signer: &'a str,
     pub user: &'a str,
     pub groups: &'a [String],
@@ -17,8 +17,8 @@ pub struct Asked<'a> {
     pub request: Request,
 }
 
-impl<'a> Asked<'a> {
-    /// The error tells why the request cannot be read; the API takes none of these.
+impl<'a> ParsedRequest<'a> {
+    /// The error says why the request cannot be parsed; the API server rejects such requests.
     pub fn read(csr: &'a CertificateSigningRequest) -> Result<Self, String> {
         let spec = &csr.spec;
         let pem = str::from_utf8(&spec.request.0).map_err(|error| error.to_string())?;
@@ -46,13 +46,13 @@ pub fn condition<'a>(csr: &'a CertificateSigningRequest, kind: &str) -> Option<&
     conditions(csr).iter().find(|condition| condition.type_ == kind)
 }
 
-/// The certificate that was issued, in PEM.
+/// The issued certificate, in PEM.
 pub fn certificate(csr: &CertificateSigningRequest) -> Option<&[u8]> {
     let issued = csr.status.as_ref()?.certificate.as_ref()?;
     (!issued.0.is_empty()).then_some(issued.0.as_slice())
 }
 
-/// Nobody has said yes or no.
+/// True if the request is neither approved nor denied.
 pub fn is_open(csr: &CertificateSigningRequest) -> bool {
     use api::resource::certificate_signing_request::{APPROVED, DENIED};
     certificate(csr).is_none()

@@ -1,4 +1,4 @@
-//! Signs what is approved.
+//! Controller that signs approved certificate requests.
 
 use api::resource::certificate_signing_request::{APPROVED, DENIED, FAILED};
 use client::{Delta, ObjectKey, WorkQueue};
@@ -12,7 +12,7 @@ use time::OffsetDateTime;
 
 use super::CONTROLLER;
 use super::authority::Signing;
-use super::request::{Asked, certificate, condition, conditions};
+use super::request::{ParsedRequest, certificate, condition, conditions};
 use super::sign::{check, is_ours, template};
 use crate::context::{Context, reconcile_all};
 use crate::error::{Error, Result, failed, is_not_found};
@@ -39,7 +39,7 @@ pub async fn run(context: Context, signing: Signing) {
         let (client, signing, now) = (&client, &signing, context.clock.now());
         async move {
             match csr {
-                Some(csr) => answer(client, signing, &csr, now).await,
+                Some(csr) => process(client, signing, &csr, now).await,
                 None => Ok(()),
             }
         }
@@ -47,7 +47,8 @@ pub async fn run(context: Context, signing: Signing) {
     .await;
 }
 
-/// Approved, not answered yet, and ours.
+/// True if the request is approved, has no certificate or failure yet, and names one of our
+/// signers.
 fn is_due(csr: &CertificateSigningRequest) -> bool {
     let is = |kind| condition(csr, kind).is_some_and(|condition| condition.status == "True");
     is_ours(&csr.spec.signer_name)
@@ -57,19 +58,23 @@ fn is_due(csr: &CertificateSigningRequest) -> bool {
         && !is(FAILED)
 }
 
-async fn answer(
+async fn process(
     client: &Client,
     signing: &Signing,
     csr: &CertificateSigningRequest,
     now: Timestamp,
 ) -> Result<()> {
-    let status = match Asked::read(csr).and_then(|asked| check(&asked).map(|()| asked)) {
-        Err(fault) => {
-            tracing::info!(csr = csr.name(), fault, "a request breaks its signer's rules");
-            refusal(csr, &fault)
+    let status = match ParsedRequest::read(csr).and_then(|parsed| check(&parsed).map(|()| parsed)) {
+        Err(reason) => {
+            tracing::info!(
+                csr = csr.name(),
+                reason,
+                "a certificate request violates its signer's rules"
+            );
+            failed_status(csr, &reason)
         }
-        Ok(asked) => {
-            let signed = sign(&asked, signing, now);
+        Ok(parsed) => {
+            let signed = sign(&parsed, signing, now);
             let pem = signed.map_err(|reason| Error::Sign { name: csr.name().into(), reason })?;
             json!({"certificate": ByteString(pem.into_bytes())})
         }
@@ -81,24 +86,24 @@ async fn answer(
     let name = csr.name();
     match write::patch_status::<CertificateSigningRequest>(client, "", name, &patch).await {
         Err(error) if is_not_found(&error) => Ok(()),
-        result => result.map(drop).map_err(failed(|| format!("answer {name}"))),
+        result => result.map(drop).map_err(failed(|| format!("write the status of {name}"))),
     }
 }
 
-fn sign(asked: &Asked<'_>, signing: &Signing, now: Timestamp) -> Result<String, String> {
+fn sign(parsed: &ParsedRequest<'_>, signing: &Signing, now: Timestamp) -> Result<String, String> {
     let authority = signing.authority.current()?;
     let now = OffsetDateTime::from_unix_timestamp(now.as_second())
         .map_err(|error| format!("the clock is out of range: {error}"))?;
     let ends = authority.certificate().not_after();
-    let template = template(asked, signing.duration, ends, now)?;
-    let signed = authority.sign(&template, asked.request.public_key_der());
+    let template = template(parsed, signing.duration, ends, now)?;
+    let signed = authority.sign(&template, parsed.request.public_key_der());
     signed.map(|certificate| certificate.to_pem()).map_err(|error| error.to_string())
 }
 
-fn refusal(csr: &CertificateSigningRequest, fault: &str) -> Value {
+fn failed_status(csr: &CertificateSigningRequest, reason: &str) -> Value {
     let mut all: Vec<_> = conditions(csr).iter().map(|condition| json!(condition)).collect();
     all.push(json!({
-        "type": FAILED, "status": "True", "reason": "SignerValidationFailure", "message": fault,
+        "type": FAILED, "status": "True", "reason": "SignerValidationFailure", "message": reason,
     }));
     json!({"conditions": all})
 }

@@ -1,21 +1,21 @@
-//! The annotations that a Deployment and its ReplicaSets keep their books in.
+//! Annotations in which a Deployment and its ReplicaSets record revisions and sizes.
 
 use std::collections::BTreeMap;
 
 use crate::objects::{Deployment, ReplicaSet};
 
-/// Number of the revision: of a ReplicaSet its own, of a Deployment the current one.
+/// Revision number: of a ReplicaSet its own, of a Deployment the current one.
 pub const REVISION: &str = "deployment.kubernetes.io/revision";
 /// Earlier revisions of a ReplicaSet that became current again, comma separated.
 pub const REVISION_HISTORY: &str = "deployment.kubernetes.io/revision-history";
 /// The Deployment's replicas when the ReplicaSet was last scaled.
 pub const DESIRED_REPLICAS: &str = "deployment.kubernetes.io/desired-replicas";
-/// The same plus surge.
+/// The same plus the maximum surge.
 pub const MAX_REPLICAS: &str = "deployment.kubernetes.io/max-replicas";
 
 /// Not copied from a Deployment to its ReplicaSets. (kubectl's last-applied copy is dropped when a
 /// Deployment is read.)
-const OWN: [&str; 5] = [
+const NOT_COPIED: [&str; 5] = [
     REVISION,
     REVISION_HISTORY,
     DESIRED_REPLICAS,
@@ -23,7 +23,7 @@ const OWN: [&str; 5] = [
     "deprecated.deployment.rollback.to",
 ];
 
-/// Upstream's bound of the history annotation, in characters.
+/// Upstream's limit for the length of the history annotation, in characters.
 const HISTORY_LENGTH: usize = 2000;
 
 pub fn revision_of(set: &ReplicaSet) -> i64 {
@@ -34,14 +34,14 @@ fn revision(annotations: Option<&BTreeMap<String, String>>) -> i64 {
     annotations.and_then(|all| all.get(REVISION)?.parse().ok()).unwrap_or(0)
 }
 
-/// What the ReplicaSet takes over from its Deployment.
+/// The annotations that a ReplicaSet copies from its Deployment.
 pub fn inherited(deployment: &Deployment) -> impl Iterator<Item = (&String, &String)> {
     let annotations = deployment.metadata.annotations.iter().flatten();
-    annotations.filter(|(key, _)| !OWN.contains(&key.as_str()))
+    annotations.filter(|(key, _)| !NOT_COPIED.contains(&key.as_str()))
 }
 
-/// Brings the annotations of the current ReplicaSet up to date: the Deployment's, and the revision,
-/// which only ever grows.
+/// Updates the annotations of the current ReplicaSet: the Deployment's, and the revision, which
+/// only grows.
 pub fn refresh(annotations: &mut BTreeMap<String, String>, deployment: &Deployment, newest: i64) {
     for (key, value) in inherited(deployment) {
         annotations.insert(key.clone(), value.clone());
@@ -71,7 +71,7 @@ pub fn number(annotations: &BTreeMap<String, String>, key: &str) -> Option<i32> 
     annotations.get(key)?.parse().ok()
 }
 
-/// Records the Deployment's size at the time of scaling a ReplicaSet.
+/// Records the Deployment's size when a ReplicaSet is scaled.
 pub fn record_size(annotations: &mut BTreeMap<String, String>, desired: i32, max: i32) {
     annotations.insert(DESIRED_REPLICAS.to_owned(), desired.to_string());
     annotations.insert(MAX_REPLICAS.to_owned(), max.to_string());

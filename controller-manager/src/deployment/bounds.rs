@@ -1,11 +1,11 @@
-//! How far a rolling update may go above and below the desired number.
+//! Limits of a rolling update: maximum surge and maximum unavailable Pods.
 
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use crate::objects::Deployment;
 
-/// Surge and unavailability in Pods. Surge rounds up, unavailability down; both zero would never get
-/// anywhere, so one may then be unavailable.
+/// Surge and unavailability in Pods. Surge rounds up, unavailability down; with both zero the
+/// rollout could never progress, so one Pod may then be unavailable.
 fn fenceposts(deployment: &Deployment) -> (i32, i32) {
     let bounds = &deployment.spec.strategy.rolling_update;
     let replicas = deployment.replicas();
@@ -17,12 +17,13 @@ fn fenceposts(deployment: &Deployment) -> (i32, i32) {
     }
 }
 
-/// Pods above the desired number; none unless it rolls.
+/// Pods allowed above the desired number; 0 unless the strategy is RollingUpdate.
 pub fn max_surge(deployment: &Deployment) -> i32 {
     if deployment.is_rolling() { fenceposts(deployment).0 } else { 0 }
 }
 
-/// Desired Pods that may be missing; none unless it rolls, never more than there are.
+/// Desired Pods that may be unavailable; 0 unless the strategy is RollingUpdate, and never more
+/// than the desired number.
 pub fn max_unavailable(deployment: &Deployment) -> i32 {
     if !deployment.is_rolling() || deployment.replicas() == 0 {
         return 0;
@@ -41,7 +42,7 @@ fn scaled(bound: Option<&IntOrString>, replicas: i32, rounding: Rounding) -> i32
         None => 0,
         Some(IntOrString::Int(number)) => *number,
         Some(IntOrString::String(text)) => {
-            // Validation admits nothing but percentages here.
+            // Validation allows only percentages here.
             let percent: i64 = text.trim_end_matches('%').parse().unwrap_or(0);
             let hundredths = percent * i64::from(replicas);
             let whole = match rounding {

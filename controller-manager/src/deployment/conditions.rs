@@ -18,7 +18,7 @@ pub const CREATE_FAILED: &str = "ReplicaSetCreateError";
 pub const PAUSED: &str = "DeploymentPaused";
 pub const RESUMED: &str = "DeploymentResumed";
 
-/// The conditions of a status that is being made.
+/// Conditions of a status under construction.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Conditions {
     all: Vec<DeploymentCondition>,
@@ -38,8 +38,8 @@ impl Conditions {
         self.get(kind)?.reason.as_deref()
     }
 
-    /// Sets a condition, unless it has that status for that reason already: then nothing of it
-    /// changes. The transition time moves with the status only.
+    /// Sets a condition. Does nothing if it already has that status and reason. The transition time
+    /// changes only with the status.
     pub fn set(&mut self, kind: &str, status: &str, reason: &str, message: String) {
         let old = self.get(kind);
         if old.is_some_and(|old| old.status == status && old.reason.as_deref() == Some(reason)) {
@@ -48,8 +48,8 @@ impl Conditions {
         self.put(kind, status, reason, message);
     }
 
-    /// As `set`, but renews message and update time of a condition that is there already: progress is
-    /// measured from the last of them.
+    /// As `set`, but also updates message and update time of an existing condition: the progress
+    /// deadline counts from the last update.
     pub fn renew(&mut self, kind: &str, status: &str, reason: &str, message: String) {
         self.put(kind, status, reason, message);
     }
@@ -71,7 +71,7 @@ impl Conditions {
         });
     }
 
-    /// Takes over why a ReplicaSet could not make its Pods, or that none has this trouble any more.
+    /// Copies a ReplicaSet's ReplicaFailure condition, or removes ours if no ReplicaSet has one.
     pub fn set_replica_failure(&mut self, failure: Option<&ReplicaSetCondition>) {
         let Some(failure) = failure else { return self.remove(REPLICA_FAILURE) };
         let same = self

@@ -1,4 +1,4 @@
-//! A ReplicaSet while its Deployment decides about it.
+//! Draft of a ReplicaSet: the state that its Deployment decides on, before it is written.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ impl Draft {
         }
     }
 
-    /// Pods that are there, by its status.
+    /// Number of existing Pods, from the ReplicaSet's status.
     pub fn actual(&self) -> i32 {
         self.set.status.replicas
     }
@@ -49,13 +49,13 @@ impl Draft {
         annotations::revision_of(&self.set)
     }
 
-    /// Oldest first, by name among equals.
+    /// Sort key: oldest first, then by name.
     pub fn age(&self) -> (Option<jiff::Timestamp>, &str) {
         let created = self.set.metadata.creation_timestamp.as_ref();
         (created.map(|time| time.0), self.set.name())
     }
 
-    /// Scales it, and records the size that the Deployment then had. Whether anything changed.
+    /// Scales the ReplicaSet and records the Deployment's size. Returns true if anything changed.
     pub fn scale(&mut self, to: i32, deployment: &Deployment) -> bool {
         let changed = self.replicas != to;
         self.replicas = to;
@@ -64,13 +64,13 @@ impl Draft {
         changed
     }
 
-    /// `(from, to)` when the number of replicas changed.
+    /// `(from, to)` if the number of replicas changed.
     pub fn scaled(&self) -> Option<(i32, i32)> {
         let before = self.set.replicas();
         (before != self.replicas).then_some((before, self.replicas))
     }
 
-    /// The patch that makes the ReplicaSet what the draft says, if there is a difference.
+    /// The patch from the ReplicaSet to the draft; `None` if they are equal.
     pub fn patch(&self) -> Option<Value> {
         let before = Self::of(&self.set);
         let mut patch = merge_difference(&before.content(), &self.content())?;
@@ -86,12 +86,12 @@ impl Draft {
     }
 }
 
-/// Sum of what is asked for.
+/// Sum of the desired replicas.
 pub fn total<'a>(drafts: impl IntoIterator<Item = &'a Draft>) -> i32 {
     drafts.into_iter().map(|draft| draft.replicas).sum()
 }
 
-/// Sum of what is available.
+/// Sum of the available replicas.
 pub fn available<'a>(drafts: impl IntoIterator<Item = &'a Draft>) -> i32 {
     drafts.into_iter().map(Draft::available).sum()
 }

@@ -1,12 +1,12 @@
-//! Old ReplicaSets beyond the limit.
+//! Cleanup of old ReplicaSets beyond `revisionHistoryLimit`.
 
 use std::sync::Arc;
 
 use super::draft::Draft;
 use crate::objects::{Deployment, Light, ReplicaSet};
 
-/// Which old ReplicaSets go: of those beyond the limit, lowest revision first, the ones that are and
-/// shall be empty.
+/// Old ReplicaSets to delete: of those beyond the limit, lowest revision first, the ones without
+/// desired or existing Pods.
 pub fn excess(deployment: &Deployment, old: &[Draft]) -> Vec<Arc<ReplicaSet>> {
     let Some(limit) = deployment.revision_history_limit() else { return Vec::new() };
     let mut kept: Vec<&Draft> = old.iter().filter(|draft| !draft.set.is_terminating()).collect();
@@ -29,7 +29,7 @@ mod tests {
     use crate::deployment::plan::tests::{deployment, set};
 
     #[test]
-    fn the_lowest_revisions_go_when_empty() {
+    fn the_oldest_empty_sets_are_deleted() {
         let mut deployment = deployment(1, 1, 0);
         let old: Vec<Draft> = [(1, 0), (2, 0), (3, 1), (4, 0)]
             .iter()

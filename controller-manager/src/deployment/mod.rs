@@ -1,4 +1,4 @@
-//! Deployments: a ReplicaSet per revision of the template, and the way from one to the next.
+//! Deployments: one ReplicaSet per revision of the Pod template, and the rollout between revisions.
 //!
 //! ```text
 //! Deployment + its ReplicaSets ─► Sets (new one, old ones, as drafts)
@@ -8,10 +8,10 @@
 //!        ─► status, conditions ─► Plan ─► reconcile performs it
 //! ```
 //!
-//! Decisions change drafts of the ReplicaSets; what a draft differs in becomes one patch, bound to the
-//! resourceVersion it was decided on. A stale cache thus costs a conflict and another attempt, never a
-//! wrong scale. A reconcile that creates a ReplicaSet does no more: its arrival in the cache brings on
-//! the next.
+//! Decisions change drafts of the ReplicaSets; the difference between a ReplicaSet and its draft
+//! becomes one patch, with the resourceVersion that the decision was based on. A stale cache thus
+//! costs a conflict and a retry, never a wrong scale. A reconcile that creates a ReplicaSet does
+//! nothing else: its arrival in the cache triggers the next one.
 
 mod annotations;
 mod bounds;

@@ -1,4 +1,4 @@
-//! What is to be done about one Deployment.
+//! Decision about one Deployment: ReplicaSets to create, scale or delete, and the new status.
 
 use std::sync::Arc;
 
@@ -16,20 +16,21 @@ use super::{history, recreate, rolling, scaling, status};
 use crate::objects::{Deployment, Light, ReplicaSet};
 use crate::owner;
 
-/// Room for `-` and a hash in the longest name.
+/// Longest base name that leaves room for `-` and a hash.
 const NAME_LENGTH: usize = 242;
 
 #[derive(Debug)]
 pub struct Plan {
-    /// A ReplicaSet for the current template. Nothing else is done in the same reconcile.
+    /// The ReplicaSet to create for the current template. Nothing else is done in the same
+    /// reconcile.
     pub create: Option<NewSet>,
-    /// ReplicaSets to patch where they differ from what they were.
+    /// ReplicaSets, to be patched where the draft differs.
     pub drafts: Vec<Draft>,
     pub delete: Vec<Arc<ReplicaSet>>,
     pub status: DeploymentStatus,
     /// The current revision, for the Deployment's annotation.
     pub revision: Option<String>,
-    /// When to look again without any change.
+    /// Delay until the next reconcile if nothing changes before.
     pub again_in: Option<SignedDuration>,
 }
 
@@ -41,8 +42,8 @@ pub struct NewSet {
     pub object: Value,
 }
 
-/// Decides, from the ReplicaSets that the Deployment controls. `has_pods` tells whether a ReplicaSet
-/// has any Pod that is not finished; it is asked for Recreate only.
+/// Decides, from the ReplicaSets that the Deployment controls. `has_pods` returns true if a
+/// ReplicaSet has an unfinished Pod; it is called for Recreate only.
 pub fn plan(
     deployment: &Deployment,
     owned: &[Arc<ReplicaSet>],
@@ -52,13 +53,13 @@ pub fn plan(
     let mut sets = Sets::of(deployment, owned);
     let mut conditions = Conditions::new(deployment.status.conditions.as_ref(), now);
     if deployment.is_terminating() {
-        // From here on the garbage collector owns the ReplicaSets.
+        // The garbage collector handles the ReplicaSets of a terminating Deployment.
         let sets = Sets { new: None, old: owned.iter().map(Draft::of).collect() };
         let (status, conditions) = status::calculate(deployment, &sets, conditions);
         return Plan::only(DeploymentStatus { conditions: conditions.into_vec(), ..status });
     }
     status::note_pause(deployment, &mut conditions);
-    note_found(deployment, &sets, &mut conditions);
+    record_found_set(deployment, &sets, &mut conditions);
     if deployment.spec.paused || scaling::is_due(deployment, &sets) {
         return rescale(deployment, sets, conditions);
     }
@@ -101,7 +102,7 @@ impl Plan {
     }
 }
 
-/// A paused or resized Deployment: no new revision.
+/// Plan for a paused or resized Deployment: no new revision.
 fn rescale(deployment: &Deployment, mut sets: Sets, conditions: Conditions) -> Plan {
     scaling::scale(deployment, &mut sets);
     let delete =
@@ -117,7 +118,7 @@ fn rescale(deployment: &Deployment, mut sets: Sets, conditions: Conditions) -> P
     }
 }
 
-/// A new revision: its ReplicaSet, as large as the bounds allow now.
+/// Starts a new revision: creates its ReplicaSet, as large as the limits allow now.
 fn begin(deployment: &Deployment, sets: Sets, mut conditions: Conditions) -> Plan {
     let new = new_set(deployment, &sets);
     if deployment.progress_deadline_seconds().is_some() {
@@ -132,8 +133,9 @@ fn begin(deployment: &Deployment, sets: Sets, mut conditions: Conditions) -> Pla
     }
 }
 
-/// A current ReplicaSet that is there although no rollout was noted: adopted, or left by a crash.
-fn note_found(deployment: &Deployment, sets: &Sets, conditions: &mut Conditions) {
+/// Records a current ReplicaSet that exists without a recorded rollout: adopted, or left by a
+/// crash.
+fn record_found_set(deployment: &Deployment, sets: &Sets, conditions: &mut Conditions) {
     if let Some(new) = &sets.new
         && deployment.progress_deadline_seconds().is_some()
         && conditions.get(PROGRESSING).is_none()
@@ -147,7 +149,7 @@ fn current_revision(sets: &Sets) -> Option<String> {
     sets.new.as_ref()?.annotations.get(REVISION).cloned()
 }
 
-/// The status that says why the ReplicaSet of the current template could not be created.
+/// The status after the ReplicaSet of the current template could not be created.
 pub fn creation_failed(
     deployment: &Deployment,
     name: &str,
@@ -164,8 +166,8 @@ pub fn creation_failed(
     status
 }
 
-/// The status after the hash turned out to be taken by another template.
-pub fn collided(deployment: &Deployment) -> DeploymentStatus {
+/// The status after a hash collision: another template already has the name.
+pub fn status_after_collision(deployment: &Deployment) -> DeploymentStatus {
     let collisions = deployment.status.collision_count.unwrap_or(0);
     DeploymentStatus {
         collision_count: Some(collisions.saturating_add(1)),
@@ -217,7 +219,8 @@ pub mod tests {
     use crate::objects::Template;
     use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
-    /// A Deployment `web` with a rolling update within `surge` and `unavailable`.
+    /// A Deployment `web` with a rolling update and these values of `maxSurge` and
+    /// `maxUnavailable`.
     pub fn deployment(replicas: i32, surge: i32, unavailable: i32) -> Deployment {
         let mut deployment = Deployment { metadata: meta("web"), ..Deployment::default() };
         let spec = &mut deployment.spec;
@@ -236,8 +239,8 @@ pub mod tests {
         }))
     }
 
-    /// A ReplicaSet of `deployment` with `(replicas, available)`, of the current template when it is
-    /// named `new`.
+    /// A ReplicaSet of `deployment` with `(replicas, available)`. It has the current template if
+    /// its name is `new`.
     pub fn set(
         deployment: &Deployment,
         name: &str,
@@ -298,7 +301,7 @@ pub mod tests {
     }
 
     #[test]
-    fn a_template_of_earlier_days_reuses_its_set_under_a_new_revision() {
+    fn a_rollback_reuses_the_old_set_under_a_new_revision() {
         let deployment = deployment(3, 1, 0);
         let mut new = set(&deployment, "new", 1, (0, 0));
         let mut old = set(&deployment, "old", 2, (3, 3));
@@ -365,7 +368,7 @@ pub mod tests {
     fn a_collision_takes_another_name() {
         let mut deployment = deployment(1, 1, 0);
         let first = decide(&deployment, &[]).create.expect("no set yet").name;
-        deployment.status = collided(&deployment);
+        deployment.status = status_after_collision(&deployment);
         assert_eq!(deployment.status.collision_count, Some(1));
         assert_ne!(decide(&deployment, &[]).create.expect("no set yet").name, first);
     }

@@ -1,4 +1,4 @@
-//! Performs what `plan` decides for one Deployment.
+//! Reconciler that performs what `plan` decides for one Deployment.
 
 use std::sync::Arc;
 
@@ -100,8 +100,9 @@ impl Controller {
         Err(failed(|| format!("create ReplicaSet {}", new.name))(error))
     }
 
-    /// The name is taken: by the ReplicaSet we want, which the cache has not shown yet, or by one of
-    /// another template or owner, after which the next attempt counts one collision more.
+    /// Handles a name that exists already. Either it is the wanted ReplicaSet, not yet in the
+    /// cache, or one of another template or owner; then the collision count is incremented for the
+    /// next attempt.
     async fn resolve_collision(&self, deployment: &Deployment, new: &NewSet) -> Result<()> {
         let there: Option<ReplicaSet> = write::get(&self.client, deployment.namespace(), &new.name)
             .await
@@ -115,7 +116,7 @@ impl Controller {
             return Ok(());
         }
         if there.is_some() {
-            self.write_status(deployment, &plan::collided(deployment), None).await?;
+            self.write_status(deployment, &plan::status_after_collision(deployment), None).await?;
         }
         Err(Error::HashCollision { name: new.name.clone() })
     }
@@ -148,7 +149,7 @@ impl Controller {
         }
     }
 
-    /// Writes status and revision in one request: `/status` takes annotations along.
+    /// Writes status and revision in one request: `/status` accepts annotations too.
     async fn write_status(
         &self,
         deployment: &Deployment,

@@ -1,19 +1,19 @@
-//! Recreate: no Pod of the new template before the last of the old ones is gone.
+//! Recreate strategy: all old Pods are gone before the first new one is created.
 
 use super::sets::Sets;
 use crate::objects::Deployment;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Old Pods are still there: wait.
+    /// Old Pods still exist: wait.
     Wait,
-    /// The current ReplicaSet is due, and does not exist.
+    /// The current ReplicaSet can be created now.
     Create,
     Settled,
 }
 
-/// Scales the old ReplicaSets down; once their Pods are gone, the current one up. `old_pods` tells
-/// whether any unfinished Pod of an old ReplicaSet exists, terminating ones included.
+/// Scales the old ReplicaSets down; once their Pods are gone, scales the current one up. `old_pods`
+/// is true if an old ReplicaSet has an unfinished Pod, terminating ones included.
 pub fn step(deployment: &Deployment, sets: &mut Sets, old_pods: bool) -> Step {
     let mut scaled = false;
     for draft in sets.old.iter_mut().filter(|draft| draft.is_active()) {

@@ -1,19 +1,19 @@
-//! One step of a rolling update.
+//! RollingUpdate strategy: one step of the rollout.
 
 use super::bounds::max_unavailable;
 use super::draft::{Draft, available, total};
 use super::sets::Sets;
 use crate::objects::Deployment;
 
-/// Scales the current ReplicaSet up, or, when it cannot grow now, the old ones down. Needs the
-/// current one to exist.
+/// Scales the current ReplicaSet up or, if it cannot grow now, the old ones down. The current one
+/// must exist.
 pub fn step(deployment: &Deployment, sets: &mut Sets) {
-    if !grow(deployment, sets) {
-        shrink(deployment, sets);
+    if !scale_up_new(deployment, sets) {
+        scale_down_old(deployment, sets);
     }
 }
 
-fn grow(deployment: &Deployment, sets: &mut Sets) -> bool {
+fn scale_up_new(deployment: &Deployment, sets: &mut Sets) -> bool {
     let size = sets.new_size(deployment);
     let Some(new) = &mut sets.new else { return false };
     let desired = deployment.replicas();
@@ -25,9 +25,9 @@ fn grow(deployment: &Deployment, sets: &mut Sets) -> bool {
     }
 }
 
-/// Takes from the old ReplicaSets as many Pods as can be spared: first those that are not available
-/// anyway, then as many available ones as leaves enough.
-fn shrink(deployment: &Deployment, sets: &mut Sets) {
+/// Scales the old ReplicaSets down as far as `maxUnavailable` allows: first by their unavailable
+/// Pods, then by available ones.
+fn scale_down_old(deployment: &Deployment, sets: &mut Sets) {
     let Some(new) = &sets.new else { return };
     let min_available = deployment.replicas() - max_unavailable(deployment);
     let new_unavailable = new.replicas - new.available();
@@ -40,7 +40,7 @@ fn shrink(deployment: &Deployment, sets: &mut Sets) {
     take_available(deployment, &mut sets.old, spare);
 }
 
-/// Takes at most `spare` Pods that are not available, from the oldest ReplicaSet on.
+/// Removes at most `spare` unavailable Pods, from the oldest ReplicaSet on.
 fn take_unavailable(deployment: &Deployment, old: &mut [Draft], mut spare: i32) {
     for draft in old {
         let taken = spare.min(draft.replicas - draft.available()).max(0);
@@ -51,7 +51,7 @@ fn take_unavailable(deployment: &Deployment, old: &mut [Draft], mut spare: i32) 
     }
 }
 
-/// Takes at most `spare` Pods, from the oldest ReplicaSet on.
+/// Removes at most `spare` Pods, from the oldest ReplicaSet on.
 fn take_available(deployment: &Deployment, old: &mut [Draft], mut spare: i32) {
     for draft in old {
         let taken = spare.min(draft.replicas).max(0);
@@ -68,8 +68,8 @@ mod tests {
     use crate::deployment::plan::tests::{deployment, set};
     use std::sync::Arc;
 
-    /// `(desired, surge, unavailable)`, then of the new and the old ReplicaSet replicas and available
-    /// ones; then what they are scaled to.
+    /// `(desired, surge, unavailable)`, `(replicas, available)` of the new and of the old
+    /// ReplicaSet, then the replicas that both are scaled to.
     type Row = ((i32, i32, i32), (i32, i32), (i32, i32), (i32, i32));
 
     #[test]
@@ -81,14 +81,14 @@ mod tests {
             ((10, 2, 2), (2, 0), (8, 8), (4, 8)),
             ((10, 2, 2), (4, 0), (8, 8), (4, 8)),
             ((10, 2, 2), (4, 4), (8, 8), (4, 4)),
-            // Without surge the old ones make room.
+            // Without surge, the old ReplicaSet shrinks first.
             ((3, 0, 1), (0, 0), (3, 3), (0, 2)),
             ((3, 0, 1), (0, 0), (2, 2), (1, 2)),
             // Unavailable old Pods go first and do not count as spare.
             ((10, 0, 2), (0, 0), (10, 8), (0, 8)),
-            // A shrunk Deployment.
+            // The Deployment was scaled down.
             ((2, 1, 0), (5, 5), (0, 0), (2, 0)),
-            // Done.
+            // The rollout is complete.
             ((3, 1, 0), (3, 3), (0, 0), (3, 0)),
         ];
         for ((desired, surge, unavailable), new, old, expected) in rows {

@@ -1,5 +1,5 @@
-//! A Deployment that was resized, or is paused: the ReplicaSets it has are scaled, and no new
-//! revision is begun.
+//! Scaling of a resized or paused Deployment: its existing ReplicaSets are scaled, and no new
+//! revision starts.
 
 use super::annotations::{DESIRED_REPLICAS, MAX_REPLICAS, number};
 use super::bounds::max_surge;
@@ -7,7 +7,7 @@ use super::draft::{Draft, total};
 use super::sets::Sets;
 use crate::objects::Deployment;
 
-/// Whether any ReplicaSet was last scaled for another size of the Deployment.
+/// True if an active ReplicaSet was last scaled for another size of the Deployment.
 pub fn is_due(deployment: &Deployment, sets: &Sets) -> bool {
     sets.all().filter(|draft| draft.is_active()).any(|draft| {
         number(&draft.annotations, DESIRED_REPLICAS)
@@ -15,9 +15,9 @@ pub fn is_due(deployment: &Deployment, sets: &Sets) -> bool {
     })
 }
 
-/// Scales: the only active ReplicaSet to the desired number; once the current one is complete, the
-/// others to zero; in the middle of a rollout, all in proportion, so that the risk stays spread as it
-/// was.
+/// Scales the ReplicaSets. A single active one gets the desired number; once the current one is
+/// complete, the others get zero; during a rollout all are scaled in proportion, which keeps the
+/// ratio of old to new Pods.
 pub fn scale(deployment: &Deployment, sets: &mut Sets) {
     if let Some(only) = active_or_latest(sets) {
         if only.replicas != deployment.replicas() {
@@ -32,7 +32,7 @@ pub fn scale(deployment: &Deployment, sets: &mut Sets) {
     }
 }
 
-/// The one ReplicaSet with replicas; without any, the current one or else the youngest.
+/// The only ReplicaSet with replicas; if none has any, the current one or else the newest.
 fn active_or_latest(sets: &mut Sets) -> Option<&mut Draft> {
     match sets.all().filter(|draft| draft.is_active()).count() {
         0 => match &mut sets.new {
@@ -59,7 +59,7 @@ fn scale_in_proportion(deployment: &Deployment, sets: &mut Sets) {
     let mut drafts: Vec<&mut Draft> =
         sets.old.iter_mut().chain(&mut sets.new).filter(|draft| draft.is_active()).collect();
     let to_add = allowed - total(drafts.iter().map(|draft| &**draft));
-    // Largest first; of equals the newer one grows first, and the older one shrinks first.
+    // Largest first. Among equals, the newer one grows first and the older one shrinks first.
     drafts.sort_by(|one, other| one.age().cmp(&other.age()));
     if to_add > 0 {
         drafts.reverse();
@@ -72,7 +72,7 @@ fn scale_in_proportion(deployment: &Deployment, sets: &mut Sets) {
         added += share;
         sizes.push(draft.replicas + share);
     }
-    // What rounding left over goes to the largest.
+    // The largest gets the remainder of the rounding.
     if let Some(largest) = sizes.first_mut() {
         *largest = (*largest + to_add - added).max(0);
     }
@@ -81,7 +81,7 @@ fn scale_in_proportion(deployment: &Deployment, sets: &mut Sets) {
     }
 }
 
-/// How much of `to_add` a ReplicaSet gets, when `added` is given out already.
+/// The part of `to_add` for one ReplicaSet, when `added` is distributed already.
 fn share(deployment: &Deployment, draft: &Draft, to_add: i32, added: i32) -> i32 {
     let left = to_add - added;
     if draft.replicas == 0 || to_add == 0 || left == 0 {
@@ -91,14 +91,14 @@ fn share(deployment: &Deployment, draft: &Draft, to_add: i32, added: i32) -> i32
     if to_add > 0 { fraction.min(left) } else { fraction.max(left) }
 }
 
-/// By how much a ReplicaSet changes to keep its part of the whole.
+/// The change that keeps a ReplicaSet's proportion of the Deployment.
 fn fraction(deployment: &Deployment, draft: &Draft) -> i32 {
     if deployment.replicas() == 0 {
         return -draft.replicas;
     }
     let before = match number(&draft.annotations, MAX_REPLICAS) {
         Some(before) if before != 0 => before,
-        // Not annotated by us: take the Deployment as it last was.
+        // Without our annotation, the Deployment's last known size counts.
         _ => deployment.status.replicas.unwrap_or(0),
     };
     if before == 0 {
@@ -106,7 +106,7 @@ fn fraction(deployment: &Deployment, draft: &Draft) -> i32 {
     }
     let after = f64::from(deployment.replicas() + max_surge(deployment));
     let size = f64::from(draft.replicas) * after / f64::from(before);
-    // Replica counts are far below 2^31, and both factors came from them.
+    // Replica counts are far below 2^31, and both factors are derived from them.
     #[allow(clippy::cast_possible_truncation)]
     let size = size.round() as i32;
     size - draft.replicas
@@ -119,7 +119,7 @@ mod tests {
     use crate::deployment::plan::tests::{deployment, set};
     use std::sync::Arc;
 
-    /// Replicas of three old ReplicaSets and the current one.
+    /// Replicas of three old ReplicaSets and of the current one.
     type Sizes = [i32; 4];
 
     fn scaled(from: i32, to: i32, surge: i32, sizes: Sizes) -> Sizes {

@@ -1,4 +1,4 @@
-//! A Deployment's ReplicaSets: the one of the current template, and the others.
+//! A Deployment's ReplicaSets: the one with the current template, and the old ones.
 
 use std::sync::Arc;
 
@@ -13,8 +13,8 @@ pub struct Sets {
 }
 
 impl Sets {
-    /// Tells them apart by template. Of several with the current one the oldest is it, so that a
-    /// choice once made stays. Where there is a current one, it gets the Deployment's annotations,
+    /// Separates them by template. If several have the current template, the oldest is the current
+    /// one, so that the choice is stable. The current one gets the Deployment's annotations,
     /// revision and minReadySeconds.
     pub fn of(deployment: &Deployment, sets: &[Arc<ReplicaSet>]) -> Self {
         let mut old: Vec<Draft> = sets.iter().map(Draft::of).collect();
@@ -31,7 +31,7 @@ impl Sets {
         sets
     }
 
-    /// The revision that the current template has or shall have: after all old ones.
+    /// Revision number of the current template: higher than all old ones.
     pub fn next_revision(&self) -> i64 {
         self.old.iter().map(Draft::revision).max().unwrap_or(0) + 1
     }
@@ -44,7 +44,7 @@ impl Sets {
         self.old.into_iter().chain(self.new)
     }
 
-    /// How large the current ReplicaSet may be now: as desired, within the surge.
+    /// Allowed size of the current ReplicaSet now: the desired number, within the surge.
     pub fn new_size(&self, deployment: &Deployment) -> i32 {
         let desired = deployment.replicas();
         let now = self.new.as_ref().map_or(0, |new| new.replicas);

@@ -1,4 +1,4 @@
-//! Which changes queue which Deployments.
+//! Start of the Deployment controller: watch handlers that queue Deployments, and the workers.
 
 use std::sync::Arc;
 
@@ -70,8 +70,8 @@ impl Controller {
         }
     }
 
-    /// Only Recreate waits for Pods: for the last of them to finish or go. Everything else shows in
-    /// the ReplicaSets' statuses.
+    /// Only Recreate depends on Pods: it waits until the last one has finished or is gone. All
+    /// other strategies need only the ReplicaSets' statuses.
     fn pod_changed(&self, delta: &Delta<Pod>) {
         let over = match delta {
             Delta::Added(_) => false,

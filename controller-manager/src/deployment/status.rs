@@ -1,4 +1,4 @@
-//! A Deployment's status: what its ReplicaSets' statuses add up to, and whether it gets on.
+//! A Deployment's status: sums over its ReplicaSets, and the progress of the rollout.
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::apps::v1::DeploymentStatus;
@@ -11,10 +11,10 @@ use super::draft::{Draft, available, total};
 use super::sets::Sets;
 use crate::objects::{Deployment, Light, ReplicaSet};
 
-/// Margin past the deadline, so that the check finds it passed.
+/// Margin after the deadline, so that the check runs when it has passed.
 const PAST_DEADLINE: SignedDuration = SignedDuration::from_secs(1);
 
-/// The counts and the condition Available; the other conditions come as they are.
+/// Computes the counts and the condition Available; the other conditions are copied.
 pub fn calculate(
     deployment: &Deployment,
     sets: &Sets,
@@ -43,7 +43,7 @@ pub fn calculate(
     (status, conditions)
 }
 
-/// The status with the condition Progressing of a rollout under way or done.
+/// Computes the status during or after a rollout, with the condition Progressing.
 pub fn of_rollout(
     deployment: &Deployment,
     sets: &Sets,
@@ -56,7 +56,7 @@ pub fn of_rollout(
     } else if status.replicas != status.updated_replicas
         || conditions.reason(PROGRESSING) != Some(COMPLETE)
     {
-        judge_progress(deployment, sets, &status, &mut conditions, now);
+        update_progress(deployment, sets, &status, &mut conditions, now);
     }
     conditions.set_replica_failure(sets.new.iter().chain(&sets.old).find_map(|draft| {
         let all = draft.set.status.conditions.iter().flatten();
@@ -65,7 +65,7 @@ pub fn of_rollout(
     DeploymentStatus { conditions: conditions.into_vec(), ..status }
 }
 
-fn judge_progress(
+fn update_progress(
     deployment: &Deployment,
     sets: &Sets,
     status: &DeploymentStatus,
@@ -87,7 +87,7 @@ fn judge_progress(
     }
 }
 
-/// Every replica is of the current template and available, and nothing else is left.
+/// True if every replica has the current template and is available, and no old one is left.
 pub fn is_complete(deployment: &Deployment, status: &DeploymentStatus) -> bool {
     let desired = nonzero(deployment.replicas());
     status.updated_replicas == desired
@@ -96,7 +96,7 @@ pub fn is_complete(deployment: &Deployment, status: &DeploymentStatus) -> bool {
         && status.observed_generation >= deployment.metadata.generation
 }
 
-/// More of the new, fewer of the old, or more that are ready or available.
+/// True if there are more new replicas, fewer old ones, or more ready or available ones.
 fn is_progressing(old: &DeploymentStatus, new: &DeploymentStatus) -> bool {
     let count = |number: Option<i32>| number.unwrap_or(0);
     let outdated =
@@ -121,7 +121,7 @@ fn deadline(deployment: &Deployment, conditions: &Conditions) -> Option<Timestam
     Some(progressed.0 + SignedDuration::from_secs(seconds.into()))
 }
 
-/// How long until the deadline has passed, if `status` leaves that open.
+/// Time left until the progress deadline; `None` if it does not apply to `status`.
 pub fn until_deadline(
     deployment: &Deployment,
     status: &DeploymentStatus,
@@ -136,7 +136,8 @@ pub fn until_deadline(
     Some(left.max(PAST_DEADLINE))
 }
 
-/// Stops the deadline of a paused Deployment, and starts it again. One that timed out stays so.
+/// Suspends the progress deadline of a paused Deployment and restarts it on resume. A rollout that
+/// has timed out stays timed out.
 pub fn note_pause(deployment: &Deployment, conditions: &mut Conditions) {
     if deployment.progress_deadline_seconds().is_none() {
         return;
@@ -156,11 +157,11 @@ pub fn note_pause(deployment: &Deployment, conditions: &mut Conditions) {
 
 fn terminating(sets: &Sets) -> Option<i32> {
     let known = |set: &ReplicaSet| set.status.terminating_replicas;
-    // Unknown for one is unknown for all.
+    // If the count is unknown for one, the sum is unknown.
     sets.all().map(|draft| known(&draft.set)).sum()
 }
 
-/// Upstream leaves out counts that are zero.
+/// Upstream omits counts that are zero.
 fn nonzero(number: i32) -> Option<i32> {
     (number != 0).then_some(number)
 }
@@ -213,16 +214,16 @@ mod tests {
         let mut conditions = Conditions::new(None, at(100));
         conditions.set(PROGRESSING, "True", CREATED, "created".to_owned());
 
-        // A first Pod: progress.
+        // The first Pod counts as progress.
         let status =
             of_rollout(&deployment, &sets(&deployment, (1, 0), (0, 0)), conditions, at(105));
         let message = "ReplicaSet \"new\" is progressing.".to_owned();
         assert_eq!(progressing(&status), ("True".into(), UPDATED.into(), message));
         let left = until_deadline(&deployment, &status, at(106));
-        // The progress came with the clock of the conditions.
+        // The deadline counts from the update time of the condition.
         assert_eq!(left, Some(SignedDuration::from_secs(5)));
 
-        // Nothing more until after the deadline.
+        // No change until the deadline has passed.
         deployment.status = status;
         let step = |deployment: &Deployment, new, now| {
             let conditions = Conditions::new(deployment.status.conditions.as_ref(), at(now));
@@ -240,7 +241,7 @@ mod tests {
         let message = "ReplicaSet \"new\" has successfully progressed.".to_owned();
         assert_eq!(progressing(&deployment.status), ("True".into(), COMPLETE.into(), message));
         assert_eq!(step(&deployment, (2, 2), 500), deployment.status);
-        // A Pod that is lost later does not begin a new rollout.
+        // Losing a Pod later does not start a new rollout.
         assert_eq!(progressing(&step(&deployment, (2, 1), 600)).1, COMPLETE);
     }
 

@@ -1,14 +1,14 @@
-//! When two Pod templates are the same, and the hash that names a ReplicaSet.
+//! Comparison of Pod templates, and the hash in a ReplicaSet's name.
 //!
-//! The hash only has to be stable: it is written into the ReplicaSet's name, labels and selector, and
-//! which ReplicaSet has a template is always decided by comparison, never by the hash.
+//! The hash only has to be stable: it is written into the ReplicaSet's name, labels and selector.
+//! The ReplicaSet of a template is always found by comparison, never by the hash.
 
 use serde_json::{Map, Value};
 
 pub const HASH_LABEL: &str = "pod-template-hash";
 
-/// Maps in which empty and absent mean the same. Elsewhere they may not: `emptyDir: {}` is a volume,
-/// `labelSelector: {}` selects everything.
+/// Maps for which empty and absent mean the same. For others they differ: `emptyDir: {}` is a
+/// volume, `labelSelector: {}` selects everything.
 const PLAIN_MAPS: [&str; 8] = [
     "annotations",
     "labels",
@@ -20,25 +20,26 @@ const PLAIN_MAPS: [&str; 8] = [
     "requests",
 ];
 
-/// The letters that upstream allows in generated names: no vowels, no look-alikes.
-const SAFE: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
+/// Characters that upstream uses in generated names: no vowels, no look-alikes.
+const HASH_ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
 
-/// Whether two templates make the same Pods, apart from the hash label.
+/// True if two templates produce the same Pods, apart from the hash label.
 pub fn same(one: &Value, other: &Value) -> bool {
     canonical(one) == canonical(other)
 }
 
-/// The hash of a template. `collisions` counts the ReplicaSets of other templates that had the name.
+/// Hash of a template. `collisions` is the number of ReplicaSets of other templates that had the
+/// name.
 pub fn hash(template: &Value, collisions: Option<i32>) -> String {
     let mut fnv = 0x811c_9dc5_u32;
     let mut eat = |byte: u8| fnv = (fnv ^ u32::from(byte)).wrapping_mul(0x0100_0193);
     canonical(template).to_string().bytes().for_each(&mut eat);
     collisions.into_iter().flat_map(i32::to_le_bytes).for_each(&mut eat);
-    let safe = |digit: u8| char::from(SAFE[usize::from(digit) % SAFE.len()]);
+    let safe = |digit: u8| char::from(HASH_ALPHABET[usize::from(digit) % HASH_ALPHABET.len()]);
     fnv.to_string().bytes().map(safe).collect()
 }
 
-/// The template without what makes no difference: nulls, empty lists, empty plain maps, order of
+/// The template without irrelevant differences: nulls, empty lists, empty plain maps, order of
 /// fields, the hash label.
 fn canonical(template: &Value) -> Value {
     let mut template = template.clone();
@@ -56,7 +57,7 @@ fn sorted(value: &Value) -> Value {
             let mut object = Map::new();
             for name in names {
                 let field = sorted(&fields[name]);
-                if !is_void(name, &field) {
+                if !is_unset(name, &field) {
                     object.insert(name.clone(), field);
                 }
             }
@@ -67,7 +68,7 @@ fn sorted(value: &Value) -> Value {
     }
 }
 
-fn is_void(name: &str, value: &Value) -> bool {
+fn is_unset(name: &str, value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::Array(items) => items.is_empty(),
@@ -82,7 +83,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn sameness_ignores_what_makes_no_difference() {
+    fn unset_and_default_fields_compare_equal() {
         let base =
             json!({"metadata": {"labels": {"a": "b"}}, "spec": {"volumes": [{"emptyDir": {}}]}});
         let cases = [
@@ -114,9 +115,10 @@ mod tests {
         let template = json!({"spec": {"containers": [{"name": "c", "image": "hello"}]}});
         let plain = hash(&template, None);
         assert!(
-            (1..=10).contains(&plain.len()) && plain.bytes().all(|letter| SAFE.contains(&letter))
+            (1..=10).contains(&plain.len())
+                && plain.bytes().all(|letter| HASH_ALPHABET.contains(&letter))
         );
-        // Written into names: it must not change from one version of ours to the next.
+        // The hash is part of names: it must not change between our versions.
         assert_eq!(plain, "58dd8b6587");
         assert_ne!(plain, hash(&template, Some(1)));
         assert_ne!(hash(&template, Some(1)), hash(&template, Some(2)));

@@ -1,4 +1,4 @@
-//! A Service's Pods, as what stands behind its ports.
+//! A Service's Pods as backends: addresses, ports and hostnames.
 
 use client::light::Pod;
 use k8s_openapi::api::core::v1::ObjectReference;
@@ -21,7 +21,7 @@ impl Family {
         if ip.contains(':') { Family::V6 } else { Family::V4 }
     }
 
-    /// As EndpointSlices and Services spell it.
+    /// The name used in EndpointSlices and Services.
     pub fn as_str(self) -> &'static str {
         match self {
             Family::V4 => "IPv4",
@@ -30,7 +30,7 @@ impl Family {
     }
 }
 
-/// The families of a Service's addresses, the primary one first.
+/// IP families of a Service, the primary one first.
 pub fn families(service: &Service) -> Vec<Family> {
     let named = service.spec.ip_families.iter();
     let mut families: Vec<Family> = named
@@ -42,7 +42,7 @@ pub fn families(service: &Service) -> Vec<Family> {
     families
 }
 
-/// One port of a Service as it is at one Pod.
+/// A Service port, resolved for one Pod.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Port {
     pub name: String,
@@ -51,7 +51,7 @@ pub struct Port {
     pub app_protocol: Option<String>,
 }
 
-/// The ports that the Pod serves. A named target port that it does not have is left out.
+/// The Service's ports on the Pod. A named target port that the Pod does not have is omitted.
 pub fn ports(service: &Service, pod: &Pod) -> Vec<Port> {
     let ports = service.spec.ports.iter();
     let mut ports: Vec<Port> = ports
@@ -88,7 +88,7 @@ fn target(port: &ServicePort, pod: &Pod) -> Option<i32> {
     }
 }
 
-/// The Pod's first address of the family. `None` for a Pod that has none, or is finished.
+/// The Pod's first address of the family. `None` if it has none or is finished.
 pub fn address(pod: &Pod, family: Family) -> Option<&str> {
     if pod.is_finished() {
         return None;
@@ -96,7 +96,7 @@ pub fn address(pod: &Pod, family: Family) -> Option<&str> {
     pod.ips().find(|ip| Family::of(ip) == family)
 }
 
-/// The name by which DNS knows the Pod within the Service, if it asked for one.
+/// The Pod's DNS name within the Service, if its spec requests one.
 pub fn hostname(service: &Service, pod: &Pod) -> Option<String> {
     let hostname = pod.spec.hostname.as_deref().filter(|hostname| !hostname.is_empty())?;
     (pod.spec.subdomain.as_deref() == Some(service.name())).then(|| hostname.to_owned())
@@ -112,8 +112,8 @@ pub fn reference(pod: &Pod) -> ObjectReference {
     }
 }
 
-/// Whether a change of the Pod can change endpoints.
-pub fn differ(old: &Pod, new: &Pod) -> bool {
+/// True if the change of a Pod can affect endpoints.
+pub fn affects_endpoints(old: &Pod, new: &Pod) -> bool {
     let seen = |pod: &Pod| (pod.is_ready(), pod.is_finished(), pod.is_terminating());
     seen(old) != seen(new)
         || old.metadata.labels != new.metadata.labels
@@ -201,7 +201,7 @@ pub mod tests {
     }
 
     #[test]
-    fn a_hostname_counts_in_the_service_of_its_subdomain() {
+    fn a_hostname_applies_to_the_service_of_its_subdomain() {
         let mut pod = backend("a", "10.0.0.1", &[]);
         pod.spec.hostname = Some("db-0".into());
         assert_eq!(hostname(&service(vec![]), &pod), None);

@@ -1,11 +1,11 @@
-//! Endpoints and EndpointSlices: which Pods stand behind a Service.
+//! Endpoints and EndpointSlices: the addresses of the Pods behind each Service.
 //!
-//! `backends` decides which Pods of a Service count and what its ports are there; `subsets` and
-//! `slices` arrange that in the two forms, each written by a controller of its own. Services without a
-//! selector are left alone: their endpoints come from elsewhere.
+//! `backends` selects a Service's Pods and resolves its ports on them; `subsets` and `slices` build
+//! the two kinds of objects, each written by its own controller. Services without a selector are
+//! ignored: their endpoints come from elsewhere.
 
 mod backends;
-mod follow;
+mod handlers;
 mod slice_controller;
 mod slices;
 mod subset_controller;

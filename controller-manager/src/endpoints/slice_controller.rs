@@ -1,4 +1,4 @@
-//! Keeps the EndpointSlices of each Service.
+//! Controller that maintains the EndpointSlices of each Service.
 
 use client::{Cache, Delta, ObjectKey, WorkQueue};
 use futures::future::join_all;
@@ -7,7 +7,7 @@ use kube::api::{DeleteParams, PostParams};
 use kube::{Api, Client};
 use std::sync::Arc;
 
-use super::follow::{pods_of, services};
+use super::handlers::{pods_of, services};
 use super::slices::{MANAGED_BY, Plan, SERVICE_NAME, plan};
 use crate::clock::Clock;
 use crate::context::{Caches, Context, reconcile_all};
@@ -27,8 +27,8 @@ struct Controller {
     client: Client,
     caches: Caches,
     clock: Arc<dyn Clock>,
-    /// Slices have generated names: one that was created and is not in the cache yet would be
-    /// created again.
+    /// Slices have generated names: without this, one that is created but not yet in the cache
+    /// would be created again.
     expectations: Expectations<ObjectKey>,
     queue: WorkQueue<ObjectKey>,
 }
@@ -65,7 +65,7 @@ impl Controller {
     }
 
     async fn reconcile(&self, key: ObjectKey) -> Result<()> {
-        // Without its Service a slice is the garbage collector's.
+        // The garbage collector deletes the slices of a deleted Service.
         let Some(service) = self.caches.services.get(&key) else {
             self.expectations.forget(&key);
             return Ok(());
@@ -102,18 +102,22 @@ impl Controller {
             created.map(drop).inspect_err(|_| self.expectations.created(key))
         }));
         let mut results = creations.await;
+        // A slice that is gone: the cache has yet to say so, and then queues the Service again. With
+        // its Service, the garbage collector deletes them all.
+        let unless_gone = |result: kube::Result<()>| match result {
+            Err(error) if error::is_not_found(&error) => Ok(()),
+            result => result,
+        };
         for slice in &plan.update {
-            results.push(api.replace(slice.name(), &params, slice).await.map(drop));
+            let updated = api.replace(slice.name(), &params, slice).await;
+            results.push(unless_gone(updated.map(drop)));
         }
         for slice in &plan.delete {
             let (name, uid) = (slice.name(), Some(slice.uid()));
             let params = DeleteParams::default();
             let deleted =
                 write::delete::<EndpointSlice>(&self.client, &key.namespace, name, uid, params);
-            results.push(match deleted.await {
-                Err(error) if error::is_not_found(&error) => Ok(()),
-                result => result,
-            });
+            results.push(unless_gone(deleted.await));
         }
         let result: kube::Result<()> = results.into_iter().collect();
         result.map_err(failed(|| format!("write EndpointSlices of {key}")))

@@ -1,7 +1,8 @@
-//! EndpointSlices: at most 100 endpoints each, all serving the same ports.
+//! Planning of EndpointSlices: at most 100 endpoints each, all with the same ports.
 //!
-//! What is there changes as little as possible, since each node watches each slice: endpoints stay
-//! where they are, slices that are written anyway are filled first, and full slices are not repacked.
+//! Existing slices change as little as possible, because each node watches each slice: endpoints
+//! stay in their slice, slices that change anyway are filled first, and full slices are not
+//! repacked.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -28,10 +29,10 @@ pub struct Plan {
     pub delete: Vec<Arc<EndpointSlice>>,
 }
 
-/// Endpoints by the uid of their Pod.
+/// Endpoints by Pod uid.
 type Group = BTreeMap<String, Endpoint>;
 
-/// Decides. `existing` are the Service's slices that we manage; `zone_of` names a node's zone.
+/// Decides. `existing` are the Service's slices that we manage; `zone_of` returns a node's zone.
 pub fn plan(
     service: &Service,
     pods: &[Arc<Pod>],
@@ -112,7 +113,7 @@ fn plan_family(
     }
     let mut unused = by_ports.into_values().flatten();
     if !stays {
-        // A Service without endpoints keeps one empty slice, to say so.
+        // A Service without endpoints keeps one empty slice, which says that there are none.
         let empty = template(service, family, &[]);
         match unused.next() {
             None => plan.create.push(empty),
@@ -131,22 +132,22 @@ fn plan_group(
     plan: &mut Plan,
 ) {
     let template = template(service, family, ports);
-    // Endpoints stay where they are.
+    // Endpoints stay in their slice.
     let mut kept: Vec<(Arc<EndpointSlice>, Vec<Endpoint>)> = Vec::new();
     for slice in existing {
         let stay = slice.endpoints.iter().filter_map(|old| wanted.remove(uid_of(old)?)).collect();
         kept.push((slice, stay));
     }
     let mut rest: Vec<Endpoint> = wanted.into_values().collect();
-    // Slices that are written anyway are filled first.
+    // Slices that change anyway are filled first.
     for (slice, endpoints) in &mut kept {
         if !endpoints.is_empty() && *endpoints != slice.endpoints {
             fill(endpoints, &mut rest);
         }
     }
-    // Then come new ones; the last of the rest goes into one that is there, if it fits.
+    // The rest goes into new slices; the last part into an existing one, if it fits.
     while !rest.is_empty() {
-        if let Some(fullest) = fullest_with_room(&mut kept, rest.len()) {
+        if let Some(fullest) = fullest_with_capacity(&mut kept, rest.len()) {
             fill(fullest, &mut rest);
         } else {
             let mut slice = template.clone();
@@ -163,7 +164,7 @@ fn plan_group(
     }
 }
 
-fn fullest_with_room(
+fn fullest_with_capacity(
     slices: &mut [(Arc<EndpointSlice>, Vec<Endpoint>)],
     count: usize,
 ) -> Option<&mut Vec<Endpoint>> {
@@ -182,8 +183,8 @@ fn update(plan: &mut Plan, old: &EndpointSlice, new: EndpointSlice) {
     }
 }
 
-/// An existing slice with the content of a template and these endpoints. What is not ours to decide
-/// (annotations, further owners) stays.
+/// An existing slice with the content of a template and these endpoints. Fields that we do not
+/// manage (annotations, further owners) are kept.
 fn refreshed(
     old: &EndpointSlice,
     template: EndpointSlice,
@@ -236,7 +237,7 @@ fn endpoint_port(port: Port) -> EndpointPort {
     }
 }
 
-/// Equal for equal ports, in whatever order.
+/// Key that is equal for equal ports in any order.
 fn ports_key(ports: Option<&[EndpointPort]>) -> String {
     let mut keys: Vec<String> = ports
         .unwrap_or_default()
@@ -269,7 +270,7 @@ mod tests {
         service(vec![port("http", 80, IntOrString::Int(8080))])
     }
 
-    /// The slices after a plan was performed, sizes in order of name.
+    /// Applies a plan to the slices; returns their sizes, sorted by name.
     fn perform(slices: &mut Vec<Arc<EndpointSlice>>, plan: Plan) -> Vec<usize> {
         let gone: Vec<_> = plan.delete.iter().map(|slice| slice.metadata.name.clone()).collect();
         slices.retain(|slice| !gone.contains(&slice.metadata.name));
@@ -297,7 +298,7 @@ mod tests {
             (0..0, vec![0]),
             (0..3, vec![3]),
             (0..250, vec![50, 100, 100]),
-            // New ones go where there is room for all of them.
+            // New endpoints go to a slice that has room for all of them.
             (0..260, vec![60, 100, 100]),
             // Slices that change anyway are filled.
             (10..270, vec![67, 93, 100]),
@@ -344,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn pods_with_different_ports_are_apart_and_families_too() {
+    fn pods_with_different_ports_or_families_get_separate_slices() {
         let mut service = service(vec![port("http", 80, named("http"))]);
         service.spec.ip_families.push("IPv6".to_owned());
         let mut dual = backend("a", "10.0.0.1", &[("http", 80)]);

@@ -1,11 +1,11 @@
-//! Keeps the Endpoints of each Service.
+//! Controller that maintains the Endpoints of each Service.
 
 use client::{Delta, ObjectKey, WorkQueue};
 use k8s_openapi::api::core::v1::Endpoints;
 use kube::api::{DeleteParams, PostParams};
 use kube::{Api, Client};
 
-use super::follow::{pods_of, services};
+use super::handlers::{pods_of, services};
 use super::subsets::plan;
 use crate::context::{Caches, Context, reconcile_all};
 use crate::error::{self, Result, failed};
@@ -59,14 +59,14 @@ async fn reconcile(client: &Client, caches: &Caches, key: ObjectKey) -> Result<(
         Some(_) => api.replace(&key.name, &params, &planned).await,
     };
     match result {
-        // The cache has not shown it yet; its arrival brings us back.
-        Err(error) if error::is_already_exists(&error) => Ok(()),
+        // The cache is behind; what it has yet to see queues the Service again.
+        Err(error) if error::is_already_exists(&error) || error::is_not_found(&error) => Ok(()),
         result => result.map(drop).map_err(failed(|| format!("write Endpoints {key}"))),
     }
 }
 
-/// Whether Endpoints without a Service are to go: those that this controller made. Leader election
-/// of old and hand-made ones have no Service either.
+/// True if this controller created the Endpoints, so that it deletes them once their Service is
+/// gone. Endpoints of old leader elections and hand-made ones have no Service either.
 fn is_ours(endpoints: &Endpoints) -> bool {
     let labels = endpoints.metadata.labels.as_ref();
     let (key, value) = super::subsets::MANAGED_BY;

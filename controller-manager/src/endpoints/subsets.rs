@@ -1,4 +1,4 @@
-//! Endpoints: addresses grouped into subsets, each of which serves all its ports.
+//! Planning of Endpoints: addresses grouped into subsets, each of which serves all its ports.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,15 +12,15 @@ use crate::objects::{Light, PodExt, Service};
 
 pub const MANAGED_BY: (&str, &str) = ("endpoints.kubernetes.io/managed-by", "endpoint-controller");
 
-/// Marks an object that does not hold all addresses.
+/// Marks Endpoints that omit some addresses.
 const OVER_CAPACITY: &str = "endpoints.kubernetes.io/over-capacity";
 
-/// Upstream's bound: beyond it EndpointSlices are the way.
+/// Upstream's limit; larger Services need EndpointSlices.
 const CAPACITY: usize = 1000;
 
-/// The Endpoints that `service` with the `pods` of its selector shall have. What is not the
-/// controller's (annotations of others, say) is kept from `existing`; equal to it when nothing is to
-/// be done.
+/// The Endpoints that `service` needs for `pods`, the Pods of its selector. Fields that the
+/// controller does not manage (other clients' annotations, say) are kept from `existing`; the
+/// result equals `existing` if nothing has to change.
 pub fn plan(service: &Service, pods: &[Arc<Pod>], existing: Option<&Endpoints>) -> Endpoints {
     let mut endpoints = existing.cloned().unwrap_or_else(|| Endpoints {
         metadata: ObjectMeta {
@@ -56,12 +56,12 @@ fn labels(service: &Service) -> BTreeMap<String, String> {
     labels
 }
 
-/// Addresses of one port, in order, and whether each is ready.
+/// Addresses of one port, sorted, with their readiness.
 type Addresses = BTreeMap<(String, String), (bool, EndpointAddress)>;
 
 fn subsets(service: &Service, pods: &[Arc<Pod>]) -> Vec<EndpointSubset> {
     let family = families(service)[0];
-    // Without ports, a headless Service still names its Pods.
+    // A headless Service without ports still lists its Pods.
     let mut by_port: BTreeMap<Option<Port>, Addresses> = BTreeMap::new();
     for pod in pods {
         let counts = !pod.is_terminating() || service.spec.publish_not_ready_addresses;
@@ -88,7 +88,7 @@ fn served(service: &Service, pod: &Pod) -> Vec<Option<Port>> {
     backends::ports(service, pod).into_iter().map(Some).collect()
 }
 
-/// Puts ports with the same addresses into one subset.
+/// Groups ports with the same addresses into one subset.
 fn group(by_port: BTreeMap<Option<Port>, Addresses>) -> Vec<EndpointSubset> {
     let mut groups: Vec<(Vec<Port>, Addresses)> = Vec::new();
     for (port, addresses) in by_port {
@@ -124,7 +124,7 @@ fn endpoint_port(port: Port) -> EndpointPort {
     }
 }
 
-/// Cuts what exceeds the capacity, addresses that are not ready first. Whether anything was cut.
+/// Removes addresses beyond the capacity, not ready ones first. Returns true if any was removed.
 fn truncate(subsets: &mut [EndpointSubset]) -> bool {
     let mut left = CAPACITY;
     let mut cut = false;

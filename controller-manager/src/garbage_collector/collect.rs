@@ -1,4 +1,4 @@
-//! Performs: reads live, asks `decide`, deletes and patches.
+//! Worker of the garbage collector: reads live objects, calls `decide`, deletes and patches.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use kube::Client;
 use kube::api::{DeleteParams, Preconditions, PropagationPolicy};
 use serde_json::{Value, json};
 
-use super::decide::{OwnerState, Verdict, verdict};
-use super::graph::{Place, Snapshot, Uid, Work};
+use super::decide::{Decision, OwnerState, decide};
+use super::graph::{Identity, Snapshot, Uid, Work};
 use super::start::Shared;
 use super::{FOREGROUND, ORPHAN};
 use crate::dynamic::{Item, Kind};
@@ -24,8 +24,8 @@ pub struct Collector {
 impl Collector {
     pub async fn perform(&self, work: Work) -> Result<()> {
         match work {
-            Work::Judge(uid) => self.judge(&uid).await,
-            Work::SetFree(uid) => self.set_free(&uid).await,
+            Work::AttemptToDelete(uid) => self.attempt_to_delete(&uid).await,
+            Work::OrphanDependents(uid) => self.orphan_dependents(&uid).await,
         }
     }
 
@@ -41,21 +41,21 @@ impl Collector {
         })
     }
 
-    /// The object as it is now: only if it is the same one.
-    async fn live(&self, uid: &str, place: &Place) -> Result<Option<(Arc<Kind>, Item)>> {
-        let kind = self.kind_of(&place.api_version, &place.kind)?;
-        let item = kind.get(&self.client, &place.namespace, &place.name).await;
-        let item = item.map_err(failed(|| format!("read {} {}", place.kind, place.name)))?;
+    /// Reads the live object; `None` if its uid differs.
+    async fn live(&self, uid: &str, identity: &Identity) -> Result<Option<(Arc<Kind>, Item)>> {
+        let kind = self.kind_of(&identity.api_version, &identity.kind)?;
+        let item = kind.get(&self.client, &identity.namespace, &identity.name).await;
+        let item = item.map_err(failed(|| format!("read {} {}", identity.kind, identity.name)))?;
         let same = item.filter(|item| item.metadata.uid.as_deref() == Some(uid));
         Ok(same.map(|item| (kind, item)))
     }
 
-    async fn judge(&self, uid: &Uid) -> Result<()> {
+    async fn attempt_to_delete(&self, uid: &Uid) -> Result<()> {
         let Some(snapshot) = self.snapshot(uid) else { return Ok(()) };
         if snapshot.state.deleting && !snapshot.state.foreground {
             return Ok(());
         }
-        let Some((kind, item)) = self.live(uid, &snapshot.place).await? else {
+        let Some((kind, item)) = self.live(uid, &snapshot.identity).await? else {
             let work = self.shared.graph().forget(uid);
             work.into_iter().for_each(|work| self.queue.add(work));
             return Ok(());
@@ -68,10 +68,10 @@ impl Collector {
             let state = self.owner_state(reference, &kind, &item).await?;
             owners.push((reference.uid.clone(), state));
         }
-        match verdict(&item, &snapshot, &owners) {
-            Verdict::Keep => Ok(()),
-            Verdict::DropOwners(lost) => self.drop_owners(&kind, &item, &lost).await,
-            Verdict::Delete { policy, unblock } => {
+        match decide(&item, &snapshot, &owners) {
+            Decision::Keep => Ok(()),
+            Decision::DropOwners(lost) => self.drop_owners(&kind, &item, &lost).await,
+            Decision::Delete { policy, unblock } => {
                 let item = if unblock { self.unblock(&kind, &item).await? } else { Some(item) };
                 match item {
                     Some(item) => self.delete(&kind, &item, policy).await,
@@ -89,8 +89,9 @@ impl Collector {
     ) -> Result<OwnerState> {
         let kind = self.kind_of(&reference.api_version, &reference.kind)?;
         if kind.namespaced && !dependent.namespaced {
-            // In which namespace? It can never be found, so it is never known to be absent.
-            return Ok(OwnerState::Solid);
+            // The owner's namespace is unknown. It can never be looked up, so it never counts as
+            // absent.
+            return Ok(OwnerState::Present);
         }
         let namespace = item.metadata.namespace.as_deref().unwrap_or_default();
         let owner = kind.get(&self.client, namespace, &reference.name).await;
@@ -98,13 +99,14 @@ impl Collector {
             owner.map_err(failed(|| format!("read {} {}", reference.kind, reference.name)))?;
         Ok(match owner.filter(|owner| owner.metadata.uid.as_ref() == Some(&reference.uid)) {
             None => OwnerState::Absent,
-            Some(owner) if owner.metadata.deletion_timestamp.is_none() => OwnerState::Solid,
-            Some(owner) if owner.has_finalizer(FOREGROUND) => OwnerState::Waiting,
-            Some(_) => OwnerState::Solid,
+            Some(owner) if owner.metadata.deletion_timestamp.is_none() => OwnerState::Present,
+            Some(owner) if owner.has_finalizer(FOREGROUND) => OwnerState::WaitingForDependents,
+            Some(_) => OwnerState::Present,
         })
     }
 
-    /// Lets the object go once nothing that blocks it is left; else looks at what does.
+    /// Foreground deletion: removes the finalizer once no dependent blocks it, otherwise queues the
+    /// blocking dependents.
     async fn continue_foreground(
         &self,
         snapshot: &Snapshot,
@@ -115,23 +117,23 @@ impl Collector {
         for dependent in snapshot.dependents.iter().filter(|dependent| dependent.blocks) {
             blocked = true;
             if !dependent.foreground {
-                self.queue.add(Work::Judge(dependent.uid.clone()));
+                self.queue.add(Work::AttemptToDelete(dependent.uid.clone()));
             }
         }
         if blocked { Ok(()) } else { self.remove_finalizer(kind, item, FOREGROUND).await }
     }
 
-    /// Takes the dependents' references to the object off, then the finalizer that waits for it.
-    async fn set_free(&self, uid: &Uid) -> Result<()> {
+    /// Orphans the dependents: removes their references to the object, then its `orphan` finalizer.
+    async fn orphan_dependents(&self, uid: &Uid) -> Result<()> {
         let Some(snapshot) = self.snapshot(uid).filter(|owner| owner.state.orphaning) else {
             return Ok(());
         };
         for dependent in &snapshot.dependents {
-            if let Some((kind, item)) = self.live(&dependent.uid, &dependent.place).await? {
+            if let Some((kind, item)) = self.live(&dependent.uid, &dependent.identity).await? {
                 self.drop_owners(&kind, &item, &[uid.to_string()]).await?;
             }
         }
-        match self.live(uid, &snapshot.place).await? {
+        match self.live(uid, &snapshot.identity).await? {
             Some((kind, owner)) => self.remove_finalizer(&kind, &owner, ORPHAN).await,
             None => Ok(()),
         }
@@ -146,14 +148,15 @@ impl Collector {
         self.merge(kind, item, json!({"ownerReferences": kept})).await.map(drop)
     }
 
-    /// Makes the object's references block no owner. Gives it as it then is, if it is still there.
+    /// Sets `blockOwnerDeletion` to false in the object's references. Returns the updated object,
+    /// if it still exists.
     async fn unblock(&self, kind: &Kind, item: &Item) -> Result<Option<Item>> {
         let mut owners = item.metadata.owner_references.clone().unwrap_or_default();
         owners.iter_mut().for_each(|owner| owner.block_owner_deletion = Some(false));
         if !self.merge(kind, item, json!({"ownerReferences": owners})).await? {
             return Ok(None);
         }
-        let (namespace, name) = identity(item);
+        let (namespace, name) = namespace_and_name(item);
         let again = kind.get(&self.client, namespace, name).await;
         let again = again.map_err(failed(|| format!("read {} {name}", kind.resource.kind)))?;
         Ok(again.filter(|again| again.metadata.uid == item.metadata.uid))
@@ -168,17 +171,18 @@ impl Collector {
         self.merge(kind, item, json!({"finalizers": kept})).await.map(drop)
     }
 
-    /// Patches the metadata of exactly the state that was read.
+    /// Patches the metadata, with the uid and resourceVersion that were read as preconditions.
     async fn merge(&self, kind: &Kind, item: &Item, mut metadata: Value) -> Result<bool> {
         metadata["resourceVersion"] = json!(item.metadata.resource_version);
         metadata["uid"] = json!(item.metadata.uid);
-        let (namespace, name) = identity(item);
+        let (namespace, name) = namespace_and_name(item);
         kind.merge(&self.client, namespace, name, json!({"metadata": metadata}))
             .await
             .map_err(failed(|| format!("patch {} {name}", kind.resource.kind)))
     }
 
-    /// Deletes exactly the state that was judged: an adoption in between makes a conflict.
+    /// Deletes exactly the version that the decision was based on: an adoption in between causes a
+    /// conflict.
     async fn delete(&self, kind: &Kind, item: &Item, policy: PropagationPolicy) -> Result<()> {
         let params = DeleteParams {
             propagation_policy: Some(policy),
@@ -188,7 +192,7 @@ impl Collector {
             }),
             ..DeleteParams::default()
         };
-        let (namespace, name) = identity(item);
+        let (namespace, name) = namespace_and_name(item);
         kind.delete(&self.client, namespace, name, &params)
             .await
             .map(drop)
@@ -196,7 +200,7 @@ impl Collector {
     }
 }
 
-fn identity(item: &Item) -> (&str, &str) {
+fn namespace_and_name(item: &Item) -> (&str, &str) {
     let meta = &item.metadata;
     (meta.namespace.as_deref().unwrap_or_default(), meta.name.as_deref().unwrap_or_default())
 }

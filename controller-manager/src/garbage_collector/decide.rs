@@ -1,4 +1,4 @@
-//! What happens to an object, given the live state of its owners. No IO.
+//! Decision about an object, given the live state of its owners. No IO.
 
 use kube::api::PropagationPolicy;
 
@@ -6,46 +6,47 @@ use super::graph::Snapshot;
 use super::{FOREGROUND, ORPHAN};
 use crate::dynamic::Item;
 
-/// What an owner reference leads to.
+/// State of the owner that a reference names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OwnerState {
-    /// An owner that keeps its dependents.
-    Solid,
-    /// No such owner.
+    /// The owner exists and keeps its dependents.
+    Present,
+    /// The owner does not exist.
     Absent,
-    /// An owner that waits for its dependents to go.
-    Waiting,
+    /// The owner is being deleted in the foreground and waits for its dependents.
+    WaitingForDependents,
 }
 
 #[derive(Debug, PartialEq)]
-pub enum Verdict {
+pub enum Decision {
     Keep,
-    /// Keep it, without the references of these owners.
+    /// Keep the object, but remove its references to these owners.
     DropOwners(Vec<String>),
     Delete {
         policy: PropagationPolicy,
-        /// It is part of a circle that waits for itself: its references must stop blocking first.
+        /// The object is in a cycle of foreground deletions: its references must stop blocking
+        /// first.
         unblock: bool,
     },
 }
 
-/// Decides about an object from its owners, by uid.
-pub fn verdict(item: &Item, snapshot: &Snapshot, owners: &[(String, OwnerState)]) -> Verdict {
+/// Decides about an object. `owners` are the states of its owners, by uid.
+pub fn decide(item: &Item, snapshot: &Snapshot, owners: &[(String, OwnerState)]) -> Decision {
     let of = |state: OwnerState| owners.iter().filter(move |(_, other)| *other == state);
     if owners.is_empty() {
-        return Verdict::Keep;
+        return Decision::Keep;
     }
-    if of(OwnerState::Solid).next().is_some() {
-        let lost = owners.iter().filter(|(_, state)| *state != OwnerState::Solid);
+    if of(OwnerState::Present).next().is_some() {
+        let lost = owners.iter().filter(|(_, state)| *state != OwnerState::Present);
         let lost: Vec<String> = lost.map(|(uid, _)| uid.clone()).collect();
-        return if lost.is_empty() { Verdict::Keep } else { Verdict::DropOwners(lost) };
+        return if lost.is_empty() { Decision::Keep } else { Decision::DropOwners(lost) };
     }
-    if of(OwnerState::Waiting).next().is_some() && !snapshot.dependents.is_empty() {
-        // The owner waits for its dependents, so these wait for theirs.
+    if of(OwnerState::WaitingForDependents).next().is_some() && !snapshot.dependents.is_empty() {
+        // The owner waits for this object, so this object must wait for its own dependents.
         let unblock = snapshot.dependents.iter().any(|dependent| dependent.foreground);
-        return Verdict::Delete { policy: PropagationPolicy::Foreground, unblock };
+        return Decision::Delete { policy: PropagationPolicy::Foreground, unblock };
     }
-    // A policy that an earlier request left in the finalizers holds.
+    // A deletion policy that an earlier request left as a finalizer still applies.
     let policy = if item.has_finalizer(ORPHAN) {
         PropagationPolicy::Orphan
     } else if item.has_finalizer(FOREGROUND) {
@@ -53,17 +54,17 @@ pub fn verdict(item: &Item, snapshot: &Snapshot, owners: &[(String, OwnerState)]
     } else {
         PropagationPolicy::Background
     };
-    Verdict::Delete { policy, unblock: false }
+    Decision::Delete { policy, unblock: false }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::garbage_collector::graph::{Dependent, Place, State};
-    use OwnerState::{Absent, Solid, Waiting};
+    use crate::garbage_collector::graph::{Dependent, Identity, State};
+    use OwnerState::{Absent, Present, WaitingForDependents};
 
-    fn place() -> Place {
-        Place {
+    fn identity() -> Identity {
+        Identity {
             api_version: "v1".into(),
             kind: "Pod".into(),
             namespace: "".into(),
@@ -74,35 +75,35 @@ mod tests {
     fn snapshot(dependents: &[bool]) -> Snapshot {
         let dependents = dependents.iter().map(|foreground| Dependent {
             uid: "d".into(),
-            place: place(),
+            identity: identity(),
             blocks: true,
             foreground: *foreground,
         });
-        Snapshot { place: place(), state: State::default(), dependents: dependents.collect() }
+        Snapshot { identity: identity(), state: State::default(), dependents: dependents.collect() }
     }
 
-    fn delete(policy: PropagationPolicy) -> Verdict {
-        Verdict::Delete { policy, unblock: false }
+    fn delete(policy: PropagationPolicy) -> Decision {
+        Decision::Delete { policy, unblock: false }
     }
 
     #[test]
-    fn judges_by_owners() {
+    fn the_states_of_owners_decide() {
         use PropagationPolicy::{Background, Foreground};
         let leaf = snapshot(&[]);
         let parent = snapshot(&[false]);
         let circle = snapshot(&[true]);
-        let drop = |uid: &str| Verdict::DropOwners(vec![uid.to_owned()]);
-        let unblock = Verdict::Delete { policy: Foreground, unblock: true };
-        let cases: [(&[OwnerState], &Snapshot, Verdict); 9] = [
-            (&[], &leaf, Verdict::Keep),
-            (&[Solid], &leaf, Verdict::Keep),
+        let drop = |uid: &str| Decision::DropOwners(vec![uid.to_owned()]);
+        let unblock = Decision::Delete { policy: Foreground, unblock: true };
+        let cases: [(&[OwnerState], &Snapshot, Decision); 9] = [
+            (&[], &leaf, Decision::Keep),
+            (&[Present], &leaf, Decision::Keep),
             (&[Absent], &leaf, delete(Background)),
-            (&[Solid, Absent], &leaf, drop("o1")),
-            (&[Waiting, Solid], &parent, drop("o0")),
-            (&[Waiting], &leaf, delete(Background)),
-            (&[Waiting], &parent, delete(Foreground)),
+            (&[Present, Absent], &leaf, drop("o1")),
+            (&[WaitingForDependents, Present], &parent, drop("o0")),
+            (&[WaitingForDependents], &leaf, delete(Background)),
+            (&[WaitingForDependents], &parent, delete(Foreground)),
             (&[Absent, Absent], &parent, delete(Background)),
-            (&[Waiting], &circle, unblock),
+            (&[WaitingForDependents], &circle, unblock),
         ];
         for (states, snapshot, expected) in cases {
             let owners: Vec<_> = states
@@ -110,12 +111,12 @@ mod tests {
                 .enumerate()
                 .map(|(index, state)| (format!("o{index}"), *state))
                 .collect();
-            assert_eq!(verdict(&Item::default(), snapshot, &owners), expected, "{states:?}");
+            assert_eq!(decide(&Item::default(), snapshot, &owners), expected, "{states:?}");
         }
     }
 
     #[test]
-    fn an_earlier_choice_of_policy_holds() {
+    fn an_earlier_deletion_policy_applies() {
         let owners = [("o".to_owned(), Absent)];
         for (finalizer, policy) in [
             (ORPHAN, PropagationPolicy::Orphan),
@@ -124,7 +125,7 @@ mod tests {
         ] {
             let mut item = Item::default();
             item.metadata.finalizers = Some(vec![finalizer.to_owned()]);
-            assert_eq!(verdict(&item, &snapshot(&[]), &owners), delete(policy));
+            assert_eq!(decide(&item, &snapshot(&[]), &owners), delete(policy));
         }
     }
 }

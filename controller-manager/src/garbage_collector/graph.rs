@@ -1,4 +1,4 @@
-//! Who owns whom, as the watches tell it. No IO.
+//! Graph of owners and dependents, built from watch events. No IO.
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;
@@ -11,29 +11,29 @@ use crate::dynamic::Item;
 
 pub type Uid = Arc<str>;
 
-/// Where an object is found.
+/// Kind, namespace and name of an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct Identity {
     pub api_version: Arc<str>,
     pub kind: Arc<str>,
     pub namespace: Box<str>,
     pub name: Box<str>,
 }
 
-/// Something to look at.
+/// Work item for the garbage collector.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Work {
-    /// It may have to be deleted.
-    Judge(Uid),
-    /// Its dependents are to be set free.
-    SetFree(Uid),
+    /// Check if the object must be deleted.
+    AttemptToDelete(Uid),
+    /// Orphan the object's dependents.
+    OrphanDependents(Uid),
 }
 
 impl fmt::Display for Work {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Work::Judge(uid) => write!(f, "judge {uid}"),
-            Work::SetFree(uid) => write!(f, "set dependents free of {uid}"),
+            Work::AttemptToDelete(uid) => write!(f, "attempt to delete {uid}"),
+            Work::OrphanDependents(uid) => write!(f, "orphan dependents of {uid}"),
         }
     }
 }
@@ -42,22 +42,22 @@ impl fmt::Display for Work {
 pub struct State {
     /// It has a deletionTimestamp.
     pub deleting: bool,
-    /// It waits for its dependents to go.
+    /// Foreground deletion: it waits until its dependents are deleted.
     pub foreground: bool,
-    /// It waits for its dependents to be set free.
+    /// Orphan deletion: it waits until its dependents no longer reference it.
     pub orphaning: bool,
 }
 
 #[derive(Clone, Debug)]
 struct Owner {
     uid: Uid,
-    place: Place,
+    identity: Identity,
     blocks: bool,
 }
 
 #[derive(Clone, Debug)]
 struct Node {
-    place: Place,
+    identity: Identity,
     owners: Vec<Owner>,
     dependents: HashSet<Uid>,
     state: State,
@@ -65,10 +65,10 @@ struct Node {
     observed: bool,
 }
 
-/// An object as the graph knows it, for a worker.
+/// State of an object in the graph, copied for a worker.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
-    pub place: Place,
+    pub identity: Identity,
     pub state: State,
     pub dependents: Vec<Dependent>,
 }
@@ -76,10 +76,10 @@ pub struct Snapshot {
 #[derive(Clone, Debug)]
 pub struct Dependent {
     pub uid: Uid,
-    pub place: Place,
-    /// Its reference holds up a foreground deletion of the owner.
+    pub identity: Identity,
+    /// Its reference blocks a foreground deletion of the owner.
     pub blocks: bool,
-    /// It waits for dependents of its own.
+    /// It is being deleted in the foreground and waits for its own dependents.
     pub foreground: bool,
 }
 
@@ -89,12 +89,12 @@ pub struct Graph {
 }
 
 impl Graph {
-    /// Takes in the state of an object. Gives what is to be looked at because of it.
+    /// Records the state of an object. Returns the work that follows from it.
     pub fn observe(&mut self, api_version: &Arc<str>, kind: &Arc<str>, item: &Item) -> Vec<Work> {
         let meta = &item.metadata;
         let (Some(uid), Some(name)) = (&meta.uid, &meta.name) else { return Vec::new() };
         let uid: Uid = uid.as_str().into();
-        let place = Place {
+        let identity = Identity {
             api_version: api_version.clone(),
             kind: kind.clone(),
             namespace: meta.namespace.as_deref().unwrap_or_default().into(),
@@ -102,7 +102,7 @@ impl Graph {
         };
         let references = meta.owner_references.iter().flatten();
         let owners: Vec<Owner> =
-            references.map(|reference| owner(reference, &place.namespace)).collect();
+            references.map(|reference| owner(reference, &identity.namespace)).collect();
         let deleting = meta.deletion_timestamp.is_some();
         let state = State {
             deleting,
@@ -110,50 +110,50 @@ impl Graph {
             orphaning: deleting && item.has_finalizer(ORPHAN),
         };
         let mut work = Vec::new();
-        let (old_owners, old_state) = self.store(&uid, place, owners.clone(), state, &mut work);
+        let (old_owners, old_state) = self.store(&uid, identity, owners.clone(), state, &mut work);
         self.link(&uid, &old_owners, &owners, &mut work);
         if state.orphaning && !old_state.orphaning {
-            work.push(Work::SetFree(uid));
+            work.push(Work::OrphanDependents(uid));
         } else if state.foreground && !old_state.foreground {
-            work.extend(self.dependents_of(&uid).map(Work::Judge));
-            work.push(Work::Judge(uid));
+            work.extend(self.dependents_of(&uid).map(Work::AttemptToDelete));
+            work.push(Work::AttemptToDelete(uid));
         }
         work
     }
 
-    /// Stores the node; gives what it was before.
+    /// Stores the node; returns its previous owners and state.
     fn store(
         &mut self,
         uid: &Uid,
-        place: Place,
+        identity: Identity,
         owners: Vec<Owner>,
         state: State,
         work: &mut Vec<Work>,
     ) -> (Vec<Owner>, State) {
         let Some(node) = self.nodes.get_mut(uid) else {
             let dependents = HashSet::new();
-            let node = Node { place, owners, dependents, state, observed: true };
+            let node = Node { identity, owners, dependents, state, observed: true };
             self.nodes.insert(uid.clone(), node);
             return (Vec::new(), State::default());
         };
         if !node.observed {
-            // References that mean another place of the same uid mean nothing that exists.
-            let misled = node.place != place;
+            // References to this uid under another name or kind are invalid.
+            let mismatched = node.identity != identity;
             node.observed = true;
-            node.place = place;
-            if misled {
-                work.extend(node.dependents.iter().cloned().map(Work::Judge));
+            node.identity = identity;
+            if mismatched {
+                work.extend(node.dependents.iter().cloned().map(Work::AttemptToDelete));
             }
         }
         let old = std::mem::replace(&mut node.state, state);
         (std::mem::replace(&mut node.owners, owners), old)
     }
 
-    /// Brings the owners' lists of dependents up to date.
+    /// Updates the owners' lists of dependents.
     fn link(&mut self, uid: &Uid, old: &[Owner], new: &[Owner], work: &mut Vec<Work>) {
         for owner in old {
             let still = new.iter().find(|other| other.uid == owner.uid);
-            // An owner that waits for this one may be free now.
+            // The owner may have waited for this object only.
             if owner.blocks && still.is_none_or(|still| !still.blocks) {
                 work.extend(self.waiting(&owner.uid));
             }
@@ -163,10 +163,10 @@ impl Graph {
         }
         for owner in new {
             let node = self.nodes.entry(owner.uid.clone()).or_insert_with(|| {
-                // Nobody has seen it yet: somebody has to look whether it exists.
-                work.push(Work::Judge(owner.uid.clone()));
+                // The owner was never observed: a worker must check if it exists.
+                work.push(Work::AttemptToDelete(owner.uid.clone()));
                 Node {
-                    place: owner.place.clone(),
+                    identity: owner.identity.clone(),
                     owners: Vec::new(),
                     dependents: HashSet::new(),
                     state: State::default(),
@@ -174,8 +174,8 @@ impl Graph {
                 }
             });
             let is_new = node.dependents.insert(uid.clone());
-            if is_new && (!same_object(&node.place, &owner.place) || node.state.foreground) {
-                work.push(Work::Judge(uid.clone()));
+            if is_new && (!same_object(&node.identity, &owner.identity) || node.state.foreground) {
+                work.push(Work::AttemptToDelete(uid.clone()));
             }
         }
     }
@@ -190,7 +190,7 @@ impl Graph {
 
     fn waiting(&self, owner: &Uid) -> Option<Work> {
         let node = self.nodes.get(owner)?;
-        node.state.foreground.then(|| Work::Judge(owner.clone()))
+        node.state.foreground.then(|| Work::AttemptToDelete(owner.clone()))
     }
 
     fn dependents_of(&self, uid: &Uid) -> impl Iterator<Item = Uid> + use<> {
@@ -198,11 +198,12 @@ impl Graph {
         dependents.unwrap_or_default().into_iter()
     }
 
-    /// The object is gone: its dependents may have to follow, and an owner that waited for it may be
-    /// free. What refers to it keeps a node that stands for the absent one.
+    /// Removes a deleted object. Its dependents may have to be deleted, and an owner that waited
+    /// for it may continue. While references to it exist, an unobserved node stays in its place.
     pub fn forget(&mut self, uid: &str) -> Vec<Work> {
         let Some(mut node) = self.nodes.remove(uid) else { return Vec::new() };
-        let mut work: Vec<Work> = node.dependents.iter().cloned().map(Work::Judge).collect();
+        let mut work: Vec<Work> =
+            node.dependents.iter().cloned().map(Work::AttemptToDelete).collect();
         let uid: Uid = uid.into();
         for owner in std::mem::take(&mut node.owners) {
             self.unlink(&uid, &owner.uid);
@@ -216,12 +217,12 @@ impl Graph {
         work
     }
 
-    /// Those of a kind that are not among `seen`, after a complete list.
+    /// Objects of a kind that are missing in `seen`, the result of a complete list.
     pub fn missing(&self, api_version: &str, kind: &str, seen: &HashSet<Uid>) -> Vec<Uid> {
         let of_kind = self.nodes.iter().filter(|(uid, node)| {
             node.observed
-                && &*node.place.kind == kind
-                && &*node.place.api_version == api_version
+                && &*node.identity.kind == kind
+                && &*node.identity.api_version == api_version
                 && !seen.contains(*uid)
         });
         of_kind.map(|(uid, _)| uid.clone()).collect()
@@ -234,13 +235,13 @@ impl Graph {
             let blocks = |owner: &Owner| owner.uid == *uid && owner.blocks;
             Some(Dependent {
                 uid: dependent.clone(),
-                place: dependent_node.place.clone(),
+                identity: dependent_node.identity.clone(),
                 blocks: dependent_node.owners.iter().any(blocks),
                 foreground: dependent_node.state.foreground,
             })
         });
         Some(Snapshot {
-            place: node.place.clone(),
+            identity: node.identity.clone(),
             state: node.state,
             dependents: dependents.collect(),
         })
@@ -255,10 +256,10 @@ impl Graph {
 fn owner(reference: &OwnerReference, namespace: &str) -> Owner {
     Owner {
         uid: reference.uid.as_str().into(),
-        place: Place {
+        identity: Identity {
             api_version: reference.api_version.as_str().into(),
             kind: reference.kind.as_str().into(),
-            // An owner is in the namespace of its dependents, or in none.
+            // An owner is in its dependents' namespace or cluster-scoped.
             namespace: namespace.into(),
             name: reference.name.as_str().into(),
         },
@@ -266,16 +267,16 @@ fn owner(reference: &OwnerReference, namespace: &str) -> Owner {
     }
 }
 
-/// Whether a reference means the object at `place`. The version is of no matter, and a reference
-/// cannot tell a cluster-scoped owner from one in the namespace.
-fn same_object(place: &Place, referred: &Place) -> bool {
-    let group = |place: &Place| {
-        place.api_version.split_once('/').map(|(group, _)| group.to_owned()).unwrap_or_default()
+/// True if a reference names the object at `identity`. The version is ignored, and a reference does
+/// not tell a cluster-scoped owner from one in the namespace.
+fn same_object(identity: &Identity, referred: &Identity) -> bool {
+    let group = |identity: &Identity| {
+        identity.api_version.split_once('/').map(|(group, _)| group.to_owned()).unwrap_or_default()
     };
-    place.kind == referred.kind
-        && place.name == referred.name
-        && group(place) == group(referred)
-        && (place.namespace.is_empty() || place.namespace == referred.namespace)
+    identity.kind == referred.kind
+        && identity.name == referred.name
+        && group(identity) == group(referred)
+        && (identity.namespace.is_empty() || identity.namespace == referred.namespace)
 }
 
 #[cfg(test)]
@@ -283,14 +284,14 @@ mod tests {
     use super::*;
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-    struct World(Graph);
+    struct TestGraph(Graph);
 
-    impl World {
-        fn see(&mut self, item: &Item) -> Vec<String> {
+    impl TestGraph {
+        fn observe(&mut self, item: &Item) -> Vec<String> {
             names(self.0.observe(&"apps/v1".into(), &"Thing".into(), item))
         }
 
-        fn lose(&mut self, uid: &str) -> Vec<String> {
+        fn delete(&mut self, uid: &str) -> Vec<String> {
             names(self.0.forget(uid))
         }
     }
@@ -328,68 +329,76 @@ mod tests {
     }
 
     #[test]
-    fn the_loss_of_an_owner_is_a_reason_to_look_at_its_dependents() {
-        let mut world = World(Graph::default());
-        assert_eq!(world.see(&item("a", &[])), [""; 0]);
-        assert_eq!(world.see(&item("b", &[("a", true)])), [""; 0]);
-        assert_eq!(world.see(&item("c", &[("b", true)])), [""; 0]);
-        assert_eq!(world.lose("a"), ["judge b"]);
-        assert_eq!(world.lose("b"), ["judge c"]);
-        assert_eq!(world.lose("c"), [""; 0]);
-        assert_eq!(world.0.len(), 0, "stand-ins go with their last dependent");
+    fn deleting_an_owner_checks_its_dependents() {
+        let mut graph = TestGraph(Graph::default());
+        assert_eq!(graph.observe(&item("a", &[])), [""; 0]);
+        assert_eq!(graph.observe(&item("b", &[("a", true)])), [""; 0]);
+        assert_eq!(graph.observe(&item("c", &[("b", true)])), [""; 0]);
+        assert_eq!(graph.delete("a"), ["attempt to delete b"]);
+        assert_eq!(graph.delete("b"), ["attempt to delete c"]);
+        assert_eq!(graph.delete("c"), [""; 0]);
+        assert_eq!(graph.0.len(), 0, "stand-ins go with their last dependent");
     }
 
     #[test]
-    fn an_owner_that_nobody_has_seen_is_looked_for() {
-        let mut world = World(Graph::default());
-        assert_eq!(world.see(&item("b", &[("a", false)])), ["judge a"]);
-        assert_eq!(world.see(&item("c", &[("a", false)])), [""; 0]);
+    fn an_unobserved_owner_is_checked() {
+        let mut graph = TestGraph(Graph::default());
+        assert_eq!(graph.observe(&item("b", &[("a", false)])), ["attempt to delete a"]);
+        assert_eq!(graph.observe(&item("c", &[("a", false)])), [""; 0]);
         // It exists after all.
-        assert_eq!(world.see(&item("a", &[])), [""; 0]);
-        assert_eq!(world.lose("a"), ["judge b", "judge c"]);
+        assert_eq!(graph.observe(&item("a", &[])), [""; 0]);
+        assert_eq!(graph.delete("a"), ["attempt to delete b", "attempt to delete c"]);
     }
 
     #[test]
-    fn a_reference_to_another_place_of_a_uid_is_looked_at() {
-        let mut world = World(Graph::default());
-        world.see(&item("a", &[]));
+    fn a_reference_with_the_wrong_namespace_is_checked() {
+        let mut graph = TestGraph(Graph::default());
+        graph.observe(&item("a", &[]));
         let mut stray = item("b", &[("a", false)]);
         stray.metadata.namespace = Some("elsewhere".into());
-        assert_eq!(world.see(&stray), ["judge b"]);
+        assert_eq!(graph.observe(&stray), ["attempt to delete b"]);
     }
 
     #[test]
-    fn foreground_looks_at_dependents_and_again_when_they_are_gone() {
-        let mut world = World(Graph::default());
-        world.see(&item("a", &[]));
-        world.see(&item("b", &[("a", true)]));
+    fn foreground_deletion_checks_dependents_and_the_owner_after_them() {
+        let mut graph = TestGraph(Graph::default());
+        graph.observe(&item("a", &[]));
+        graph.observe(&item("b", &[("a", true)]));
         let going = deleting(item("a", &[]), FOREGROUND);
-        assert_eq!(world.see(&going), ["judge a", "judge b"]);
-        assert_eq!(world.see(&going), [""; 0], "seen before");
-        assert_eq!(world.see(&item("c", &[("a", true)])), ["judge c"], "a late dependent");
-        assert_eq!(world.see(&item("c", &[("a", false)])), ["judge a"], "it no longer blocks");
-        assert_eq!(world.lose("b"), ["judge a"]);
+        assert_eq!(graph.observe(&going), ["attempt to delete a", "attempt to delete b"]);
+        assert_eq!(graph.observe(&going), [""; 0], "seen before");
+        assert_eq!(
+            graph.observe(&item("c", &[("a", true)])),
+            ["attempt to delete c"],
+            "a late dependent"
+        );
+        assert_eq!(
+            graph.observe(&item("c", &[("a", false)])),
+            ["attempt to delete a"],
+            "it no longer blocks"
+        );
+        assert_eq!(graph.delete("b"), ["attempt to delete a"]);
     }
 
     #[test]
-    fn orphaning_sets_dependents_free_once() {
-        let mut world = World(Graph::default());
-        world.see(&item("a", &[]));
-        world.see(&item("b", &[("a", true)]));
+    fn orphaning_happens_once() {
+        let mut graph = TestGraph(Graph::default());
+        graph.observe(&item("a", &[]));
+        graph.observe(&item("b", &[("a", true)]));
         let going = deleting(item("a", &[]), ORPHAN);
-        assert_eq!(world.see(&going), ["set dependents free of a"]);
-        assert_eq!(world.see(&going), [""; 0]);
-        world.see(&item("b", &[]));
-        assert_eq!(world.lose("a"), [""; 0], "b was set free");
+        assert_eq!(graph.observe(&going), ["orphan dependents of a"]);
+        assert_eq!(graph.observe(&going), [""; 0]);
+        graph.observe(&item("b", &[]));
+        assert_eq!(graph.delete("a"), [""; 0], "b is an orphan");
     }
 
     #[test]
-    fn what_a_list_does_not_show_is_missing() {
-        let mut world = World(Graph::default());
-        world.see(&item("a", &[]));
-        world.see(&item("b", &[("a", true)]));
+    fn objects_absent_from_a_list_are_missing() {
+        let mut graph = TestGraph(Graph::default());
+        graph.observe(&item("a", &[]));
+        graph.observe(&item("b", &[("a", true)]));
         let seen = HashSet::from(["a".into()]);
-        assert_eq!(world.0.missing("apps/v1", "Thing", &seen), ["b".into()]);
-        assert!(world.0.missing("apps/v1", "Other", &seen).is_empty());
+        assert_eq!(graph.0.missing("apps/v1", "Thing", &seen), ["b".into()]);
+        assert!(graph.0.missing("apps/v1", "Other", &seen).is_empty());
     }
 }

@@ -1,17 +1,17 @@
-//! Deletes what lost its owners, and in the order that a delete request asked for.
+//! Garbage collector: deletes objects whose owners are gone, by the requested deletion policy.
 //!
 //! ```text
 //! discovery ─► one metadata watch per kind ─► Graph (uid ─► owners, dependents)
-//!                                               │ what to look at
+//!                                               │ objects to check
 //!                                               ▼
 //!                                 queue ─► live reads ─► decide ─► delete or patch
 //! ```
 //!
-//! The graph only says where to look: before anything is deleted, the object and its owners are read
-//! live and compared by uid. `graph` and `decide` are plain functions; `collect` performs. The graph
-//! holds a few hundred bytes an object, not its metadata.
+//! The graph only finds candidates: before anything is deleted, the object and its owners are read
+//! live and compared by uid. `graph` and `decide` are synchronous; `collect` performs the
+//! decisions. The graph holds a few hundred bytes per object, not its metadata.
 //!
-//! Rejected: following `ownerReferences` by listing on each deletion (quadratic in a namespace), and
+//! Rejected: finding dependents by listing on each deletion (quadratic in a namespace), and
 //! trusting the graph alone (a watch that lags would delete what has just been adopted).
 
 mod collect;

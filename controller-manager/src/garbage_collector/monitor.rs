@@ -1,4 +1,4 @@
-//! Follows one kind and tells the graph.
+//! Monitor: watches one kind and updates the graph.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Monitors for the kinds that there are, and workers on what they find.
+//! Start of the garbage collector: one monitor per resource kind, and the workers.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
@@ -18,17 +18,17 @@ use crate::error::Chain;
 
 const CONTROLLER: &str = "generic-garbage-collector";
 
-/// Objects judged at a time, as upstream's `--concurrent-gc-syncs`.
+/// Objects checked at a time, as upstream's `--concurrent-gc-syncs`.
 const WORKERS: usize = 20;
 
-/// How long the first lists may take before work begins without some of them. Each decision to delete
-/// is verified live, so an incomplete graph is late, not wrong.
+/// Timeout of the first lists; after it the workers start without some of them. Each deletion is
+/// verified live, so an incomplete graph causes delay, not errors.
 const FIRST_LISTS: Duration = Duration::from_secs(30);
 
-/// Between two attempts at a discovery that fails.
+/// Interval between attempts while discovery fails.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// What monitors and workers share.
+/// State shared by monitors and workers.
 pub struct Shared {
     graph: Mutex<Graph>,
     kinds: RwLock<Arc<Kinds>>,
@@ -60,7 +60,7 @@ pub async fn run(context: Context) {
     let first = monitors.adjust();
     let lists = async {
         for mut synced in first {
-            // An error means that the monitor ended, which is none to wait for.
+            // An error means that the monitor has ended, so there is nothing to wait for.
             let _ = synced.wait_for(|synced| *synced).await;
         }
     };
@@ -98,7 +98,7 @@ struct Monitors {
     shared: Arc<Shared>,
     queue: WorkQueue<Work>,
     running: HashMap<String, AbortHandle>,
-    /// Ends them all when it is dropped.
+    /// Dropping it stops all monitors.
     tasks: JoinSet<()>,
 }
 
@@ -115,12 +115,13 @@ impl Monitors {
         while self.tasks.try_join_next().is_some() {}
     }
 
-    /// Follows each collectable kind that there is, and no other. Gives the signals of new monitors.
+    /// Starts and stops monitors to match the current collectable kinds. Returns the `synced`
+    /// signals of new ones.
     fn adjust(&mut self) -> Vec<watch::Receiver<bool>> {
         let kinds = self.shared.kinds();
         let wanted: HashMap<String, _> = kinds
             .iter()
-            // As upstream: events own nothing, and there are too many of them.
+            // As upstream: events own nothing, and there are many of them.
             .filter(|kind| kind.is_collectable() && !kind.is_event())
             .map(|kind| (Self::key(kind), kind))
             .collect();

@@ -1,4 +1,4 @@
-//! What the status of a terminating namespace says: why it is still there.
+//! Conditions of a terminating namespace: the reasons why it still exists.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use k8s_openapi::api::core::v1::NamespaceCondition;
 
 use crate::clock::stamp;
 
-/// What a sweep of a namespace found.
+/// Result of one sweep of a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Findings {
+pub struct SweepResult {
     pub discovery_errors: Vec<String>,
     pub deletion_errors: Vec<String>,
-    /// Objects that are still there, by `pods`, `deployments.apps`, …
+    /// Number of remaining objects, by `pods`, `deployments.apps`, …
     pub remaining: BTreeMap<String, usize>,
-    /// How many of them each finalizer holds.
+    /// Number of remaining objects, by finalizer.
     pub finalizers: BTreeMap<String, usize>,
 }
 
-impl Findings {
+impl SweepResult {
     pub fn is_empty(&self) -> bool {
         self.discovery_errors.is_empty()
             && self.deletion_errors.is_empty()
@@ -26,17 +26,17 @@ impl Findings {
     }
 }
 
-/// The conditions that tell of `findings`. Transition times move with the status only.
+/// Conditions that report `result`. A transition time changes only with the status.
 pub fn conditions(
     old: &[NamespaceCondition],
-    findings: &Findings,
+    result: &SweepResult,
     now: Timestamp,
 ) -> Vec<NamespaceCondition> {
-    let remaining = findings
+    let remaining = result
         .remaining
         .iter()
         .map(|(resource, count)| format!("{resource} has {count} resource instances"));
-    let finalizers = findings
+    let finalizers = result
         .finalizers
         .iter()
         .map(|(finalizer, count)| format!("{finalizer} in {count} resource instances"));
@@ -44,8 +44,8 @@ pub fn conditions(
         Row {
             kind: "NamespaceDeletionDiscoveryFailure",
             trouble: Some(("DiscoveryFailed", "Discovery failed for some groups", ", "))
-                .filter(|_| !findings.discovery_errors.is_empty()),
-            details: findings.discovery_errors.clone(),
+                .filter(|_| !result.discovery_errors.is_empty()),
+            details: result.discovery_errors.clone(),
             fine: ("ResourcesDiscovered", "All resources successfully discovered"),
         },
         Row {
@@ -57,8 +57,8 @@ pub fn conditions(
         Row {
             kind: "NamespaceDeletionContentFailure",
             trouble: Some(("ContentDeletionFailed", "Failed to delete all resource types", ", "))
-                .filter(|_| !findings.deletion_errors.is_empty()),
-            details: findings.deletion_errors.clone(),
+                .filter(|_| !result.deletion_errors.is_empty()),
+            details: result.deletion_errors.clone(),
             fine: (
                 "ContentDeleted",
                 "All content successfully deleted, may be waiting on finalization",
@@ -67,7 +67,7 @@ pub fn conditions(
         Row {
             kind: "NamespaceContentRemaining",
             trouble: Some(("SomeResourcesRemain", "Some resources are remaining", ", "))
-                .filter(|_| !findings.remaining.is_empty()),
+                .filter(|_| !result.remaining.is_empty()),
             details: remaining.collect(),
             fine: ("ContentRemoved", "All content successfully removed"),
         },
@@ -78,7 +78,7 @@ pub fn conditions(
                 "Some content in the namespace has finalizers remaining",
                 ", ",
             ))
-            .filter(|_| !findings.finalizers.is_empty()),
+            .filter(|_| !result.finalizers.is_empty()),
             details: finalizers.collect(),
             fine: ("ContentHasNoFinalizers", "All content-preserving finalizers finished"),
         },
@@ -90,7 +90,8 @@ pub fn conditions(
 
 struct Row {
     kind: &'static str,
-    /// Reason, beginning of the message and separator of the details, when there is trouble.
+    /// When the condition reports a problem: reason, start of the message, separator of the
+    /// details.
     trouble: Option<(&'static str, &'static str, &'static str)>,
     details: Vec<String>,
     fine: (&'static str, &'static str),
@@ -123,9 +124,9 @@ mod tests {
     use super::*;
     use crate::fixtures::at;
 
-    fn told(findings: &Findings) -> Vec<(String, String, String)> {
+    fn summary(result: &SweepResult) -> Vec<(String, String, String)> {
         let text = |text: Option<String>| text.unwrap_or_default();
-        conditions(&[], findings, at(1))
+        conditions(&[], result, at(1))
             .into_iter()
             .filter(|condition| condition.status == "True")
             .map(|condition| (condition.type_, text(condition.reason), text(condition.message)))
@@ -133,12 +134,12 @@ mod tests {
     }
 
     #[test]
-    fn words_what_remains_as_upstream() {
-        assert_eq!(told(&Findings::default()), []);
-        let findings = Findings {
+    fn messages_are_upstreams() {
+        assert_eq!(summary(&SweepResult::default()), []);
+        let result = SweepResult {
             remaining: [("configmaps".into(), 2), ("pods".into(), 1)].into(),
             finalizers: [("example.com/hold".into(), 2)].into(),
-            ..Findings::default()
+            ..SweepResult::default()
         };
         let expected = [
             (
@@ -156,13 +157,13 @@ mod tests {
                     .to_owned(),
             ),
         ];
-        assert_eq!(told(&findings), expected);
+        assert_eq!(summary(&result), expected);
     }
 
     #[test]
     fn transition_times_move_with_the_status() {
-        let trouble = Findings { deletion_errors: vec!["no".into()], ..Findings::default() };
-        let first = conditions(&[], &Findings::default(), at(1));
+        let trouble = SweepResult { deletion_errors: vec!["no".into()], ..SweepResult::default() };
+        let first = conditions(&[], &SweepResult::default(), at(1));
         let second = conditions(&first, &trouble, at(2));
         let third = conditions(&second, &trouble, at(3));
         assert_eq!(second, third);

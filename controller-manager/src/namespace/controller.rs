@@ -1,4 +1,4 @@
-//! Sweeps terminating namespaces until they are empty, then lets them go.
+//! Controller that deletes the content of terminating namespaces, then their finalizer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,15 +24,15 @@ const CONTROLLER: &str = "namespace-controller";
 /// Namespaces swept at a time, as upstream's `--concurrent-namespace-syncs`.
 const WORKERS: usize = 10;
 
-/// The finalizer in `spec.finalizers` that stands for the content.
-const CONTENT: &str = "kubernetes";
+/// The finalizer in `spec.finalizers` that protects the namespace's content.
+const CONTENT_FINALIZER: &str = "kubernetes";
 
-/// Bounds of the pause between two sweeps of a namespace of which something is left (objects with
-/// finalizers, or added behind our back). The end of its last Pod does not wait for it.
+/// Minimum and maximum delay between two sweeps of a namespace with remaining objects (with
+/// finalizers, or created meanwhile). The deletion of a Pod triggers a sweep at once.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(15));
 
-/// The pause is this part of the time that the deletion has taken: quick at first, then patient.
-const PATIENCE: u32 = 4;
+/// Divisor: the delay is this fraction of the time since the deletion began, so it grows.
+const ELAPSED_DIVISOR: u32 = 4;
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
@@ -72,26 +72,27 @@ pub async fn run(context: Context) {
 fn pause(namespace: &Namespace, now: Timestamp) -> Duration {
     let since = namespace.metadata.deletion_timestamp.as_ref();
     let taken = since.map_or(SignedDuration::ZERO, |since| now.duration_since(since.0));
-    (wait(taken) / PATIENCE).clamp(PAUSE.0, PAUSE.1)
+    (wait(taken) / ELAPSED_DIVISOR).clamp(PAUSE.0, PAUSE.1)
 }
 
-/// Whether the namespace is done with.
+/// Returns true if the namespace needs no further sweep.
 async fn reconcile(client: &Client, clock: &Arc<dyn Clock>, name: &str) -> Result<bool> {
-    // Our own status writes come back as changes; the state that counts is the live one.
+    // Our own status writes come back as watch events, so the live state decides.
     let live: Option<Namespace> =
         write::get(client, "", name).await.map_err(failed(|| format!("read namespace {name}")))?;
-    let Some(namespace) = live.filter(|live| live.is_terminating() && holds_content(live)) else {
+    let Some(namespace) = live.filter(|live| live.is_terminating() && has_content_finalizer(live))
+    else {
         return Ok(true);
     };
-    let findings = sweep(client, name).await;
-    if findings.is_empty() {
+    let result = sweep(client, name).await;
+    if result.is_empty() {
         return finalize(client, &namespace).await.map(|()| true);
     }
     let old = namespace.status.clone().unwrap_or_default();
     let before = old.conditions.clone().unwrap_or_default();
     let new = NamespaceStatus {
         phase: Some("Terminating".to_owned()),
-        conditions: Some(conditions(&before, &findings, clock.now())),
+        conditions: Some(conditions(&before, &result, clock.now())),
     };
     if let Some(patch) = write::status_patch(None, &old, &new) {
         write_status(client, name, patch).await?;
@@ -99,9 +100,9 @@ async fn reconcile(client: &Client, clock: &Arc<dyn Clock>, name: &str) -> Resul
     Ok(false)
 }
 
-fn holds_content(namespace: &Namespace) -> bool {
+fn has_content_finalizer(namespace: &Namespace) -> bool {
     let finalizers = namespace.spec.as_ref().and_then(|spec| spec.finalizers.as_ref());
-    finalizers.is_some_and(|all| all.iter().any(|finalizer| finalizer == CONTENT))
+    finalizers.is_some_and(|all| all.iter().any(|finalizer| finalizer == CONTENT_FINALIZER))
 }
 
 async fn write_status(client: &Client, name: &str, patch: Patch<Value>) -> Result<()> {
@@ -113,12 +114,12 @@ async fn write_status(client: &Client, name: &str, patch: Patch<Value>) -> Resul
     }
 }
 
-/// Takes our finalizer off; with the last one the namespace goes.
+/// Removes our finalizer; when no finalizer is left, the namespace is deleted.
 async fn finalize(client: &Client, namespace: &Namespace) -> Result<()> {
     let name = namespace.name();
     let mut freed = namespace.clone();
     if let Some(finalizers) = freed.spec.as_mut().and_then(|spec| spec.finalizers.as_mut()) {
-        finalizers.retain(|finalizer| finalizer != CONTENT);
+        finalizers.retain(|finalizer| finalizer != CONTENT_FINALIZER);
     }
     let body = json!(freed).to_string().into_bytes();
     let request = Request::new(Namespace::url_path(&(), None));
@@ -129,7 +130,7 @@ async fn finalize(client: &Client, namespace: &Namespace) -> Result<()> {
     };
     match result {
         Err(error) if is_not_found(&error) => Ok(()),
-        // Somebody else changed it; the change brings us back.
+        // Another client changed the namespace; that change queues it again.
         Err(error) if is_conflict(&error) => Ok(()),
         result => result.map(drop).map_err(failed(|| format!("finalize namespace {name}"))),
     }

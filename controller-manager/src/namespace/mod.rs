@@ -1,6 +1,7 @@
-//! Deletion of namespaces: everything in them first, Pods before the rest, then the namespace.
+//! Deletion of namespaces: first their Pods, then all other objects, then the namespace.
 //!
-//! `conditions` words what is left, `sweep` deletes and counts, `controller` goes on until nothing is.
+//! `sweep` deletes and counts objects, `conditions` reports what remains, `controller` repeats both
+//! until the namespace is empty.
 
 mod conditions;
 mod controller;

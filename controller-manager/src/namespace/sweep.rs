@@ -1,22 +1,22 @@
-//! One pass over the content of a namespace: delete everything, count what is left.
+//! One sweep of a terminating namespace: deletes all objects and counts the remaining ones.
 
 use kube::Client;
 use kube::api::DeleteParams;
 use kube::discovery::verbs;
 
-use super::conditions::Findings;
+use super::conditions::SweepResult;
 use crate::dynamic::{Item, Kind, Kinds};
 use crate::error::{is_not_found, message};
 
-/// Deletes what is in `namespace`; Pods first, and the rest only when no Pod is left, since Pods may
-/// need it to end in order.
-pub async fn sweep(client: &Client, namespace: &str) -> Findings {
-    let mut findings = Findings::default();
+/// Deletes the objects in `namespace`: first the Pods, and the others only when no Pod is left,
+/// because Pods may need them for an orderly shutdown.
+pub async fn sweep(client: &Client, namespace: &str) -> SweepResult {
+    let mut result = SweepResult::default();
     let kinds = match Kinds::discover(client).await {
         Ok(kinds) => kinds,
         Err(error) => {
-            findings.discovery_errors.push(message(&error));
-            return findings;
+            result.discovery_errors.push(message(&error));
+            return result;
         }
     };
     let deletable = kinds.iter().filter(|kind| kind.namespaced && kind.supports(verbs::DELETE));
@@ -24,23 +24,23 @@ pub async fn sweep(client: &Client, namespace: &str) -> Findings {
         deletable.partition(|kind| kind.group_resource() == "pods");
     for kinds in [pods, others] {
         for kind in kinds {
-            if let Err(error) = sweep_kind(client, kind, namespace, &mut findings).await {
+            if let Err(error) = sweep_kind(client, kind, namespace, &mut result).await {
                 let what = format!("{}: {}", kind.group_resource(), message(&error));
-                findings.deletion_errors.push(what);
+                result.deletion_errors.push(what);
             }
         }
-        if !findings.remaining.is_empty() {
+        if !result.remaining.is_empty() {
             break;
         }
     }
-    findings
+    result
 }
 
 async fn sweep_kind(
     client: &Client,
     kind: &Kind,
     namespace: &str,
-    findings: &mut Findings,
+    result: &mut SweepResult,
 ) -> kube::Result<()> {
     if !kind.supports(verbs::LIST) {
         return delete_all(client, kind, namespace, &[]).await;
@@ -52,15 +52,15 @@ async fn sweep_kind(
     delete_all(client, kind, namespace, &there).await?;
     let left = kind.list(client, namespace).await?;
     if !left.is_empty() {
-        findings.remaining.insert(kind.group_resource(), left.len());
+        result.remaining.insert(kind.group_resource(), left.len());
     }
     for finalizer in left.iter().flat_map(|item| item.metadata.finalizers.iter().flatten()) {
-        *findings.finalizers.entry(finalizer.clone()).or_default() += 1;
+        *result.finalizers.entry(finalizer.clone()).or_default() += 1;
     }
     Ok(())
 }
 
-/// By one request where the kind has it, one by one where not.
+/// Uses one deletecollection request if the kind supports it, otherwise one request per object.
 async fn delete_all(
     client: &Client,
     kind: &Kind,

@@ -1,4 +1,4 @@
-//! The conditions of a node that has fallen silent.
+//! Conditions of a node whose heartbeats have stopped.
 
 use client::light::Node;
 use jiff::Timestamp;
@@ -6,10 +6,10 @@ use k8s_openapi::api::core::v1::NodeCondition;
 
 use crate::clock::stamp;
 
-/// What a kubelet reports, and so what is unknown without it.
+/// Conditions that a kubelet reports; without its heartbeats they become Unknown.
 const REPORTED: [&str; 4] = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
 
-/// The conditions to be changed; none when all are Unknown already.
+/// The conditions to change; empty if all are Unknown already.
 pub fn unknown(node: &Node, now: Timestamp) -> Vec<NodeCondition> {
     REPORTED.iter().filter_map(|kind| unknown_one(node, kind, now)).collect()
 }

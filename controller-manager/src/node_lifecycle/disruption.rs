@@ -1,7 +1,8 @@
-//! How fast Pods may be driven from nodes, given how many nodes are down.
+//! Eviction rate of a zone, from the number of nodes that are not ready.
 //!
-//! A node that fails is an accident; half a zone that fails is a network; all nodes failing at once
-//! most likely means that we are the ones cut off. The more is down, the less is done about it.
+//! One failed node is an ordinary failure; half a zone is probably a network failure; if all nodes
+//! fail at once, most likely the control plane itself is cut off. The more nodes are down, the
+//! fewer are evicted.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -11,8 +12,8 @@ use client::light::Node;
 use crate::config::Timings;
 use crate::objects::Light;
 
-/// Below this many nodes down, a zone is never called disrupted.
-const FEW: usize = 2;
+/// Up to this many nodes down, a zone never counts as disrupted.
+const TOLERATED_FAILURES: usize = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Zone(String);
@@ -31,19 +32,19 @@ struct Count {
     down: usize,
 }
 
-/// Nodes up and down, by zone.
+/// Number of ready and not ready nodes, by zone.
 #[derive(Debug, Default)]
 pub struct Disruption(HashMap<Zone, Count>);
 
-/// The pace at which the nodes of a zone may lose their Pods.
+/// Rate at which the nodes of a zone may get NoExecute taints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Pace {
-    /// One node each so often.
-    Every(Duration),
-    /// None for now; those that are losing them go on.
-    Halted,
-    /// None, and those that were losing them are spared.
-    Spared,
+pub enum EvictionRate {
+    /// One node per interval.
+    OnePer(Duration),
+    /// No further node; nodes that are tainted keep their taints.
+    Paused,
+    /// No node; existing taints are removed.
+    Suspended,
 }
 
 impl Disruption {
@@ -60,23 +61,26 @@ impl Disruption {
         Self(zones)
     }
 
-    pub fn pace(&self, zone: &Zone, timings: &Timings) -> Pace {
+    pub fn eviction_rate(&self, zone: &Zone, timings: &Timings) -> EvictionRate {
         if self.0.values().all(|count| count.up == 0) {
-            return Pace::Spared;
+            return EvictionRate::Suspended;
         }
         let count = self.0.get(zone).copied().unwrap_or_default();
         let total = count.up + count.down;
         // Node counts are far below 2^53.
         #[allow(clippy::cast_precision_loss)]
         let share = count.down as f64 / total.max(1) as f64;
-        // A zone that is down as a whole loses its Pods to the others, at the usual pace.
-        let partial = count.up > 0 && count.down > FEW && share >= timings.unhealthy_zone_threshold;
+        // If the whole zone is down, its Pods are evicted at the normal rate and replaced in other
+        // zones.
+        let partial = count.up > 0
+            && count.down > TOLERATED_FAILURES
+            && share >= timings.unhealthy_zone_threshold;
         if !partial {
-            Pace::Every(timings.eviction_interval)
+            EvictionRate::OnePer(timings.eviction_interval)
         } else if total > timings.large_cluster_size {
-            Pace::Every(timings.secondary_eviction_interval)
+            EvictionRate::OnePer(timings.secondary_eviction_interval)
         } else {
-            Pace::Halted
+            EvictionRate::Paused
         }
     }
 }
@@ -99,25 +103,25 @@ mod tests {
     }
 
     #[test]
-    fn the_more_is_down_the_less_is_done() {
+    fn more_failed_nodes_mean_fewer_evictions() {
         let timings = Timings::default();
-        let usual = Pace::Every(timings.eviction_interval);
-        let slow = Pace::Every(timings.secondary_eviction_interval);
+        let usual = EvictionRate::OnePer(timings.eviction_interval);
+        let slow = EvictionRate::OnePer(timings.secondary_eviction_interval);
         let cases = [
             ("one of three", (2, 1), (0, 0), usual),
             ("two of three are few", (1, 2), (0, 0), usual),
-            ("most of a small zone", (1, 3), (0, 0), Pace::Halted),
+            ("most of a small zone", (1, 3), (0, 0), EvictionRate::Paused),
             ("most of a large zone", (20, 40), (0, 0), slow),
             ("half of a zone", (5, 5), (0, 0), usual),
             ("a whole zone of two", (0, 5), (5, 0), usual),
-            ("everything", (0, 1), (0, 0), Pace::Spared),
-            ("everything in two zones", (0, 5), (0, 5), Pace::Spared),
+            ("everything", (0, 1), (0, 0), EvictionRate::Suspended),
+            ("everything in two zones", (0, 5), (0, 5), EvictionRate::Suspended),
         ];
         for (what, here, there, expected) in cases {
             let mut all = nodes("here", here.0, here.1);
             let zone = Zone::of(&all[0]);
             all.extend(nodes("there", there.0, there.1));
-            assert_eq!(Disruption::of(&all).pace(&zone, &timings), expected, "{what}");
+            assert_eq!(Disruption::of(&all).eviction_rate(&zone, &timings), expected, "{what}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What NoExecute taints mean for a Pod.
+//! Effect of NoExecute taints on a Pod, given its tolerations.
 
 use std::time::Duration;
 
@@ -7,31 +7,31 @@ use k8s_openapi::api::core::v1::{Taint, Toleration};
 use super::taints::NO_EXECUTE;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
-    Stays,
-    /// Goes when the taints have been there for this long; zero is at once.
-    Goes {
+pub enum Decision {
+    Keep,
+    /// The Pod is deleted once the taints have existed for this long; zero is at once.
+    Delete {
         after: Duration,
     },
 }
 
-/// Decides. A Pod goes at once unless it tolerates every NoExecute taint; if it does, the shortest
-/// of the times that the tolerations in use grant counts.
-pub fn fate(taints: &[Taint], tolerations: &[Toleration]) -> Fate {
+/// Decides. A Pod that does not tolerate every NoExecute taint is deleted at once; otherwise the
+/// shortest `tolerationSeconds` of the matching tolerations counts.
+pub fn decide(taints: &[Taint], tolerations: &[Toleration]) -> Decision {
     let mut granted: Option<i64> = None;
     for taint in taints.iter().filter(|taint| taint.effect == NO_EXECUTE) {
         let Some(toleration) = tolerations.iter().find(|toleration| tolerates(toleration, taint))
         else {
-            return Fate::Goes { after: Duration::ZERO };
+            return Decision::Delete { after: Duration::ZERO };
         };
         if let Some(seconds) = toleration.toleration_seconds {
             granted = Some(granted.map_or(seconds, |granted| granted.min(seconds)));
         }
     }
     match granted {
-        None => Fate::Stays,
+        None => Decision::Keep,
         Some(seconds) => {
-            Fate::Goes { after: Duration::from_secs(u64::try_from(seconds).unwrap_or(0)) }
+            Decision::Delete { after: Duration::from_secs(u64::try_from(seconds).unwrap_or(0)) }
         }
     }
 }
@@ -68,29 +68,29 @@ mod tests {
     }
 
     #[test]
-    fn tolerations_grant_time() {
-        let goes = |seconds| Fate::Goes { after: Duration::from_secs(seconds) };
+    fn tolerations_delay_eviction() {
+        let delete = |seconds| Decision::Delete { after: Duration::from_secs(seconds) };
         let everything = Toleration { operator: Some("Exists".into()), ..Toleration::default() };
         let cases = [
-            (vec![], vec![], Fate::Stays),
-            (vec![taint("a")], vec![], goes(0)),
-            (vec![taint("a")], vec![toleration("b", None)], goes(0)),
-            (vec![taint("a")], vec![toleration("a", None)], Fate::Stays),
-            (vec![taint("a")], vec![toleration("a", Some(300))], goes(300)),
-            (vec![taint("a")], vec![toleration("a", Some(-1))], goes(0)),
+            (vec![], vec![], Decision::Keep),
+            (vec![taint("a")], vec![], delete(0)),
+            (vec![taint("a")], vec![toleration("b", None)], delete(0)),
+            (vec![taint("a")], vec![toleration("a", None)], Decision::Keep),
+            (vec![taint("a")], vec![toleration("a", Some(300))], delete(300)),
+            (vec![taint("a")], vec![toleration("a", Some(-1))], delete(0)),
             (
                 vec![taint("a"), taint("b")],
                 vec![toleration("a", Some(30)), toleration("b", Some(10))],
-                goes(10),
+                delete(10),
             ),
-            (vec![taint("a"), taint("b")], vec![toleration("a", Some(30))], goes(0)),
-            (vec![taint("a"), taint("b")], vec![everything], Fate::Stays),
+            (vec![taint("a"), taint("b")], vec![toleration("a", Some(30))], delete(0)),
+            (vec![taint("a"), taint("b")], vec![everything], Decision::Keep),
         ];
         for (taints, tolerations, expected) in cases {
-            assert_eq!(fate(&taints, &tolerations), expected, "{taints:?} {tolerations:?}");
+            assert_eq!(decide(&taints, &tolerations), expected, "{taints:?} {tolerations:?}");
         }
         let other = Taint { effect: "NoSchedule".into(), ..taint("a") };
-        assert_eq!(fate(&[other], &[]), Fate::Stays);
+        assert_eq!(decide(&[other], &[]), Decision::Keep);
     }
 
     #[test]

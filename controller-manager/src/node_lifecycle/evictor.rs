@@ -1,4 +1,4 @@
-//! Deletes Pods that NoExecute taints drive away, when their time is up.
+//! Taint-based eviction: deletes Pods that do not tolerate NoExecute taints, or no longer.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -12,7 +12,7 @@ use kube::api::{DeleteParams, Patch};
 use serde_json::json;
 
 use super::CONTROLLER;
-use super::evict::{Fate, fate};
+use super::evict::{Decision, decide};
 use super::taints::NO_EXECUTE;
 use crate::clock::stamp;
 use crate::context::{Context, reconcile_all};
@@ -20,7 +20,7 @@ use crate::error::{Result, failed, is_conflict, is_not_found};
 use crate::objects::{Light, PodExt};
 use crate::write;
 
-/// Source of the events.
+/// Source component of the Events.
 const COMPONENT: &str = "taint-eviction-controller";
 
 /// Pods handled at a time, as upstream's taint manager.
@@ -30,8 +30,8 @@ struct Evictor {
     client: Client,
     recorder: EventRecorder,
     context: Context,
-    /// Since when each Pod's time runs, by uid.
-    running: Mutex<HashMap<String, Duration>>,
+    /// Start of each Pod's toleration time, by uid.
+    started: Mutex<HashMap<String, Duration>>,
     queue: WorkQueue<ObjectKey>,
 }
 
@@ -41,7 +41,7 @@ pub async fn run(context: Context) {
     let evictor = Arc::new(Evictor {
         recorder: EventRecorder::start(client.clone(), COMPONENT, "", context.cancel.clone()),
         client,
-        running: Mutex::default(),
+        started: Mutex::default(),
         queue: WorkQueue::default(),
         context,
     });
@@ -56,16 +56,16 @@ pub async fn run(context: Context) {
     reconcile_all(queue, WORKERS, cancel, |key| evictor.reconcile(key)).await;
 }
 
-fn drives_away(taints: &[Taint]) -> impl Iterator<Item = &Taint> {
+fn no_execute(taints: &[Taint]) -> impl Iterator<Item = &Taint> {
     taints.iter().filter(|taint| taint.effect == NO_EXECUTE)
 }
 
 impl Evictor {
     fn node_changed(&self, delta: &Delta<Node>) {
         let node = match delta {
-            Delta::Added(node) if drives_away(&node.spec.taints).next().is_some() => node,
+            Delta::Added(node) if no_execute(&node.spec.taints).next().is_some() => node,
             Delta::Updated { old, new }
-                if !drives_away(&old.spec.taints).eq(drives_away(&new.spec.taints)) =>
+                if !no_execute(&old.spec.taints).eq(no_execute(&new.spec.taints)) =>
             {
                 new
             }
@@ -81,7 +81,7 @@ impl Evictor {
     fn pod_changed(&self, delta: &Delta<Pod>) {
         let pod = delta.object();
         let (Some(node), false) = (pod.node(), matches!(delta, Delta::Deleted(_))) else {
-            self.stop(pod);
+            self.cancel(pod);
             return;
         };
         if let Delta::Updated { old, new } = delta
@@ -91,7 +91,7 @@ impl Evictor {
             return;
         }
         let node = self.context.caches.nodes.find("", node);
-        if node.is_some_and(|node| drives_away(&node.spec.taints).next().is_some()) {
+        if node.is_some_and(|node| no_execute(&node.spec.taints).next().is_some()) {
             self.queue.add(ObjectKey::of(&**pod));
         }
     }
@@ -99,21 +99,21 @@ impl Evictor {
     async fn reconcile(&self, key: ObjectKey) -> Result<()> {
         let Some(pod) = self.context.caches.pods.get(&key) else { return Ok(()) };
         if pod.is_terminating() {
-            self.stop(&pod);
+            self.cancel(&pod);
             return Ok(());
         }
         let node = pod.node().and_then(|node| self.context.caches.nodes.find("", node));
         let taints = node.as_ref().map_or(&[][..], |node| &node.spec.taints);
-        match fate(taints, &pod.spec.tolerations) {
-            Fate::Stays => {
-                if self.stop(&pod) {
+        match decide(taints, &pod.spec.tolerations) {
+            Decision::Keep => {
+                if self.cancel(&pod) {
                     let message = format!("Cancelling deletion of Pod {key}");
                     let (kind, reason) = (EventType::Normal, "TaintManagerEviction");
                     self.recorder.event(&*pod, kind, reason, message);
                 }
                 Ok(())
             }
-            Fate::Goes { after } => match after.checked_sub(self.run_for(&pod)) {
+            Decision::Delete { after } => match after.checked_sub(self.tolerated_for(&pod)) {
                 None | Some(Duration::ZERO) => self.delete(&key, &pod).await,
                 Some(left) => {
                     self.queue.add_after(key, left);
@@ -123,17 +123,17 @@ impl Evictor {
         }
     }
 
-    /// How long the Pod's time has been running; it starts now if it was not.
-    fn run_for(&self, pod: &Pod) -> Duration {
+    /// Time since the Pod's toleration time started; starts it if necessary.
+    fn tolerated_for(&self, pod: &Pod) -> Duration {
         let now = self.context.clock.monotonic();
-        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
-        now.saturating_sub(*running.entry(pod.uid().to_owned()).or_insert(now))
+        let mut started = self.started.lock().unwrap_or_else(PoisonError::into_inner);
+        now.saturating_sub(*started.entry(pod.uid().to_owned()).or_insert(now))
     }
 
-    /// Whether the Pod's time was running.
-    fn stop(&self, pod: &Pod) -> bool {
-        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
-        running.remove(pod.uid()).is_some()
+    /// Cancels the Pod's toleration time. Returns true if it was running.
+    fn cancel(&self, pod: &Pod) -> bool {
+        let mut started = self.started.lock().unwrap_or_else(PoisonError::into_inner);
+        started.remove(pod.uid()).is_some()
     }
 
     async fn delete(&self, key: &ObjectKey, pod: &Pod) -> Result<()> {

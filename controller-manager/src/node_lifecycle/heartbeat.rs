@@ -1,4 +1,4 @@
-//! When each node was last seen alive.
+//! Time since each node's last heartbeat.
 
 use std::time::Duration;
 
@@ -6,36 +6,36 @@ use jiff::Timestamp;
 
 use crate::config::Timings;
 
-/// What a node says of itself that changes while it is alive. Compared, never read as a time.
+/// A node's heartbeat timestamps. Only compared for change, never read as times.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Signs {
+pub struct Timestamps {
     pub lease_renewed: Option<Timestamp>,
     pub status_posted: Option<Timestamp>,
 }
 
-/// One node, as observed.
+/// Last heartbeat of one node.
 #[derive(Clone, Copy, Debug)]
 pub struct Heartbeat {
-    signs: Signs,
-    /// On the monotonic clock.
+    timestamps: Timestamps,
+    /// When it last changed, by the monotonic clock.
     seen: Duration,
 }
 
 impl Heartbeat {
-    pub fn new(signs: Signs, now: Duration) -> Self {
-        Self { signs, seen: now }
+    pub fn new(timestamps: Timestamps, now: Duration) -> Self {
+        Self { timestamps, seen: now }
     }
 
-    /// Takes in what the node says now; any change is a sign of life.
-    pub fn observe(&mut self, signs: Signs, now: Duration) {
-        if self.signs != signs {
-            *self = Self::new(signs, now);
+    /// Records the current timestamps; any change counts as a heartbeat.
+    pub fn observe(&mut self, timestamps: Timestamps, now: Duration) {
+        if self.timestamps != timestamps {
+            *self = Self::new(timestamps, now);
         }
     }
 
-    /// How long until the node has been silent for too long; zero when it has.
+    /// Time left until the node's grace period ends; zero if it has ended.
     pub fn left(&self, timings: &Timings, now: Duration) -> Duration {
-        let has_reported = self.signs.status_posted.is_some();
+        let has_reported = self.timestamps.status_posted.is_some();
         let grace = if has_reported { timings.node_grace } else { timings.node_startup_grace };
         grace.saturating_sub(now.saturating_sub(self.seen))
     }
@@ -51,20 +51,20 @@ mod tests {
     }
 
     #[test]
-    fn silence_counts_from_the_last_change_that_was_seen() {
+    fn the_grace_period_starts_at_the_last_observed_change() {
         let timings = Timings::default();
-        let mut signs = Signs::default();
-        let mut heartbeat = Heartbeat::new(signs, seconds(0));
+        let mut timestamps = Timestamps::default();
+        let mut heartbeat = Heartbeat::new(timestamps, seconds(0));
         assert_eq!(heartbeat.left(&timings, seconds(20)), seconds(40), "startup grace");
-        signs.status_posted = Some(at(1));
-        heartbeat.observe(signs, seconds(20));
+        timestamps.status_posted = Some(at(1));
+        heartbeat.observe(timestamps, seconds(20));
         assert_eq!(heartbeat.left(&timings, seconds(20)), seconds(50));
-        // The same renewal seen again is none.
-        heartbeat.observe(signs, seconds(60));
+        // Seeing the same renewal again is no heartbeat.
+        heartbeat.observe(timestamps, seconds(60));
         assert_eq!(heartbeat.left(&timings, seconds(60)), seconds(10));
-        // A node whose clock runs backwards is alive all the same.
-        signs.lease_renewed = Some(at(-100));
-        heartbeat.observe(signs, seconds(65));
+        // A heartbeat counts even if the node's clock runs backwards.
+        timestamps.lease_renewed = Some(at(-100));
+        heartbeat.observe(timestamps, seconds(65));
         assert_eq!(heartbeat.left(&timings, seconds(65)), seconds(50));
         assert_eq!(heartbeat.left(&timings, seconds(115)), Duration::ZERO);
     }

@@ -1,14 +1,14 @@
-//! What becomes of nodes that fall silent, and of the Pods on them.
+//! Node lifecycle: conditions and taints of nodes without heartbeats, and eviction of their Pods.
 //!
 //! ```text
-//! Lease renewals, status heartbeats ─► heartbeat  ─► silent too long: conditions Unknown
-//! conditions ─► taints (NoSchedule at once; NoExecute as fast as disruption allows)
-//! NoExecute taints ─► eviction: Pods that do not tolerate them, or not for long, are deleted
+//! Lease renewals, status heartbeats ─► heartbeat  ─► grace period over: conditions Unknown
+//! conditions ─► taints (NoSchedule at once; NoExecute at the zone's eviction rate)
+//! NoExecute taints ─► eviction: Pods without a toleration, or past its time, are deleted
 //! ```
 //!
-//! Silence is measured by our own monotonic clock from the moment a renewal was *seen*: what a node's
-//! clock says is compared for change only. Nothing polls: a silent node is looked at when its grace
-//! ends.
+//! The grace period is measured by our own monotonic clock from the moment a renewal was *seen*: a
+//! node's timestamps are only compared for change. Nothing polls: a node is checked when its grace
+//! period ends.
 
 mod conditions;
 mod disruption;
@@ -21,5 +21,5 @@ mod taints;
 pub use evictor::run as run_eviction;
 pub use monitor::run as run_monitor;
 
-/// The identity of both controllers, as upstream.
+/// The service account of both controllers, as upstream.
 const CONTROLLER: &str = "node-controller";

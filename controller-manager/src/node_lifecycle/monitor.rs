@@ -1,4 +1,4 @@
-//! Watches over nodes: conditions, taints, and readiness of the Pods on silent ones.
+//! Node monitor: conditions and taints of nodes, and readiness of the Pods on unreachable ones.
 
 use std::collections::{HashMap, HashSet};
 use std::fmt;
@@ -13,9 +13,9 @@ use serde_json::json;
 
 use super::CONTROLLER;
 use super::conditions::unknown;
-use super::disruption::{Disruption, Pace, Zone};
-use super::heartbeat::{Heartbeat, Signs};
-use super::taints::{self, Expulsion, expelling, is_expelling};
+use super::disruption::{Disruption, EvictionRate, Zone};
+use super::heartbeat::{Heartbeat, Timestamps};
+use super::taints::{self, NoExecuteChange, has_no_execute, no_execute_key};
 use crate::clock::stamp;
 use crate::context::{Context, reconcile_all};
 use crate::error::{Result, failed, is_not_found};
@@ -28,15 +28,15 @@ const WORKERS: usize = 8;
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Key {
     Node(Arc<str>),
-    /// All nodes that are down: the pace at which they lose their Pods may have changed.
-    Down,
+    /// All nodes that are not ready: the eviction rate may have changed.
+    NotReady,
 }
 
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Key::Node(name) => write!(f, "node {name}"),
-            Key::Down => f.write_str("nodes that are down"),
+            Key::NotReady => f.write_str("nodes that are down"),
         }
     }
 }
@@ -52,10 +52,10 @@ struct Monitor {
 #[derive(Default)]
 struct State {
     heartbeats: HashMap<Arc<str>, Heartbeat>,
-    /// Nodes that have just ceased to be ready, whose Pods are to be told.
-    fallen: HashSet<Arc<str>>,
-    /// When a node of each zone last began to lose its Pods.
-    expelled: HashMap<Zone, Duration>,
+    /// Nodes that have just become not ready, whose Pods must be marked not ready.
+    not_ready: HashSet<Arc<str>>,
+    /// When a node of each zone last got a NoExecute taint.
+    last_tainted: HashMap<Zone, Duration>,
 }
 
 /// Runs until cancelled.
@@ -94,22 +94,22 @@ impl Monitor {
         match delta {
             Delta::Added(_) => {
                 event("RegisteredNode", format!("Registered Node {name} in Controller"));
-                self.queue.add(Key::Down);
+                self.queue.add(Key::NotReady);
             }
             Delta::Updated { old, new } => {
                 if old.is_ready() && !new.is_ready() {
-                    self.state().fallen.insert(name.clone());
+                    self.state().not_ready.insert(name.clone());
                 }
                 if old.is_ready() != new.is_ready() {
-                    self.queue.add(Key::Down);
+                    self.queue.add(Key::NotReady);
                 }
             }
             Delta::Deleted(_) => {
                 event("RemovingNode", format!("Removing Node {name} from Controller"));
                 let mut state = self.state();
                 state.heartbeats.remove(&name);
-                state.fallen.remove(&name);
-                self.queue.add(Key::Down);
+                state.not_ready.remove(&name);
+                self.queue.add(Key::NotReady);
                 return;
             }
         }
@@ -117,8 +117,8 @@ impl Monitor {
         self.queue.add(Key::Node(name));
     }
 
-    /// A renewal is noted; it is nothing to act upon unless the node was taken for silent. (Its next
-    /// status would say so too, but may be minutes away.)
+    /// Records a Lease renewal and queues nothing: an Unknown node becomes ready again when its
+    /// kubelet posts its status, which may be minutes later.
     fn lease_changed(&self, delta: &Delta<Lease>) {
         let name = delta.object().name();
         if let Some(node) = self.context.caches.nodes.find("", name) {
@@ -126,7 +126,7 @@ impl Monitor {
         }
     }
 
-    /// Takes in what the node says of itself now.
+    /// Records the node's current heartbeat timestamps.
     fn observe(&self, node: &Node) {
         let lease = self
             .context
@@ -135,16 +135,16 @@ impl Monitor {
             .find(crate::context::NODE_LEASES, node.name())
             .and_then(|lease| lease.spec.renew_time.clone());
         let posted = node.condition("Ready").and_then(|ready| ready.last_heartbeat_time.clone());
-        let signs = Signs {
+        let timestamps = Timestamps {
             lease_renewed: lease.map(|time| time.0),
             status_posted: posted.map(|time| time.0),
         };
         let now = self.context.clock.monotonic();
         let mut state = self.state();
         match state.heartbeats.get_mut(node.name()) {
-            Some(heartbeat) => heartbeat.observe(signs, now),
+            Some(heartbeat) => heartbeat.observe(timestamps, now),
             None => {
-                state.heartbeats.insert(node.name().into(), Heartbeat::new(signs, now));
+                state.heartbeats.insert(node.name().into(), Heartbeat::new(timestamps, now));
             }
         }
     }
@@ -152,9 +152,9 @@ impl Monitor {
     async fn reconcile(&self, key: Key) -> Result<()> {
         match key {
             Key::Node(name) => self.reconcile_node(name).await,
-            Key::Down => {
+            Key::NotReady => {
                 let nodes = self.context.caches.nodes.list();
-                for node in nodes.iter().filter(|node| !node.is_ready() || is_expelling(node)) {
+                for node in nodes.iter().filter(|node| !node.is_ready() || has_no_execute(node)) {
                     self.queue.add(Key::Node(node.name().into()));
                 }
                 Ok(())
@@ -174,11 +174,11 @@ impl Monitor {
             self.queue.add_after(Key::Node(name.clone()), left);
         }
         self.write_taints(&node).await?;
-        let fallen = self.state().fallen.contains(&name);
-        let silent = node.condition("Ready").is_some_and(|ready| ready.status == "Unknown");
-        if fallen || silent {
-            self.mark_pods(&name).await?;
-            self.state().fallen.remove(&name);
+        let not_ready = self.state().not_ready.contains(&name);
+        let is_unknown = node.condition("Ready").is_some_and(|ready| ready.status == "Unknown");
+        if not_ready || is_unknown {
+            self.mark_pods_not_ready(&name).await?;
+            self.state().not_ready.remove(&name);
         }
         Ok(())
     }
@@ -193,7 +193,8 @@ impl Monitor {
             let message = format!("Node {name} status is now: NodeNotReady");
             self.recorder.event(node, EventType::Normal, "NodeNotReady", message);
         }
-        // Bound to what was judged: a kubelet that comes back in this moment must win.
+        // With the resourceVersion that the decision was based on: a kubelet that reports meanwhile
+        // wins.
         let patch = json!({
             "metadata": {"resourceVersion": node.metadata.resource_version},
             "status": {"conditions": conditions},
@@ -207,8 +208,8 @@ impl Monitor {
     }
 
     async fn write_taints(&self, node: &Node) -> Result<()> {
-        let expulsion = self.expulsion(node);
-        let Some(planned) = taints::plan(node, expulsion, self.context.clock.now()) else {
+        let no_execute_change = self.no_execute_change(node);
+        let Some(planned) = taints::plan(node, no_execute_change, self.context.clock.now()) else {
             return Ok(());
         };
         let patch = Patch::Merge(json!({
@@ -219,9 +220,9 @@ impl Monitor {
         match write::patch::<Node>(&self.client, "", name, &patch).await {
             Err(error) if is_not_found(&error) => Ok(()),
             Err(error) => {
-                if expulsion == Expulsion::Now {
-                    // It did not happen: the next attempt need not wait its turn again.
-                    self.state().expelled.remove(&Zone::of(node));
+                if no_execute_change == NoExecuteChange::Add {
+                    // The taint was not written: the retry need not wait for another interval.
+                    self.state().last_tainted.remove(&Zone::of(node));
                 }
                 Err(failed(|| format!("write the taints of node {name}"))(error))
             }
@@ -229,35 +230,35 @@ impl Monitor {
         }
     }
 
-    /// Whether the node may begin to lose its Pods now; comes back to it when it may later.
-    fn expulsion(&self, node: &Node) -> Expulsion {
+    /// Decides if the node may get a NoExecute taint now; requeues it if it may later.
+    fn no_execute_change(&self, node: &Node) -> NoExecuteChange {
         let nodes = self.context.caches.nodes.list();
         let disruption = Disruption::of(nodes.iter().map(|node| &**node));
         let zone = Zone::of(node);
-        let interval = match disruption.pace(&zone, &self.context.timings) {
-            Pace::Spared => return Expulsion::Never,
-            Pace::Halted => return Expulsion::NotYet,
-            Pace::Every(interval) => interval,
+        let interval = match disruption.eviction_rate(&zone, &self.context.timings) {
+            EvictionRate::Suspended => return NoExecuteChange::Remove,
+            EvictionRate::Paused => return NoExecuteChange::Update,
+            EvictionRate::OnePer(interval) => interval,
         };
-        if expelling(node).is_none() || is_expelling(node) {
-            return Expulsion::NotYet;
+        if no_execute_key(node).is_none() || has_no_execute(node) {
+            return NoExecuteChange::Update;
         }
         let now = self.context.clock.monotonic();
         let mut state = self.state();
-        let last = state.expelled.get(&zone).copied();
+        let last = state.last_tainted.get(&zone).copied();
         let left =
             last.map_or(Duration::ZERO, |last| interval.saturating_sub(now.saturating_sub(last)));
         if left.is_zero() {
-            // Taken at once: other nodes are being decided about meanwhile.
-            state.expelled.insert(zone, now);
-            return Expulsion::Now;
+            // Recorded at once, because other nodes are decided about concurrently.
+            state.last_tainted.insert(zone, now);
+            return NoExecuteChange::Add;
         }
         self.queue.add_after(Key::Node(node.name().into()), left);
-        Expulsion::NotYet
+        NoExecuteChange::Update
     }
 
-    /// Tells the Pods on a node that they are not ready, since nobody there does: endpoints drop them.
-    async fn mark_pods(&self, node: &str) -> Result<()> {
+    /// Marks the Pods on a node as not ready, because its kubelet cannot: endpoints then drop them.
+    async fn mark_pods_not_ready(&self, node: &str) -> Result<()> {
         let pods = self.context.caches.pods.list();
         for pod in pods.iter().filter(|pod| pod.node() == Some(node) && pod.is_ready()) {
             self.recorder.event(&**pod, EventType::Warning, "NodeNotReady", "Node is not ready");

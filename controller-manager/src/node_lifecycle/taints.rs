@@ -1,4 +1,4 @@
-//! The taints that a node's state calls for.
+//! Taints that follow from a node's conditions.
 
 use client::light::Node;
 use jiff::Timestamp;
@@ -13,8 +13,8 @@ const NOT_READY: &str = "node.kubernetes.io/not-ready";
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
 
-/// Conditions, the status that is bad, and the taint it calls for.
-const BAD: [(&str, &str, &str); 6] = [
+/// Condition, its unhealthy status, and the taint for it.
+const CONDITION_TAINTS: [(&str, &str, &str); 6] = [
     ("Ready", "False", NOT_READY),
     ("Ready", "Unknown", UNREACHABLE),
     ("MemoryPressure", "True", "node.kubernetes.io/memory-pressure"),
@@ -23,19 +23,19 @@ const BAD: [(&str, &str, &str); 6] = [
     ("NetworkUnavailable", "True", "node.kubernetes.io/network-unavailable"),
 ];
 
-/// What shall become of the Pods on a node.
+/// Change to the NoExecute taint of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Expulsion {
-    /// The taint that its readiness calls for, now.
-    Now,
-    /// Only a change of a taint that is there already.
-    NotYet,
-    /// None, whatever its readiness.
-    Never,
+pub enum NoExecuteChange {
+    /// Add the taint that matches its readiness.
+    Add,
+    /// Only update a taint that exists already.
+    Update,
+    /// Remove it, whatever the node's readiness.
+    Remove,
 }
 
-/// The key of the NoExecute taint that the node's readiness calls for.
-pub fn expelling(node: &Node) -> Option<&'static str> {
+/// Key of the NoExecute taint that matches the node's readiness.
+pub fn no_execute_key(node: &Node) -> Option<&'static str> {
     match node.condition("Ready").map(|ready| ready.status.as_str()) {
         Some("False") => Some(NOT_READY),
         Some("Unknown") => Some(UNREACHABLE),
@@ -43,14 +43,14 @@ pub fn expelling(node: &Node) -> Option<&'static str> {
     }
 }
 
-/// Whether a NoExecute taint of ours is on the node.
-pub fn is_expelling(node: &Node) -> bool {
+/// True if the node has a NoExecute taint of ours.
+pub fn has_no_execute(node: &Node) -> bool {
     node.spec.taints.iter().any(|taint| is_ours(taint) && taint.effect == NO_EXECUTE)
 }
 
-/// The node's taints as they shall be, if they differ. Those that are not ours stay as they are.
-pub fn plan(node: &Node, expulsion: Expulsion, now: Timestamp) -> Option<Vec<Taint>> {
-    let wanted = wanted(node, expulsion);
+/// The node's new taints, if they differ from the current ones. Taints that are not ours are kept.
+pub fn plan(node: &Node, no_execute_change: NoExecuteChange, now: Timestamp) -> Option<Vec<Taint>> {
+    let wanted = wanted(node, no_execute_change);
     let old = &node.spec.taints;
     let same =
         |taint: &Taint, (key, effect): (&str, &str)| taint.key == key && taint.effect == effect;
@@ -72,26 +72,26 @@ pub fn plan(node: &Node, expulsion: Expulsion, now: Timestamp) -> Option<Vec<Tai
     (taints != *old).then_some(taints)
 }
 
-fn wanted(node: &Node, expulsion: Expulsion) -> Vec<(&'static str, &'static str)> {
-    let bad = BAD.iter().filter(|(kind, status, _)| {
+fn wanted(node: &Node, no_execute_change: NoExecuteChange) -> Vec<(&'static str, &'static str)> {
+    let bad = CONDITION_TAINTS.iter().filter(|(kind, status, _)| {
         node.condition(kind).is_some_and(|condition| condition.status == *status)
     });
     let mut wanted: Vec<_> = bad.map(|(_, _, key)| (*key, NO_SCHEDULE)).collect();
     if node.spec.unschedulable {
         wanted.push((UNSCHEDULABLE, NO_SCHEDULE));
     }
-    let due = match expulsion {
-        Expulsion::Now => true,
-        Expulsion::NotYet => is_expelling(node),
-        Expulsion::Never => false,
+    let due = match no_execute_change {
+        NoExecuteChange::Add => true,
+        NoExecuteChange::Update => has_no_execute(node),
+        NoExecuteChange::Remove => false,
     };
-    wanted.extend(expelling(node).filter(|_| due).map(|key| (key, NO_EXECUTE)));
+    wanted.extend(no_execute_key(node).filter(|_| due).map(|key| (key, NO_EXECUTE)));
     wanted
 }
 
-/// Taints that follow from a node's state, and go with it.
+/// True for taints that this controller adds and removes.
 fn is_ours(taint: &Taint) -> bool {
-    let by_condition = BAD.iter().any(|(_, _, key)| *key == taint.key);
+    let by_condition = CONDITION_TAINTS.iter().any(|(_, _, key)| *key == taint.key);
     match taint.effect.as_str() {
         NO_SCHEDULE => by_condition || taint.key == UNSCHEDULABLE,
         NO_EXECUTE => taint.key == NOT_READY || taint.key == UNREACHABLE,
@@ -103,7 +103,7 @@ fn is_ours(taint: &Taint) -> bool {
 mod tests {
     use super::*;
     use crate::fixtures::{at, node};
-    use Expulsion::{Never, NotYet, Now};
+    use NoExecuteChange::{Add, Remove, Update};
 
     fn text(taints: &[Taint]) -> Vec<String> {
         let mut all: Vec<String> = taints
@@ -130,25 +130,29 @@ mod tests {
         let schedule = "unreachable:NoSchedule";
         let execute = "unreachable:NoExecute";
         let (other, not_ready) = ("other:NoExecute", "not-ready:NoExecute");
-        let cases: [(&str, &[&str], Expulsion, &[&str]); 9] = [
-            ("True", &[], Now, &[]),
-            ("True", &["not-ready:NoSchedule", execute, other], NotYet, &[other]),
-            ("False", &[], Now, &[not_ready, "not-ready:NoSchedule"]),
-            ("Unknown", &[], NotYet, &[schedule]),
-            ("Unknown", &[schedule], Now, &[execute, schedule]),
-            ("Unknown", &[not_ready], NotYet, &[execute, schedule]),
-            ("Unknown", &[execute, schedule], NotYet, &[execute, schedule]),
-            ("Unknown", &[execute, schedule], Never, &[schedule]),
-            ("True", &["unschedulable:NoSchedule"], Now, &[]),
+        let cases: [(&str, &[&str], NoExecuteChange, &[&str]); 9] = [
+            ("True", &[], Add, &[]),
+            ("True", &["not-ready:NoSchedule", execute, other], Update, &[other]),
+            ("False", &[], Add, &[not_ready, "not-ready:NoSchedule"]),
+            ("Unknown", &[], Update, &[schedule]),
+            ("Unknown", &[schedule], Add, &[execute, schedule]),
+            ("Unknown", &[not_ready], Update, &[execute, schedule]),
+            ("Unknown", &[execute, schedule], Update, &[execute, schedule]),
+            ("Unknown", &[execute, schedule], Remove, &[schedule]),
+            ("True", &["unschedulable:NoSchedule"], Add, &[]),
         ];
-        for (ready, before, expulsion, expected) in cases {
+        for (ready, before, no_execute_change, expected) in cases {
             let mut node = node("n", ready);
             node.spec.taints = before.iter().map(|text| taint(text)).collect();
-            let after = plan(&node, expulsion, at(1));
+            let after = plan(&node, no_execute_change, at(1));
             let after = after.unwrap_or_else(|| node.spec.taints.clone());
-            assert_eq!(text(&after), expected, "{ready} {before:?} {expulsion:?}");
+            assert_eq!(text(&after), expected, "{ready} {before:?} {no_execute_change:?}");
             node.spec.taints = after;
-            assert_eq!(plan(&node, expulsion, at(2)), None, "planning twice changes nothing");
+            assert_eq!(
+                plan(&node, no_execute_change, at(2)),
+                None,
+                "planning twice changes nothing"
+            );
         }
     }
 
@@ -161,7 +165,7 @@ mod tests {
             status: "True".into(),
             ..Default::default()
         });
-        let taints = plan(&node, Now, at(1)).expect("there is something to say");
+        let taints = plan(&node, Add, at(1)).expect("there is something to say");
         assert_eq!(text(&taints), ["disk-pressure:NoSchedule", "unschedulable:NoSchedule"]);
     }
 }

@@ -1,16 +1,11 @@
-//! What light types have in common.
+//! Common trait and deserializers of the light types.
 
 use std::borrow::Cow;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Resource;
 use serde::{Deserialize, Deserializer};
 
-/// kubectl's copy of the manifest it applied: often the largest part of an object, and of no use to
-/// a controller (the Deployment controller must not even copy it).
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
-
-/// A kind known at compile time, with shorthands for metadata.
+/// A kind known at compile time, with accessors for its metadata.
 pub trait Light: Resource<DynamicType = ()> {
     fn name(&self) -> &str {
         self.meta().name.as_deref().unwrap_or_default()
@@ -40,17 +35,7 @@ pub trait Light: Resource<DynamicType = ()> {
 
 impl<K: Resource<DynamicType = ()>> Light for K {}
 
-/// Deserializes metadata without what no controller reads.
-pub(super) fn slim<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
-    let mut meta = ObjectMeta::deserialize(deserializer)?;
-    meta.managed_fields = None;
-    if let Some(annotations) = &mut meta.annotations {
-        annotations.remove(LAST_APPLIED);
-    }
-    Ok(meta)
-}
-
-/// Reads `null` as the default: Go writes an empty slice or map as `null`.
+/// Deserializes `null` as the default: Go writes an empty slice or map as `null`.
 pub(super) fn nullable<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where
     D: Deserializer<'de>,

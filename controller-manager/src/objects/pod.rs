@@ -1,9 +1,9 @@
-//! What controllers ask of a light Pod.
+//! Accessors of the light Pod that controllers need.
 
 use client::light::{Container, Pod};
 use jiff::{SignedDuration, Timestamp};
 
-/// Phases in the order in which a scale-down prefers them.
+/// Phases, in the order in which a scale-down deletes Pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
     Pending,
@@ -16,27 +16,27 @@ pub enum Phase {
 pub trait PodExt {
     fn phase(&self) -> Phase;
 
-    /// The node it is bound to, if any.
+    /// The node that the Pod is bound to, if any.
     fn node(&self) -> Option<&str>;
 
     /// When the Pod became ready, if it is.
     fn ready_since(&self) -> Option<Timestamp>;
 
-    /// How long until the Pod counts as available: ready for `min_ready_seconds` without a break.
-    /// Zero when it is available now, `None` when it is not ready.
+    /// Time left until the Pod is available: ready for `min_ready_seconds` without interruption.
+    /// Zero if it is available now, `None` if it is not ready.
     fn until_available(&self, min_ready_seconds: i32, now: Timestamp) -> Option<SignedDuration>;
 
     fn is_available(&self, min_ready_seconds: i32, now: Timestamp) -> bool {
         self.until_available(min_ready_seconds, now) == Some(SignedDuration::ZERO)
     }
 
-    /// The highest restart count of its containers.
+    /// Highest restart count among the containers.
     fn max_restarts(&self) -> i32;
 
-    /// Containers whose ports are served while the Pod runs: the containers, then the sidecars.
+    /// Containers whose ports are served while the Pod runs: the regular ones, then the sidecars.
     fn serving_containers(&self) -> impl Iterator<Item = &Container>;
 
-    /// Its addresses, the primary one first.
+    /// The Pod's addresses, the primary one first.
     fn ips(&self) -> impl Iterator<Item = &str>;
 }
 

@@ -1,18 +1,19 @@
-//! The Service as the endpoint controllers see it.
+//! Light Service, for the endpoint controllers.
 
 use std::collections::BTreeMap;
 
+use client::light::light_metadata;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde::Deserialize;
 
-use super::kind::{nullable, resource, slim};
+use super::kind::{nullable, resource};
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Service {
-    #[serde(deserialize_with = "slim")]
+    #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
     #[serde(deserialize_with = "nullable")]
     pub spec: ServiceSpec,
@@ -51,8 +52,8 @@ pub struct ServicePort {
 }
 
 impl Service {
-    /// Whether endpoints are ours to keep: a Service without a selector has them from elsewhere,
-    /// one that is only a name for another host has none.
+    /// True if this controller manages the Service's endpoints: without a selector they come from
+    /// elsewhere, and an ExternalName Service has none.
     pub fn selects_pods(&self) -> bool {
         !self.spec.selector.is_empty() && self.spec.kind != "ExternalName"
     }

@@ -1,4 +1,4 @@
-//! A Pod template, kept as the bytes it came in.
+//! A Pod template, kept as the JSON bytes received.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,8 +7,8 @@ use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-/// The JSON of a Pod template. Parsed when it is looked into: at most once or twice in a reconcile,
-/// while caches hold thousands.
+/// JSON of a Pod template. Parsed on use: at most once or twice per reconcile, while caches hold
+/// thousands.
 ///
 /// Deserializes from JSON text only, not from a `serde_json::Value`.
 #[derive(Clone, Debug)]
@@ -17,7 +17,7 @@ pub struct Template(Arc<RawValue>);
 impl Template {
     pub fn of(value: &Value) -> Self {
         let text = value.to_string();
-        // `to_string` of a value is JSON.
+        // `to_string` of a value is valid JSON.
         Self(RawValue::from_string(text).expect("a value prints as JSON").into())
     }
 

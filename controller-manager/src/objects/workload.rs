@@ -1,7 +1,8 @@
-//! Deployments, ReplicaSets and ReplicationControllers as their controllers see them.
+//! Light Deployments, ReplicaSets and ReplicationControllers.
 
 use std::collections::BTreeMap;
 
+use client::light::light_metadata;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::apps::v1::{DeploymentStatus, ReplicaSetStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
@@ -9,18 +10,18 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde::Deserialize;
 
 use super::Template;
-use super::kind::{nullable, resource, slim};
+use super::kind::{nullable, resource};
 
-/// What the API server defaults an absent `spec.replicas` to.
+/// The API server's default of `spec.replicas`.
 const DEFAULT_REPLICAS: i32 = 1;
 
-/// Upstream's "no limit" and "no deadline".
+/// Upstream's value for "no limit" and "no deadline".
 const UNLIMITED: i32 = i32::MAX;
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ReplicaSet {
-    #[serde(deserialize_with = "slim")]
+    #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
     #[serde(deserialize_with = "nullable")]
     pub spec: ReplicaSetSpec,
@@ -49,11 +50,11 @@ impl ReplicaSet {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ReplicationController {
-    #[serde(deserialize_with = "slim")]
+    #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
     #[serde(deserialize_with = "nullable")]
     pub spec: ReplicationControllerSpec,
-    /// Its fields are those of a ReplicaSet's status.
+    /// Has the same fields as a ReplicaSet's status.
     #[serde(deserialize_with = "nullable")]
     pub status: ReplicaSetStatus,
 }
@@ -86,7 +87,7 @@ impl ReplicationController {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Deployment {
-    #[serde(deserialize_with = "slim")]
+    #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
     #[serde(deserialize_with = "nullable")]
     pub spec: DeploymentSpec,

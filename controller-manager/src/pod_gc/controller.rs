@@ -1,4 +1,4 @@
-//! Looks when something changed that may have left a Pod behind.
+//! Pod garbage collector: checks all Pods after changes that may leave one to delete.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -20,14 +20,14 @@ use crate::write;
 
 const CONTROLLER: &str = "pod-garbage-collector";
 
-/// At most so often are all Pods gone through, however much changes: upstream's period.
+/// Delay before finished Pods are counted, so that many changes cause one pass: upstream's period.
 const PAUSE: Duration = Duration::from_secs(20);
 
-/// The one key of the queue.
+/// The only key of the queue.
 #[derive(Clone, PartialEq, Eq, Hash)]
-struct Everything;
+struct AllPods;
 
-impl fmt::Display for Everything {
+impl fmt::Display for AllPods {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("all Pods")
     }
@@ -36,9 +36,9 @@ impl fmt::Display for Everything {
 struct Controller {
     client: Client,
     context: Context,
-    /// Nodes that Pods name and that are not there, and since when.
+    /// Nodes that Pods are bound to and that do not exist, with the time when this was noticed.
     absent: Mutex<HashMap<String, Duration>>,
-    queue: WorkQueue<Everything>,
+    queue: WorkQueue<AllPods>,
 }
 
 /// Runs until cancelled.
@@ -55,7 +55,7 @@ pub async fn run(context: Context) {
     let queue = controller.queue.clone();
     nodes.on_change(move |delta: &Delta<Node>| {
         if let Delta::Deleted(_) = delta {
-            queue.add(Everything);
+            queue.add(AllPods);
         }
     });
     let (queue, known) = (controller.queue.clone(), nodes.clone());
@@ -66,9 +66,9 @@ pub async fn run(context: Context) {
             _ => pod.is_finished(),
         };
         match pod.node() {
-            None if pod.is_terminating() => queue.add(Everything),
-            Some(node) if known.find("", node).is_none() => queue.add(Everything),
-            _ if finished => queue.add_after(Everything, PAUSE),
+            None if pod.is_terminating() => queue.add(AllPods),
+            Some(node) if known.find("", node).is_none() => queue.add(AllPods),
+            _ if finished => queue.add_after(AllPods, PAUSE),
             _ => {}
         }
     });
@@ -79,7 +79,7 @@ pub async fn run(context: Context) {
 impl Controller {
     async fn reconcile(&self) -> Result<()> {
         let pods = self.context.caches.pods.list();
-        let gone = self.nodes_gone(&pods).await?;
+        let gone = self.deleted_nodes(&pods).await?;
         let threshold = self.context.timings.terminated_pod_threshold;
         for (pod, reason) in plan(&pods, |node| gone.contains(&node.to_owned()), threshold) {
             self.remove(&pod, reason).await?;
@@ -87,9 +87,9 @@ impl Controller {
         Ok(())
     }
 
-    /// Nodes that Pods name and that have not been there for the whole quarantine, nor are now. A
-    /// node may come back: its kubelet re-registers, or our cache was behind.
-    async fn nodes_gone(&self, pods: &[Arc<Pod>]) -> Result<Vec<String>> {
+    /// Nodes that Pods are bound to and that were absent for the whole quarantine, confirmed by a
+    /// live read. A node may come back: its kubelet re-registers, or our cache was behind.
+    async fn deleted_nodes(&self, pods: &[Arc<Pod>]) -> Result<Vec<String>> {
         let nodes = &self.context.caches.nodes;
         let now = self.context.clock.monotonic();
         let quarantine = self.context.timings.orphaned_pod_quarantine;
@@ -110,7 +110,7 @@ impl Controller {
             }
         }
         if let Some(left) = next {
-            self.queue.add_after(Everything, left);
+            self.queue.add_after(AllPods, left);
         }
         let api = Api::<Node>::all(self.client.clone());
         let mut gone = Vec::new();
@@ -125,7 +125,7 @@ impl Controller {
 
     async fn remove(&self, pod: &Pod, reason: Reason) -> Result<()> {
         let (namespace, name) = (pod.namespace(), pod.name());
-        // Without a kubelet nobody else will say how it ended.
+        // Without a kubelet, nothing else sets the Pod's final phase.
         if reason == Reason::Orphaned && !pod.is_finished() {
             let patch = Patch::Strategic(failure(self.context.clock.as_ref()));
             match write::patch_status::<Pod>(&self.client, namespace, name, &patch).await {

@@ -1,5 +1,5 @@
-//! Pods that nobody else removes: bound to nodes that are gone, finished beyond a threshold, or
-//! terminating without ever having had a node.
+//! Pod garbage collection: Pods on deleted nodes, finished Pods beyond a threshold, and terminating
+//! Pods that were never scheduled.
 
 mod controller;
 mod plan;

@@ -1,4 +1,4 @@
-//! Which Pods go. No clock, no client.
+//! Selection of the Pods to delete. No clock, no client.
 
 use std::sync::Arc;
 
@@ -6,18 +6,18 @@ use client::light::Pod;
 
 use crate::objects::{Light, PodExt};
 
-/// Why a Pod is bound to go.
+/// Reason for deleting a Pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// Its node is gone.
+    /// Its node no longer exists.
     Orphaned,
-    /// There are too many finished Pods.
+    /// The number of finished Pods exceeds the threshold.
     Finished,
-    /// Nobody will ever end it: it has no node.
+    /// Terminating without a node, so no kubelet will ever finish its deletion.
     Unscheduled,
 }
 
-/// Decides. `node_gone` tells whether a node is known to be gone for good.
+/// Decides. `node_gone` returns true if a node is known to be deleted.
 pub fn plan(
     pods: &[Arc<Pod>],
     node_gone: impl Fn(&str) -> bool,
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn names_who_goes_and_why() {
+    fn selects_pods_with_their_reason() {
         let finished = |name: &str, second| created(with_phase(pod(name), "Succeeded"), second);
         let pods = vec![
             on_node(pod("on-gone"), "gone"),

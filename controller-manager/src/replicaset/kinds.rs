@@ -1,4 +1,4 @@
-//! What the two kinds have in common.
+//! Common trait of ReplicaSets and ReplicationControllers.
 
 use std::fmt::Debug;
 
@@ -11,10 +11,10 @@ use crate::objects::{Light, ReplicaSet, ReplicationController, Template};
 
 /// An owner of identical Pods.
 pub trait Replicated: Light + Clone + Debug + DeserializeOwned + Send + Sync + 'static {
-    /// The service account it acts as, and the source of its events.
+    /// Service account of its controller, and source of its Events.
     const CONTROLLER: &'static str;
 
-    /// Whether its status has `terminatingReplicas`.
+    /// True if its status has `terminatingReplicas`.
     const COUNTS_TERMINATING: bool;
 
     fn desired(&self) -> i32;

@@ -1,12 +1,12 @@
-//! ReplicaSets and ReplicationControllers: as many Pods as asked for.
+//! ReplicaSets and ReplicationControllers: keep the desired number of Pods.
 //!
 //! ```text
-//! caches ─► handlers ─► queue of owners ─► reconcile: claim Pods ─► plan ─► create or delete ─► status
-//!                └─► expectations ◄───────────────────────────────────────────┘
+//! caches ─► handlers ─► queue ─► reconcile: claim Pods ─► plan ─► create or delete ─► status
+//!                └─► expectations ◄─────────────────────────────────┘
 //! ```
 //!
-//! `plan`, `rank` and `status` decide, `reconcile` performs. The two kinds differ in their selector
-//! only, so one controller serves both through `Replicated`.
+//! `plan`, `rank` and `status` decide, `reconcile` performs. The two kinds differ only in their
+//! selector, so one controller serves both through `Replicated`.
 
 mod kinds;
 mod plan;

@@ -1,4 +1,4 @@
-//! How many Pods to create, or which to delete.
+//! Decision about an owner's Pods: the number to create, or the Pods to delete.
 
 use std::sync::Arc;
 
@@ -7,13 +7,13 @@ use jiff::Timestamp;
 
 use super::rank;
 
-/// Creations or deletions in one reconcile. Upstream's bound: a large change proceeds in steps, so
-/// that one owner does not hold up the others.
+/// Maximum number of creations or deletions per reconcile, as upstream. A large change proceeds in
+/// steps, so that one owner does not delay the others.
 pub const BURST_REPLICAS: usize = 500;
 
-/// The first batch of creations; each batch that succeeds is followed by one twice its size. When
-/// creation fails (a quota, say), a few requests fail instead of hundreds.
-const FIRST_BATCH: usize = 1;
+/// Size of the first batch of creations; it doubles after each successful batch. If creation fails
+/// (a quota, say), a few requests fail instead of hundreds.
+const INITIAL_BATCH: usize = 1;
 
 #[derive(Debug)]
 pub enum Plan {
@@ -22,8 +22,9 @@ pub enum Plan {
     Delete(Vec<Arc<Pod>>),
 }
 
-/// Decides. `active` are the owner's Pods that count; `related` the active Pods of all owners under
-/// the same controller (of all ReplicaSets of a Deployment), whose spread over nodes decides which go.
+/// Decides. `active` are the owner's active Pods; `related` those of all owners with the same
+/// controller (of all ReplicaSets of a Deployment), whose distribution over nodes affects the
+/// choice.
 pub fn plan(desired: i32, mut active: Vec<Arc<Pod>>, related: &[Arc<Pod>], now: Timestamp) -> Plan {
     let desired = usize::try_from(desired).unwrap_or(0);
     match active.len().cmp(&desired) {
@@ -42,7 +43,7 @@ pub fn plan(desired: i32, mut active: Vec<Arc<Pod>>, related: &[Arc<Pod>], now: 
 
 /// Sizes of the batches for `count` creations: 1, 2, 4, …, the rest.
 pub fn batches(count: usize) -> impl Iterator<Item = usize> {
-    let (mut left, mut next) = (count, FIRST_BATCH);
+    let (mut left, mut next) = (count, INITIAL_BATCH);
     std::iter::from_fn(move || {
         let batch = next.min(left);
         left -= batch;

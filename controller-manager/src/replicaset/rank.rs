@@ -1,4 +1,4 @@
-//! Which Pods go first when there are too many.
+//! Order in which excess Pods are deleted.
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::HashMap;
@@ -9,19 +9,19 @@ use jiff::Timestamp;
 
 use crate::objects::{Light, PodExt};
 
-/// Lower goes first; Pods without it have 0.
+/// Pods with a lower cost are deleted first; the default is 0.
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 
-/// Puts the Pods that should go first in front, by upstream's rules: unassigned before assigned,
-/// pending before unknown before running, not ready before ready, cheap before dear, crowded nodes
-/// before others, ready or created recently before long ago (by order of magnitude), restarting
-/// before steady.
+/// Sorts the Pods to delete first to the front, by upstream's rules: unassigned before assigned,
+/// pending before unknown before running, not ready before ready, low deletion cost before high,
+/// Pods on nodes with many related Pods before others, recently ready or created before long ago
+/// (by order of magnitude), more restarts before fewer.
 pub fn sort_for_deletion(pods: &mut [Arc<Pod>], related: &[Arc<Pod>], now: Timestamp) {
     let mut crowd: HashMap<&str, usize> = HashMap::new();
     for pod in related.iter().filter(|pod| pod.is_active()) {
         *crowd.entry(pod.node().unwrap_or_default()).or_default() += 1;
     }
-    // Stable and by a cached key, so that a comparison costs nothing and cannot contradict itself.
+    // Stable, with a key computed once per Pod, so that comparisons are cheap and consistent.
     pods.sort_by_cached_key(|pod| {
         let crowd = crowd.get(pod.node().unwrap_or_default()).copied().unwrap_or(0);
         Rank::of(pod, crowd, now)
@@ -35,7 +35,7 @@ struct Rank {
     ready: bool,
     cost: i32,
     crowd: Reverse<usize>,
-    /// Magnitude of the time it has been ready; 0 when not ready.
+    /// Order of magnitude of the time since it became ready; 0 if not ready.
     ready_for: u32,
     restarts: Reverse<i32>,
     age: u32,
@@ -51,9 +51,9 @@ impl Rank {
             ready: pod.is_ready(),
             cost: pod.annotation(DELETION_COST).and_then(|cost| cost.parse().ok()).unwrap_or(0),
             crowd: Reverse(crowd),
-            ready_for: magnitude(pod.ready_since(), now),
+            ready_for: log2_age(pod.ready_since(), now),
             restarts: Reverse(pod.max_restarts()),
-            age: magnitude(created, now),
+            age: log2_age(created, now),
             uid: pod.uid().to_owned(),
         }
     }
@@ -78,9 +78,9 @@ impl PartialOrd for Rank {
     }
 }
 
-/// Binary order of magnitude of the time since then. Among Pods of a similar age the uid decides,
+/// Binary order of magnitude of the time since then. Among Pods of similar age the uid decides,
 /// which spreads deletions over failure domains.
-fn magnitude(since: Option<Timestamp>, now: Timestamp) -> u32 {
+fn log2_age(since: Option<Timestamp>, now: Timestamp) -> u32 {
     let Some(since) = since else { return 0 };
     let elapsed = now.duration_since(since).as_nanos().max(0);
     u128::BITS - elapsed.unsigned_abs().leading_zeros()
@@ -91,11 +91,11 @@ mod tests {
     use super::*;
     use crate::fixtures::{at, on_node, pod, ready_at, with_phase};
 
-    /// Which of the two goes first.
+    /// Name of the Pod that is deleted first.
     fn first(one: Pod, other: Pod, related: &[Pod]) -> String {
         let mut pods = [Arc::new(one), Arc::new(other)];
         let related: Vec<_> = related.iter().cloned().map(Arc::new).collect();
-        // Whatever order they come in.
+        // The result must not depend on the input order.
         for _ in 0..2 {
             pods.reverse();
             sort_for_deletion(&mut pods, &related, at(10_000));

@@ -1,4 +1,4 @@
-//! Performs what `plan` decides for one owner.
+//! Reconciler that performs what `plan` decides for one owner.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ pub struct Controller<K> {
     pub queue: WorkQueue<ObjectKey>,
 }
 
-/// How far the desired number was approached.
+/// Result of creating or deleting Pods.
 #[derive(Default)]
 struct Outcome {
     failure: Option<Failure>,
@@ -66,7 +66,7 @@ impl<K: Replicated> Controller<K> {
         outcome.and_then(|outcome| outcome.error).map_or(Ok(()), Err)
     }
 
-    /// The owner's Pods. A finished Pod counts for nothing, so it is not adopted.
+    /// Claims the owner's Pods. Finished Pods do not count as replicas, so they are not adopted.
     async fn claim(&self, owner: &K, selector: &Selector) -> Result<Vec<Arc<Pod>>> {
         let owned = self.pods.owned_by(owner.uid()).into_iter();
         let candidates = owned.chain(self.orphans.of_namespace(owner.namespace()));
@@ -92,7 +92,7 @@ impl<K: Replicated> Controller<K> {
         }
     }
 
-    /// The Pods of all owners that have the same controller as this one.
+    /// The Pods of all owners with the same controller as this one.
     fn related(&self, owner: &K) -> Vec<Arc<Pod>> {
         let Some(controller) = controller_of(owner.meta()) else {
             return self.pods.owned_by(owner.uid());
@@ -160,7 +160,7 @@ impl<K: Replicated> Controller<K> {
             }
             Err(error) => {
                 self.expectations.deleted(key, uid);
-                // Gone, or another Pod under the same name: what was to be deleted is no more.
+                // The Pod is gone, or another one has its name: either way it is deleted.
                 if error::is_not_found(&error) || error::is_conflict(&error) {
                     return Ok(());
                 }
@@ -172,7 +172,7 @@ impl<K: Replicated> Controller<K> {
     }
 
     /// Writes the status if it differs. Without an `outcome` (nothing was attempted) the failure
-    /// that the status tells of stays.
+    /// recorded in the status is kept.
     async fn write_status(
         &self,
         owner: &K,
@@ -199,7 +199,7 @@ impl<K: Replicated> Controller<K> {
 }
 
 fn outcome(reason: &'static str, failed: usize, tried: usize, source: kube::Error) -> Outcome {
-    // Nothing will ever be created here again: neither a failure to report nor one to retry.
+    // The namespace is terminating: there is no failure to report, and a retry is pointless.
     if error::is_namespace_terminating(&source) {
         return Outcome::default();
     }
@@ -207,7 +207,7 @@ fn outcome(reason: &'static str, failed: usize, tried: usize, source: kube::Erro
     Outcome { failure: Some(failure), error: Some(Error::Batch { failed, tried, source }) }
 }
 
-/// The Pod that the owner's template describes.
+/// The Pod to create from the owner's template.
 fn pod_of<K: Replicated>(owner: &K) -> Value {
     let mut template = owner.template().value();
     let mut metadata = template["metadata"].take();

@@ -1,4 +1,4 @@
-//! Which changes queue which owners.
+//! Start of the ReplicaSet controller: watch handlers that queue owners, and the workers.
 
 use std::sync::Arc;
 
@@ -42,7 +42,7 @@ pub async fn run<K: Replicated>(context: Context, owners: Cache<K>) {
 impl<K: Replicated> Controller<K> {
     fn pod_changed(&self, delta: &Delta<Pod>) {
         match delta {
-            Delta::Added(pod) if pod.is_terminating() => self.pod_going(pod),
+            Delta::Added(pod) if pod.is_terminating() => self.pod_deleted(pod),
             Delta::Added(pod) => {
                 if let Some(key) = self.owner_of(pod) {
                     self.expectations.created(&key);
@@ -52,7 +52,7 @@ impl<K: Replicated> Controller<K> {
                 }
             }
             Delta::Updated { old, new } => self.pod_updated(old, new),
-            Delta::Deleted(pod) => self.pod_going(pod),
+            Delta::Deleted(pod) => self.pod_deleted(pod),
         }
     }
 
@@ -64,7 +64,7 @@ impl<K: Replicated> Controller<K> {
             self.queue.add(key);
         }
         if new.is_terminating() {
-            return self.pod_going(new);
+            return self.pod_deleted(new);
         }
         match self.owner_of(new) {
             Some(key) => self.queue.add(key),
@@ -75,16 +75,16 @@ impl<K: Replicated> Controller<K> {
         }
     }
 
-    /// The Pod is gone or about to go: either way it no longer counts.
-    fn pod_going(&self, pod: &Pod) {
+    /// Handles a deleted or terminating Pod: it no longer counts as a replica.
+    fn pod_deleted(&self, pod: &Pod) {
         if let Some(key) = self.owner_of(pod) {
             self.expectations.deleted(&key, pod.uid());
             self.queue.add(key);
         }
     }
 
-    /// The owner that controls the Pod, if it is one of ours. An owner that the cache has not seen
-    /// yet is named too: its expectations must not miss the Pod.
+    /// The owner that controls the Pod, if it is of kind `K`. An owner that is not yet in the cache
+    /// is returned too: its expectations must count the Pod.
     fn owner_of(&self, pod: &Pod) -> Option<ObjectKey> {
         let reference = controller_of(&pod.metadata)?;
         if reference.kind != K::kind(&()) || reference.api_version != K::api_version(&()) {

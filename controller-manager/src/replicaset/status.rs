@@ -1,4 +1,4 @@
-//! What the status of an owner of Pods says.
+//! Status of a ReplicaSet or ReplicationController.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::objects::PodExt;
 
 const REPLICA_FAILURE: &str = "ReplicaFailure";
 
-/// Why the last attempt to reach the desired number failed.
+/// Reason why the last attempt to reach the desired number failed.
 #[derive(Clone, Debug)]
 pub struct Failure {
     /// `FailedCreate` or `FailedDelete`.
@@ -46,7 +46,7 @@ pub fn status<K: Replicated>(
     }
 }
 
-/// When the next of the `active` Pods becomes available by the passing of time alone.
+/// Time until the next `active` Pod becomes available without any further change.
 pub fn next_availability(
     active: &[Arc<Pod>],
     min_ready_seconds: i32,
@@ -65,7 +65,7 @@ fn conditions(
     let mut all = old.conditions.clone().unwrap_or_default();
     match failure {
         None => all.retain(|condition| !is_failure(condition)),
-        // As upstream: the first failure stays until it is over, whatever follows it.
+        // As upstream: the first failure is kept until it is resolved.
         Some(_) if all.iter().any(is_failure) => {}
         Some(failure) => all.push(ReplicaSetCondition {
             type_: REPLICA_FAILURE.to_owned(),
@@ -82,7 +82,7 @@ fn count(number: usize) -> i32 {
     i32::try_from(number).unwrap_or(i32::MAX)
 }
 
-/// Upstream leaves out counts that are zero.
+/// Upstream omits counts that are zero.
 fn nonzero(number: usize) -> Option<i32> {
     (number > 0).then(|| count(number))
 }

@@ -1,4 +1,4 @@
-//! Follows namespaces and their ConfigMaps.
+//! Controller that publishes the root CA to every namespace.
 
 use client::{Delta, ObjectKey, WorkQueue};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace};
@@ -20,7 +20,7 @@ const CONTROLLER: &str = "root-ca-cert-publisher";
 /// Namespaces handled at a time.
 const WORKERS: usize = 4;
 
-/// Publishes `pem` until cancelled, to all namespaces anew when it changes.
+/// Publishes `pem` until cancelled, and again to all namespaces when it changes.
 pub async fn run(context: Context, pem: watch::Receiver<String>) {
     let client = context.client(CONTROLLER);
     let queue = WorkQueue::default();

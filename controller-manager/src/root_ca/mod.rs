@@ -1,4 +1,4 @@
-//! ConfigMap `kube-root-ca.crt` in each namespace: what Pods verify the API server with.
+//! ConfigMap `kube-root-ca.crt` in each namespace: the CA with which Pods verify the API server.
 
 mod controller;
 mod plan;

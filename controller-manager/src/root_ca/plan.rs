@@ -1,4 +1,4 @@
-//! What is to be done about one namespace's ConfigMap.
+//! Decision about one namespace's ConfigMap: create, correct or keep.
 
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace};
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ pub const FIELD: &str = "ca.crt";
 pub enum Plan {
     Nothing,
     Create,
-    /// The content differs (somebody edited it, or the CA is a new one): a merge patch of `data`.
+    /// The content differs (it was edited, or the CA changed): a merge patch of `data`.
     Correct(Value),
 }
 

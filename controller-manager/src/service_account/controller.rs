@@ -1,4 +1,4 @@
-//! Creates the account where it is missing. There is nothing to decide but that.
+//! Controller that creates the ServiceAccount where it is missing.
 
 use client::{Delta, ObjectKey, WorkQueue};
 use k8s_openapi::api::core::v1::{Namespace, ServiceAccount};

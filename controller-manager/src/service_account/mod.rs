@@ -1,4 +1,4 @@
-//! ServiceAccount `default` in each namespace, which Pods run as unless told otherwise.
+//! ServiceAccount `default` in each namespace, which Pods use unless they name another.
 
 mod controller;
 

@@ -1,4 +1,4 @@
-//! Requests for certificates and bootstrap tokens.
+//! Tests of certificate requests and bootstrap tokens.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,7 +48,7 @@ fn csr(name: &str, signer: &str, usages: &[&str], request: &Request) -> Value {
     })
 }
 
-/// A request for a name of an organization or two, with an extension that nobody knows.
+/// A certificate request with an extension that the signer does not know.
 fn request(name: &str, organizations: &[&str], hosts: &[&str]) -> Request {
     let key = PrivateKey::generate(KeyAlgorithm::EcdsaP384).unwrap();
     let unknown = Extension {
@@ -72,7 +72,7 @@ async fn approve(cluster: &Cluster, name: &str) {
 }
 
 #[tokio::test]
-async fn what_a_person_approves_is_signed_as_it_was_asked() {
+async fn a_manually_approved_request_is_signed() {
     let issuer = authority();
     let cluster = cluster(&issuer).await;
     let asked = request("jane", &["developers", "testers"], &[]);
@@ -88,14 +88,14 @@ async fn what_a_person_approves_is_signed_as_it_was_asked() {
     assert_eq!(certificate.extended_key_usages(), [ExtendedKeyUsage::ClientAuth]);
     assert!(certificate.key_usages().contains(KeyUsage::DigitalSignature));
     assert!(!certificate.is_authority());
-    // The authority's own end comes before the day that is signed for.
+    // The authority expires before the requested day is over.
     assert_eq!(certificate.not_after(), issuer.certificate().not_after());
     let unknown = ObjectIdentifier::of(&[1, 2, 3, 4, 5]).unwrap();
     assert!(certificate.extensions().iter().all(|extension| extension.identifier != unknown));
 }
 
 #[tokio::test]
-async fn what_breaks_a_signers_rules_fails() {
+async fn a_request_that_violates_its_signers_rules_fails() {
     let cluster = cluster(&authority()).await;
     let asked = request("jane", &[], &[]);
     let signer = "kubernetes.io/kube-apiserver-client";
@@ -129,7 +129,7 @@ async fn a_kubelet_gets_both_of_its_certificates() {
     cluster.create_as(node.clone(), csr("serves", signer, &usages, &serving)).await;
     let foreign = request(subject.0, subject.1, &["n", "10.0.0.8"]);
     cluster.create_as(node, csr("foreign", signer, &usages, &foreign)).await;
-    // Only now does the node say which addresses it has.
+    // The node reports its addresses only now.
     let object = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}});
     cluster.create(object).await;
     let address = json!({"status": {"addresses": [{"type": "InternalIP", "address": "10.0.0.7"}]}});

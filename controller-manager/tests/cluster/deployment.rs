@@ -1,4 +1,4 @@
-//! Deployments: rollouts, their history, pauses.
+//! Tests of Deployments: rollouts, history, pauses.
 
 use serde_json::{Value, json};
 
@@ -25,7 +25,7 @@ fn deployment(replicas: i32, image: &str, more: Value) -> Value {
     })
 }
 
-/// As `kubectl rollout status` judges it.
+/// True by the rules of `kubectl rollout status`.
 fn rolled_out(deployment: &Value) -> bool {
     let (spec, status) = (&deployment["spec"], &deployment["status"]);
     status["observedGeneration"] == deployment["metadata"]["generation"]
@@ -52,7 +52,7 @@ fn image(image: &str) -> Value {
     json!({"spec": {"template": template("web", image)}})
 }
 
-/// Image and size of each ReplicaSet, in order of revision.
+/// Image and size of each ReplicaSet, sorted by revision.
 async fn sets(cluster: &Cluster) -> Vec<(String, i64)> {
     let mut sets = cluster.list(SETS).await;
     sets.sort_by_key(|set| {
@@ -86,7 +86,7 @@ async fn rolls_forth_and_back() {
     cluster.until(DEPLOYMENTS, "web", "the second rollout", at_revision("2")).await;
     assert_eq!(sets(&cluster).await, [row("one", 0), row("two", 3)]);
 
-    // What `kubectl rollout undo` does: the old template again.
+    // As `kubectl rollout undo`: the old template again.
     cluster.merge(DEPLOYMENTS, "web", image("one")).await;
     let undone = cluster.until(DEPLOYMENTS, "web", "the undo", at_revision("3")).await;
     assert_eq!(sets(&cluster).await, [row("two", 0), row("one", 3)]);
@@ -122,7 +122,7 @@ async fn stays_within_surge_and_unavailability() {
 }
 
 #[tokio::test]
-async fn a_rollout_that_does_not_get_on_keeps_the_old_and_times_out() {
+async fn a_stuck_rollout_keeps_old_pods_and_times_out() {
     let cluster = Cluster::start().await;
     let deadline = json!({"progressDeadlineSeconds": 1});
     cluster.create(deployment(3, "one", deadline)).await;
@@ -207,7 +207,7 @@ async fn a_name_that_is_taken_counts_a_collision() {
     cluster.delete(DEPLOYMENTS, "web", &orphan).await;
     let gone = |deployment: &Value| deployment.is_null();
     cluster.until(DEPLOYMENTS, "web", "the Deployment gone", gone).await;
-    // The name now belongs to somebody else's ReplicaSet.
+    // The name is taken by a ReplicaSet of another owner.
     let labels = json!({"app": "other", "pod-template-hash": "other"});
     cluster.merge(SETS, &set, json!({"metadata": {"labels": labels}})).await;
     cluster.create(deployment(1, "one", json!({}))).await;

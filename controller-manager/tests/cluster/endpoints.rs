@@ -1,4 +1,4 @@
-//! Endpoints and EndpointSlices.
+//! Tests of Endpoints and EndpointSlices.
 
 use kube::api::DeleteParams;
 use serde_json::{Value, json};
@@ -72,7 +72,7 @@ async fn follow_the_pods_of_a_service() {
     assert_eq!(slice["addressType"], "IPv4");
     assert_eq!(slice["metadata"]["ownerReferences"][0]["name"], "web");
 
-    // One of them fails its readiness.
+    // One of them becomes not ready.
     let pod = name(&cluster.list("v1/pods").await[0]);
     let unready = json!({"status": {"conditions": [{"type": "Ready", "status": "False"}]}});
     cluster.merge_status("v1/pods", &pod, unready).await;
@@ -82,7 +82,7 @@ async fn follow_the_pods_of_a_service() {
     };
     cluster.until("v1/endpoints", "web", "one that is not ready", apart).await;
 
-    // Without the Service neither is left; those of others are.
+    // Both are deleted with the Service; those of other owners stay.
     cluster.delete("v1/services", "web", &DeleteParams::default()).await;
     cluster.until("v1/endpoints", "web", "no Endpoints", Value::is_null).await;
     let none = |slices: &[Value]| slices_of(slices, "web").next().is_none();
@@ -104,7 +104,7 @@ async fn a_service_without_a_selector_is_left_alone() {
         "subsets": [{"addresses": [{"ip": "192.0.2.1"}], "ports": [{"port": 80}]}],
     });
     cluster.create(own).await;
-    // The controller has seen it once it has seen what came later.
+    // Once the controller has handled a later change, it has seen this one too.
     cluster.create(service()).await;
     let seen = |endpoints: &Value| !endpoints.is_null();
     cluster.until("v1/endpoints", "web", "the other Service's Endpoints", seen).await;

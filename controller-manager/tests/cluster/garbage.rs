@@ -1,4 +1,4 @@
-//! Garbage collection, and Pods left behind.
+//! Tests of the garbage collector and of Pod garbage collection.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ fn policy(policy: PropagationPolicy) -> DeleteParams {
     DeleteParams { propagation_policy: Some(policy), ..DeleteParams::default() }
 }
 
-/// A Deployment of two Pods, running.
+/// Creates a Deployment and waits until its two Pods run.
 async fn deploy(cluster: &Cluster) {
     cluster
         .create(json!({
@@ -55,7 +55,7 @@ fn blocking(name: &str, uid: &str) -> Value {
 }
 
 #[tokio::test]
-async fn background_takes_everything_below() {
+async fn background_deletion_deletes_all_dependents() {
     let cluster = Cluster::start().await;
     deploy(&cluster).await;
     cluster.delete("apps/v1/deployments", "web", &policy(PropagationPolicy::Background)).await;
@@ -64,7 +64,7 @@ async fn background_takes_everything_below() {
 }
 
 #[tokio::test]
-async fn orphan_leaves_everything_below() {
+async fn orphan_deletion_keeps_all_dependents() {
     let cluster = Cluster::start().await;
     deploy(&cluster).await;
     cluster.delete("apps/v1/deployments", "web", &policy(PropagationPolicy::Orphan)).await;
@@ -76,7 +76,7 @@ async fn orphan_leaves_everything_below() {
 }
 
 #[tokio::test]
-async fn foreground_waits_for_what_blocks_it() {
+async fn foreground_deletion_waits_for_blocking_dependents() {
     let cluster = Cluster::start().await;
     let top = map(&cluster, "top", json!([])).await;
     let middle = map(&cluster, "middle", json!([blocking("top", &top)])).await;
@@ -109,12 +109,12 @@ async fn foreground_of_a_deployment_ends() {
 }
 
 #[tokio::test]
-async fn an_owner_that_never_was_is_none() {
+async fn dependents_of_an_owner_that_never_existed_are_deleted() {
     let cluster = Cluster::start().await;
     let real = map(&cluster, "real", json!([])).await;
     let absent = "3f0c0f5e-0000-4000-8000-000000000000";
     map(&cluster, "lost", json!([owner("ghost", absent)])).await;
-    // The name exists, the identity does not.
+    // The name exists, but with another uid.
     map(&cluster, "mistaken", json!([owner("real", absent)])).await;
     map(&cluster, "half", json!([owner("real", &real), owner("ghost", absent)])).await;
     for gone in ["lost", "mistaken"] {
@@ -128,7 +128,7 @@ async fn an_owner_that_never_was_is_none() {
 }
 
 #[tokio::test]
-async fn pods_of_a_node_that_is_gone_go() {
+async fn pods_of_a_deleted_node_are_deleted() {
     let timings =
         Timings { orphaned_pod_quarantine: Duration::from_millis(100), ..Timings::default() };
     let cluster = Cluster::start_with(timings).await;

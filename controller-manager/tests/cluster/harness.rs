@@ -1,4 +1,4 @@
-//! A control plane for a test, and ways to wait for what it does.
+//! Test harness: a control plane in one process, and helpers that wait for its results.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,11 +12,11 @@ use kube::{Api, Client, ResourceExt};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-/// Far beyond what anything here takes, on the slowest machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Far longer than any step takes, on the slowest machine.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Between two looks at a predicate.
-const LOOK: Duration = Duration::from_millis(5);
+/// Interval between checks of a predicate.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub const CA: &str = "-----BEGIN CERTIFICATE-----\ntest\n-----END CERTIFICATE-----\n";
 
@@ -45,7 +45,7 @@ impl Cluster {
         Self::start_from(timings, None).await
     }
 
-    /// One that signs requests for certificates.
+    /// Starts a cluster that signs certificate requests.
     pub async fn start_signing(signing: Signing) -> Self {
         Self::start_from(Timings::default(), Some(signing)).await
     }
@@ -69,13 +69,14 @@ impl Cluster {
         let client = connector(admin);
         tokio::spawn(kubelet(client.clone(), cancel.clone()));
         let cluster = Self { client, connector, cancel, _server: server };
-        // Without it no Pod is admitted.
+        // Pods are rejected without it.
         let there = |account: &Value| !account.is_null();
         cluster.until("v1/serviceaccounts", "default", "the ServiceAccount", there).await;
         cluster
     }
 
-    /// The API of a resource, `v1/pods` or `apps/v1/deployments`; of `default` if it has namespaces.
+    /// API of a resource (`v1/pods`, `apps/v1/deployments`), in namespace `default` if it is
+    /// namespaced.
     pub fn api(&self, resource: &str) -> Api<DynamicObject> {
         self.api_in("default", resource)
     }
@@ -108,7 +109,7 @@ impl Cluster {
         created.unwrap_or_else(|error| panic!("cannot create {}: {error}", object.name_any()))
     }
 
-    /// Creates a cluster-scoped object as somebody else.
+    /// Creates a cluster-scoped object with another identity.
     pub async fn create_as(&self, identity: Identity, object: Value) {
         let object: DynamicObject = serde_json::from_value(object).expect("an object");
         let types = object.types.clone().expect("apiVersion and kind");
@@ -148,7 +149,7 @@ impl Cluster {
         deleted.unwrap_or_else(|error| panic!("cannot delete {resource} {name}: {error}"));
     }
 
-    /// The object as JSON, null when there is none.
+    /// The object as JSON; null if it does not exist.
     pub async fn get(&self, resource: &str, name: &str) -> Value {
         let there = self.api(resource).get_opt(name).await.expect("a readable resource");
         there.map_or(Value::Null, |object| json!(object))
@@ -159,7 +160,7 @@ impl Cluster {
         list.items.into_iter().map(|object| json!(object)).collect()
     }
 
-    /// Waits until the object is as `right` wants it.
+    /// Waits until the object satisfies `right`.
     pub async fn until(
         &self,
         resource: &str,
@@ -174,7 +175,7 @@ impl Cluster {
         .await
     }
 
-    /// Waits until the list is as `right` wants it.
+    /// Waits until the list satisfies `right`.
     pub async fn until_list(
         &self,
         resource: &str,
@@ -188,24 +189,24 @@ impl Cluster {
         .await
     }
 
-    /// Looks again and again; tells the last state when it takes too long.
+    /// Checks repeatedly; on a timeout, fails with the last state.
     pub async fn eventually<T, F>(&self, what: &str, look: impl Fn() -> F) -> T
     where
         F: Future<Output = Result<T, Value>>,
     {
-        let deadline = tokio::time::Instant::now() + PATIENCE;
+        let deadline = tokio::time::Instant::now() + TIMEOUT;
         loop {
             match look().await {
                 Ok(found) => return found,
                 Err(state) if tokio::time::Instant::now() > deadline => {
                     panic!("waited for {what}; it is {state:#}")
                 }
-                Err(_) => tokio::time::sleep(LOOK).await,
+                Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
     }
 
-    /// Reasons and messages of the events about an object.
+    /// Reasons and messages of the Events about an object.
     pub async fn events(&self, name: &str) -> Vec<(String, String)> {
         let events = self.list("v1/events").await;
         let about = events.iter().filter(|event| event["involvedObject"]["name"] == name);
@@ -227,7 +228,7 @@ pub fn condition(object: &Value, kind: &str) -> (String, String) {
     found.map_or_else(Default::default, |found| (text(&found["status"]), text(&found["reason"])))
 }
 
-/// A template of Pods labelled `app`.
+/// A Pod template with the label `app`.
 pub fn template(app: &str, image: &str) -> Value {
     json!({
         "metadata": {"labels": {"app": app}},
@@ -239,7 +240,7 @@ pub fn template(app: &str, image: &str) -> Value {
     })
 }
 
-const KINDS: [(&str, &str); 15] = [
+const KINDS: [(&str, &str); 16] = [
     ("CertificateSigningRequest", "certificatesigningrequests"),
     ("ConfigMap", "configmaps"),
     ("Deployment", "deployments"),
@@ -249,6 +250,7 @@ const KINDS: [(&str, &str); 15] = [
     ("Lease", "leases"),
     ("Namespace", "namespaces"),
     ("Node", "nodes"),
+    ("PersistentVolumeClaim", "persistentvolumeclaims"),
     ("Pod", "pods"),
     ("ReplicaSet", "replicasets"),
     ("ReplicationController", "replicationcontrollers"),
@@ -265,7 +267,7 @@ fn kind_of(plural: &str) -> &'static str {
     KINDS.iter().find(|(_, known)| *known == plural).expect("a resource the tests use").0
 }
 
-/// Makes each Pod run and be ready, and removes those that are terminating.
+/// Stand-in for the kubelet: marks each Pod running and ready, and removes terminating ones.
 async fn kubelet(client: Client, cancel: CancellationToken) {
     let pods: Cache<Pod> =
         Cache::start(Api::all(client.clone()), Default::default(), cancel.clone());

@@ -1,5 +1,5 @@
-//! Every controller against the real API server over an in-memory store, in one process. A stand-in
-//! plays kubelet: it makes Pods run, and lets them end.
+//! Tests of every controller against the real API server over an in-memory store, in one process. A
+//! stand-in for the kubelet marks Pods running and removes terminating ones.
 
 mod certificates;
 mod deployment;
@@ -9,3 +9,4 @@ mod harness;
 mod namespace;
 mod node;
 mod replicas;
+mod storage;

@@ -1,4 +1,4 @@
-//! Deletion of namespaces.
+//! Tests of namespace deletion.
 
 use kube::api::{DeleteParams, Patch, PatchParams};
 use serde_json::{Value, json};
@@ -38,7 +38,7 @@ async fn fill(cluster: &Cluster) {
 }
 
 #[tokio::test]
-async fn takes_all_content_along() {
+async fn deletes_all_content() {
     let cluster = Cluster::start().await;
     fill(&cluster).await;
     cluster.delete("v1/namespaces", "team", &DeleteParams::default()).await;
@@ -50,7 +50,7 @@ async fn takes_all_content_along() {
 }
 
 #[tokio::test]
-async fn waits_for_finalizers_and_says_so() {
+async fn waits_for_finalizers_and_reports_them() {
     let cluster = Cluster::start().await;
     fill(&cluster).await;
     let maps = cluster.api_in("team", "v1/configmaps");

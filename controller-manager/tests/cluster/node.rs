@@ -1,4 +1,4 @@
-//! Nodes that fall silent.
+//! Tests of nodes without heartbeats.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{Cluster, condition, name, template};
 
-/// Short, but many renewals long.
+/// Grace period: short, but many renewal intervals long.
 const GRACE: Duration = Duration::from_secs(2);
 const RENEWAL: Duration = Duration::from_millis(100);
 
@@ -43,7 +43,7 @@ async fn register(cluster: &Cluster, node: &str) {
     leases.create(&PostParams::default(), &lease).await.expect("a Lease is created");
 }
 
-/// As a kubelet posts its status.
+/// Posts the node's status, as a kubelet does.
 async fn report(cluster: &Cluster, node: &str) {
     let now = k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(jiff::Timestamp::now());
     let all = [("Ready", "True"), ("MemoryPressure", "False"), ("DiskPressure", "False")];
@@ -56,7 +56,7 @@ async fn report(cluster: &Cluster, node: &str) {
     cluster.merge_status("v1/nodes", node, json!({"status": {"conditions": conditions}})).await;
 }
 
-/// Renews the node's Lease for as long as it is polled, by a clock that is years behind.
+/// Renews the node's Lease while polled, with a clock that is years behind.
 async fn renew(cluster: &Cluster, node: &str) {
     let leases = cluster.api_in("kube-node-lease", "coordination.k8s.io/v1/leases");
     for second in 0_u32.. {
@@ -99,7 +99,7 @@ fn taints(node: &Value) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_silent_node_loses_its_pods_and_comes_back() {
+async fn a_node_without_heartbeats_loses_its_pods_and_recovers() {
     let cluster = Cluster::start_with(timings()).await;
     register(&cluster, "alive").await;
     register(&cluster, "silent").await;
@@ -144,7 +144,7 @@ async fn a_silent_node_loses_its_pods_and_comes_back() {
 }
 
 #[tokio::test]
-async fn when_all_nodes_are_silent_nobody_is_driven_away() {
+async fn no_pod_is_evicted_when_all_nodes_lack_heartbeats() {
     let cluster = Cluster::start_with(timings()).await;
     register(&cluster, "only").await;
     place(&cluster, "impatient", "only", tolerate(Some(0))).await;

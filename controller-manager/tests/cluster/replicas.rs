@@ -1,4 +1,4 @@
-//! ReplicaSets, ReplicationControllers, ServiceAccounts and the root CA.
+//! Tests of ReplicaSets, ReplicationControllers, ServiceAccounts and the root CA.
 
 use kube::api::DeleteParams;
 use serde_json::{Value, json};
@@ -53,7 +53,7 @@ async fn each_namespace_has_its_account_and_the_ca() {
 }
 
 #[tokio::test]
-async fn a_replica_set_keeps_its_number() {
+async fn a_replica_set_keeps_its_replica_count() {
     let cluster = Cluster::start().await;
     cluster.create(replica_set(5)).await;
     let status = |number: i32| {
@@ -92,7 +92,7 @@ async fn a_replica_set_keeps_its_number() {
 }
 
 #[tokio::test]
-async fn labels_decide_who_belongs_to_a_replica_set() {
+async fn labels_decide_ownership_of_pods() {
     let cluster = Cluster::start().await;
     let mut stray = template("web", "hello");
     stray["apiVersion"] = json!("v1");
@@ -113,7 +113,7 @@ async fn labels_decide_who_belongs_to_a_replica_set() {
 }
 
 #[tokio::test]
-async fn a_creation_that_is_refused_is_told() {
+async fn a_refused_creation_is_reported() {
     let cluster = Cluster::start().await;
     let mut set = replica_set(3);
     set["spec"]["template"]["spec"]["serviceAccountName"] = json!("nobody");

@@ -1,5 +1,5 @@
-//! `coracle kubelet`, and the program called `kubelet`: one node alone, which joins a cluster and
-//! keeps its own certificates.
+//! `coracle kubelet`, also under the name `kubelet`: a node that joins an existing cluster and renews its
+//! own certificates.
 
 mod options;
 mod run;
@@ -13,9 +13,9 @@ pub use self::options::Options;
 pub use self::run::run;
 pub use self::unsupported::refuse as refuse_unsupported;
 
-/// The command line under the name `kubelet`.
+/// Command line under the name `kubelet`.
 #[derive(Debug, Parser)]
-#[command(name = "kubelet", version, about = "Run one node, which joins a cluster")]
+#[command(name = "kubelet", version, about = "Run a node that joins an existing cluster")]
 pub struct Cli {
     #[command(flatten)]
     pub log: LogOptions,

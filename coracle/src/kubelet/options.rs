@@ -1,4 +1,4 @@
-//! The flags: upstream's where they exist, and `--runtime`.
+//! Flags of `coracle kubelet`: those of upstream's kubelet, and `--runtime`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,22 +15,22 @@ use crate::exit::Usage;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Options {
-    /// How to reach the API; written when the node joins
+    /// Kubeconfig of the node; written when it joins
     #[arg(long, value_name = "FILE", value_parser = absolute)]
     pub kubeconfig: PathBuf,
-    /// With what to join, once: the kubeconfig is missing then, or its certificate has ended
+    /// Kubeconfig with a bootstrap token, used if --kubeconfig is missing or its certificate has expired
     #[arg(long, value_name = "FILE", value_parser = absolute)]
     pub bootstrap_kubeconfig: Option<PathBuf>,
-    /// Where the kubelet lives: pods, volumes, logs
+    /// Directory of the kubelet's state: pods, volumes, logs
     #[arg(long, value_name = "DIR", value_parser = absolute, default_value = "/var/lib/kubelet")]
     pub root_dir: PathBuf,
-    /// Where its certificates lie [default: pki in the root directory]
+    /// Directory of its certificates [default: pki in the root directory]
     #[arg(long, value_name = "DIR", value_parser = absolute)]
     pub cert_dir: Option<PathBuf>,
     /// Name of the node [default: this host's]
     #[arg(long, value_name = "NAME")]
     pub hostname_override: Option<String>,
-    /// Address of the node [default: the one that is listened on, or that of the default route]
+    /// Address of the node [default: --address, or that of the default route]
     #[arg(long, value_name = "IP")]
     pub node_ip: Option<IpAddr>,
     /// Address to listen on
@@ -39,65 +39,65 @@ pub struct Options {
     /// Port to listen on, 0 for a free one
     #[arg(long, value_name = "P", default_value_t = 10250)]
     pub port: u16,
-    /// What runs the pods: real containers, or pods that only pretend
+    /// Container runtime; `hollow` simulates pods without running anything
     #[arg(long, value_name = "auto|containers|hollow", default_value = "auto")]
     pub runtime: RuntimeKind,
-    /// Addresses of hollow pods [default: a /24 of 10.128.0.0/10 by the node's name]
+    /// Addresses of simulated pods [default: a /24 of 10.128.0.0/10 by the node's name]
     #[arg(long, value_name = "CIDR")]
     pub pod_cidr: Option<Ipv4Net>,
-    /// Most pods that the node takes
+    /// Greatest number of pods on the node
     #[arg(long, value_name = "N")]
     pub max_pods: Option<u32>,
-    /// Address of the cluster's DNS
+    /// Address of the cluster's DNS server
     #[arg(long, value_name = "IP")]
     pub cluster_dns: Option<IpAddr>,
-    /// Domain of the cluster, for --cluster-dns
+    /// DNS domain of the cluster, for --cluster-dns
     #[arg(long, value_name = "NAME", default_value = "cluster.local")]
     pub cluster_domain: String,
-    /// Labels that the node registers with: a=b,c=d
+    /// Labels to register the node with: a=b,c=d
     #[arg(long, value_name = "LABELS", value_delimiter = ',', value_parser = label)]
     pub node_labels: Vec<(String, String)>,
-    /// Taints that the node registers with: key=value:effect, separated by commas
+    /// Taints to register the node with: key=value:effect, separated by commas
     #[arg(long, value_name = "TAINTS", value_delimiter = ',', value_parser = taint)]
     pub register_with_taints: Vec<Value>,
-    /// Renew the client certificate before it ends
+    /// Renew the client certificate before it expires
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
     pub rotate_certificates: bool,
-    /// Ask the cluster for a serving certificate and renew it; without, --tls-cert-file is needed
+    /// Request the serving certificate from the cluster and renew it; if false, --tls-cert-file is needed
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
     pub rotate_server_certificates: bool,
-    /// Serve with this certificate instead of asking the cluster for one
+    /// Serving certificate, instead of one requested from the cluster
     #[arg(long, value_name = "FILE", value_parser = absolute, requires = "tls_private_key_file")]
     pub tls_cert_file: Option<PathBuf>,
-    /// Its key
+    /// Key of --tls-cert-file
     #[arg(long, value_name = "FILE", value_parser = absolute, requires = "tls_cert_file")]
     pub tls_private_key_file: Option<PathBuf>,
-    /// Who signs clients of this kubelet [default: the cluster's authority]
+    /// Authorities of the clients of this kubelet [default: the cluster's authority]
     #[arg(long, value_name = "FILE", value_parser = absolute)]
     pub client_ca_file: Option<PathBuf>,
 }
 
 impl Options {
-    /// Finds contradictions that the parser cannot see.
+    /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
         if self.runtime == RuntimeKind::None {
             return Err(Usage(
-                "--runtime none is no node: use auto, containers or hollow".to_owned(),
+                "--runtime none starts no node: use auto, containers or hollow".to_owned(),
             ));
         }
         if !self.rotate_server_certificates && self.tls_cert_file.is_none() {
             return Err(Usage(
-                "--rotate-server-certificates=false leaves nothing to serve with: give \
-                 --tls-cert-file and --tls-private-key-file"
+                "--rotate-server-certificates=false needs --tls-cert-file and \
+                 --tls-private-key-file: there is no serving certificate otherwise"
                     .to_owned(),
             ));
         }
         if self.pod_cidr.is_some() && self.runtime == RuntimeKind::Containers {
             return Err(Usage(
-                "--pod-cidr is for hollow pods: the range of containers is chosen by what is free \
-                 on this host"
+                "--pod-cidr is only for --runtime hollow: the pod network of containers is a range \
+                 that is free on this host"
                     .to_owned(),
             ));
         }
@@ -112,7 +112,7 @@ impl Options {
         }
     }
 
-    /// What is served with, when it is not the cluster's.
+    /// Serving certificate and key given by flags.
     pub fn own_pair(&self) -> Option<PairFiles> {
         let certificate = self.tls_cert_file.clone()?;
         Some(PairFiles { certificate, key: self.tls_private_key_file.clone()? })
@@ -128,7 +128,7 @@ impl Options {
     }
 }
 
-/// Paths are written into the kubeconfig, where they would be relative to another directory.
+/// Makes a path absolute: it is written into the kubeconfig, which would resolve it differently.
 fn absolute(text: &str) -> Result<PathBuf, String> {
     std::path::absolute(text).map_err(|error| error.to_string())
 }

@@ -1,7 +1,7 @@
-//! A node from its joining to its end.
+//! Runs a node: joins the cluster, registers the node, serves the kubelet API.
 //!
-//! Order: what may refuse comes first (flags, the port), then the client certificate, which makes
-//! it a node; then the node runs, registers, and with that may get its serving certificate.
+//! Order: flags and port are checked first; then the client certificate is obtained, with which the node
+//! registers; only a registered node can request a serving certificate.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -13,7 +13,9 @@ use certs::{Authorities, ClientFiles, LiveServer, PairFiles, Protocol, ServerFil
 use client::https::Kubeconfig;
 use ipnet::Ipv4Net;
 use kube::Client;
-use kubelet_lite::certificate::{Joined, Paths, Rotation, Store, Wanted, follow_authority, join};
+use kubelet_lite::certificate::{
+    CertificateSpec, Joined, Paths, Rotation, Store, follow_authority, join,
+};
 use kubelet_lite::runtime::hollow::Hollow;
 use kubelet_lite::{Kubelet, KubeletConfig, KubeletServer, Nodes, RuntimeKind};
 use tokio::net::TcpListener;
@@ -22,15 +24,18 @@ use tokio_util::sync::CancellationToken;
 
 use super::Options;
 use crate::up::{
-    Group, NodePlan, Signals, advertised_address, containers_node, host_name, runtime_kind,
+    AssignedRanges, Group, NodePlan, Signals, advertised_address, containers_node, has_pod_network,
+    host_name, runtime_kind,
 };
 
-/// How long tasks that ignore their end may hold up the exit.
-const LAST_TASKS: std::time::Duration = std::time::Duration::from_secs(1);
+/// Time for remaining tasks to end at exit.
+const SHUTDOWN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
+/// Timeout for the list of the cluster's nodes.
+const LIST_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
-/// Where hollow pods have their addresses. They are never routed.
+/// Address range of simulated pods. It is never routed.
 const HOLLOW_NETWORK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 128, 0, 0), 10);
-/// Bits of a node's number in that network, for a range of 256 addresses each.
+/// Number of nodes in that range, with 256 addresses each.
 const HOLLOW_NODES: u32 = 1 << 14;
 
 pub fn run(options: &Options) -> anyhow::Result<()> {
@@ -40,7 +45,7 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
         .build()
         .context("cannot start the async runtime")?;
     let result = runtime.block_on(serve(options));
-    runtime.shutdown_timeout(LAST_TASKS);
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     result
 }
 
@@ -55,13 +60,13 @@ async fn serve(options: &Options) -> anyhow::Result<()> {
     let paths = options.paths();
     let joined = tokio::select! {
         joined = join(&paths, &name) => joined?,
-        signal = signals.next() => return Err(anyhow!("stopped by {signal} before it joined")),
+        signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had joined")),
     };
     let node = Node { options, name, node_ip, paths };
     let tasks = Group::default();
     node.start(&tasks, listener, joined).await?;
     let signal = signals.next().await;
-    tracing::info!("{signal}: stopping; pods go on running");
+    tracing::info!("received {signal}: stopping; pods keep running");
     tokio::select! {
         () = tasks.stop() => Ok(()),
         signal = signals.next() => Err(anyhow!("stopped at once by a second {signal}")),
@@ -82,8 +87,8 @@ impl Node<'_> {
         listener: TcpListener,
         joined: Joined,
     ) -> anyhow::Result<()> {
-        let client = joined.kubeconfig.client()?;
-        let plan = self.plan().await?;
+        let client = joined.kubeconfig.client("kubelet")?;
+        let plan = self.plan(&client).await?;
         let port = listener.local_addr()?.port();
         let kubelet = Kubelet::new(self.config(plan, client.clone(), port));
         let nodes = Nodes::new(vec![kubelet.handle()]);
@@ -95,13 +100,13 @@ impl Node<'_> {
                 self.rotation(Store::client(&self.paths.certificates), client.clone())?;
             tasks.spawn(rotation.run(tasks.token(), watch::Sender::new(false)));
         } else {
-            tracing::warn!("the client certificate is not renewed here");
+            tracing::warn!("the client certificate is not renewed automatically");
         }
         self.serve(tasks, listener, nodes, client)?;
         let (name, token) = (self.name.clone(), tasks.token());
         tasks.spawn(async move {
             if became_true(&token, &mut registered).await {
-                // Whoever started us may have closed the pipe; the node runs all the same.
+                // A closed pipe must not stop the node.
                 use std::io::Write;
                 let mut output = std::io::stdout().lock();
                 let _ = writeln!(output, "node {name} is registered, port {port}");
@@ -127,10 +132,15 @@ impl Node<'_> {
         config
     }
 
-    async fn plan(&self) -> anyhow::Result<NodePlan> {
+    async fn plan(&self, client: &Client) -> anyhow::Result<NodePlan> {
         match runtime_kind(self.options.runtime)? {
             RuntimeKind::Containers => {
-                containers_node(&self.options.root_dir.join("runtime")).await
+                let runtime_dir = self.options.root_dir.join("runtime");
+                let assigned = match has_pod_network(&runtime_dir) {
+                    true => AssignedRanges::default(),
+                    false => self.assigned_ranges(client).await,
+                };
+                containers_node(&runtime_dir, &assigned).await
             }
             RuntimeKind::Hollow => {
                 let range = self.options.pod_cidr.unwrap_or_else(|| hollow_range(&self.name));
@@ -141,9 +151,23 @@ impl Node<'_> {
                 })
             }
             kind @ (RuntimeKind::Auto | RuntimeKind::Cri | RuntimeKind::None) => {
-                Err(anyhow!("runtime {kind} cannot be used as it is"))
+                Err(anyhow!("runtime {kind} is not supported here"))
             }
         }
+    }
+
+    /// Pod ranges of the cluster's nodes. None if they cannot be listed: other control planes than
+    /// Coracle's may let a node read its own Node only.
+    async fn assigned_ranges(&self, client: &Client) -> AssignedRanges {
+        let nodes: kube::Api<client::light::Node> = kube::Api::all(client.clone());
+        let parameters = kube::api::ListParams::default();
+        match tokio::time::timeout(LIST_TIMEOUT, nodes.list(&parameters)).await {
+            Ok(Ok(list)) => return AssignedRanges::of(&list.items, &self.name),
+            Ok(Err(error)) => tracing::warn!(%error, "cannot list the nodes"),
+            Err(_) => tracing::warn!("cannot list the nodes within {LIST_TIMEOUT:?}"),
+        }
+        tracing::warn!("this node's pods may get the same addresses as another's");
+        AssignedRanges::default()
     }
 
     fn follow_authority(&self, tasks: &Group, client: Client) {
@@ -155,14 +179,15 @@ impl Node<'_> {
 
     fn rotation(&self, store: Store, client: Client) -> anyhow::Result<Rotation> {
         let bootstrap = match &self.options.bootstrap_kubeconfig {
-            Some(path) if path.exists() => Some(Kubeconfig::read(path)?.client()?),
+            Some(path) if path.exists() => Some(Kubeconfig::read(path)?.client("kubelet")?),
             Some(_) | None => None,
         };
-        let (wanted, clock) = (Wanted::client(&self.name), kubelet_lite::pod::time::system_clock());
-        Ok(Rotation { store, wanted, client, bootstrap, clock })
+        let (spec, clock) =
+            (CertificateSpec::client(&self.name), kubelet_lite::pod::time::system_clock());
+        Ok(Rotation { store, spec, client, bootstrap, clock })
     }
 
-    /// Serves as soon as there is something to serve with.
+    /// Serves the kubelet API as soon as there is a serving certificate.
     fn serve(
         &self,
         tasks: &Group,
@@ -181,29 +206,31 @@ impl Node<'_> {
         let store = Store::server(&self.paths.certificates);
         let pair = PairFiles { certificate: store.current_path(), key: store.current_path() };
         let rotation = Rotation {
-            wanted: Wanted::serving(&self.name, &[self.node_ip]),
+            spec: CertificateSpec::serving(&self.name, &[self.node_ip]),
             bootstrap: None,
             ..self.rotation(store, client)?
         };
-        let there = watch::Sender::new(false);
-        let mut served = there.subscribe();
-        tasks.spawn(rotation.run(token.clone(), there));
+        let available = watch::Sender::new(false);
+        let mut served = available.subscribe();
+        tasks.spawn(rotation.run(token.clone(), available));
         tasks.spawn(async move {
             if !became_true(&token, &mut served).await {
                 return;
             }
             match listener_tls(pair, authorities) {
                 Ok(tls) => KubeletServer::serve(listener, tls, nodes, token).await,
-                Err(error) => tracing::error!("logs cannot be read from this node: {error:#}"),
+                Err(error) => tracing::error!(
+                    "cannot serve the kubelet API, so `kubectl logs` fails for this node: {error:#}"
+                ),
             }
         });
         Ok(())
     }
 }
 
-/// False when it is cancelled before.
+/// Waits until `flag` is true. Returns false if cancelled before.
 async fn became_true(token: &CancellationToken, flag: &mut watch::Receiver<bool>) -> bool {
-    let waited = token.run_until_cancelled(flag.wait_for(|there| *there)).await;
+    let waited = token.run_until_cancelled(flag.wait_for(|value| *value)).await;
     matches!(waited, Some(Ok(_)))
 }
 
@@ -215,7 +242,7 @@ fn listener_tls(pair: PairFiles, authorities: PathBuf) -> anyhow::Result<LiveSer
     Ok(LiveServer::new(files.context("cannot serve")?, None))
 }
 
-/// A range of its own, as far as names differ.
+/// Pod range of a simulated node, derived from its name.
 fn hollow_range(node: &str) -> Ipv4Net {
     const BITS: u32 = 8;
     let mut hasher = DefaultHasher::new();

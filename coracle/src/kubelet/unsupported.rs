@@ -1,4 +1,4 @@
-//! Flags of upstream's kubelet that this one knows and cannot honour.
+//! Flags of upstream's kubelet that are refused because they are not supported.
 
 use std::ffi::OsString;
 
@@ -71,15 +71,15 @@ const FLAGS: [&str; 64] = [
     "topology-manager-policy",
 ];
 
-/// The first of the arguments that names one is the refusal.
+/// Refuses the first unsupported flag in the arguments.
 pub fn refuse(arguments: &[OsString]) -> Result<(), Usage> {
     let flags = arguments.iter().filter_map(|argument| argument.to_str()?.strip_prefix("--"));
     let names = flags.map(|flag| flag.split_once('=').map_or(flag, |(name, _)| name));
     match names.into_iter().find(|name| FLAGS.contains(name)) {
         None => Ok(()),
         Some(name) => Err(Usage(format!(
-            "--{name} is a flag of the kubelet that this one cannot honour yet: leave it out, or \
-             see `coracle kubelet --help` for those that it does"
+            "--{name} is not supported yet: leave it out; `coracle kubelet --help` lists the \
+             supported flags"
         ))),
     }
 }
@@ -96,7 +96,7 @@ mod tests {
         };
         assert_eq!(refusal(&["kubelet", "--kubeconfig", "config", "--port=1"]), None);
         for arguments in [&["--config", "f"][..], &["--port=1", "--cgroup-driver=systemd"]] {
-            assert!(refusal(arguments).is_some_and(|text| text.contains("cannot honour")));
+            assert!(refusal(arguments).is_some_and(|text| text.contains("not supported yet")));
         }
         assert!(FLAGS.is_sorted());
     }

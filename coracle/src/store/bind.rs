@@ -1,4 +1,4 @@
-//! Sockets, bound before anything else starts: an occupied port must cost nothing.
+//! Binds the sockets of a member before anything else starts, so that a port in use changes nothing.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::fs::FileTypeExt;
@@ -10,10 +10,10 @@ use tokio::net::{TcpListener, TcpSocket, UnixListener, UnixStream};
 
 use super::urls::{Bind, Url};
 
-/// Connections that may wait to be accepted; the kernel cuts it to its own limit.
+/// Length of the accept queue; the kernel caps it.
 const BACKLOG: u32 = 4096;
 
-/// A socket with the URL that it was bound for; the port is the real one where 0 was asked for.
+/// A bound socket with its URL, in which port 0 is replaced by the actual port.
 pub struct Bound {
     pub listener: Listener,
     pub url: Url,
@@ -32,7 +32,7 @@ impl Drop for SocketFile {
     }
 }
 
-/// Binds all of `urls`, which the flag `flag` named.
+/// Binds all `urls`; `flag` is named in errors.
 pub async fn all(urls: &[Url], flag: &str, reuse_port: bool) -> anyhow::Result<Vec<Bound>> {
     let mut bound = Vec::new();
     for url in urls {
@@ -78,7 +78,7 @@ fn tcp(address: IpAddr, port: u16, reuse_port: bool) -> std::io::Result<TcpListe
     socket.listen(BACKLOG)
 }
 
-/// A socket file that nobody listens on is what a killed process left: it is replaced.
+/// Replaces a socket file that no process listens on any more.
 async fn unix(path: &Path) -> anyhow::Result<UnixListener> {
     let stale = std::fs::symlink_metadata(path).is_ok_and(|file| file.file_type().is_socket());
     if stale {

@@ -1,5 +1,4 @@
-//! The command as completion scripts and `coracle --help` know it. It is never parsed by clap:
-//! flags are read in Go's grammar.
+//! clap definition of `coracle store`, only for completion scripts: the flags are parsed in Go's syntax.
 
 use clap::{Arg, ArgAction, Command};
 
@@ -8,7 +7,7 @@ use super::flags::{self, Kind};
 /// Flags that clap gives to every command of `coracle`.
 const EVERYWHERE: [&str; 3] = ["log-level", "log-format", "version"];
 
-/// `store` with all its flags.
+/// Adds all flags to the command.
 pub fn command(command: Command) -> Command {
     let own = flags::all().filter(|flag| !EVERYWHERE.contains(&flag.name));
     own.fold(command, |command, flag| {

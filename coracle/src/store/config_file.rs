@@ -1,7 +1,7 @@
-//! `--config-file`: YAML with the names of flags as keys, and two blocks for TLS, as etcd has it.
+//! Parser of `--config-file`: etcd's YAML, with flag names as keys and two blocks for TLS.
 //!
-//! Durations are integers of nanoseconds there, as Go writes them; those of the command line
-//! (`10m`) are taken too. Every value keeps its line, for messages.
+//! Durations are integers of nanoseconds, as Go encodes them, or text such as `10m`. Every value keeps its
+//! line for error messages.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,7 +16,7 @@ use super::flags::{self, Flag};
 #[derive(Debug)]
 pub struct Entry {
     pub flag: &'static Flag,
-    /// As the file names it, with its block.
+    /// Key in the file, with its block.
     pub key: String,
     pub text: String,
     pub line: u64,
@@ -24,8 +24,8 @@ pub struct Entry {
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum FileError {
-    #[error("cannot read {path}: {reason}")]
-    Unreadable { path: String, reason: String },
+    #[error("{0}")]
+    Unreadable(String),
     #[error("{path} is no YAML map of settings: {reason}")]
     Yaml { path: String, reason: String },
     #[error("unknown key {key:?} ({path}, line {line})")]
@@ -34,7 +34,7 @@ pub enum FileError {
     Shape { path: String, key: String, line: u64, expected: &'static str },
 }
 
-/// Keys of `client-transport-security` and the flags that say the same.
+/// Keys of `client-transport-security` and the equivalent flags.
 const CLIENT_BLOCK: [(&str, &str); 9] = [
     ("cert-file", "cert-file"),
     ("key-file", "key-file"),
@@ -47,7 +47,7 @@ const CLIENT_BLOCK: [(&str, &str); 9] = [
     ("allowed-hostname", "client-cert-allowed-hostname"),
 ];
 
-/// Keys of `peer-transport-security` and the flags that say the same.
+/// Keys of `peer-transport-security` and the equivalent flags.
 const PEER_BLOCK: [(&str, &str); 10] = [
     ("cert-file", "peer-cert-file"),
     ("key-file", "peer-key-file"),
@@ -71,29 +71,48 @@ const BLOCKS: [(&str, &[(&str, &str)]); 3] = [
     ("socket-options", &SOCKET_BLOCK),
 ];
 
-/// Settings of earlier versions that etcd's sample file still has; `etcd` itself passes over them.
-const FORMER: [&str; 3] = ["proxy", "enable-v2", "rpc-max-size"];
+/// Keys of earlier versions, some of them still in etcd's sample file. etcd ignores them.
+const OBSOLETE: [&str; 8] = [
+    "proxy",
+    "proxy-failure-wait",
+    "proxy-refresh-interval",
+    "proxy-dial-timeout",
+    "proxy-write-timeout",
+    "proxy-read-timeout",
+    "enable-v2",
+    "rpc-max-size",
+];
 
-/// Reads a file's text. Keys without a value count as not given.
-pub fn read(path: &str, text: &str) -> Result<Vec<Entry>, FileError> {
+/// Settings of a file, and warnings about keys without effect.
+#[derive(Debug, Default)]
+pub struct Contents {
+    pub entries: Vec<Entry>,
+    pub warnings: Vec<String>,
+}
+
+/// Parses the text of a file. Keys without a value count as not given.
+pub fn read(path: &str, text: &str) -> Result<Contents, FileError> {
     let root: Option<BTreeMap<String, Spanned<Node>>> = serde_saphyr::from_str(text)
         .map_err(|error| FileError::Yaml { path: path.to_owned(), reason: error.to_string() })?;
-    let mut entries = Vec::new();
+    let mut contents = Contents::default();
     for (key, node) in root.unwrap_or_default() {
         let line = node.defined.line();
         if let Some((_, keys)) = BLOCKS.iter().find(|(block, _)| *block == key) {
-            entries.extend(read_block(path, &key, line, keys, node.value)?);
+            contents.entries.extend(read_block(path, &key, line, keys, node.value)?);
             continue;
         }
-        if FORMER.contains(&key.as_str()) {
+        if OBSOLETE.contains(&key.as_str()) {
+            contents
+                .warnings
+                .push(format!("{key} ({path}, line {line}) has no effect: etcd has removed it"));
             continue;
         }
         let flag = flags::find(&key)
             .filter(|flag| !["config-file", "version"].contains(&flag.name))
             .ok_or_else(|| FileError::Unknown { path: path.into(), key: key.clone(), line })?;
-        entries.extend(entry(path, flag, key, line, node.value)?);
+        contents.entries.extend(entry(path, flag, key, line, node.value)?);
     }
-    Ok(entries)
+    Ok(contents)
 }
 
 fn read_block(
@@ -104,7 +123,7 @@ fn read_block(
     node: Node,
 ) -> Result<Vec<Entry>, FileError> {
     let map = match node {
-        Node::Nothing => return Ok(Vec::new()),
+        Node::Null => return Ok(Vec::new()),
         Node::Map(map) => map,
         Node::Scalar(_) | Node::List(_) => {
             let (path, key) = (path.to_owned(), block.to_owned());
@@ -133,7 +152,7 @@ fn entry(
     node: Node,
 ) -> Result<Option<Entry>, FileError> {
     let text = match node {
-        Node::Nothing => return Ok(None),
+        Node::Null => return Ok(None),
         Node::Scalar(text) => text,
         Node::List(items) => items.join(","),
         Node::Map(_) => {
@@ -141,14 +160,14 @@ fn entry(
             return Err(FileError::Shape { path: path.to_owned(), key, line, expected });
         }
     };
-    // An empty text is how a file leaves a setting at its default.
+    // An empty string means the default.
     Ok((!text.is_empty()).then_some(Entry { flag, key, text, line }))
 }
 
-/// What YAML can hold, with scalars as text: the settings know their own types.
+/// A YAML value with scalars as text; settings parse them by their types.
 #[derive(Debug)]
 enum Node {
-    Nothing,
+    Null,
     Scalar(String),
     List(Vec<String>),
     Map(BTreeMap<String, Spanned<Node>>),
@@ -190,11 +209,11 @@ impl<'de> Visitor<'de> for NodeVisitor {
     }
 
     fn visit_unit<E>(self) -> Result<Node, E> {
-        Ok(Node::Nothing)
+        Ok(Node::Null)
     }
 
     fn visit_none<E>(self) -> Result<Node, E> {
-        Ok(Node::Nothing)
+        Ok(Node::Null)
     }
 
     fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Node, D::Error> {
@@ -226,7 +245,7 @@ mod tests {
     use super::*;
 
     fn pairs(text: &str) -> Vec<(&'static str, String, u64)> {
-        let entries = read("x", text).expect("valid");
+        let entries = read("x", text).expect("valid").entries;
         entries.into_iter().map(|entry| (entry.flag.name, entry.text, entry.line)).collect()
     }
 

@@ -1,21 +1,21 @@
-//! Every flag of a store member: etcd 3.6's, under etcd's names, with what this build makes of each.
+//! Table of all flags of a store member, with etcd 3.6's names and how each is supported.
 //!
-//! One table: the parser, the `ETCD_*` environment, the configuration file, the help and the
-//! completion all read it, so none of them can know a flag that another does not.
+//! The parser, the `ETCD_*` environment, the configuration file, the help and the completion scripts all
+//! use this table.
 
-/// What becomes of a flag's value.
+/// Support of a flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Support {
     Works,
-    /// Tunes a part of etcd that is not here. Taken with a warning that says so.
+    /// Tunes a part of etcd that does not exist here. Accepted with a warning.
     Idle(&'static str),
-    /// Asks for what this build does not have: anything but the default is refused.
+    /// Requires a missing feature. Only the default value is accepted.
     Refused(&'static str),
-    /// No flag of etcd any more; etcd itself ignores it with a warning.
+    /// Removed from etcd, which still accepts it with a warning.
     Retired,
 }
 
-/// Whether a flag may stand without a value.
+/// `Switch` may be given without a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Value,
@@ -26,7 +26,7 @@ pub enum Kind {
 pub struct Flag {
     pub name: &'static str,
     pub kind: Kind,
-    /// What stands in etcd's help as the default.
+    /// Default value in etcd's help.
     pub default: &'static str,
     pub help: &'static str,
     pub support: Support,
@@ -58,7 +58,7 @@ const fn retired(name: &'static str) -> Flag {
 }
 
 const NO_BBOLT: &str = "there is no bbolt file to tune";
-const NO_DISCOVERY: &str = "a cluster is named with --initial-cluster here, there is no discovery";
+const NO_DISCOVERY: &str = "discovery is not supported; list the members with --initial-cluster";
 const NO_TRACING: &str = "this build exports no traces";
 
 pub static SECTIONS: &[Section] = &[
@@ -66,24 +66,28 @@ pub static SECTIONS: &[Section] = &[
         title: "Member",
         flags: &[
             value("name", "default", "Name of this member, as `member list` shows it"),
-            value("data-dir", "", "Where the member lives"),
-            value("wal-dir", "", "Where the log lies, when it has a disk of its own"),
+            value("data-dir", "", "Data directory of the member"),
+            value("wal-dir", "", "Directory of the write-ahead log, if it has its own disk"),
             value(
                 "listen-client-urls",
                 "http://localhost:2379",
-                "Where clients connect, gRPC and HTTP on one port: http, https, unix or unixs",
+                "URLs to listen on for clients, gRPC and HTTP on one port: http, https, unix or unixs",
             ),
             value(
                 "listen-client-http-urls",
                 "",
-                "Where HTTP clients connect; then --listen-client-urls serve gRPC alone",
+                "URLs to listen on for HTTP only; --listen-client-urls then serve gRPC only",
             ),
-            value("listen-peer-urls", "http://localhost:2380", "Where the other members connect"),
+            value(
+                "listen-peer-urls",
+                "http://localhost:2380",
+                "URLs to listen on for other members",
+            ),
             value(
                 "snapshot-count",
                 "0",
-                "Writes after which a snapshot is taken and the log before it dropped; 0 weighs \
-                 the log against what is stored",
+                "Writes after which a snapshot is taken and the log before it deleted; 0 decides \
+                 by the size of the log relative to the data",
             ),
             value("heartbeat-interval", "100", "Milliseconds between a leader's heartbeats"),
             value(
@@ -94,20 +98,24 @@ pub static SECTIONS: &[Section] = &[
             value(
                 "quota-backend-bytes",
                 "0",
-                "Size from which on puts are refused (NOSPACE): 0 is 2 GiB, less is no limit",
+                "Size above which writes are refused (NOSPACE); 0 means 2 GiB, a negative value no limit",
             ),
             value("max-txn-ops", "128", "Greatest number of operations in a transaction"),
             value("max-request-bytes", "1572864", "Greatest size of a request"),
             value(
                 "max-concurrent-streams",
                 "4294967295",
-                "Requests and watches that one connection may have open",
+                "Greatest number of concurrent requests and watches of one connection",
             ),
-            value("grpc-keepalive-interval", "2h", "Idle time before a client is pinged; 0 never"),
-            value("grpc-keepalive-timeout", "20s", "Time a client has to answer a ping"),
+            value(
+                "grpc-keepalive-interval",
+                "2h",
+                "Idle time before a client is pinged; 0 for never",
+            ),
+            value("grpc-keepalive-timeout", "20s", "Time to wait for the answer to a ping"),
             idle(
                 value("grpc-keepalive-min-time", "5s", "Shortest time between a client's pings"),
-                "clients may ping as often as they like",
+                "clients may ping at any rate",
             ),
             switch(
                 "socket-reuse-port",
@@ -118,29 +126,36 @@ pub static SECTIONS: &[Section] = &[
                 switch("socket-reuse-address", "false", "Take a port that is in TIME_WAIT"),
                 "SO_REUSEADDR is always set",
             ),
-            switch("memory-mlock", "false", "Keep all memory of the process out of swap"),
+            switch(
+                "memory-mlock",
+                "false",
+                "Lock the memory of the process, so that it is never swapped",
+            ),
             switch("enable-grpc-gateway", "true", "Serve /v3/* as JSON over HTTP"),
             value("feature-gates", "", "Features by name, e.g. CompactHashCheck=true"),
             idle(
                 switch("initial-election-tick-advance", "true", "Elect sooner after a start"),
                 "the first election never waits for a full timeout",
             ),
-            idle(value("max-wals", "5", "Log files to keep"), "the log keeps what it needs"),
-            idle(value("max-snapshots", "5", "Snapshots to keep"), "the newest are kept"),
+            idle(
+                value("max-wals", "5", "Log files to keep"),
+                "log files are deleted when no longer needed",
+            ),
+            idle(value("max-snapshots", "5", "Snapshots to keep"), "the newest snapshots are kept"),
             idle(value("backend-bbolt-freelist-type", "map", "bbolt's free list"), NO_BBOLT),
             idle(value("backend-batch-interval", "", "bbolt's commit interval"), NO_BBOLT),
             idle(value("backend-batch-limit", "0", "bbolt's commit size"), NO_BBOLT),
             idle(
                 value("bootstrap-defrag-threshold-megabytes", "0", "Defragment at the start"),
-                "space is given back while the member runs",
+                "free space is returned while the member runs",
             ),
             idle(
                 value("raft-read-timeout", "5s", "Read timeout between members"),
-                "connections between members are judged by their heartbeats",
+                "failed connections between members are detected by heartbeats",
             ),
             idle(
                 value("raft-write-timeout", "5s", "Write timeout between members"),
-                "connections between members are judged by their heartbeats",
+                "failed connections between members are detected by heartbeats",
             ),
         ],
     },
@@ -150,47 +165,51 @@ pub static SECTIONS: &[Section] = &[
             value(
                 "initial-advertise-peer-urls",
                 "http://localhost:2380",
-                "Where the other members reach this one",
+                "URLs at which the other members reach this one",
             ),
             value(
                 "initial-cluster",
                 "",
-                "The founding members, this one too: a=http://10.0.0.1:2380,b=http://10.0.0.2:2380",
+                "Initial members, including this one: a=http://10.0.0.1:2380,b=http://10.0.0.2:2380",
             ),
             value(
                 "initial-cluster-state",
                 "new",
-                "`new` founds the cluster; `existing` joins one after `member add`. \
-                 Only the first start asks",
+                "`new` creates the cluster, `existing` joins one after `member add`; only used by \
+                 the first start",
             ),
             value(
                 "initial-cluster-token",
                 "etcd-cluster",
-                "Keeps clusters apart that are founded with the same URLs",
+                "Token that distinguishes clusters with the same URLs",
             ),
-            value("advertise-client-urls", "http://localhost:2379", "Where clients reach this one"),
+            value(
+                "advertise-client-urls",
+                "http://localhost:2379",
+                "URLs at which clients reach this member",
+            ),
             switch(
                 "strict-reconfig-check",
                 "true",
-                "Refuse changes of the membership that would lose the quorum",
+                "Refuse membership changes that would lose the quorum",
             ),
-            switch("pre-vote", "true", "Ask before an election whether it could be won"),
+            switch("pre-vote", "true", "Run a pre-vote before each election"),
             value("max-learners", "1", "Greatest number of learners"),
             value(
                 "auto-compaction-mode",
                 "periodic",
-                "`periodic` keeps a time, `revision` a count",
+                "`periodic` keeps history by time, `revision` by number of revisions",
             ),
             value(
                 "auto-compaction-retention",
                 "0",
-                "How much history stays: 5m, 1h, a number of hours or of revisions; 0 keeps all",
+                "History to keep: 5m, 1h, a number of hours or of revisions; 0 keeps all",
             ),
             refused(value("discovery", "", "Discovery URL (v2)"), NO_DISCOVERY),
             refused(value("discovery-proxy", "", "Proxy for discovery (v2)"), NO_DISCOVERY),
-            refused(
-                value("discovery-fallback", "exit", "What to do without discovery"),
-                NO_DISCOVERY,
+            idle(
+                value("discovery-fallback", "exit", "Behaviour if discovery fails"),
+                "discovery is not supported",
             ),
             refused(value("discovery-token", "", "Token of the discovery"), NO_DISCOVERY),
             refused(value("discovery-endpoints", "", "Endpoints of the discovery"), NO_DISCOVERY),
@@ -215,84 +234,100 @@ pub static SECTIONS: &[Section] = &[
     Section {
         title: "Security",
         flags: &[
-            value("cert-file", "", "Certificate that clients see"),
+            value("cert-file", "", "Server certificate for clients"),
             value("key-file", "", "Its key"),
             value(
                 "trusted-ca-file",
                 "",
-                "Authorities that sign clients; asks them for certificates",
+                "CA certificates for clients; requires client certificates",
             ),
-            switch("client-cert-auth", "false", "Demand a client certificate"),
-            value("client-crl-file", "", "List of revoked client certificates"),
-            value("client-cert-allowed-hostname", "", "Take only certificates with these names"),
-            value("client-cert-allowed-cn", "", "Take only certificates with these common names"),
+            switch("client-cert-auth", "false", "Require client certificates"),
+            value("client-crl-file", "", "Revocation list of client certificates"),
+            value(
+                "client-cert-allowed-hostname",
+                "",
+                "Accept only client certificates with these host names",
+            ),
+            value(
+                "client-cert-allowed-cn",
+                "",
+                "Accept only client certificates with these common names",
+            ),
             idle(
-                value("client-cert-file", "", "Certificate for the member's calls of itself"),
-                "a member does not call itself over the network",
+                value("client-cert-file", "", "Client certificate of the member towards itself"),
+                "a member does not connect to itself",
             ),
             idle(
                 value("client-key-file", "", "Key of --client-cert-file"),
-                "a member does not call itself over the network",
+                "a member does not connect to itself",
             ),
-            switch("auto-tls", "false", "Make a certificate for clients, below the data directory"),
-            value("peer-cert-file", "", "Certificate that the other members see"),
+            switch(
+                "auto-tls",
+                "false",
+                "Create a self-signed server certificate in the data directory",
+            ),
+            value("peer-cert-file", "", "Server certificate for other members"),
             value("peer-key-file", "", "Its key"),
-            value("peer-trusted-ca-file", "", "Authorities that sign the other members"),
-            switch("peer-client-cert-auth", "false", "Demand certificates of the other members"),
-            value("peer-client-cert-file", "", "Certificate to call the other members with"),
+            value("peer-trusted-ca-file", "", "CA certificates for other members"),
+            switch(
+                "peer-client-cert-auth",
+                "false",
+                "Require client certificates of other members",
+            ),
+            value("peer-client-cert-file", "", "Client certificate towards other members"),
             value("peer-client-key-file", "", "Its key"),
-            value("peer-crl-file", "", "List of revoked certificates of members"),
-            value("peer-cert-allowed-cn", "", "Take only members with these common names"),
-            value("peer-cert-allowed-hostname", "", "Take only members with these names"),
+            value("peer-crl-file", "", "Revocation list of member certificates"),
+            value("peer-cert-allowed-cn", "", "Accept only members with these common names"),
+            value("peer-cert-allowed-hostname", "", "Accept only members with these host names"),
             switch(
                 "peer-skip-client-san-verification",
                 "false",
                 "Do not compare a member's address with the names in its certificate",
             ),
-            switch("peer-auto-tls", "false", "Make a certificate for the other members"),
-            value("self-signed-cert-validity", "1", "Years that a made certificate is valid"),
+            switch("peer-auto-tls", "false", "Create a self-signed certificate for other members"),
+            value(
+                "self-signed-cert-validity",
+                "1",
+                "Validity of self-signed certificates in years",
+            ),
             value("cipher-suites", "", "Cipher suites of TLS 1.2 to allow"),
             value("tls-min-version", "TLS1.2", "TLS1.2 or TLS1.3"),
             value("tls-max-version", "", "TLS1.2 or TLS1.3"),
             refused(
-                value("host-whitelist", "*", "Host names that HTTP requests without TLS may name"),
-                "requests are not told apart by the host they name; use https, or listen on \
-                 loopback or a Unix socket",
+                value("host-whitelist", "*", "Accepted Host headers of HTTP requests without TLS"),
+                "the Host header is not checked; use https, or listen on loopback or a Unix socket",
             ),
-            value("cors", "*", "Origins whose web pages may read what HTTP answers"),
+            value("cors", "*", "Origins allowed by CORS"),
         ],
     },
     Section {
         title: "Users",
         flags: &[
             value("auth-token", "simple", "`simple`, or `jwt,pub-key=…,priv-key=…,sign-method=…`"),
-            value("auth-token-ttl", "300", "Seconds that a simple token lives without use"),
-            value("bcrypt-cost", "10", "Cost of hashing a password, 4 to 31"),
+            value("auth-token-ttl", "300", "Seconds after which an unused simple token expires"),
+            value("bcrypt-cost", "10", "bcrypt cost of password hashes, 4 to 31"),
         ],
     },
     Section {
-        title: "Watching it",
+        title: "Metrics and logs",
         flags: &[
-            value("listen-metrics-urls", "", "Where /metrics and /health are served besides"),
+            value("listen-metrics-urls", "", "Additional URLs to serve /metrics and /health on"),
+            idle(value("metrics", "basic", "basic or extensive"), "all metrics are always served"),
             idle(
-                value("metrics", "basic", "basic or extensive"),
-                "all that is measured is always served",
-            ),
-            refused(
                 switch("enable-pprof", "false", "Profiles over HTTP"),
-                "there is no profile to serve; use perf on the process",
+                "profiles are not available; use perf",
             ),
             value("log-level", "info", "debug, info, warn, error, panic or fatal"),
             value("log-format", "json", "json or console"),
             value("log-outputs", "default", "stderr, stdout, or files to append to"),
-            value("logger", "zap", "Only zap, for etcd's sake"),
+            value("logger", "zap", "zap is the only accepted value"),
             refused(
                 switch("enable-log-rotation", "false", "Rotate the log file"),
-                "log files are not rotated here; use logrotate with copytruncate",
+                "log files are not rotated; use logrotate with copytruncate",
             ),
             refused(
                 value("log-rotation-config-json", "", "How to rotate"),
-                "log files are not rotated here; use logrotate with copytruncate",
+                "log files are not rotated; use logrotate with copytruncate",
             ),
             value("warning-apply-duration", "100ms", "Log writes that take longer to apply"),
             value("warning-unary-request-duration", "300ms", "Log requests that take longer"),
@@ -304,47 +339,67 @@ pub static SECTIONS: &[Section] = &[
         ],
     },
     Section {
-        title: "Checks and care",
+        title: "Consistency checks and maintenance",
         flags: &[
-            switch("initial-corrupt-check", "false", "Compare with the other members at the start"),
-            value("corrupt-check-time", "0s", "Compare the members this often; 0 never"),
-            switch("compact-hash-check-enabled", "false", "Compare the members after compactions"),
-            value("compact-hash-check-time", "1m", "How often to do so"),
+            switch(
+                "initial-corrupt-check",
+                "false",
+                "Compare data with the other members before serving",
+            ),
+            value(
+                "corrupt-check-time",
+                "0s",
+                "Interval of comparing the members' data; 0 for never",
+            ),
+            switch(
+                "compact-hash-check-enabled",
+                "false",
+                "Compare the members' data after compactions",
+            ),
+            value("compact-hash-check-time", "1m", "Interval of that check"),
             value(
                 "watch-progress-notify-interval",
                 "10m",
-                "How often idle watches hear of progress",
+                "Interval of progress notifications of idle watches",
             ),
-            switch("enable-lease-checkpoint", "false", "Keep what leases have left over elections"),
+            switch(
+                "enable-lease-checkpoint",
+                "false",
+                "Keep the remaining TTL of leases over leader changes",
+            ),
             switch(
                 "enable-lease-checkpoint-persist",
                 "false",
-                "Keep it over restarts too; needs the former",
+                "Keep it over restarts too; needs --enable-lease-checkpoint",
             ),
             idle(
-                value("compaction-batch-limit", "1000", "Revisions dropped at once"),
-                "a compaction never holds up requests",
+                value("compaction-batch-limit", "1000", "Revisions per compaction batch"),
+                "a compaction never blocks requests",
             ),
             idle(
-                value("compaction-sleep-interval", "10ms", "Pause between them"),
-                "a compaction never holds up requests",
+                value("compaction-sleep-interval", "10ms", "Pause between compaction batches"),
+                "a compaction never blocks requests",
             ),
             idle(
-                value("downgrade-check-time", "5s", "How often a downgrade is looked after"),
-                "a downgrade changes nothing on disk",
+                value("downgrade-check-time", "5s", "Interval of checking a downgrade"),
+                "a downgrade changes no files",
             ),
             value(
                 "snapshot-catchup-entries",
                 "5000",
-                "Log entries kept behind a snapshot, for members that lag a little",
+                "Log entries kept before a snapshot, for members that lag",
             ),
             idle(
-                switch("txn-mode-write-with-shared-buffer", "true", "Share a buffer of bbolt"),
+                switch("txn-mode-write-with-shared-buffer", "true", "Use bbolt's shared buffer"),
                 NO_BBOLT,
             ),
             idle(
-                switch("stop-grpc-service-on-defrag", "false", "Send clients away meanwhile"),
-                "a defragmentation never holds up requests",
+                switch(
+                    "stop-grpc-service-on-defrag",
+                    "false",
+                    "Refuse clients during a defragmentation",
+                ),
+                "a defragmentation never blocks requests",
             ),
             idle(
                 value("v2-deprecation", "write-only", "How to treat v2 data"),
@@ -358,21 +413,29 @@ pub static SECTIONS: &[Section] = &[
             switch(
                 "force-new-cluster",
                 "false",
-                "Start as the only member with the data that is here",
+                "Start as the only member of a new cluster, with the existing data",
             ),
-            switch("unsafe-no-fsync", "false", "Acknowledge before the disk has it: may lose data"),
+            switch(
+                "unsafe-no-fsync",
+                "false",
+                "Acknowledge writes before they are synced to disk; may lose data",
+            ),
         ],
     },
     Section {
-        title: "Instead of all these",
+        title: "Other",
         flags: &[
-            value("config-file", "", "YAML with these names as keys; nothing else is read then"),
+            value(
+                "config-file",
+                "",
+                "YAML file with these names as keys; other flags and the environment are then ignored",
+            ),
             switch("version", "false", "Print the version"),
         ],
     },
 ];
 
-/// What etcd itself still takes and ignores.
+/// Flags that etcd accepts and ignores.
 static RETIRED: [Flag; 13] = [
     retired("cluster-active-size"),
     retired("cluster-remove-delay"),
@@ -422,14 +485,14 @@ pub fn all() -> impl Iterator<Item = &'static Flag> {
     SECTIONS.iter().flat_map(|section| section.flags)
 }
 
-/// The flag that is called `name`, by either spelling.
+/// Finds a flag by its name, with or without `experimental-`.
 pub fn find(name: &str) -> Option<&'static Flag> {
     let plain = name.strip_prefix("experimental-");
     let name = plain.filter(|plain| ONCE_EXPERIMENTAL.contains(plain)).unwrap_or(name);
     all().chain(&RETIRED).find(|flag| flag.name == name)
 }
 
-/// The environment variable of a flag.
+/// Environment variable of a flag.
 pub fn variable(name: &str) -> String {
     format!("ETCD_{}", name.to_uppercase().replace('-', "_"))
 }

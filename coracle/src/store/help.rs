@@ -1,46 +1,46 @@
-//! What `--help` says: how to begin, then every flag.
+//! Text of `coracle store --help`: examples, then every flag.
 
 use std::fmt::Write as _;
-use std::io::Write as _;
 
 use super::flags::{self, Support};
-use super::settings::Persona;
+use super::settings::ProgramName;
 
 const COLUMN: usize = 2;
 const HELP_INDENT: usize = 6;
 
-/// Prints the help. A closed pipe under `| head` is no failure.
-pub fn print(persona: Persona) {
-    let _ = std::io::stdout().write_all(text(persona).as_bytes());
+pub fn print(program: ProgramName) {
+    print!("{}", text(program));
 }
 
-pub fn usage_hint(persona: Persona) -> String {
-    format!("see `{} --help`", called(persona))
+pub fn usage_hint(program: ProgramName) -> String {
+    format!("see `{} --help`", called(program))
 }
 
-fn called(persona: Persona) -> &'static str {
-    match persona {
-        Persona::Coracle => "coracle store",
-        Persona::Etcd => "etcd",
+fn called(program: ProgramName) -> &'static str {
+    match program {
+        ProgramName::Coracle => "coracle store",
+        ProgramName::Etcd => "etcd",
     }
 }
 
-fn text(persona: Persona) -> String {
-    let program = called(persona);
-    let home = match persona {
-        Persona::Coracle => "/var/lib/coracle/store for root, else $XDG_DATA_HOME/coracle/store",
-        Persona::Etcd => "${name}.etcd",
+fn text(program: ProgramName) -> String {
+    let name = called(program);
+    let data_dir = match program {
+        ProgramName::Coracle => {
+            "/var/lib/coracle-store for root, else $XDG_DATA_HOME/coracle-store"
+        }
+        ProgramName::Etcd => "${name}.etcd",
     };
     let mut text = format!(
         "Run one member of an etcd-compatible store, with etcd's flags.
 
-Usage: {program} [--flag value | --flag=value]...
+Usage: {name} [--flag value | --flag=value]...
 
 One member on this machine:
-  {program} --data-dir /tmp/store
+  {name} --data-dir /tmp/store
 
 The first of three members, with TLS between them and towards clients:
-  {program} --name a --data-dir /var/lib/store \\
+  {name} --name a --data-dir /var/lib/store \\
     --listen-client-urls https://10.0.0.1:2379 --advertise-client-urls https://10.0.0.1:2379 \\
     --listen-peer-urls https://10.0.0.1:2380 --initial-advertise-peer-urls https://10.0.0.1:2380 \\
     --initial-cluster a=https://10.0.0.1:2380,b=https://10.0.0.2:2380,c=https://10.0.0.3:2380 \\
@@ -49,20 +49,20 @@ The first of three members, with TLS between them and towards clients:
   Certificates are read again when their files change; no restart is needed.
 
 A member that joins a running cluster, after `etcdctl member add`:
-  {program} --name d --initial-cluster-state existing --initial-cluster … …
+  {name} --name d --initial-cluster-state existing --initial-cluster … …
 
-Each flag is also read from the environment (--data-dir as ETCD_DATA_DIR; a flag goes first), or all
-of them from --config-file, and then from nowhere else.
+Each flag can also be set in the environment (--data-dir as ETCD_DATA_DIR; flags take precedence). With
+--config-file all settings come from that file.
 
-The member logs `ready to serve client requests` when it is; SIGINT or SIGTERM stop it in good order.
+The member logs `ready to serve client requests` once it is; SIGINT and SIGTERM stop it in order.
 "
     );
     for section in flags::SECTIONS {
         let _ = write!(text, "\n{}:\n", section.title);
         for flag in section.flags.iter().filter(|flag| flag.support == Support::Works) {
-            let default = match (flag.name, persona) {
-                ("data-dir", _) => home,
-                ("log-format", Persona::Coracle) => "console",
+            let default = match (flag.name, program) {
+                ("data-dir", _) => data_dir,
+                ("log-format", ProgramName::Coracle) => "console",
                 _ => flag.default,
             };
             let shown = if default.is_empty() { String::new() } else { format!(" [{default}]") };
@@ -70,9 +70,9 @@ The member logs `ready to serve client requests` when it is; SIGINT or SIGTERM s
             let _ = writeln!(text, "{:HELP_INDENT$}{}", "", flag.help);
         }
     }
-    text.push_str("\nTaken and without effect, for what they tune is not here:\n");
+    text.push_str("\nAccepted without effect:\n");
     push_names(&mut text, |support| matches!(support, Support::Idle(_)));
-    text.push_str("\nKnown and refused unless they hold their default:\n");
+    text.push_str("\nNot supported; refused unless set to the default:\n");
     push_names(&mut text, |support| matches!(support, Support::Refused(_)));
     text
 }
@@ -90,7 +90,7 @@ mod tests {
 
     #[test]
     fn every_flag_is_there() {
-        let text = text(Persona::Etcd);
+        let text = text(ProgramName::Etcd);
         for flag in flags::all() {
             assert!(text.contains(&format!("--{}", flag.name)), "{}", flag.name);
         }

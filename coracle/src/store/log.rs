@@ -1,7 +1,6 @@
-//! Logs of a store member: etcd's levels, outputs and JSON, line by line.
+//! Logging of a store member, with etcd's levels, outputs and JSON format.
 //!
-//! zap's shape (`level`, `ts`, `msg`, then the fields) is what collectors of etcd's logs parse, so
-//! the JSON here has it.
+//! The JSON has zap's fields (`level`, `ts`, `msg`, then the rest), which collectors of etcd's logs parse.
 
 use std::fmt;
 use std::fs::{File, OpenOptions};
@@ -50,7 +49,7 @@ impl LogSettings {
             "debug" => "debug",
             "info" => "info",
             "warn" => "warn",
-            // Nothing here is logged above an error: those levels silence the rest.
+            // `error` is the highest level here.
             "error" | "dpanic" | "panic" | "fatal" => "error",
             _ => return refuse(reader, "log-level", "debug, info, warn, error, panic or fatal"),
         };
@@ -92,7 +91,9 @@ impl LogSettings {
         let ansi = self.outputs == [Output::Stderr] && io::stderr().is_terminal();
         let builder = tracing_subscriber::fmt()
             .with_env_filter(filter)
-            .with_writer(Sinks::open(&self.outputs)?);
+            .with_writer(Sinks::open(&self.outputs)?)
+            // A closed output must not stop the member.
+            .log_internal_errors(false);
         match self.format {
             Format::Console => builder.with_ansi(ansi).with_target(false).init(),
             Format::Json => builder.with_ansi(false).event_format(Zap).init(),
@@ -106,7 +107,7 @@ fn refuse<T>(reader: &Reader<'_>, name: &str, expected: &str) -> Result<T, Setti
     Err(invalid(given, format!("{expected} is expected")))
 }
 
-/// Where lines go, all of them to each.
+/// Log outputs; every line goes to each.
 #[derive(Clone)]
 struct Sinks(Arc<Vec<Sink>>);
 
@@ -142,7 +143,7 @@ impl MakeWriter<'_> for Sinks {
 }
 
 impl Write for Sinks {
-    /// One event is one call. A sink that fails does not keep the others from the line.
+    /// Called once per event. A failing sink does not affect the others.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         for sink in self.0.iter() {
             let _ = match sink {
@@ -159,7 +160,7 @@ impl Write for Sinks {
     }
 }
 
-/// One line of JSON for an event, as zap writes it.
+/// Formats an event as one line of zap's JSON.
 struct Zap;
 
 impl<S, N> FormatEvent<S, N> for Zap

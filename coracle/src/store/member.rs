@@ -1,11 +1,10 @@
-//! One member, from its settings to its end.
+//! Runs one store member until a signal or a failure.
 //!
-//! Order at the start: sockets and certificates, which may refuse; the data; the listeners for the
-//! other members, without whom there is no leader; and once there is one, those for clients. At the
-//! end the same in reverse, so that nothing outlives what it talks to.
+//! Start order: sockets and certificates first, because they may fail; then the data; then the peer
+//! listeners, which an election needs; and with a leader elected, the client listeners. They stop in
+//! reverse order.
 
-use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,22 +16,22 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::bind::{self, Bound, SocketFile};
-use super::notify;
-use super::settings::{Persona, Settings};
+use super::settings::{ProgramName, Settings};
 use super::tls::MemberTls;
 use super::urls::Url;
+use super::{data_dir, notify};
 use crate::up;
 
-/// How long tasks that ignore their end may hold up the exit.
-const LAST_TASKS: Duration = Duration::from_secs(1);
-/// Threads beyond this many serve a store no faster.
+/// Time for remaining tasks to end at exit.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
+/// Greatest number of worker threads; more do not increase throughput.
 const MAX_THREADS: usize = 8;
 
-/// Which signal ended the member in good order.
-pub type Ended = up::Caught;
+/// The signal that stopped the member.
+pub type Ended = up::StopSignal;
 
 /// Runs the member until a signal comes or it fails.
-pub fn run(settings: &Settings, persona: Persona) -> anyhow::Result<Ended> {
+pub fn run(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
     if settings.lock_memory {
         use rustix::mm::{MlockAllFlags, mlockall};
         let flags = MlockAllFlags::CURRENT | MlockAllFlags::FUTURE;
@@ -44,15 +43,15 @@ pub fn run(settings: &Settings, persona: Persona) -> anyhow::Result<Ended> {
         .enable_all()
         .build()
         .context("cannot start the async runtime")?;
-    let ended = runtime.block_on(serve(settings, persona));
-    runtime.shutdown_timeout(LAST_TASKS);
+    let ended = runtime.block_on(serve(settings, program));
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     ended
 }
 
-async fn serve(settings: &Settings, persona: Persona) -> anyhow::Result<Ended> {
-    // Installed before anything starts: a signal during the start must stop in order too.
+async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
+    // Installed first: a signal during the start must also stop in order.
     let mut signals = up::Signals::install()?;
-    let data_dir = prepare_data_dir(settings, persona)?;
+    let data_dir = data_dir::prepare(settings, program)?;
     let sockets = Sockets::bind(settings).await?;
     let client_urls: Vec<Url> = urls(sockets.clients.iter().chain(&sockets.http));
     let peer_urls = urls(&sockets.peers);
@@ -71,25 +70,25 @@ async fn serve(settings: &Settings, persona: Persona) -> anyhow::Result<Ended> {
         store = opening => store.context("cannot open the store")?,
         signal = signals.next() => return Ok(signal),
     };
-    tls.know(&store);
+    tls.set_store(&store);
     let mut running = Running::default();
     let Sockets { clients, http, peers, metrics } = sockets;
     running.serve_peers(&store, peers, &tls);
     let serving = async {
-        belongs(&store).await;
+        joined(&store).await;
         let sockets = ClientSockets { clients, http, metrics };
         running.serve_clients(&store, sockets, &tls, settings);
         notify::ready();
         std::future::pending::<()>().await;
     };
     let outcome = tokio::select! {
-        () = serving => unreachable!("serving has no end of its own"),
-        () = followed(&tls) => unreachable!("files are followed to the end"),
+        () = serving => unreachable!("serving never returns"),
+        () = follow_revocations(&tls) => unreachable!("following files never returns"),
         failure = failure(&store) => Err(failure),
         signal = signals.next() => Ok(signal),
     };
     if let Ok(signal) = &outcome {
-        tracing::info!("received {signal}; shutting down, once more to stop at once");
+        tracing::info!("received {signal}; shutting down, repeat it to stop at once");
     }
     tokio::select! {
         () = running.stop(&store) => outcome,
@@ -97,13 +96,13 @@ async fn serve(settings: &Settings, persona: Persona) -> anyhow::Result<Ended> {
     }
 }
 
-async fn followed(tls: &MemberTls) {
+async fn follow_revocations(tls: &MemberTls) {
     tls.follow().await;
-    // There are no lists to follow.
+    // Returns at once if there are no lists.
     std::future::pending::<()>().await;
 }
 
-/// The sockets that are served once there is a leader.
+/// Sockets that are served once there is a leader.
 struct ClientSockets {
     clients: Vec<Bound>,
     http: Vec<Bound>,
@@ -135,39 +134,19 @@ impl Sockets {
     }
 }
 
-/// Makes the directory, for its owner alone, and tells whose another is.
-fn prepare_data_dir(settings: &Settings, persona: Persona) -> anyhow::Result<PathBuf> {
-    let path = match (&settings.data_dir, persona) {
-        (Some(path), _) => path.clone(),
-        (None, Persona::Etcd) => PathBuf::from(format!("{}.etcd", settings.name)),
-        (None, Persona::Coracle) => up::store_path(&up::default_data_dir()?),
-    };
-    let etcd = path.join("member").join("snap").join("db");
-    if etcd.exists() {
-        bail!(
-            "{} is the data directory of an etcd; take a snapshot there with `etcdctl snapshot \
-             save`, and restore it into an empty directory with `coracle ctl snapshot restore`",
-            path.display()
-        );
-    }
-    let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&path);
-    made.with_context(|| format!("cannot make data directory {}", path.display()))?;
-    Ok(path)
-}
-
 fn config(
     settings: &Settings,
     data_dir: &Path,
     sockets: &Sockets,
     tls: &MemberTls,
 ) -> anyhow::Result<store::Config> {
-    let client_urls = told(settings.advertise_clients.as_deref(), &sockets.clients);
-    let peer_urls = told(settings.advertise_peers.as_deref(), &sockets.peers);
+    let client_urls = advertised_urls(settings.advertise_clients.as_deref(), &sockets.clients);
+    let peer_urls = advertised_urls(settings.advertise_peers.as_deref(), &sockets.peers);
     let cluster = &settings.cluster;
-    let initial = match settings.founders(&peer_urls) {
+    let initial = match settings.initial_members(&peer_urls) {
         Ok(initial) => initial,
-        // A member that exists knows its cluster; what its first start was told may be stale.
-        Err(_) if data_dir.join("member.json").exists() => Vec::new(),
+        // An existing member knows its cluster; flags of its first start may be outdated.
+        Err(_) if data_dir.join(data_dir::IDENTITY).exists() => Vec::new(),
         Err(error) => return Err(error.into()),
     };
     Ok(store::Config {
@@ -186,25 +165,25 @@ fn config(
             strict_reconfig: cluster.strict_reconfig,
             max_learners: cluster.max_learners,
             force_new: cluster.force_new,
-            peer_tls: tls.of_calls(),
+            peer_tls: tls.for_calls(),
         },
         max_request_bytes: settings.limits.request_bytes,
         max_txn_ops: settings.limits.txn_ops,
         fsync: settings.fsync,
-        care: settings.care.clone(),
+        maintenance: settings.maintenance.clone(),
         auth_token: TokenSpec::parse(&settings.users.token).context("--auth-token")?,
         auth_token_ttl: settings.users.token_ttl,
         bcrypt_cost: settings.users.bcrypt_cost,
-        client_cert_auth: settings.users.certified,
+        client_cert_auth: settings.users.by_certificate,
         watch_progress_notify_interval: settings.watch_progress_interval,
         ..store::Config::default()
     })
 }
 
-/// The URLs that others are told: those named, else those bound, with an address for "all".
-fn told(named: Option<&[Url]>, bound: &[Bound]) -> Vec<String> {
-    if let Some(named) = named {
-        return named.iter().map(Url::to_string).collect();
+/// URLs to advertise: those given, else those bound, with a real address instead of an unspecified one.
+fn advertised_urls(given: Option<&[Url]>, bound: &[Bound]) -> Vec<String> {
+    if let Some(given) = given {
+        return given.iter().map(Url::to_string).collect();
     }
     let reachable = |bound: &Bound| match (bound.url.host(), bound.url.port()) {
         (Some(host), Some(port)) if bound.url.is_unspecified() => {
@@ -216,7 +195,7 @@ fn told(named: Option<&[Url]>, bound: &[Bound]) -> Vec<String> {
     bound.iter().map(|bound| reachable(bound).to_string()).collect()
 }
 
-/// The listeners of an open store.
+/// Running listeners of the member.
 #[derive(Default)]
 struct Running {
     peers: Group,
@@ -228,7 +207,7 @@ struct Running {
 impl Running {
     fn serve_peers(&mut self, store: &Arc<Embedded>, sockets: Vec<Bound>, tls: &MemberTls) {
         for Bound { listener, url, file } in sockets {
-            let demand = tls.of_peers(&url);
+            let demand = tls.for_peers(&url);
             tracing::info!("serving peer traffic on {url}");
             self.files.push(file);
             let stop = self.peers.stop.clone();
@@ -271,7 +250,7 @@ impl Running {
         traffic: &str,
     ) {
         let Bound { listener, url, file } = bound;
-        let demand = tls.of_clients(&url);
+        let demand = tls.for_clients(&url);
         match demand {
             Demand::Tls(_) | Demand::Checked(..) => {
                 tracing::info!("serving {traffic} traffic securely on {url}")
@@ -283,7 +262,7 @@ impl Running {
         self.clients.tasks.spawn(server::serve(front.into(), listener, demand, limits, stop));
     }
 
-    /// Clients first: what they wait for needs the other members.
+    /// Stops clients first: their pending requests need the other members.
     async fn stop(&mut self, store: &Arc<Embedded>) {
         self.clients.stop().await;
         store.shutdown().await;
@@ -291,23 +270,23 @@ impl Running {
     }
 }
 
-/// Returns once the member is part of its cluster: etcd serves clients only from then on.
-async fn belongs(store: &Arc<Embedded>) {
-    // Where the sender is gone the store is, which is noticed elsewhere.
+/// Returns once the member has joined its cluster; as etcd, it serves clients only from then on.
+async fn joined(store: &Arc<Embedded>) {
+    // An error means that the store has stopped, which `failure` reports.
     let _ = store.ready().wait_for(|ready| *ready).await;
 }
 
-/// Waits for the store to fail for good.
+/// Waits until the store fails; it does not recover.
 async fn failure(store: &Arc<Embedded>) -> anyhow::Error {
     let mut failed = store.failed();
     let reason = match failed.wait_for(Option::is_some).await {
         Ok(reason) => reason.clone().unwrap_or_default(),
-        Err(_) => "the store is gone".to_owned(),
+        Err(_) => "the store has stopped".to_owned(),
     };
-    anyhow!("the store failed and takes no more writes: {reason}")
+    anyhow!("the store failed and accepts no more writes: {reason}")
 }
 
-/// Tasks that stop together.
+/// A group of tasks that are cancelled together.
 #[derive(Default)]
 struct Group {
     stop: CancellationToken,

@@ -1,5 +1,5 @@
-//! `coracle store`, and the program called `etcd`: one member of a store, set up by etcd's flags,
-//! environment and configuration file.
+//! `coracle store`, also under the name `etcd`: one store member, configured by etcd's flags, environment
+//! variables and configuration file.
 //!
 //! ```text
 //! arguments ─┐
@@ -10,6 +10,7 @@
 mod bind;
 mod completion;
 mod config_file;
+mod data_dir;
 mod flags;
 mod help;
 mod log;
@@ -28,4 +29,4 @@ mod urls;
 
 pub use completion::command;
 pub use run::run;
-pub use settings::Persona;
+pub use settings::ProgramName;

@@ -1,10 +1,10 @@
-//! Tells systemd that the member serves, for units of `Type=notify`, as etcd's own are.
+//! Readiness notification for systemd units with `Type=notify`, such as etcd's.
 
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
-/// Does nothing where no service manager waits.
+/// Does nothing if no service manager waits.
 pub fn ready() {
     let Some(path) = std::env::var_os("NOTIFY_SOCKET") else { return };
     let address = match path.as_bytes().strip_prefix(b"@") {

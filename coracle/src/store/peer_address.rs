@@ -1,10 +1,8 @@
-//! Whether another member comes from where its certificate says that it lives.
+//! Verifies that a peer connects from an address named in its certificate.
 //!
-//! etcd's check on its peer port: a certificate that names addresses or hosts is only taken from
-//! one of them, so that one stolen from a member is of no use elsewhere.
-//! `--peer-skip-client-san-verification` turns it off. For wildcards etcd asks the DNS for the name
-//! of the address; here the known members' host names that fit the wildcard are resolved, which
-//! needs no reverse zone.
+//! As on etcd's peer port, a certificate with addresses or host names is accepted only from one of them, so
+//! that a stolen one is of no use elsewhere. `--peer-skip-client-san-verification` turns the check off. For
+//! wildcards etcd needs reverse DNS; here the host names of known members that match are resolved.
 
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock, Weak};
@@ -18,13 +16,13 @@ use super::urls::Url;
 
 /// A name that takes longer to resolve counts as unknown.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Names of one certificate that are resolved.
+/// Greatest number of names resolved for one certificate.
 const MAX_NAMES: usize = 32;
 
-/// What the names of a certificate say of an address.
+/// Result of comparing an address with the names of a certificate.
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
-    Taken,
+    Accepted,
     Refused,
     /// One of these hosts must have the address.
     Resolve(Vec<String>),
@@ -33,10 +31,10 @@ enum Verdict {
 /// `members` are the host names of the members' peer URLs.
 fn judge(names: &AlternativeNames, address: IpAddr, members: &[String]) -> Verdict {
     if names.hosts.is_empty() && names.addresses.is_empty() {
-        return Verdict::Taken;
+        return Verdict::Accepted;
     }
     if names.addresses.contains(&address) {
-        return Verdict::Taken;
+        return Verdict::Accepted;
     }
     let mut hosts = Vec::new();
     for name in &names.hosts {
@@ -56,14 +54,14 @@ fn judge(names: &AlternativeNames, address: IpAddr, members: &[String]) -> Verdi
     if hosts.is_empty() { Verdict::Refused } else { Verdict::Resolve(hosts) }
 }
 
-/// The check, with the members as the store knows them once it is open.
+/// The check. It needs the members' names, which it reads from the open store.
 #[derive(Default)]
 pub struct PeerAddresses {
     store: OnceLock<Weak<Embedded>>,
 }
 
 impl PeerAddresses {
-    pub fn know(&self, store: &Arc<Embedded>) {
+    pub fn set_store(&self, store: &Arc<Embedded>) {
         // A member opens its store once.
         let _ = self.store.set(Arc::downgrade(store));
     }
@@ -89,7 +87,7 @@ impl PeerAddresses {
         let names = AlternativeNames::of(certificate);
         let refusal = || format!("tls: {address} does not match any of {names:?}");
         match judge(&names, address, &self.member_hosts()) {
-            Verdict::Taken => Ok(()),
+            Verdict::Accepted => Ok(()),
             Verdict::Refused => Err(refusal()),
             Verdict::Resolve(hosts) => {
                 for host in &hosts {
@@ -128,8 +126,8 @@ mod tests {
             Verdict::Resolve(hosts.iter().map(|host| (*host).to_owned()).collect())
         };
         for (names, verdict) in [
-            (names(&[], &[]), Verdict::Taken),
-            (names(&["x"], &["10.0.0.1"]), Verdict::Taken),
+            (names(&[], &[]), Verdict::Accepted),
+            (names(&["x"], &["10.0.0.1"]), Verdict::Accepted),
             (names(&[], &["10.0.0.2"]), Verdict::Refused),
             (names(&["x"], &["10.0.0.2"]), resolve(&["x"])),
             (names(&["*.etcd.svc"], &[]), resolve(&["etcd-0.etcd.svc"])),

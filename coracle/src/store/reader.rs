@@ -1,30 +1,30 @@
-//! Typed access to what was given. Every refusal names the value, its source and what is expected.
+//! Typed access to settings. Errors name the value, its source and what is expected.
 
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use store::care::go_duration;
+use store::maintenance::go_duration;
 
 use super::flags::{self, Support};
 use super::sources::{Given, Origin, Raw, boolean};
 use super::urls::{Url, UrlError, parse_list};
 
-/// Why settings are refused.
+/// Errors in settings.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum SettingsError {
     #[error("invalid value {text:?} for {source_name}: {reason}")]
     Invalid { text: String, source_name: String, reason: String },
     #[error("{source_name} is not supported: {why}")]
     Refused { source_name: String, why: String },
-    /// Settings that are fine each for itself.
+    /// Conflicting settings.
     #[error("{0}")]
     Conflict(String),
-    #[error("--{0} and --{1} belong together: --{2} is missing")]
+    #[error("--{0} and --{1} must be given together: --{2} is missing")]
     HalfPair(&'static str, &'static str, &'static str),
 }
 
-/// Reads [`Raw`] by flags' names. What is not given has the caller's default.
+/// Reads settings by flag name; the caller provides the defaults.
 pub struct Reader<'a>(pub &'a Raw);
 
 impl<'a> Reader<'a> {
@@ -33,7 +33,7 @@ impl<'a> Reader<'a> {
         self.0.given.get(name)
     }
 
-    /// An empty text counts as not given, as in etcd, whose flags default to it.
+    /// An empty value counts as not given, as in etcd.
     pub fn text(&self, name: &str) -> Option<&'a str> {
         self.given(name).map(|given| given.text.as_str()).filter(|text| !text.is_empty())
     }
@@ -42,7 +42,7 @@ impl<'a> Reader<'a> {
         self.text(name).map(PathBuf::from)
     }
 
-    /// Separated by commas.
+    /// Splits at commas.
     pub fn list(&self, name: &str) -> Vec<String> {
         let items = self.text(name).into_iter().flat_map(|text| text.split(','));
         items.map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
@@ -75,12 +75,12 @@ impl<'a> Reader<'a> {
         parse_list(&given.text).map(Some).map_err(|error| invalid(given, error.to_string()))
     }
 
-    /// URLs that a listener binds to.
+    /// URLs to listen on.
     pub fn listen_urls(&self, name: &str) -> Result<Option<Vec<Url>>, SettingsError> {
         self.checked_urls(name, |url| url.bind().map(drop))
     }
 
-    /// URLs that others are told.
+    /// URLs to advertise.
     pub fn advertised_urls(&self, name: &str) -> Result<Option<Vec<Url>>, SettingsError> {
         self.checked_urls(name, Url::check_host)
     }
@@ -112,12 +112,12 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Refuses what this build does not have, and tells what has no effect in it.
+    /// Refuses unsupported settings; returns warnings for those without effect.
     pub fn unsupported(&self) -> Result<Vec<String>, SettingsError> {
         let mut notes = Vec::new();
         for (name, given) in &self.0.given {
             let Some(flag) = flags::find(name) else { continue };
-            if means_default(flag.default, &given.text) {
+            if is_default(flag.default, &given.text) {
                 continue;
             }
             match flag.support {
@@ -133,8 +133,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Whether a value says what holds anyway.
-fn means_default(default: &str, text: &str) -> bool {
+/// True if a value equals the default.
+fn is_default(default: &str, text: &str) -> bool {
     text.is_empty()
         || text == default
         || (boolean(text).is_some() && boolean(text) == boolean(default))

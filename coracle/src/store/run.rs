@@ -1,40 +1,40 @@
-//! From arguments to an exit code.
+//! Reads the settings, runs the member, and returns the exit code.
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
 use super::config_file::FileError;
 use super::member;
-use super::settings::{Persona, Settings};
-use super::sources::{self, Asked, Raw, SourceError};
+use super::settings::{ProgramName, Settings};
+use super::sources::{self, Invocation, Raw, SourceError};
 use super::{flags, help};
 use crate::exit;
 
-/// Runs a member as `arguments` (without the program's name) and the environment say.
-pub fn run(persona: Persona, arguments: Vec<OsString>) -> ExitCode {
-    let raw = match asked(arguments) {
-        Ok(Asked::Run(raw)) => raw,
-        Ok(Asked::Help) => {
-            help::print(persona);
+/// Runs a member with `arguments` (without the program's name) and the environment.
+pub fn run(program: ProgramName, arguments: Vec<OsString>) -> ExitCode {
+    let raw = match parse(arguments) {
+        Ok(Invocation::Run(raw)) => raw,
+        Ok(Invocation::Help) => {
+            help::print(program);
             return ExitCode::SUCCESS;
         }
-        Ok(Asked::Version) => {
-            print_version(persona);
+        Ok(Invocation::Version) => {
+            print_version(program);
             return ExitCode::SUCCESS;
         }
         Err(error) => {
-            eprintln!("error: {error}\n{}", help::usage_hint(persona));
+            eprintln!("error: {error}\n{}", help::usage_hint(program));
             return exit::usage();
         }
     };
-    let settings = match sourced(raw)
+    let settings = match load_sources(raw)
         .map_err(anyhow::Error::from)
-        .and_then(|raw| Settings::from(&raw, persona).map_err(anyhow::Error::from))
+        .and_then(|raw| Settings::from(&raw, program).map_err(anyhow::Error::from))
     {
         Ok(settings) => settings,
         Err(error) => {
             eprintln!("error: {error:#}");
-            return refused(persona);
+            return invalid_settings(program);
         }
     };
     if let Err(error) = settings.log.start() {
@@ -44,20 +44,20 @@ pub fn run(persona: Persona, arguments: Vec<OsString>) -> ExitCode {
     for note in &settings.notes {
         tracing::warn!("{note}");
     }
-    match member::run(&settings, persona) {
-        Ok(signal) => ended(persona, signal),
+    match member::run(&settings, program) {
+        Ok(signal) => ended(program, signal),
         Err(error) => {
-            // In the log for those who collect it; there as here it is the last line.
+            // Logged rather than printed, so that log collectors get it.
             tracing::error!("{error:#}");
             if error.is::<super::reader::SettingsError>() {
-                return refused(persona);
+                return invalid_settings(program);
             }
             ExitCode::FAILURE
         }
     }
 }
 
-fn asked(arguments: Vec<OsString>) -> Result<Asked, SourceError> {
+fn parse(arguments: Vec<OsString>) -> Result<Invocation, SourceError> {
     let arguments = arguments
         .into_iter()
         .map(|argument| {
@@ -68,48 +68,47 @@ fn asked(arguments: Vec<OsString>) -> Result<Asked, SourceError> {
     sources::arguments(&arguments)
 }
 
-/// Adds the environment, or puts the configuration file in the place of everything.
-fn sourced(raw: Raw) -> Result<Raw, SourceError> {
+/// Adds the environment; a configuration file replaces all other sources.
+fn load_sources(raw: Raw) -> Result<Raw, SourceError> {
     let environment: Vec<(String, String)> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect();
     let Some(path) = raw.config_file(&environment) else {
         return Ok(raw.with_environment(&environment));
     };
-    let text = std::fs::read_to_string(&path)
-        .map_err(|error| FileError::Unreadable { path: path.clone(), reason: error.to_string() })?;
+    let text = textfile::read(path.as_ref())
+        .map_err(|error| FileError::Unreadable(format!("{:#}", anyhow::Error::from(error))))?;
     raw.replaced_by_file(&path, &text, &environment)
 }
 
-/// Settings that cannot be: wrong usage here, 1 in etcd.
-fn refused(persona: Persona) -> ExitCode {
-    match persona {
-        Persona::Coracle => exit::usage(),
-        Persona::Etcd => ExitCode::FAILURE,
+/// Exit code for invalid settings: wrong usage (2); 1 as `etcd`.
+fn invalid_settings(program: ProgramName) -> ExitCode {
+    match program {
+        ProgramName::Coracle => exit::usage(),
+        ProgramName::Etcd => ExitCode::FAILURE,
     }
 }
 
-/// As etcd, which dies of the signal that it was stopped by, unless it is a container's first
-/// process.
-fn ended(persona: Persona, signal: member::Ended) -> ExitCode {
-    if persona == Persona::Etcd && std::process::id() != 1 {
-        signal.die();
+/// As `etcd` the process ends by the signal that stopped it, unless it is a container's init process.
+fn ended(program: ProgramName, signal: member::Ended) -> ExitCode {
+    if program == ProgramName::Etcd && std::process::id() != 1 {
+        signal.terminate();
     }
     ExitCode::SUCCESS
 }
 
-fn print_version(persona: Persona) {
+fn print_version(program: ProgramName) {
     let (os, arch) = (std::env::consts::OS, std::env::consts::ARCH);
     let arch = match arch {
         "x86_64" => "amd64",
         "aarch64" => "arm64",
         other => other,
     };
-    match persona {
-        Persona::Coracle => println!("coracle {}", crate::version::CORACLE),
-        Persona::Etcd => {}
+    match program {
+        ProgramName::Coracle => println!("coracle {}", crate::version::CORACLE),
+        ProgramName::Etcd => {}
     }
-    // The lines that scripts look for in etcd's answer.
+    // The lines of `etcd --version`, which scripts parse.
     println!("etcd Version: {}", store::ETCD_VERSION);
     println!("Git SHA: coracle-{}", crate::version::CORACLE);
     println!("Go Version: none");

@@ -1,4 +1,4 @@
-//! What a member presents and demands on its sockets, as settings: no file is read here.
+//! TLS settings of a member's client and peer sockets. Reads no files.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use certs::{
 
 use super::reader::{Reader, SettingsError, invalid};
 
-/// The names of one side's flags: those of clients and of peers differ by a prefix, mostly.
+/// Flag names of the client or the peer side.
 struct Names {
     certificate: &'static str,
     key: &'static str,
@@ -48,24 +48,24 @@ const PEERS: Names = Names {
     automatic: "peer-auto-tls",
 };
 
-/// The certificate of a side.
+/// Server certificate of a side.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Identity {
     None,
     Files(PairFiles),
-    /// Made at the first start, below the data directory.
-    Made,
+    /// Created at the first start in the data directory.
+    SelfSigned,
 }
 
 /// One side of a member: towards clients, or towards the other members.
 #[derive(Clone, Debug)]
 pub struct Side {
     pub identity: Identity,
-    /// What to call the other members with, where it differs from `identity`.
-    pub caller: Option<PairFiles>,
-    /// Who may connect; `None` asks for no certificate.
+    /// Client certificate towards other members, if it differs from `identity`.
+    pub client_identity: Option<PairFiles>,
+    /// Verification of client certificates; `None` requests none.
     pub clients: Option<ClientFiles>,
-    /// The authorities named, whether or not they are asked of clients.
+    /// The CA file given, also if clients are not verified.
     pub authorities: Option<PathBuf>,
 }
 
@@ -74,10 +74,10 @@ pub struct Security {
     pub clients: Side,
     pub peers: Side,
     pub protocol: Protocol,
-    /// Compare a member's address with its certificate.
+    /// Verify that members connect from an address in their certificate.
     pub verify_peer_addresses: bool,
-    /// Years.
-    pub made_validity: u32,
+    /// Validity of self-signed certificates in years.
+    pub self_signed_years: u32,
 }
 
 impl Security {
@@ -86,8 +86,8 @@ impl Security {
         for name in protocol.left_out() {
             notes.push(format!("cipher suite {name} is weak and never used"));
         }
-        let made_validity = reader.number("self-signed-cert-validity", 1)?;
-        if made_validity == 0
+        let self_signed_years = reader.number("self-signed-cert-validity", 1)?;
+        if self_signed_years == 0
             && let Some(given) = reader.given("self-signed-cert-validity")
         {
             return Err(invalid(given, "it must be greater than 0".to_owned()));
@@ -97,7 +97,7 @@ impl Security {
             peers: side(reader, &PEERS, notes)?,
             protocol,
             verify_peer_addresses: !reader.switch("peer-skip-client-san-verification", false)?,
-            made_validity,
+            self_signed_years,
         })
     }
 }
@@ -108,7 +108,7 @@ fn side(
     notes: &mut Vec<String>,
 ) -> Result<Side, SettingsError> {
     let files = pair(reader, names.certificate, names.key)?;
-    let caller = pair(reader, names.client_certificate, names.client_key)?;
+    let client_identity = pair(reader, names.client_certificate, names.client_key)?;
     let authorities = reader.path(names.authorities);
     let identity = match (files, reader.switch(names.automatic, false)?) {
         (Some(files), automatic) => {
@@ -118,11 +118,11 @@ fn side(
             }
             Identity::Files(files)
         }
-        (None, true) => Identity::Made,
+        (None, true) => Identity::SelfSigned,
         (None, false) => Identity::None,
     };
     let demanded = reader.switch(names.demand, false)?;
-    // etcd demands a certificate wherever it knows an authority, whatever the switch says.
+    // As in etcd, a CA file alone makes client certificates required, whatever the switch says.
     let clients = match (&authorities, demanded) {
         (Some(path), _) => Some(ClientFiles {
             authorities: Authorities::All(path.clone()),
@@ -133,25 +133,25 @@ fn side(
         (None, true) => {
             let (demand, authorities) = (names.demand, names.authorities);
             return Err(SettingsError::Conflict(format!(
-                "--{demand} needs --{authorities}: without it nothing tells a good certificate \
-                 from another"
+                "--{demand} needs --{authorities}: client certificates cannot be \
+                     verified without it"
             )));
         }
         (None, false) => None,
     };
     if clients.is_none() {
-        refuse_idle_checks(reader, names)?;
+        refuse_unused_checks(reader, names)?;
     }
-    Ok(Side { identity, caller, clients, authorities })
+    Ok(Side { identity, client_identity, clients, authorities })
 }
 
-/// A check that nothing performs would be a hole that looks like a wall.
-fn refuse_idle_checks(reader: &Reader<'_>, names: &Names) -> Result<(), SettingsError> {
+/// Refuses checks of client certificates if none are requested: they would give false security.
+fn refuse_unused_checks(reader: &Reader<'_>, names: &Names) -> Result<(), SettingsError> {
     for name in [names.revoked, names.common_names, names.host_names] {
         if let Some(given) = reader.given(name).filter(|given| !given.text.is_empty()) {
             let authorities = names.authorities;
             return Err(SettingsError::Conflict(format!(
-                "{given} needs --{authorities}: no certificate is asked for without it"
+                "{given} needs --{authorities}: client certificates are not requested without it"
             )));
         }
     }

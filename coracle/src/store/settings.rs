@@ -1,11 +1,11 @@
-//! What a member shall be, proven: parsed, checked as etcd checks, with defaults filled in.
+//! Settings of a member: parsed, validated as by etcd, with defaults filled in.
 //!
-//! Pure: sources in, settings or a refusal out. Files are not read and sockets not bound here.
+//! Pure functions: no files are read and no sockets bound.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
-use store::care::{AutoCompaction, LeaseCheckpoints};
+use store::maintenance::{AutoCompaction, LeaseCheckpoints};
 use store::server::{ConnectionLimits, Keepalive, Origins};
 use store::{InitialMember, InitialState};
 
@@ -22,9 +22,9 @@ const HEARTBEATS_PER_ELECTION: u64 = 5;
 /// bcrypt's own range.
 const BCRYPT_COSTS: std::ops::RangeInclusive<u32> = 4..=31;
 
-/// Under which name the program runs, for what differs: defaults, and exit codes.
+/// Name under which the program runs. It decides on some defaults and the exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Persona {
+pub enum ProgramName {
     /// `coracle store`.
     Coracle,
     /// A link called `etcd`.
@@ -43,32 +43,32 @@ pub struct Settings {
     pub cluster: ClusterSettings,
     pub security: Security,
     pub limits: Limits,
-    pub care: store::care::Settings,
+    pub maintenance: store::maintenance::Settings,
     pub users: UserSettings,
     pub watch_progress_interval: Duration,
     pub fsync: bool,
     pub lock_memory: bool,
     pub gateway: bool,
     pub log: LogSettings,
-    /// What the operator should know of these settings.
+    /// Warnings to log at the start.
     pub notes: Vec<String>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Listen {
     pub clients: Vec<Url>,
-    /// HTTP alone; empty: with gRPC on `clients`.
+    /// URLs for HTTP only; if empty, `clients` serve both HTTP and gRPC.
     pub http: Vec<Url>,
     pub peers: Vec<Url>,
     pub metrics: Vec<Url>,
     pub reuse_port: bool,
-    /// Which web pages may read what HTTP answers.
+    /// Origins allowed by CORS.
     pub origins: Origins,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct ClusterSettings {
-    /// As written: it only matters to the first start, and may be stale later.
+    /// Unparsed: only the first start uses it, and it may be outdated later.
     pub initial: Option<String>,
     pub state: InitialState,
     pub token: String,
@@ -93,12 +93,12 @@ pub struct UserSettings {
     pub token: String,
     pub token_ttl: Duration,
     pub bcrypt_cost: u32,
-    /// Whether the common name of a client's certificate names a user.
-    pub certified: bool,
+    /// True if the common name of a client certificate is the user name.
+    pub by_certificate: bool,
 }
 
 impl Settings {
-    pub fn from(raw: &Raw, persona: Persona) -> Result<Self, SettingsError> {
+    pub fn from(raw: &Raw, program: ProgramName) -> Result<Self, SettingsError> {
         let reader = Reader(raw);
         let mut notes = raw.warnings.clone();
         notes.extend(reader.unsupported()?);
@@ -107,15 +107,15 @@ impl Settings {
         check_schemes(&listen, &security, &mut notes)?;
         let advertise_clients = reader.advertised_urls("advertise-client-urls")?;
         let unnamed = advertise_clients.is_none() && reader.text("listen-client-urls").is_some();
-        if persona == Persona::Etcd && unnamed {
+        if program == ProgramName::Etcd && unnamed {
             return Err(SettingsError::Conflict(
                 "--advertise-client-urls is required when --listen-client-urls is set explicitly"
                     .to_owned(),
             ));
         }
-        let default_format = match persona {
-            Persona::Coracle => Format::Console,
-            Persona::Etcd => Format::Json,
+        let default_format = match program {
+            ProgramName::Coracle => Format::Console,
+            ProgramName::Etcd => Format::Json,
         };
         Ok(Self {
             name: reader.text("name").unwrap_or("default").to_owned(),
@@ -127,7 +127,7 @@ impl Settings {
             cluster: cluster(&reader)?,
             security,
             limits: limits(&reader)?,
-            care: care(&reader, &mut notes)?,
+            maintenance: maintenance(&reader, &mut notes)?,
             users: users(&reader)?,
             watch_progress_interval: reader
                 .duration("watch-progress-notify-interval", Duration::from_secs(600))?,
@@ -139,9 +139,20 @@ impl Settings {
         })
     }
 
-    /// The founding members, for a first start: `--initial-cluster`, or this member alone at
-    /// `peer_urls`, which it advertises.
-    pub fn founders(&self, peer_urls: &[String]) -> Result<Vec<InitialMember>, SettingsError> {
+    /// True if every listener for clients and peers accepts only those with a certificate.
+    pub fn requires_certificates(&self) -> bool {
+        let Listen { clients, http, peers, .. } = &self.listen;
+        let mut urls = clients.iter().chain(http).chain(peers);
+        let sides = [&self.security.clients, &self.security.peers];
+        sides.iter().all(|side| side.clients.is_some()) && urls.all(|url| url.scheme.is_secure())
+    }
+
+    /// Initial members for a first start: `--initial-cluster`, or this member alone with its advertised
+    /// `peer_urls`.
+    pub fn initial_members(
+        &self,
+        peer_urls: &[String],
+    ) -> Result<Vec<InitialMember>, SettingsError> {
         let Some(text) = &self.cluster.initial else {
             let (name, peer_urls) = (self.name.clone(), peer_urls.to_vec());
             return Ok(vec![InitialMember { name, peer_urls }]);
@@ -176,7 +187,7 @@ impl Settings {
         Ok(members)
     }
 
-    /// What the cluster is told of this member must be what it tells itself, in etcd's words.
+    /// This member's URLs in `--initial-cluster` must equal those it advertises. Errors as etcd's.
     fn check_advertised(
         &self,
         own: &InitialMember,
@@ -233,7 +244,7 @@ fn listen(reader: &Reader<'_>) -> Result<Listen, SettingsError> {
     Ok(listen)
 }
 
-/// A secure URL needs a certificate; a certificate on a plain URL protects nobody.
+/// Checks that https URLs have a certificate; warns of certificates on http URLs, where they are unused.
 fn check_schemes(
     listen: &Listen,
     security: &Security,
@@ -266,8 +277,8 @@ fn check_schemes(
                 )),
                 (false, _) if !url.is_local() && !url.scheme.is_unix() && purpose != "metrics" => {
                     notes.push(format!(
-                        "{purpose} traffic on {url} is not encrypted, and whoever reaches the \
-                         port may read and write everything; use https with {flags}"
+                        "{purpose} traffic on {url} is not encrypted, and anyone who can reach the port can \
+                         read and write all data; use https with {flags}"
                     ));
                 }
                 _ => {}
@@ -301,7 +312,7 @@ fn cluster(reader: &Reader<'_>) -> Result<ClusterSettings, SettingsError> {
     })
 }
 
-/// In milliseconds, in etcd's words.
+/// Both in milliseconds. Errors as etcd's.
 fn check_times(heartbeat: u64, election: u64) -> Result<(), SettingsError> {
     let refusal = if heartbeat == 0 {
         "--heartbeat-interval must be >0 (set to 0ms)".to_owned()
@@ -337,10 +348,10 @@ fn limits(reader: &Reader<'_>) -> Result<Limits, SettingsError> {
     })
 }
 
-fn care(
+fn maintenance(
     reader: &Reader<'_>,
     notes: &mut Vec<String>,
-) -> Result<store::care::Settings, SettingsError> {
+) -> Result<store::maintenance::Settings, SettingsError> {
     let gates = Gates::read(reader, notes)?;
     let mode = reader.text("auto-compaction-mode").unwrap_or("periodic");
     let retention = reader.text("auto-compaction-retention").unwrap_or("0");
@@ -351,7 +362,7 @@ fn care(
         let refusal = "--compact-hash-check-time must be >0 (set to 0s)";
         return Err(SettingsError::Conflict(refusal.to_owned()));
     }
-    Ok(store::care::Settings {
+    Ok(store::maintenance::Settings {
         quota_bytes: reader.number("quota-backend-bytes", 0)?,
         auto_compaction,
         initial_corrupt_check: gates.initial_corrupt_check,
@@ -362,17 +373,19 @@ fn care(
             ..LeaseCheckpoints::default()
         },
         snapshot_count: reader.number("snapshot-count", 0)?,
-        snapshot_catchup_entries: reader
-            .number("snapshot-catchup-entries", store::care::DEFAULT_SNAPSHOT_CATCHUP_ENTRIES)?,
+        snapshot_catchup_entries: reader.number(
+            "snapshot-catchup-entries",
+            store::maintenance::DEFAULT_SNAPSHOT_CATCHUP_ENTRIES,
+        )?,
         warning_apply_duration: reader
             .duration("warning-apply-duration", Duration::from_millis(100))?,
         warning_unary_request_duration: reader
             .duration("warning-unary-request-duration", Duration::from_millis(300))?,
-        ..store::care::Settings::default()
+        ..store::maintenance::Settings::default()
     })
 }
 
-/// `--feature-gates`, and the flags that say the same.
+/// `--feature-gates` and the equivalent flags.
 struct Gates {
     initial_corrupt_check: bool,
     compact_hash_check: bool,
@@ -433,6 +446,6 @@ fn users(reader: &Reader<'_>) -> Result<UserSettings, SettingsError> {
         token: reader.text("auth-token").unwrap_or("simple").to_owned(),
         token_ttl: Duration::from_secs(reader.number("auth-token-ttl", 300)?),
         bcrypt_cost,
-        certified: reader.switch("client-cert-auth", false)?,
+        by_certificate: reader.switch("client-cert-auth", false)?,
     })
 }

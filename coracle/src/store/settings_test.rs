@@ -1,33 +1,33 @@
-//! Settings from flags, by table.
+//! Table tests of settings from flags.
 
 use std::time::Duration;
 
-use store::care::AutoCompaction;
+use store::maintenance::AutoCompaction;
 
 use super::log::{Format, Output};
 use super::security::Identity;
-use super::settings::{Persona, Settings};
-use super::sources::{Asked, arguments};
+use super::settings::{ProgramName, Settings};
+use super::sources::{Invocation, Raw, arguments};
 
-fn settings(persona: Persona, list: &[&str]) -> Result<Settings, String> {
+fn settings(program: ProgramName, list: &[&str]) -> Result<Settings, String> {
     let list: Vec<String> = list.iter().map(|text| (*text).to_owned()).collect();
     match arguments(&list).map_err(|error| error.to_string())? {
-        Asked::Run(raw) => Settings::from(&raw, persona).map_err(|error| error.to_string()),
+        Invocation::Run(raw) => Settings::from(&raw, program).map_err(|error| error.to_string()),
         other => panic!("{other:?}"),
     }
 }
 
 fn taken(list: &[&str]) -> Settings {
-    settings(Persona::Coracle, list).expect("valid settings")
+    settings(ProgramName::Coracle, list).expect("valid settings")
 }
 
 fn refusal(list: &[&str]) -> String {
-    settings(Persona::Coracle, list).expect_err("refused")
+    settings(ProgramName::Coracle, list).expect_err("refused")
 }
 
 #[test]
 fn without_flags_a_member_is_what_etcd_is() {
-    let settings = settings(Persona::Etcd, &[]).expect("valid settings");
+    let settings = settings(ProgramName::Etcd, &[]).expect("valid settings");
     assert_eq!(settings.name, "default");
     assert_eq!(settings.listen.clients[0].to_string(), "http://localhost:2379");
     assert_eq!(settings.listen.peers[0].to_string(), "http://localhost:2380");
@@ -58,16 +58,36 @@ fn settings_are_what_was_given() {
     ]);
     assert_eq!(settings.cluster.heartbeat_interval, Duration::from_millis(200));
     assert_eq!(
-        settings.care.auto_compaction,
+        settings.maintenance.auto_compaction,
         AutoCompaction::Periodic(Duration::from_secs(2 * 3600))
     );
-    assert_eq!(settings.care.quota_bytes, -1);
-    assert_eq!(settings.care.compact_hash_check, Some(Duration::from_secs(5)));
-    assert!(settings.care.initial_corrupt_check);
+    assert_eq!(settings.maintenance.quota_bytes, -1);
+    assert_eq!(settings.maintenance.compact_hash_check, Some(Duration::from_secs(5)));
+    assert!(settings.maintenance.initial_corrupt_check);
     assert_eq!(settings.limits.connection.keepalive, None);
     assert_eq!(settings.log.outputs, [Output::Stdout, Output::File("/tmp/x.log".into())]);
     assert!(matches!(settings.security.clients.identity, Identity::Files(_)));
     assert_eq!(settings.watch_progress_interval, Duration::from_secs(90));
+}
+
+#[test]
+fn certificates_are_required_only_if_every_listener_does_so() {
+    let all = [
+        "--trusted-ca-file=ca",
+        "--cert-file=c",
+        "--key-file=k",
+        "--listen-client-urls=https://127.0.0.1:1",
+        "--peer-trusted-ca-file=ca",
+        "--peer-cert-file=c",
+        "--peer-key-file=k",
+        "--listen-peer-urls=https://127.0.0.1:2",
+    ];
+    assert!(taken(&all).requires_certificates());
+    for left_out in [0, 3, 4, 7] {
+        let mut some = all.to_vec();
+        some.remove(left_out);
+        assert!(!taken(&some).requires_certificates(), "without {}", all[left_out]);
+    }
 }
 
 #[test]
@@ -109,7 +129,7 @@ fn refusals_name_the_value_and_the_flag() {
         (&["--initial-cluster-state=old"], "unexpected clusterState \"old\""),
         (&["--corrupt-check-time=soon"], "a duration such as 5m"),
         (&["--discovery-srv=example.com"], "--discovery-srv=example.com is not supported"),
-        (&["--enable-pprof"], "--enable-pprof=true is not supported"),
+        (&["--enable-log-rotation"], "--enable-log-rotation=true is not supported"),
         (&["--logger=capnslog"], "zap is the only logger"),
         (&["--log-level=loud"], "debug, info, warn"),
         (&["--feature-gates=Wings=true"], "unrecognized feature gate"),
@@ -118,11 +138,71 @@ fn refusals_name_the_value_and_the_flag() {
         let error = refusal(list);
         assert!(error.contains(told), "{list:?}: {error}");
     }
-    let error = settings(Persona::Etcd, &["--listen-client-urls=http://127.0.0.1:1"]);
+    let error = settings(ProgramName::Etcd, &["--listen-client-urls=http://127.0.0.1:1"]);
     assert_eq!(
         error.err().as_deref(),
         Some("--advertise-client-urls is required when --listen-client-urls is set explicitly")
     );
+}
+
+/// Every key of etcd's sample file, with its values.
+const SAMPLE: &str = "
+name: 'default'
+data-dir:
+wal-dir:
+snapshot-count: 10000
+heartbeat-interval: 100
+election-timeout: 1000
+quota-backend-bytes: 0
+listen-peer-urls: http://localhost:2380
+listen-client-urls: http://localhost:2379
+max-snapshots: 5
+max-wals: 5
+cors:
+initial-advertise-peer-urls: http://localhost:2380
+advertise-client-urls: http://localhost:2379
+discovery:
+discovery-fallback: 'proxy'
+discovery-proxy:
+discovery-srv:
+initial-cluster:
+initial-cluster-token: 'etcd-cluster'
+initial-cluster-state: 'new'
+strict-reconfig-check: false
+enable-pprof: true
+proxy: 'off'
+proxy-failure-wait: 5000
+proxy-refresh-interval: 30000
+proxy-dial-timeout: 1000
+proxy-write-timeout: 5000
+proxy-read-timeout: 0
+client-transport-security: {cert-file: , key-file: , client-cert-auth: false, trusted-ca-file: , auto-tls: false}
+peer-transport-security: {cert-file: , key-file: , client-cert-auth: false, trusted-ca-file: , auto-tls: false}
+self-signed-cert-validity: 1
+log-level: debug
+logger: zap
+log-outputs: [stderr]
+force-new-cluster: false
+auto-compaction-mode: periodic
+auto-compaction-retention: \"1\"
+cipher-suites: [TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384]
+tls-min-version: 'TLS1.2'
+tls-max-version: 'TLS1.3'
+";
+
+#[test]
+fn etcds_sample_file_is_accepted_and_what_has_no_effect_is_named() {
+    let raw = Raw::default().replaced_by_file("etcd.yml", SAMPLE, &[]).expect("every key is known");
+    for program in [ProgramName::Etcd, ProgramName::Coracle] {
+        let settings = Settings::from(&raw, program).expect("every value is accepted");
+        assert_eq!(settings.log.level, "debug");
+        assert_eq!(settings.maintenance.snapshot_count, 10_000);
+        assert!(!settings.cluster.strict_reconfig);
+        for key in ["enable-pprof", "discovery-fallback", "proxy-failure-wait"] {
+            let named = settings.notes.iter().any(|note| note.starts_with(key));
+            assert!(named, "{key}: {:?}", settings.notes);
+        }
+    }
 }
 
 #[test]
@@ -137,17 +217,17 @@ fn what_is_known_and_harmless_is_told() {
 }
 
 #[test]
-fn founders_are_checked_as_etcd_checks_them() {
+fn initial_members_are_checked_as_etcd_checks_them() {
     let urls = |list: &[&str]| list.iter().map(|url| (*url).to_owned()).collect::<Vec<_>>();
     let own = urls(&["http://10.0.0.1:2380"]);
-    let founders = |list: &[&str]| {
-        let founders = taken(list).founders(&own);
-        founders.map_err(|error| error.to_string())
+    let initial = |list: &[&str]| {
+        let members = taken(list).initial_members(&own);
+        members.map_err(|error| error.to_string())
     };
-    let alone = founders(&["--name=a"]).expect("alone");
+    let alone = initial(&["--name=a"]).expect("alone");
     assert_eq!((alone.len(), &alone[0].peer_urls), (1, &own));
     let three = "b=http://10.0.0.2:2380,a=http://10.0.0.1:2380,c=http://10.0.0.3:2380";
-    assert_eq!(founders(&["--name=a", "--initial-cluster", three]).expect("three").len(), 3);
+    assert_eq!(initial(&["--name=a", "--initial-cluster", three]).expect("three").len(), 3);
     for (name, cluster, told) in [
         ("d", three, "couldn't find local name \"d\" in the initial cluster configuration"),
         (
@@ -159,7 +239,7 @@ fn founders_are_checked_as_etcd_checks_them() {
         ("a", "a=http://10.0.0.1:2380,b=http://10.0.0.1:2380", "has duplicate url"),
         ("a", "a=10.0.0.1", "URL scheme must be"),
     ] {
-        let error = founders(&["--name", name, "--initial-cluster", cluster]).expect_err("refused");
+        let error = initial(&["--name", name, "--initial-cluster", cluster]).expect_err("refused");
         assert!(error.contains(told), "{error}");
     }
 }

@@ -1,8 +1,7 @@
-//! Where settings come from: flags, else the environment; or a configuration file, which then
-//! speaks alone, as in etcd.
+//! Sources of settings and their precedence: flags, then the environment; or only a configuration file, as
+//! in etcd.
 //!
-//! Nothing is read here: the caller hands over the arguments, the variables and the file's text, so
-//! that every rule of precedence is one row of a table test.
+//! Pure functions: the caller passes arguments, variables and the file's text.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +9,7 @@ use std::fmt;
 use super::config_file::{self, FileError};
 use super::flags::{self, Flag, Kind, Support};
 
-/// Where a value was given.
+/// Source of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
     Flag,
@@ -18,17 +17,17 @@ pub enum Origin {
     File { path: String, line: u64 },
 }
 
-/// A value as it was written.
+/// An unparsed value with its source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Given {
     pub text: String,
     pub origin: Origin,
-    /// The name it was given under: a flag may have two.
+    /// Name used in the source: some flags have two.
     pub name: String,
 }
 
 impl fmt::Display for Given {
-    /// Which source, in the words of that source.
+    /// Names the setting as its source does, for messages.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.origin {
             Origin::Flag => write!(f, "--{}", self.name),
@@ -38,16 +37,16 @@ impl fmt::Display for Given {
     }
 }
 
-/// All that was given, and what is to be said about it.
+/// All given values, and warnings about them.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Raw {
     pub given: BTreeMap<&'static str, Given>,
     pub warnings: Vec<String>,
 }
 
-/// What the arguments ask for.
+/// Action requested by the arguments.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Asked {
+pub enum Invocation {
     Help,
     Version,
     Run(Raw),
@@ -69,7 +68,7 @@ pub enum SourceError {
     File(#[from] FileError),
 }
 
-/// A flag that may have been meant.
+/// Suggestion for a mistyped flag.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Hint(Option<&'static str>);
 
@@ -82,9 +81,9 @@ impl fmt::Display for Hint {
     }
 }
 
-/// Reads what follows the program's name, in the grammar of Go's flags: `-name value`,
+/// Parses arguments in the syntax of Go's flags: `-name value`,
 /// `--name=value`, switches without a value, the last of equal flags counts.
-pub fn arguments(arguments: &[String]) -> Result<Asked, SourceError> {
+pub fn arguments(arguments: &[String]) -> Result<Invocation, SourceError> {
     let mut raw = Raw::default();
     let mut rest = arguments.iter();
     while let Some(argument) = rest.next() {
@@ -97,7 +96,7 @@ pub fn arguments(arguments: &[String]) -> Result<Asked, SourceError> {
             None => (name, None),
         };
         if name == "h" || name == "help" {
-            return Ok(Asked::Help);
+            return Ok(Invocation::Help);
         }
         let flag = flags::find(name)
             .ok_or_else(|| SourceError::Unknown(format!("--{name}"), Hint(nearest(name))))?;
@@ -110,12 +109,12 @@ pub fn arguments(arguments: &[String]) -> Result<Asked, SourceError> {
             let on = boolean(&text);
             let on = on.ok_or_else(|| SourceError::NotBoolean(text.clone(), flag.name))?;
             if flag.name == "version" && on {
-                return Ok(Asked::Version);
+                return Ok(Invocation::Version);
             }
         }
         raw.take(flag, name, text, Origin::Flag);
     }
-    Ok(Asked::Run(raw))
+    Ok(Invocation::Run(raw))
 }
 
 impl Raw {
@@ -127,7 +126,7 @@ impl Raw {
         self.given.insert(flag.name, Given { text, origin, name: name.to_owned() });
     }
 
-    /// The configuration file that is asked for: by flag, else by `ETCD_CONFIG_FILE`.
+    /// Path of the configuration file, from the flag or `ETCD_CONFIG_FILE`.
     pub fn config_file(&self, environment: &[(String, String)]) -> Option<String> {
         if let Some(given) = self.given.get("config-file") {
             return Some(given.text.clone()).filter(|path| !path.is_empty());
@@ -136,12 +135,12 @@ impl Raw {
         variable.map(|(_, value)| value.clone()).filter(|path| !path.is_empty())
     }
 
-    /// Adds what the environment says and no flag does. Empty variables count as unset.
+    /// Adds environment variables for which no flag is given. Empty ones count as unset.
     pub fn with_environment(mut self, environment: &[(String, String)]) -> Self {
         for (variable, value) in environment {
             let Some(name) = variable.strip_prefix("ETCD_") else { continue };
             let name = name.to_lowercase().replace('_', "-");
-            // Go's platform check reads this one; it is no flag.
+            // Read by etcd's platform check; not a flag.
             if value.is_empty() || name == "unsupported-arch" {
                 continue;
             }
@@ -156,7 +155,7 @@ impl Raw {
         self
     }
 
-    /// What the file says, and nothing else.
+    /// Replaces all other settings with those of the file.
     pub fn replaced_by_file(
         self,
         path: &str,
@@ -178,7 +177,9 @@ impl Raw {
             let ignored = ignored.join(", ");
             raw.warnings.push(format!("{path} is the only source of settings; ignored: {ignored}"));
         }
-        for entry in config_file::read(path, text)? {
+        let contents = config_file::read(path, text)?;
+        raw.warnings.extend(contents.warnings);
+        for entry in contents.entries {
             let origin = Origin::File { path: path.to_owned(), line: entry.line };
             raw.given.insert(entry.flag.name, Given { text: entry.text, origin, name: entry.key });
         }
@@ -199,7 +200,7 @@ pub fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// The known flag that differs least from a mistyped one, if it is near.
+/// The flag with the least edit distance to a mistyped one, if that is small.
 pub fn nearest(name: &str) -> Option<&'static str> {
     let near = name.len() / 4 + 1;
     flags::all()
@@ -209,7 +210,7 @@ pub fn nearest(name: &str) -> Option<&'static str> {
         .map(|(_, name)| name)
 }
 
-/// Levenshtein's, by rows.
+/// Levenshtein distance.
 fn distance(left: &str, right: &str) -> usize {
     let right: Vec<char> = right.chars().collect();
     let mut row: Vec<usize> = (0..=right.len()).collect();
@@ -235,7 +236,7 @@ mod tests {
 
     fn run(list: &[&str]) -> Raw {
         match arguments(&texts(list)).expect("valid") {
-            Asked::Run(raw) => raw,
+            Invocation::Run(raw) => raw,
             other => panic!("{other:?}"),
         }
     }
@@ -258,8 +259,8 @@ mod tests {
         let old = run(&["--experimental-corrupt-check-time", "5s"]);
         let given = &old.given["corrupt-check-time"];
         assert_eq!(given.to_string(), "--experimental-corrupt-check-time");
-        assert_eq!(arguments(&texts(&["--name", "a", "-h"])), Ok(Asked::Help));
-        assert_eq!(arguments(&texts(&["--version"])), Ok(Asked::Version));
+        assert_eq!(arguments(&texts(&["--name", "a", "-h"])), Ok(Invocation::Help));
+        assert_eq!(arguments(&texts(&["--version"])), Ok(Invocation::Version));
         assert_eq!(run(&["-vv", "--name=a"]).warnings.len(), 1);
         assert_eq!(refusal(&["--nome", "a"]), "unknown flag --nome; did you mean --name?");
         assert_eq!(refusal(&["--sideways"]), "unknown flag --sideways");

@@ -1,5 +1,5 @@
-//! The TLS of a member, opened from its settings: files that are followed, or certificates that the
-//! member makes for itself.
+//! TLS configuration of a member, from files that are reloaded when they change, or from self-signed
+//! certificates.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,19 +18,19 @@ use super::urls::Url;
 /// gRPC first.
 const ALPN: [&str; 2] = ["h2", "http/1.1"];
 
-/// What listeners present and demand, and what calls to other members present.
+/// TLS of the listeners and of connections to other members.
 pub struct MemberTls {
     clients: Option<LiveServer>,
     peers: Option<LiveServer>,
     calls: Option<Arc<ClientConfigFiles>>,
-    /// Of lists that are named, to end connections that exist.
+    /// Revocation lists, which also end existing connections.
     revocations: Vec<Arc<Revocations>>,
-    /// Compares members' addresses with their certificates, unless that is off.
+    /// Check of peers' addresses, unless turned off.
     addresses: Option<Arc<PeerAddresses>>,
 }
 
 impl MemberTls {
-    /// `client_urls` and `peer_urls` give made certificates their names.
+    /// Self-signed certificates get the host names of `client_urls` and `peer_urls`.
     pub fn open(
         security: &Security,
         data_dir: &Path,
@@ -45,16 +45,16 @@ impl MemberTls {
             hosts.sort();
             hosts.dedup();
             hosts.retain(|host| !host.is_empty());
-            certs::self_signed(&directory, &hosts, security.made_validity)
+            certs::self_signed(&directory, &hosts, security.self_signed_years)
         };
         let pair = |side: &Side, urls: &[Url], name: &str| match &side.identity {
             Identity::None => Ok(None),
             Identity::Files(files) => Ok(Some(files.clone())),
-            Identity::Made => made(urls, name).map(Some),
+            Identity::SelfSigned => made(urls, name).map(Some),
         };
         let mut revocations = Vec::new();
         let mut serve = |side: &Side, pair: Option<PairFiles>, purpose| {
-            let Some(pair) = pair else { return Ok(None) };
+            let Some(pair) = pair else { return Ok::<_, certs::Error>(None) };
             let (clients, protocol) = (side.clients.clone(), security.protocol.clone());
             let lists = clients.as_ref().and_then(|clients| clients.revoked.clone());
             let files = ServerFiles::open(purpose, pair, clients, protocol, &ALPN)?;
@@ -74,25 +74,25 @@ impl MemberTls {
         })
     }
 
-    /// Tells whose other members are the peers.
-    pub fn know(&self, store: &Arc<Embedded>) {
+    /// Passes the open store to the check of peers' addresses.
+    pub fn set_store(&self, store: &Arc<Embedded>) {
         if let Some(addresses) = &self.addresses {
-            addresses.know(store);
+            addresses.set_store(store);
         }
     }
 
-    /// Notices who is revoked, for as long as it is polled.
+    /// Follows the revocation lists.
     pub async fn follow(&self) {
         join_all(self.revocations.iter().map(|lists| lists.follow())).await;
     }
 
-    /// For a client or metrics listener at `url`.
-    pub fn of_clients(&self, url: &Url) -> Demand {
+    /// TLS of a client or metrics listener at `url`.
+    pub fn for_clients(&self, url: &Url) -> Demand {
         demand(self.clients.as_ref(), url)
     }
 
-    /// For a peer listener at `url`.
-    pub fn of_peers(&self, url: &Url) -> Demand {
+    /// TLS of a peer listener at `url`.
+    pub fn for_peers(&self, url: &Url) -> Demand {
         match (demand(self.peers.as_ref(), url), &self.addresses) {
             (Demand::Tls(tls), Some(addresses)) => {
                 Demand::Checked(tls, PeerAddresses::check(addresses))
@@ -101,23 +101,22 @@ impl MemberTls {
         }
     }
 
-    /// For calls to other members.
-    pub fn of_calls(&self) -> Option<ClientTls> {
-        let calls = Arc::clone(self.calls.as_ref()?);
-        Some(ClientTls(Arc::new(move || calls.current())))
+    /// TLS of connections to other members.
+    pub fn for_calls(&self) -> Option<ClientTls> {
+        self.calls.clone().map(ClientTls::from)
     }
 }
 
-/// A plain URL is served plainly whatever certificates there are, as in etcd.
+/// As in etcd, an http URL is served without TLS even if there is a certificate.
 fn demand(live: Option<&LiveServer>, url: &Url) -> Demand {
     match live {
-        Some(live) if url.scheme.is_secure() => Demand::Tls(crate::tls::of_store(live.clone())),
+        Some(live) if url.scheme.is_secure() => Demand::Tls(live.clone()),
         _ => Demand::Plain,
     }
 }
 
-/// Without a named authority the system's are trusted, and among members that made their own
-/// certificates, anyone: as in etcd that encrypts and does not authenticate.
+/// Without a CA file the system's authorities are trusted. Self-signed members trust any certificate, as in
+/// etcd: that encrypts but does not authenticate.
 fn calls(
     security: &Security,
     own: Option<PairFiles>,
@@ -125,11 +124,11 @@ fn calls(
     let side = &security.peers;
     let trust = match (&side.identity, &side.authorities) {
         (_, Some(path)) => Trust::Authorities(Authorities::All(path.clone())),
-        (Identity::Made, None) => Trust::Anyone,
+        (Identity::SelfSigned, None) => Trust::Anyone,
         (Identity::Files(_), None) => Trust::System,
         (Identity::None, None) => return Ok(None),
     };
-    let pair = side.caller.clone().or(own);
+    let pair = side.client_identity.clone().or(own);
     let protocol = security.protocol.clone();
     ClientConfigFiles::open("calls to other members", pair, trust, protocol).map(Some)
 }

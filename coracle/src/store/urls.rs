@@ -1,5 +1,5 @@
-//! URLs of members, in the shapes that etcd takes: `http`, `https` with host and port and nothing
-//! else, `unix` and `unixs` with a path.
+//! URLs of members, with etcd's rules: `http` and `https` with host and port only, `unix` and `unixs` with a
+//! path.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -37,12 +37,12 @@ impl Scheme {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Url {
     pub scheme: Scheme,
-    /// Host and port, or what a Unix URL has before its path.
+    /// Host and port; for a Unix URL the part before its path.
     authority: String,
     path: String,
 }
 
-/// In etcd's words.
+/// Errors with etcd's messages.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UrlError {
     #[error("URL scheme must be http, https, unix, or unixs: {0}")]
@@ -92,7 +92,7 @@ impl fmt::Display for Url {
     }
 }
 
-/// Where a listener binds.
+/// Address of a listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Bind {
     Tcp(IpAddr, u16),
@@ -111,7 +111,7 @@ impl Url {
         self.host_port().map(|(host, _)| host)
     }
 
-    /// As etcd, which binds to addresses and to `localhost` and resolves no other name.
+    /// As etcd, binds to IP addresses and `localhost`, and resolves no other name.
     pub fn bind(&self) -> Result<Bind, UrlError> {
         let Some((host, port)) = self.host_port() else {
             return Ok(Bind::Unix(PathBuf::from(format!("{}{}", self.authority, self.path))));
@@ -123,7 +123,7 @@ impl Url {
         Ok(Bind::Tcp(address, port))
     }
 
-    /// Whether others can be told this URL.
+    /// Checks that the URL can be advertised.
     pub fn check_host(&self) -> Result<(), UrlError> {
         match self.host() {
             Some("") => Err(UrlError::NoHost(self.to_string())),
@@ -131,7 +131,7 @@ impl Url {
         }
     }
 
-    /// Whether only this machine can reach it.
+    /// True if only this host can reach it.
     pub fn is_local(&self) -> bool {
         match self.host() {
             None | Some("localhost") => true,
@@ -166,7 +166,7 @@ fn split(authority: &str) -> Option<(&str, u16)> {
     Some((host, port.parse().ok()?))
 }
 
-/// Reads a list as etcd does: separated by commas, sorted, each once.
+/// Parses a comma-separated list; as in etcd sorted and without duplicates.
 pub fn parse_list(text: &str) -> Result<Vec<Url>, UrlError> {
     let mut urls = text.split(',').map(str::parse).collect::<Result<Vec<Url>, _>>()?;
     urls.sort_by_key(Url::to_string);
@@ -174,7 +174,7 @@ pub fn parse_list(text: &str) -> Result<Vec<Url>, UrlError> {
     Ok(urls)
 }
 
-/// Reads `name=url,name=url`; a name may come again with another URL. Kept in order of names.
+/// Parses `name=url,name=url`. A name may occur several times. Sorted by name.
 pub fn parse_members(text: &str) -> Result<Vec<(String, Vec<Url>)>, UrlError> {
     let mut members = std::collections::BTreeMap::<String, Vec<Url>>::new();
     for pair in text.split(',').filter(|pair| !pair.trim().is_empty()) {

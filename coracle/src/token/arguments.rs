@@ -1,4 +1,4 @@
-//! The flags: kubeadm's, and `--print-kubeconfig`.
+//! Flags of `coracle token`: those of `kubeadm token`, and `--print-kubeconfig`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use super::secret::Token;
 
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// How to reach the API [default: admin.kubeconfig in the data directory]
+    /// Kubeconfig of an administrator [default: admin.kubeconfig in the data directory]
     #[arg(long, global = true, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
-    /// Where the cluster lives [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
+    /// Data directory of the cluster [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
     #[arg(long, global = true, value_name = "DIR", env = "CORACLE_DATA_DIR")]
     data_dir: Option<PathBuf>,
     #[command(subcommand)]
@@ -22,16 +22,16 @@ pub struct Arguments {
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Make a token by which a node joins, and print it
+    /// Create a token with which nodes join, and print it
     Create(Create),
     /// List the tokens of the cluster
     List,
-    /// Remove tokens, by their ids or whole
+    /// Delete tokens, given as ids or whole tokens
     Delete {
         #[arg(value_name = "TOKEN", required = true, value_parser = id)]
         tokens: Vec<String>,
     },
-    /// Print a random token, without making it known to a cluster
+    /// Print a random token without creating it in a cluster
     Generate,
 }
 
@@ -40,13 +40,13 @@ pub struct Create {
     /// The token [default: a random one]
     #[arg(value_parser = Token::parse)]
     pub token: Option<Token>,
-    /// How long it is good, 0 for ever
+    /// Lifetime of the token, 0 for no expiry
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = ttl)]
     pub ttl: Duration,
-    /// Groups of who joins with it, under system:bootstrappers:
+    /// Groups of the nodes that join with it; each begins with system:bootstrappers:
     #[arg(long, value_name = "GROUP", value_delimiter = ',')]
     pub groups: Vec<String>,
-    /// For people
+    /// Description shown by `list`
     #[arg(long, value_name = "TEXT")]
     pub description: Option<String>,
     /// Print a kubeconfig for --bootstrap-kubeconfig instead of the token
@@ -65,7 +65,7 @@ impl Arguments {
             return Ok(path);
         }
         let path = path.display();
-        Err(Usage(format!("{path} is not there: name one with --kubeconfig or --data-dir")).into())
+        Err(Usage(format!("there is no {path}: name a kubeconfig with --kubeconfig, or the cluster's directory with --data-dir")).into())
     }
 }
 
@@ -73,7 +73,7 @@ fn ttl(text: &str) -> Result<Duration, String> {
     if text == "0" || text == "0s" { Ok(Duration::ZERO) } else { duration(text) }
 }
 
-/// The id of a token, given by itself or with its secret.
+/// Parses a token id, with or without the secret.
 fn id(text: &str) -> Result<String, String> {
     Token::id(text.split('.').next().unwrap_or_default()).map(str::to_owned).ok_or_else(|| {
         "an id of 6 lower-case letters and digits, or a token, is expected".to_owned()

@@ -1,4 +1,4 @@
-//! `coracle token`: bootstrap tokens, as `kubeadm token` has them.
+//! `coracle token`: bootstrap tokens, as with `kubeadm token`.
 
 mod arguments;
 mod run;

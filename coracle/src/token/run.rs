@@ -1,4 +1,4 @@
-//! The commands.
+//! Implementation of `coracle token`'s commands.
 
 use anyhow::{Context, bail};
 use base64::Engine;
@@ -23,9 +23,9 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let kubeconfig = Kubeconfig::read(&arguments.kubeconfig()?)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
-        let secrets = Api::namespaced(kubeconfig.client()?, "kube-system");
+        let secrets = Api::namespaced(kubeconfig.client("coracle")?, "kube-system");
         match &arguments.command {
-            Command::Create(create) => make(&secrets, create, &kubeconfig).await,
+            Command::Create(create) => create_token(&secrets, create, &kubeconfig).await,
             Command::List => list(&secrets).await,
             Command::Delete { tokens } => delete(&secrets, tokens).await,
             Command::Generate => Ok(()),
@@ -33,7 +33,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     })
 }
 
-async fn make(
+async fn create_token(
     secrets: &Api<Secret>,
     create: &Create,
     kubeconfig: &Kubeconfig,
@@ -50,7 +50,7 @@ async fn make(
     let object =
         token.to_secret(expiration.as_deref(), &create.groups, create.description.as_deref());
     let object: Secret = serde_json::from_value(object)?;
-    secrets.create(&PostParams::default(), &object).await.context("cannot make the token")?;
+    secrets.create(&PostParams::default(), &object).await.context("cannot create the token")?;
     if create.print_kubeconfig {
         print!("{}", render(kubeconfig, &token)?);
     } else {
@@ -81,13 +81,13 @@ async fn list(secrets: &Api<Secret>) -> anyhow::Result<()> {
 async fn delete(secrets: &Api<Secret>, ids: &[String]) -> anyhow::Result<()> {
     for id in ids {
         let deleted = secrets.delete(&secret::name(id), &DeleteParams::default()).await;
-        deleted.with_context(|| format!("cannot remove the token {id}"))?;
+        deleted.with_context(|| format!("cannot delete the token {id}"))?;
         println!("bootstrap token {id:?} deleted");
     }
     Ok(())
 }
 
-/// A kubeconfig for who joins, whole in itself.
+/// A self-contained kubeconfig with a bootstrap token.
 fn render(admin: &Kubeconfig, token: &Token) -> anyhow::Result<String> {
     let authority = STANDARD.encode(admin.authority_pem()?);
     let (server, token) = (&admin.server, token.reveal());

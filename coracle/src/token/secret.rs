@@ -1,4 +1,4 @@
-//! A token, and the Secret that holds it.
+//! Bootstrap tokens and their Secrets.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,7 +21,7 @@ pub struct Token {
 }
 
 impl fmt::Debug for Token {
-    /// The secret is never printed unasked.
+    /// Leaves the secret part out.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Token").field("id", &self.id).finish_non_exhaustive()
     }
@@ -42,13 +42,13 @@ impl Token {
         part(text, ID_LENGTH)
     }
 
-    /// From the thread's generator, which is a cryptographic one.
+    /// Uses the thread's generator, which is cryptographically secure.
     pub fn random() -> Self {
         let mut random = rand::rng();
         Self { id: letters(&mut random, ID_LENGTH), secret: letters(&mut random, SECRET_LENGTH) }
     }
 
-    /// With both its parts: for the one who asked.
+    /// The whole token, with its secret part.
     pub fn reveal(&self) -> String {
         format!("{}.{}", self.id, self.secret)
     }
@@ -81,12 +81,12 @@ impl Token {
     }
 }
 
-/// The name of the Secret of that id.
+/// Name of the Secret of a token id.
 pub fn name(id: &str) -> String {
     format!("bootstrap-token-{id}")
 }
 
-/// A field of a token's Secret; empty where it is not there.
+/// A field of a token's Secret; empty if missing.
 pub fn field(secret: &Secret, key: &str) -> String {
     let bytes = secret.data.as_ref().and_then(|data| data.get(key));
     bytes.map(|bytes| String::from_utf8_lossy(&bytes.0).into_owned()).unwrap_or_default()

@@ -1,11 +1,11 @@
-//! With what requests for certificates are signed: the cluster's authority, as its files are.
+//! Signing authority for CertificateSigningRequests, read from the cluster's PKI.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use certs::x509::{Certificate, Issuer, PrivateKey};
 
-/// `ca.crt` and `ca.key`, read for each certificate: they may be replaced while the cluster runs.
+/// Reads `ca.crt` and `ca.key` for each signature, because a rollover replaces them at run time.
 pub struct FilesAuthority {
     certificates: PathBuf,
     key: PathBuf,
@@ -18,12 +18,10 @@ impl FilesAuthority {
 }
 
 impl controller_manager::Authority for FilesAuthority {
-    /// While one authority takes the other's place the file holds both: the one that the key
-    /// belongs to signs.
+    /// During a rollover `ca.crt` holds two certificates; the one that matches the key signs.
     fn current(&self) -> Result<Arc<Issuer>, String> {
         let read = |path: &Path| {
-            std::fs::read_to_string(path)
-                .map_err(|error| format!("cannot read {}: {error}", path.display()))
+            textfile::read(path).map_err(|error| format!("{:#}", anyhow::Error::from(error)))
         };
         let unreadable = |path: &Path, error| format!("{} is {error}", path.display());
         let bundle = Certificate::all_from_pem(&read(&self.certificates)?)

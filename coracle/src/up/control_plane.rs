@@ -1,11 +1,12 @@
-//! Store, API, controllers and scheduler, joined in one process.
+//! Control plane of `coracle up`: API server, controllers and scheduler.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use apiserver::ApiServer;
-use certs::rotation::Ending;
+use certs::LiveTokenKeys;
+use certs::rotation::Expiry;
 use client::Connector;
 use ipnet::Ipv4Net;
 use store::Embedded;
@@ -14,44 +15,29 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+use super::Options;
 use super::authority::FilesAuthority;
+use super::cluster_store::ClusterStore;
 use super::data_dir::DataDir;
 use super::listeners::EtcdListeners;
-use super::rotation::Found;
+use super::rotation::PkiStatus;
 use super::tls::Tls;
-use super::{Options, Urls};
+use crate::insecure_port;
 
 /// The range of Service addresses, kubeadm's default.
 const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 12);
-/// The apiserver's own limit for a body is 3 MiB; in process the store need not be narrower.
-const MAX_REQUEST_BYTES: usize = 4 * 1024 * 1024;
 
 /// The address of the Service `default/kubernetes`.
 pub fn first_service_address() -> Option<IpAddr> {
     SERVICE_CIDR.hosts().next().map(IpAddr::V4)
 }
 
-pub async fn open_store(
-    options: &Options,
-    data_dir: &DataDir,
-    urls: &Urls,
-) -> anyhow::Result<Arc<Embedded>> {
-    let config = store::Config {
-        data_dir: (!options.memory).then(|| data_dir.store()),
-        name: super::node::host_name(),
-        client_urls: urls.client.clone().into_iter().collect(),
-        peer_urls: urls.peer.clone().into_iter().collect(),
-        max_request_bytes: MAX_REQUEST_BYTES,
-        ..store::Config::default()
-    };
-    Embedded::open(config).await.context("cannot open the store")
-}
-
-/// Where the control plane listens.
+/// Listeners of the control plane.
 pub struct Sockets {
-    /// Under which others reach this host.
+    /// Address at which other hosts reach this one.
     pub node_address: IpAddr,
     pub apiserver: TcpListener,
+    pub insecure: Option<TcpListener>,
     pub etcd: Option<EtcdListeners>,
 }
 
@@ -59,9 +45,11 @@ pub struct Sockets {
 pub struct ControlPlane {
     pub connector: Connector,
     pub node_address: IpAddr,
+    /// Port of the API on that address.
+    pub port: u16,
     apiserver: Arc<ApiServer>,
-    store: Arc<Embedded>,
-    /// Controllers and scheduler: they stop before the listeners do.
+    store: ClusterStore,
+    /// Controllers and scheduler, which stop before the listeners.
     components: Group,
     listeners: Group,
 }
@@ -71,24 +59,28 @@ impl ControlPlane {
         options: &Options,
         data_dir: &DataDir,
         sockets: Sockets,
-        store: Arc<Embedded>,
+        store: ClusterStore,
         tls: &Tls,
-        found: Found,
+        pki: PkiStatus,
     ) -> anyhow::Result<Self> {
-        let Sockets { node_address, apiserver: listener, etcd } = sockets;
+        let Sockets { node_address, apiserver: listener, insecure, etcd } = sockets;
         let port = listener.local_addr()?.port();
-        let face: Arc<dyn store::Store> = store.clone();
         let config = apiserver::Config {
-            kubelet_client_tls: Some(tls.of_kubelets.clone()),
-            certificate_ends: Some(certificate_ends(found.endings)),
-            ..apiserver::Config::new(face, SERVICE_CIDR, SocketAddr::new(node_address, port))
+            kubelet_client_tls: Some(tls.kubelet_client.clone()),
+            token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
+            certificate_ends: Some(certificate_ends(pki.endings)),
+            ..apiserver::Config::new(
+                store.shared(),
+                SERVICE_CIDR,
+                SocketAddr::new(node_address, port),
+            )
         };
         let apiserver = Arc::new(ApiServer::new(config).await.context("cannot start the API")?);
         let connector = client::connector(apiserver.router());
 
         let components = Group::default();
         let mut controllers = controller_manager::Config::new(connector.clone());
-        controllers.root_ca = Some(found.roots);
+        controllers.root_ca = Some(pki.roots);
         controllers.signing = Some(controller_manager::Signing {
             authority: Arc::new(FilesAuthority::new(&data_dir.pki())),
             duration: options.cluster_signing_duration,
@@ -97,25 +89,30 @@ impl ControlPlane {
         let scheduler = scheduler::Config::new(connector.clone());
         components.spawn(scheduler::run(scheduler, components.token()));
 
-        let group = Group::default();
-        group.spawn({
-            let (apiserver, token, tls) = (apiserver.clone(), group.token(), tls.apiserver.clone());
-            async move { apiserver.serve(listener, tls, token).await }
-        });
-        if let Some(etcd) = etcd {
-            serve_etcd(&group, etcd, &store, tls);
+        let listeners = Group::default();
+        if let (Some(etcd), ClusterStore::Member(store)) = (etcd, &store) {
+            serve_etcd(&listeners, etcd, store, tls);
         }
-        Ok(Self { connector, node_address, apiserver, store, components, listeners: group })
+        if let Some(insecure) = insecure {
+            let serving = insecure_port::serve(apiserver.clone(), insecure, listeners.token());
+            listeners.spawn(serving);
+        }
+        let started =
+            Self { connector, node_address, port, apiserver, store, components, listeners };
+        started.serve_on(listener, tls);
+        Ok(started)
     }
 
-    /// Waits for the store to fail for good.
+    /// Serves the API on a listener.
+    pub fn serve_on(&self, listener: TcpListener, tls: &Tls) {
+        let (apiserver, token, tls) =
+            (self.apiserver.clone(), self.listeners.token(), tls.apiserver.clone());
+        self.listeners.spawn(async move { apiserver.serve(listener, tls, token).await });
+    }
+
+    /// Waits until the store fails; it does not recover.
     pub async fn failed(&self) -> anyhow::Error {
-        let mut failed = self.store.failed();
-        let reason = match failed.wait_for(Option::is_some).await {
-            Ok(reason) => reason.clone().unwrap_or_default(),
-            Err(_) => "the store is gone".to_owned(),
-        };
-        anyhow!("the store failed and takes no more writes: {reason}")
+        self.store.failed().await
     }
 
     pub async fn stop(self) {
@@ -126,8 +123,7 @@ impl ControlPlane {
 }
 
 fn serve_etcd(group: &Group, listeners: EtcdListeners, store: &Arc<Embedded>, tls: &Tls) {
-    let clients = crate::tls::of_store(tls.etcd_clients.clone());
-    let peers = crate::tls::of_store(tls.etcd_peers.clone());
+    let (clients, peers) = (tls.etcd_clients.clone(), tls.etcd_peers.clone());
     group.spawn(store::server::serve_clients(
         store.clone(),
         listeners.client,
@@ -137,8 +133,8 @@ fn serve_etcd(group: &Group, listeners: EtcdListeners, store: &Arc<Embedded>, tl
     group.spawn(store::server::serve_peers(store.clone(), listeners.peer, peers, group.token()));
 }
 
-/// For the apiserver's metrics.
-fn certificate_ends(endings: watch::Receiver<Vec<Ending>>) -> apiserver::CertificateEnds {
+/// Expiry of the certificates, for the API server's metrics.
+fn certificate_ends(endings: watch::Receiver<Vec<Expiry>>) -> apiserver::CertificateEnds {
     Arc::new(move || {
         let endings = endings.borrow();
         let ends = endings.iter().map(|ending| {
@@ -148,7 +144,7 @@ fn certificate_ends(endings: watch::Receiver<Vec<Ending>>) -> apiserver::Certifi
     })
 }
 
-/// Tasks that stop together.
+/// A group of tasks that are cancelled together.
 #[derive(Default)]
 pub struct Group {
     token: CancellationToken,
@@ -171,7 +167,7 @@ impl Group {
         self.tasks.lock().expect("no code panics while it holds the task list").push(task);
     }
 
-    /// Asks all to stop and waits until they have.
+    /// Cancels all tasks and waits until they have ended.
     pub async fn stop(&self) {
         self.token.cancel();
         let tasks = std::mem::take(
@@ -179,7 +175,7 @@ impl Group {
         );
         for task in tasks {
             if let Err(error) = task.await {
-                tracing::error!(%error, "a component ended abnormally");
+                tracing::error!(%error, "a component panicked");
             }
         }
     }

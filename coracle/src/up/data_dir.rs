@@ -1,4 +1,4 @@
-//! The data directory: whose it is, who uses it, what lies where.
+//! The data directory: ownership marker, lock and layout.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Read, Seek, Write};
@@ -11,26 +11,29 @@ use rustix::fs::{FlockOperation, flock};
 use tempfile::TempDir;
 
 use super::Options;
+use crate::clean::Reaper;
 
-/// Says that a directory is ours, and how it is laid out.
+/// File that marks a data directory of Coracle and names its layout.
 const FORMAT_FILE: &str = "format";
 const FORMAT: &str = "coracle data directory, layout 1\n";
 const LOCK_FILE: &str = "lock";
-/// What may be there before the first start: the lock of one that was killed early, a store that was
-/// restored, images that were imported, authorities of the user's own, and what a file system puts
-/// into its root.
+/// File that marks a directory which is removed with its cluster.
+const TEMPORARY_FILE: &str = "temporary";
+/// Entries allowed before the first start: the lock of a process that was killed early, a restored store,
+/// imported images, authorities of the user's own, and `lost+found` of a file system.
 const BEFORE_FIRST_START: [&str; 6] =
     [LOCK_FILE, "store", "runtime", "pki", "admin.kubeconfig", "lost+found"];
 
-/// A data directory that this process holds until it is dropped.
+/// A data directory, locked by this process until dropped.
 pub struct DataDir {
     path: PathBuf,
-    _lock: File,
-    temporary: Option<TempDir>,
+    lock: File,
+    /// Removes a temporary directory.
+    reaper: Option<Reaper>,
 }
 
 impl DataDir {
-    /// Opens the directory that the options name, makes it when it is not there, and locks it.
+    /// Opens and locks the directory named by the options; creates it if missing.
     pub fn open(options: &Options) -> anyhow::Result<Self> {
         let chosen = options.data_dir.clone();
         let (path, temporary) = match chosen {
@@ -45,8 +48,28 @@ impl DataDir {
             .with_context(|| format!("cannot use data directory {}", path.display()))?;
         prepare(&path)?;
         let lock = lock(&path)?;
-        claim(&path)?;
-        Ok(Self { path, _lock: lock, temporary })
+        check_format(&path)?;
+        let marker = path.join(TEMPORARY_FILE);
+        let reaper = match temporary {
+            Some(temporary) => {
+                fs::write(&marker, "")
+                    .with_context(|| format!("cannot write {}", marker.display()))?;
+                let reaper = Reaper::start(&path, &path.join(LOCK_FILE))?;
+                // From here on the directory is the reaper's to remove.
+                let _ = temporary.keep();
+                Some(reaper)
+            }
+            None => {
+                // A directory that somebody chooses is kept, whatever it was made for.
+                let _ = fs::remove_file(marker);
+                None
+            }
+        };
+        Ok(Self { path, lock, reaper })
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
     }
 
     pub fn pki(&self) -> PathBuf {
@@ -62,7 +85,7 @@ impl DataDir {
     }
 
     pub fn runtime(&self) -> PathBuf {
-        self.path.join("runtime")
+        runtime_path(&self.path)
     }
 
     pub fn kubeconfig(&self) -> PathBuf {
@@ -73,25 +96,63 @@ impl DataDir {
         self.path.join("run.json")
     }
 
-    /// Removes a temporary directory now, so that a failure can be told.
+    /// Releases the directory. Returns once a temporary one is removed, with everything that the cluster has
+    /// left.
     pub fn close(self) -> anyhow::Result<()> {
-        match self.temporary {
-            Some(temporary) => {
-                temporary.close().with_context(|| format!("cannot remove {}", self.path.display()))
+        drop(self.lock);
+        self.reaper.map_or(Ok(()), Reaper::wait)
+    }
+
+    /// Leaves the directory locked until this process ends, because threads of it may still be at work.
+    pub fn close_at_exit(self) {
+        std::mem::forget(self.lock);
+    }
+}
+
+/// True if the data directory `path` is to be removed with its cluster.
+pub fn is_temporary(path: &Path) -> bool {
+    path.join(TEMPORARY_FILE).exists()
+}
+
+/// Result of an attempt to lock a data directory without waiting.
+pub enum DataDirLock {
+    Taken(File),
+    Held,
+    /// There is no such directory.
+    Missing,
+}
+
+impl DataDirLock {
+    pub fn attempt(path: &Path) -> Self {
+        match File::open(path.join(LOCK_FILE)) {
+            Ok(file) if flock(&file, FlockOperation::NonBlockingLockExclusive).is_ok() => {
+                Self::Taken(file)
             }
-            None => Ok(()),
+            Ok(_) => Self::Held,
+            Err(_) => Self::Missing,
         }
     }
 }
 
-/// Where the store of the data directory `path` is.
+/// True if `coracle up` has used the directory `path`.
+pub fn is_data_dir(path: &Path) -> bool {
+    let marker = fs::read_to_string(path.join(FORMAT_FILE));
+    marker.is_ok_and(|text| text.starts_with("coracle data directory"))
+}
+
+/// Directory of the store in the data directory `path`.
 pub fn store_path(path: &Path) -> PathBuf {
     path.join("store")
 }
 
-/// Where the images of the data directory `path` are.
+/// Directory of images and sandboxes in the data directory `path`.
+pub fn runtime_path(path: &Path) -> PathBuf {
+    path.join("runtime")
+}
+
+/// Directory of the images in the data directory `path`.
 pub fn images_path(path: &Path) -> PathBuf {
-    path.join("runtime").join("images")
+    runtime_path(path).join("images")
 }
 
 /// `/var/lib/coracle` for root, `$XDG_DATA_HOME/coracle` otherwise.
@@ -106,14 +167,14 @@ pub fn default_path() -> anyhow::Result<PathBuf> {
     Ok(base.join("coracle"))
 }
 
-/// With `--memory` what must be a file (kubeconfig, certificates, pods) lies in a tmpfs.
+/// With `--memory` in a tmpfs: kubeconfig, certificates and pods still need files.
 fn temporary_directory(in_memory: bool) -> anyhow::Result<TempDir> {
     let tmpfs = Path::new("/dev/shm");
     let base = if in_memory && tmpfs.is_dir() { tmpfs.to_owned() } else { std::env::temp_dir() };
     tempfile::Builder::new()
         .prefix("coracle-")
         .tempdir_in(&base)
-        .with_context(|| format!("cannot make a temporary directory in {}", base.display()))
+        .with_context(|| format!("cannot create a temporary directory in {}", base.display()))
 }
 
 fn prepare(path: &Path) -> anyhow::Result<()> {
@@ -123,23 +184,23 @@ fn prepare(path: &Path) -> anyhow::Result<()> {
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {
             Err(error).with_context(|| {
                 format!(
-                    "cannot make data directory {}; choose another with --data-dir",
+                    "cannot create data directory {}; choose another with --data-dir",
                     path.display()
                 )
             })
         }
         Err(error) => {
-            Err(error).with_context(|| format!("cannot make data directory {}", path.display()))
+            Err(error).with_context(|| format!("cannot create data directory {}", path.display()))
         }
     }
 }
 
-/// Takes the lock, or says who has it. The kernel drops it with the process, however that ends.
-fn lock(path: &Path) -> anyhow::Result<File> {
+/// Takes the lock, or reports the process that holds it. The kernel releases it when the process ends.
+pub fn lock(path: &Path) -> anyhow::Result<File> {
     let foreign = foreign_entry(path)?;
     if let Some(entry) = foreign {
         bail!(
-            "data directory {} is not Coracle's: it holds {entry:?}; choose an empty directory \
+            "{} is no data directory of Coracle: it contains {entry:?}; choose an empty directory \
              with --data-dir",
             path.display()
         );
@@ -153,9 +214,11 @@ fn lock(path: &Path) -> anyhow::Result<File> {
         .mode(0o600)
         .open(&lock_path)
         .with_context(|| format!("cannot open {}", lock_path.display()))?;
-    if flock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
+    let is_free = store::lock_exclusively(&file)
+        .with_context(|| format!("cannot lock {}", lock_path.display()))?;
+    if !is_free {
         let mut holder = String::new();
-        // The pid is a courtesy; the lock itself is what counts.
+        // The pid is only for the message.
         let _ = file.read_to_string(&mut holder);
         bail!(
             "data directory {} is in use by another coracle (pid {}); stop it, or choose another \
@@ -171,7 +234,7 @@ fn lock(path: &Path) -> anyhow::Result<File> {
     Ok(file)
 }
 
-/// The first thing in a directory that does not say it is ours, if it holds anything.
+/// The first unexpected entry of a directory without the ownership marker.
 fn foreign_entry(path: &Path) -> anyhow::Result<Option<String>> {
     if path.join(FORMAT_FILE).exists() {
         return Ok(None);
@@ -188,13 +251,13 @@ fn foreign_entry(path: &Path) -> anyhow::Result<Option<String>> {
     Ok(None)
 }
 
-/// What `certs init` and `certs generate-csr` put beside `pki`.
+/// True for files that `certs init` and `certs generate-csr` write beside `pki`.
 fn is_kubeconfig(name: &str) -> bool {
     let kubeconfig = name.strip_suffix(".csr").unwrap_or(name);
     LeafSpec::named(kubeconfig).is_some_and(|spec| matches!(spec.place, Place::Kubeconfig(_)))
 }
 
-fn claim(path: &Path) -> anyhow::Result<()> {
+fn check_format(path: &Path) -> anyhow::Result<()> {
     let format_path = path.join(FORMAT_FILE);
     match fs::read_to_string(&format_path) {
         Ok(format) if format == FORMAT => Ok(()),

@@ -1,10 +1,11 @@
 //! `coracle up`: a whole cluster in this process.
 //!
-//! Order at start: what may refuse comes first (data directory, ports, certificates), then the
-//! store, the API on it, and everything that speaks to the API. At the end the same in reverse, so
-//! that no component outlives what it talks to.
+//! Start order: data directory, ports and certificates first, because they may fail; then the store, the
+//! API server and its clients. Components stop in reverse order, so that none outlives its server.
 
+mod announce;
 mod authority;
+mod cluster_store;
 mod control_plane;
 mod data_dir;
 mod listeners;
@@ -15,10 +16,10 @@ mod ready;
 mod rotation;
 mod run_file;
 mod signals;
+mod sudo_user;
 mod tls;
 
 use std::net::IpAddr;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -26,65 +27,103 @@ use anyhow::Context;
 use api::Identity;
 use certs::HostNames;
 use certs::cluster::Settings;
-use client::EventRecorder;
+use client::{EventRecorder, EventType};
 
+use self::announce::Announcement;
+use self::cluster_store::ClusterStore;
 use self::control_plane::ControlPlane;
 use self::data_dir::DataDir;
-use self::listeners::{Listeners, local_url};
+use self::listeners::Listeners;
 use self::node::Nodes;
 use self::rotation::Rotation;
 use self::run_file::RunFile;
 use self::tls::Tls;
+use crate::rootless;
 
 pub use self::control_plane::Group;
-pub use self::data_dir::{default_path as default_data_dir, images_path, store_path};
-pub use self::listeners::advertised_address;
+pub use self::data_dir::{
+    DataDirLock, default_path as default_data_dir, images_path, is_data_dir, is_temporary,
+    lock as lock_data_dir, runtime_path, store_path,
+};
+pub use self::listeners::{advertised_address, local_url};
 pub use self::node::{NodePlan, containers_node, host_name, runtime_kind};
 pub use self::options::{Options, duration};
-pub use self::signals::{Caught, Signals};
+pub use self::pod_network::{AssignedRanges, PodNetwork, has_pod_network, lock_host};
+pub use self::signals::{Signals, StopSignal};
+pub use self::sudo_user::KubeconfigCopy;
 
-/// How long tasks that ignore their end may hold up the exit.
-const LAST_TASKS: std::time::Duration = std::time::Duration::from_secs(1);
+/// Time for remaining tasks to end at exit.
+const SHUTDOWN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
 
 pub fn run(options: Options) -> anyhow::Result<()> {
     let started = Instant::now();
     options.check()?;
     let data_dir = DataDir::open(&options)?;
+    rootless::enter(&options, &data_dir.runtime());
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
         .context("cannot start the async runtime")?;
     let result = runtime.block_on(serve(&options, &data_dir, started));
-    runtime.shutdown_timeout(LAST_TASKS);
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+    if result.as_ref().is_err_and(|error| error.is::<StoppedAtOnce>()) {
+        data_dir.close_at_exit();
+        return result;
+    }
     data_dir.close().and(result)
 }
 
+/// The end of a cluster that did not wait for its parts.
+#[derive(Debug, thiserror::Error)]
+#[error("stopped at once by a second {0}")]
+struct StoppedAtOnce(StopSignal);
+
 async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyhow::Result<()> {
-    // Installed before anything starts: a Ctrl-C during the start must stop in order too.
+    // Installed first: Ctrl-C during the start must also stop in order.
     let mut signals = signals::Signals::install()?;
     let listeners = Listeners::bind(options).await?;
+    let mut notes = listeners.notes.clone();
     let node_address = advertised_address(options.bind_address);
     let urls = Urls::of(&listeners)?;
-    let place = rotation::Place {
+    let kubeconfig_copy = KubeconfigCopy::for_sudo_user(data_dir.path());
+    let pki = rotation::PkiConfig {
         pki: data_dir.pki(),
         host: host_names(options, node_address),
         settings: settings(options),
         kubeconfig: data_dir.kubeconfig(),
+        kubeconfig_copy: kubeconfig_copy.clone(),
         server: urls.apiserver.clone(),
     };
-    let rotation = tokio::task::spawn_blocking(move || Rotation::start(place));
-    let store = control_plane::open_store(options, data_dir, &urls).await?;
-    let rotation = rotation.await.context("making certificates was interrupted")?;
-    let (rotation, found) = rotation.context("cannot prepare the certificates")?;
+    let rotation = tokio::task::spawn_blocking(move || Rotation::start(pki));
+    let opening = ClusterStore::open(options, data_dir, &urls);
+    let store = if options.etcd.is_external() {
+        // It may keep us waiting.
+        tokio::select! {
+            store = opening => store?,
+            signal = signals.next() => anyhow::bail!("stopped by {signal} before it was ready"),
+        }
+    } else {
+        opening.await?
+    };
+    let rotation = rotation.await.context("the creation of certificates was interrupted")?;
+    let (rotation, pki_status) = rotation.context("cannot prepare the certificates")?;
     let tls = Arc::new(Tls::open(&data_dir.pki()).context("cannot use the certificates")?);
 
-    let Listeners { apiserver, kubelet, etcd } = listeners;
-    let sockets = control_plane::Sockets { node_address, apiserver, etcd };
+    let Listeners { apiserver, kubelet, insecure, etcd, .. } = listeners;
+    let sockets = control_plane::Sockets { node_address, apiserver, insecure, etcd };
     let cluster =
-        ControlPlane::start(options, data_dir, sockets, store.clone(), &tls, found).await?;
+        ControlPlane::start(options, data_dir, sockets, store.clone(), &tls, pki_status).await?;
     let nodes = Nodes::start(options, data_dir, &cluster, kubelet, &tls).await?;
-    let upkeep = keep(rotation, &tls, &cluster);
-    let kubeconfig = data_dir.kubeconfig();
+    let maintenance = Group::default();
+    let events = event_recorder(&cluster, &maintenance);
+    if nodes.fall_back_to_simulation(options) {
+        let note = announce::simulation_note(rootless::is_root());
+        let node = announce::node_reference(&node::host_name());
+        events.event_about(node, EventType::Warning, "PodsSimulated", note.clone());
+        notes.push(note);
+    }
+    notes.extend(nodes.note());
+    maintain_pki(&maintenance, rotation, &tls, events);
     let outcome = tokio::select! {
         ready = ready::wait(&cluster, &nodes) => ready,
         signal = signals.next() => Err(anyhow::anyhow!("stopped by {signal} before it was ready")),
@@ -92,10 +131,20 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
     };
     let outcome = match outcome {
         Ok(()) => {
-            announce(data_dir, &urls, &kubeconfig, started)?;
+            write_run_file(data_dir, &urls)?;
+            let kubeconfig = data_dir.kubeconfig();
+            let readable = kubeconfig_copy.as_ref().map_or(&kubeconfig, |copy| &copy.path);
+            let announcement = Announcement {
+                took: started.elapsed(),
+                kubeconfig: readable,
+                notes,
+                has_nodes: nodes.names().next().is_some(),
+                persistent: options.etcd.is_external() || !options.ephemeral && !options.memory,
+            };
+            announcement.print();
             tokio::select! {
                 signal = signals.next() => {
-                    tracing::info!("{signal}: stopping; once more to stop at once");
+                    tracing::info!("received {signal}: stopping; repeat it to stop at once");
                     Ok(())
                 }
                 failure = cluster.failed() => Err(failure),
@@ -104,21 +153,25 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
         failure => failure,
     };
     let stop = async {
-        upkeep.stop().await;
+        maintenance.stop().await;
         nodes.stop().await;
+        pod_network::forget(&data_dir.runtime()).await;
         cluster.stop().await;
         store.shutdown().await;
     };
     tokio::select! {
         () = stop => {}
-        signal = signals.next() => anyhow::bail!("stopped at once by a second {signal}"),
+        signal = signals.next() => return Err(StoppedAtOnce(signal).into()),
     }
-    // Only a running cluster says where it is.
+    // `run.json` exists only while the cluster runs.
     let _ = std::fs::remove_file(data_dir.run_file());
+    if let Some(copy) = kubeconfig_copy.filter(|_| options.ephemeral || options.memory) {
+        copy.remove();
+    }
     outcome
 }
 
-/// Where this host's own programs reach the cluster.
+/// URLs of the cluster for programs on this host.
 pub struct Urls {
     pub apiserver: String,
     pub client: Option<String>,
@@ -156,37 +209,28 @@ fn settings(options: &Options) -> Settings {
     }
 }
 
-/// Keeps certificates, and notices who is revoked.
-fn keep(rotation: Rotation, tls: &Arc<Tls>, cluster: &ControlPlane) -> Group {
-    let upkeep = Group::default();
+/// Records events of the cluster as a whole.
+fn event_recorder(cluster: &ControlPlane, group: &Group) -> EventRecorder {
     let client = (cluster.connector)(Identity::new("system:apiserver", &["system:masters"]));
-    let events = EventRecorder::start(client, "coracle", &node::host_name(), upkeep.token());
-    let (token, tls) = (upkeep.token(), Arc::clone(tls));
-    upkeep.spawn(async move { token.run_until_cancelled(tls.follow()).await });
-    let token = upkeep.token();
-    upkeep.spawn(async move { token.run_until_cancelled(rotation.run(events)).await });
-    upkeep
+    EventRecorder::start(client, "coracle", &node::host_name(), group.token())
 }
 
-fn announce(
-    data_dir: &DataDir,
-    urls: &Urls,
-    kubeconfig: &Path,
-    started: Instant,
-) -> anyhow::Result<()> {
+/// Starts the tasks that renew certificates and follow the revocation lists.
+fn maintain_pki(group: &Group, rotation: Rotation, tls: &Arc<Tls>, events: EventRecorder) {
+    let (token, tls) = (group.token(), Arc::clone(tls));
+    group.spawn(async move { token.run_until_cancelled(tls.follow()).await });
+    let token = group.token();
+    group.spawn(async move { token.run_until_cancelled(rotation.run(events)).await });
+}
+
+/// Writes `run.json`, from which other programs on this host read the addresses.
+fn write_run_file(data_dir: &DataDir, urls: &Urls) -> anyhow::Result<()> {
     let run = RunFile {
         pid: std::process::id(),
         apiserver: urls.apiserver.clone(),
         client: urls.client.clone(),
         peer: urls.peer.clone(),
-        kubeconfig: kubeconfig.to_owned(),
+        kubeconfig: data_dir.kubeconfig(),
     };
-    run.write(&data_dir.run_file())?;
-    let mut output = std::io::stdout().lock();
-    use std::io::Write;
-    // Whoever started us may have closed the pipe; the cluster runs all the same.
-    let _ = writeln!(output, "ready in {:.3} s", started.elapsed().as_secs_f64());
-    let _ = writeln!(output, "export KUBECONFIG={}", kubeconfig.display());
-    let _ = output.flush();
-    Ok(())
+    run.write(&data_dir.run_file())
 }

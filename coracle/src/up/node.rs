@@ -1,6 +1,6 @@
-//! The nodes of this process: one that runs containers, or any number of hollow ones.
+//! Nodes of `coracle up`: one that runs containers, or any number that simulate pods (hollow nodes).
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,19 +11,21 @@ use kubelet_lite::layout::Layout;
 use kubelet_lite::runtime::hollow::Hollow;
 use kubelet_lite::runtime::{Runtime, detect};
 use kubelet_lite::{Kubelet, KubeletConfig, KubeletServer, RuntimeKind, volume};
-use network::Names;
+use network::{Names, node_netns};
 use tokio::net::TcpListener;
 
 use super::Options;
+use super::announce;
 use super::control_plane::{ControlPlane, Group};
 use super::data_dir::DataDir;
-use super::pod_network::{self, PodNetwork};
+use super::pod_network::{self, AssignedRanges, PodNetwork};
 use super::tls::Tls;
+use crate::rootless;
 
-/// Addresses of hollow pods. They are never routed, so any private range serves.
+/// Address range of simulated pods. It is never routed, so any private range works.
 const HOLLOW_NETWORK: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 128, 0, 0), 10);
 
-/// This host's name as a node name: RFC 1123, lower case.
+/// This host's name as a valid node name: RFC 1123, lower case.
 pub fn host_name() -> String {
     let name = nix::unistd::gethostname().unwrap_or_default();
     node_name(&name.to_string_lossy())
@@ -45,7 +47,7 @@ pub struct Nodes {
     runtimes: Vec<Arc<dyn Runtime>>,
 }
 
-/// One node before it runs.
+/// Name, runtime and pod range of a node to start.
 pub struct NodePlan {
     pub name: String,
     pub runtime: Arc<dyn Runtime>,
@@ -61,6 +63,9 @@ impl Nodes {
         tls: &Tls,
     ) -> anyhow::Result<Self> {
         let plans = plan(options, data_dir).await?;
+        if node_netns::is_separate() {
+            serve_pods(cluster, tls).await.context("cannot serve the API to pods")?;
+        }
         let port = listener.local_addr()?.port();
         let kubelets = Group::default();
         let (mut handles, mut layouts) = (Vec::new(), Vec::new());
@@ -102,51 +107,92 @@ impl Nodes {
         self.names.iter().map(String::as_str)
     }
 
-    /// Kubelets first, so that none starts anew what its runtime ends; volumes last.
+    /// True if pods are simulated although no flag asked for it: this host cannot run containers.
+    pub fn fall_back_to_simulation(&self, options: &Options) -> bool {
+        let is_automatic = options.runtime == RuntimeKind::Auto && options.nodes == 1;
+        is_automatic && self.runtimes.iter().any(|runtime| runtime.pretends())
+    }
+
+    /// Remark about real containers that differ from root's.
+    pub fn note(&self) -> Option<String> {
+        let runs = self.runtimes.iter().any(|runtime| !runtime.pretends());
+        (runs && rootless::is_entered()).then(announce::rootless_note)
+    }
+
+    /// Stops kubelets first, so that none restarts what its runtime ends; unmounts volumes last.
     pub async fn stop(self) {
         self.kubelets.stop().await;
         self.server.stop().await;
         for runtime in self.runtimes {
             if let Err(error) = runtime.shutdown().await {
-                tracing::error!(%error, "pods were not ended cleanly");
+                tracing::error!(%error, "cannot stop all pods");
             }
+        }
+        if let Err(error) = node_netns::remove() {
+            tracing::error!(%error, "cannot remove the network of the pods");
         }
         for layout in self.layouts {
             if let Err(error) = volume::setup::unmount_all(&layout) {
-                tracing::error!(%error, "volumes of pods are still mounted");
+                tracing::error!(%error, "cannot unmount all volumes of pods");
             }
         }
     }
 }
 
+/// Pods without root do not reach the host's network, so the API has a listener in theirs.
+async fn serve_pods(cluster: &ControlPlane, tls: &Tls) -> anyhow::Result<()> {
+    if let IpAddr::V4(address) = cluster.node_address
+        && !address.is_loopback()
+    {
+        network::add_host_address(address).await?;
+    }
+    let listener = node_netns::listen((Ipv4Addr::UNSPECIFIED, cluster.port).into())?;
+    cluster.serve_on(listener, tls);
+    Ok(())
+}
+
 async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodePlan>> {
-    let asked = match options.runtime {
+    let requested = match options.runtime {
         // Only one node of a host can run real containers.
         RuntimeKind::Auto if options.nodes > 1 => RuntimeKind::Hollow,
         kind => kind,
     };
-    match runtime_kind(asked)? {
+    if rootless::is_entered() {
+        node_netns::separate(&rootless::network_directory(&data_dir.runtime()))
+            .context("cannot create the network of the pods")?;
+    }
+    match runtime_kind(requested)? {
         RuntimeKind::None => Ok(Vec::new()),
-        RuntimeKind::Containers => Ok(vec![containers_node(&data_dir.runtime()).await?]),
+        RuntimeKind::Containers => {
+            // The first node of its cluster has no others to respect.
+            Ok(vec![containers_node(&data_dir.runtime(), &AssignedRanges::default()).await?])
+        }
         RuntimeKind::Hollow => Ok(hollow_nodes(options.nodes)),
         kind @ (RuntimeKind::Auto | RuntimeKind::Cri) => {
-            anyhow::bail!("runtime {kind} cannot be used as it is")
+            anyhow::bail!("runtime {kind} is not supported here")
         }
     }
 }
 
-/// What a node of this host gets when `asked` is asked for.
-pub fn runtime_kind(asked: RuntimeKind) -> anyhow::Result<RuntimeKind> {
-    let checks: [detect::Check<'_>; 2] =
-        [("namespaces and cgroups", &containers::check), ("overlayfs", &detect::overlayfs)];
-    let choice = detect::choose(asked, &checks)?;
+/// Resolves `auto` to a runtime that works on this host.
+pub fn runtime_kind(requested: RuntimeKind) -> anyhow::Result<RuntimeKind> {
+    let namespaces = || match rootless::refusal() {
+        Some(reason) => Err(format!("without root: {reason}")),
+        None => containers::check(),
+    };
+    let name = if rootless::is_entered() { "user namespaces" } else { "namespaces and cgroups" };
+    let checks: [detect::Check<'_>; 2] = [(name, &namespaces), ("overlayfs", &detect::overlayfs)];
+    let choice = detect::choose(requested, &checks)?;
     tracing::info!("{}", choice.line);
     Ok(choice.kind)
 }
 
-/// A node of real containers, whose images and sandboxes are in `runtime_dir`.
-pub async fn containers_node(runtime_dir: &Path) -> anyhow::Result<NodePlan> {
-    let network = PodNetwork::claim(runtime_dir).await?;
+/// A node that runs real containers, with images and sandboxes in `runtime_dir`.
+pub async fn containers_node(
+    runtime_dir: &Path,
+    assigned: &AssignedRanges,
+) -> anyhow::Result<NodePlan> {
+    let network = PodNetwork::claim(runtime_dir, assigned).await?;
     let shim = std::env::current_exe().context("cannot find this program's own file")?;
     let config = ContainersConfig::new(
         runtime_dir.to_owned(),
@@ -159,7 +205,7 @@ pub async fn containers_node(runtime_dir: &Path) -> anyhow::Result<NodePlan> {
     let runtime = match Containers::open(config).await {
         Ok(runtime) => runtime,
         Err(error) => {
-            pod_network::give_back(&names).await;
+            pod_network::release(&names).await;
             return Err(error).context("cannot run containers");
         }
     };

@@ -7,66 +7,74 @@ use std::time::Duration;
 use certs::x509::KeyAlgorithm;
 use kubelet_lite::RuntimeKind;
 
+use crate::etcd::EtcdOptions;
 use crate::exit::Usage;
+use crate::insecure_port::InsecurePort;
 
-/// A third of it has to be enough to notice a new certificate and to take it up.
+/// Shortest lifetime: a third of it must suffice to reload a renewed certificate.
 const SHORTEST_LIFETIME: Duration = Duration::from_secs(9);
 const LONGEST_LIFETIME: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
-/// Lives of certificates in that of an authority. It rolls over in its last third, and waits for one
-/// life before it signs, and for one until what the former has signed is over.
-const LIVES: u32 = 6;
+/// Least ratio of an authority's lifetime to that of its certificates. A rollover happens in the last
+/// third; it waits for one certificate lifetime before the new authority signs, and for another until
+/// the old one's certificates have expired.
+const LIFETIME_RATIO: u32 = 6;
 
-/// What `coracle up` is told. Its help text stands with the command, in `cli.rs`.
+/// Arguments of `coracle up`. Its help text is in `cli.rs`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Options {
-    /// Where the cluster lives [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
+    /// Data directory of the cluster [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
     #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
     pub data_dir: Option<PathBuf>,
-    /// Number of nodes; more than one are hollow
+    /// Number of nodes; more than one only simulate their pods
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=5000))]
     pub nodes: u32,
-    /// What runs the pods: real containers, pods that only pretend, or no node at all
+    /// Container runtime; `hollow` simulates pods without running anything, `none` starts no node
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     pub runtime: RuntimeKind,
     /// Address to listen on
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
     pub bind_address: IpAddr,
-    /// Port of the Kubernetes API, 0 for a free one
-    #[arg(long, value_name = "P", default_value_t = 6443)]
-    pub secure_port: u16,
-    /// Port of the etcd API, 0 for a free one
-    #[arg(long, value_name = "P", default_value_t = 2379)]
-    pub client_port: u16,
-    /// Port for other members of the store, 0 for a free one
-    #[arg(long, value_name = "P", default_value_t = 2380)]
-    pub peer_port: u16,
-    /// Keep the store to this process: do not listen for etcd clients or peers
+    /// Port of the Kubernetes API, 0 for a free one [default: 6443, or a free one if it is in use]
+    #[arg(long, value_name = "P")]
+    pub secure_port: Option<u16>,
+    /// Port of the etcd API, 0 for a free one [default: 2379, or a free one if it is in use]
+    #[arg(long, value_name = "P")]
+    pub client_port: Option<u16>,
+    /// Port for other members of the store, 0 for a free one [default: 2380, or a free one if it is
+    /// in use]
+    #[arg(long, value_name = "P")]
+    pub peer_port: Option<u16>,
+    /// Do not listen for etcd clients or peers
     #[arg(long)]
     pub no_etcd_listener: bool,
-    /// Kind of new keys: RSA-2048, RSA-3072, RSA-4096, ECDSA-P256 or ECDSA-P384
+    #[command(flatten)]
+    pub etcd: EtcdOptions,
+    #[command(flatten)]
+    pub insecure: InsecurePort,
+    /// Algorithm of new keys: RSA-2048, RSA-3072, RSA-4096, ECDSA-P256 or ECDSA-P384
     ///
-    /// As kubeadm's encryptionAlgorithm. Keys that exist stay until their certificates are renewed.
+    /// As kubeadm's encryptionAlgorithm. Existing keys are kept until their certificates are renewed.
     #[arg(long, value_name = "ALGORITHM", default_value = "ECDSA-P256", value_parser = certs::cluster::key_algorithm)]
     pub key_algorithm: KeyAlgorithm,
-    /// How long the cluster's own certificates last; they are renewed at two thirds of it
+    /// Lifetime of the cluster's own certificates; they are renewed after two thirds of it
     #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
     pub cert_lifetime: Duration,
-    /// How long its authorities last; at two thirds of it they make their successors
+    /// Lifetime of its authorities; they are replaced after two thirds of it
     #[arg(long, value_name = "DURATION", default_value = "87600h", value_parser = duration)]
     pub ca_lifetime: Duration,
-    /// How long certificates last that are asked for through the API, unless less is asked
+    /// Greatest lifetime of certificates requested through the API
     #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
     pub cluster_signing_duration: Duration,
     /// Use a temporary data directory that is removed at exit
     #[arg(long, conflicts_with_all = ["data_dir", "memory"])]
     pub ephemeral: bool,
-    /// Keep the store in memory: nothing survives the process, nothing waits for a disk
+    /// Keep the store in memory only: all data is lost when the process ends
     #[arg(long)]
     pub memory: bool,
 }
 
 impl Options {
-    /// Finds contradictions that the parser cannot see.
+    /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
         if self.nodes > 1 && self.runtime == RuntimeKind::Containers {
             return Err(Usage(format!(
@@ -78,14 +86,27 @@ impl Options {
             return Err(Usage("--runtime none starts no node, so leave out --nodes".to_owned()));
         }
         self.check_lifetimes()?;
+        let of_own_store = [
+            ("--memory", self.memory),
+            ("--client-port", self.client_port.is_some()),
+            ("--peer-port", self.peer_port.is_some()),
+        ];
+        if let Some((flag, _)) = of_own_store.iter().find(|(_, given)| *given)
+            && self.etcd.is_external()
+        {
+            return Err(Usage(format!(
+                "{flag} is for the cluster's own store: leave it out with --etcd-servers"
+            )));
+        }
         let ports = [
             ("--secure-port", self.secure_port),
+            ("--insecure-port", Some(self.insecure.insecure_port)),
             ("--client-port", self.client_port),
             ("--peer-port", self.peer_port),
         ];
         for (at, (name, port)) in ports.iter().enumerate() {
             for (other, taken) in &ports[..at] {
-                if *port != 0 && port == taken {
+                if let Some(port) = port.filter(|port| *port != 0 && Some(*port) == *taken) {
                     return Err(Usage(format!("{name} and {other} are both {port}")));
                 }
             }
@@ -98,7 +119,12 @@ impl Options {
     fn check_lifetimes(&self) -> Result<(), Usage> {
         let bounds = [
             ("--cert-lifetime", self.cert_lifetime, SHORTEST_LIFETIME, LONGEST_LIFETIME),
-            ("--ca-lifetime", self.ca_lifetime, self.cert_lifetime * LIVES, LONGEST_LIFETIME),
+            (
+                "--ca-lifetime",
+                self.ca_lifetime,
+                self.cert_lifetime * LIFETIME_RATIO,
+                LONGEST_LIFETIME,
+            ),
         ];
         for (name, lifetime, shortest, longest) in bounds {
             if lifetime > longest {
@@ -107,9 +133,9 @@ impl Options {
             if lifetime < shortest {
                 let least = shortest.as_secs();
                 let reason = if name == "--ca-lifetime" {
-                    "six times --cert-lifetime, or it could not roll over in time"
+                    "six times --cert-lifetime, so that it can be replaced in time"
                 } else {
-                    "or nobody could take it up before it ends"
+                    "so that it can be reloaded before it expires"
                 };
                 return Err(Usage(format!("{name} has to be at least {least}s, {reason}")));
             }
@@ -118,9 +144,9 @@ impl Options {
     }
 }
 
-/// A duration as upstream's flags take it.
+/// Parses a non-zero duration in Go's syntax, as upstream's flags.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    match store::care::go_duration(text) {
+    match store::maintenance::go_duration(text) {
         Some(duration) if !duration.is_zero() => Ok(duration),
         Some(_) | None => Err("a duration such as 8760h or 90m is expected".to_owned()),
     }
@@ -158,10 +184,13 @@ mod tests {
             (&["--nodes", "0"], "--nodes"),
             (&["--runtime", "docker"], "docker"),
             (&["--key-algorithm", "RSA-1024"], "RSA-2048"),
-            (&["--client-port", "6443"], "--secure-port"),
+            (&["--client-port", "6443", "--secure-port", "6443"], "--secure-port"),
             (&["--ephemeral", "--data-dir", "/tmp/x"], "--data-dir"),
             (&["--cluster-signing-duration", "soon"], "--cluster-signing-duration"),
             (&["--ephemeral", "--memory"], "--memory"),
+            (&["--etcd-servers", "http://a:1", "--memory"], "--memory"),
+            (&["--etcd-servers", "http://a:1", "--client-port", "1"], "--client-port"),
+            (&["--insecure-port", "7", "--secure-port", "7"], "--insecure-port"),
             (&["--cert-lifetime", "2s"], "--cert-lifetime"),
             (&["--cert-lifetime", "9s", "--ca-lifetime", "53s"], "--ca-lifetime"),
             (&["--ca-lifetime", "1000000h"], "--ca-lifetime"),

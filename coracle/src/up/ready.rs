@@ -1,4 +1,4 @@
-//! When a cluster counts as ready: a pod that is applied now will run.
+//! Readiness of the cluster: the default namespace accepts pods and all nodes are Ready.
 
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use kube::Api;
 use super::control_plane::ControlPlane;
 use super::node::Nodes;
 
-/// Between two looks. Each is a read of the cache in this process: microseconds.
-const LOOK_INTERVAL: Duration = Duration::from_millis(2);
-/// Longer than any start on a busy machine; something is wrong then.
+/// Polling interval. A check reads the cache in this process and takes microseconds.
+const CHECK_INTERVAL: Duration = Duration::from_millis(2);
+/// Longer than any start on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Waits until the default namespace takes pods and every node is Ready.
+/// Waits until the default namespace accepts pods and every node is Ready.
 pub async fn wait(cluster: &ControlPlane, nodes: &Nodes) -> anyhow::Result<()> {
     let client = (cluster.connector)(Identity::new("system:apiserver", &["system:masters"]));
     let accounts: Api<ServiceAccount> = Api::namespaced(client.clone(), "default");
@@ -25,11 +25,11 @@ pub async fn wait(cluster: &ControlPlane, nodes: &Nodes) -> anyhow::Result<()> {
             if is_ready(&accounts, &api_nodes, nodes).await {
                 return;
             }
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     };
     if tokio::time::timeout(TIMEOUT, ready).await.is_err() {
-        bail!("the cluster was not ready after {TIMEOUT:?}; the log says what is missing");
+        bail!("the cluster was not ready after {TIMEOUT:?}; see the log for the cause");
     }
     Ok(())
 }
@@ -38,7 +38,7 @@ async fn is_ready(accounts: &Api<ServiceAccount>, api: &Api<Node>, nodes: &Nodes
     if !matches!(accounts.get_opt("default").await, Ok(Some(_))) {
         return false;
     }
-    // The last to start comes first: it is the likeliest not to be ready yet.
+    // The last node to start is checked first, because it is most likely not ready yet.
     for name in nodes.names().rev() {
         match api.get_opt(name).await {
             Ok(Some(node)) if node_is_ready(&node) => {}
@@ -55,7 +55,7 @@ fn node_is_ready(node: &Node) -> bool {
         .flatten()
         .any(|condition| condition.type_ == "Ready" && condition.status == "True");
     let taints = node.spec.as_ref().and_then(|spec| spec.taints.as_ref());
-    let kept_out =
+    let tainted =
         taints.into_iter().flatten().any(|taint| taint.key == "node.kubernetes.io/not-ready");
-    ready && !kept_out
+    ready && !tainted
 }

@@ -1,7 +1,7 @@
-//! Keeps the cluster's PKI: renews what is due, lets authorities roll over, tells who wants to know.
+//! Certificate rotation: renews certificates, replaces authorities, and publishes the results.
 //!
-//! It only writes files; listeners and clients follow them. It looks every second whether something
-//! is due, or whether somebody else has written to the PKI's directories, a command for one.
+//! It only writes files, which listeners and clients reload. Every second it checks whether a renewal is
+//! due or a command such as `certs renew` has changed the PKI's directories.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -10,73 +10,81 @@ use std::time::Duration;
 
 use anyhow::Context;
 use certs::HostNames;
-use certs::cluster::{AuthorityKind, Settings};
-use certs::rotation::{Ending, Round, Step, round};
+use certs::cluster::{AuthorityKind, ClusterPki, Settings};
+use certs::rotation::{Expiry, Round, Step, round, round_after};
 use client::{EventRecorder, EventType};
 use k8s_openapi::api::core::v1::ObjectReference;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::sync::watch;
 
-/// Between two looks. Each asks for the times of two directories.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
-/// After a round that failed: a full disk is not emptier a second later.
+use super::sudo_user::KubeconfigCopy;
+
+/// Polling interval. A check reads the modification times of two directories.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Pause after a failed round, for causes such as a full disk.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(10);
 
-/// Whose PKI is kept, and where.
-pub struct Place {
+/// Paths, host names and settings of the cluster's PKI.
+pub struct PkiConfig {
     pub pki: PathBuf,
     pub host: HostNames,
     pub settings: Settings,
     pub kubeconfig: PathBuf,
+    /// For the user behind sudo, if there is one.
+    pub kubeconfig_copy: Option<KubeconfigCopy>,
     /// URL of the API in the kubeconfig.
     pub server: String,
 }
 
-/// What the last round found, for those who publish it.
-pub struct Found {
+/// Results of the last round, for controllers and metrics.
+pub struct PkiStatus {
     /// PEM of the authorities that clients of the API trust.
     pub roots: watch::Receiver<String>,
-    pub endings: watch::Receiver<Vec<Ending>>,
+    pub endings: watch::Receiver<Vec<Expiry>>,
 }
 
 pub struct Rotation {
-    place: Arc<Place>,
+    config: Arc<PkiConfig>,
+    /// The PKI in use since the last round.
+    pki: Arc<ClusterPki>,
     next: OffsetDateTime,
-    /// Of the directories, as the last round left them.
+    /// Modification times of the directories after the last round.
     seen: Vec<Stamp>,
     roots: watch::Sender<String>,
-    endings: watch::Sender<Vec<Ending>>,
+    endings: watch::Sender<Vec<Expiry>>,
 }
 
 type Stamp = Option<(i64, i64)>;
 
 impl Rotation {
-    /// The first round, which makes what is missing. Blocks.
-    pub fn start(place: Place) -> anyhow::Result<(Self, Found)> {
-        let place = Arc::new(place);
-        let (first, seen) = turn(&place)?;
+    /// Runs the first round, which creates missing files. Blocks.
+    pub fn start(config: PkiConfig) -> anyhow::Result<(Self, PkiStatus)> {
+        let config = Arc::new(config);
+        let (first, seen) = run_round(&config, None)?;
         let (roots, of_roots) = watch::channel(first.pki.ca.roots_pem().to_owned());
-        let (endings, of_endings) = watch::channel(first.endings);
-        let found = Found { roots: of_roots, endings: of_endings };
-        let rotation = Self { place, next: first.next, seen, roots, endings };
-        Ok((rotation, found))
+        let (endings, of_endings) = watch::channel(first.expiries);
+        let status = PkiStatus { roots: of_roots, endings: of_endings };
+        let pki = Arc::new(first.pki);
+        let rotation = Self { config, pki, next: first.next, seen, roots, endings };
+        Ok((rotation, status))
     }
 
-    /// Goes on until it is dropped.
+    /// Never returns.
     pub async fn run(mut self, events: EventRecorder) {
-        self.tell_of_endings(&events);
+        self.report_expiring(&events);
         loop {
-            tokio::time::sleep(LOOK_INTERVAL).await;
-            if OffsetDateTime::now_utc() < self.next && stamps(&self.place.pki) == self.seen {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+            if OffsetDateTime::now_utc() < self.next && stamps(&self.config.pki) == self.seen {
                 continue;
             }
-            let place = Arc::clone(&self.place);
-            let turned = tokio::task::spawn_blocking(move || turn(&place)).await;
-            match turned.context("a round of the rotation was interrupted").flatten() {
-                Ok((round, seen)) => self.take(round, seen, &events),
+            let (config, current) = (Arc::clone(&self.config), Arc::clone(&self.pki));
+            let outcome =
+                tokio::task::spawn_blocking(move || run_round(&config, Some(&current))).await;
+            match outcome.context("a round of the rotation was interrupted").flatten() {
+                Ok((round, seen)) => self.publish(round, seen, &events),
                 Err(error) => {
-                    let message = format!("certificates are not renewed: {error:#}");
+                    let message = format!("cannot renew certificates: {error:#}");
                     tracing::error!("{message}");
                     events.event_about(
                         subject(),
@@ -90,10 +98,10 @@ impl Rotation {
         }
     }
 
-    fn take(&mut self, round: Round, seen: Vec<Stamp>, events: &EventRecorder) {
+    fn publish(&mut self, round: Round, seen: Vec<Stamp>, events: &EventRecorder) {
         (self.next, self.seen) = (round.next, seen);
         for (kind, step) in round.steps {
-            let message = sentence(kind, step);
+            let message = step_message(kind, step);
             tracing::info!("{message}");
             events.event_about(
                 subject(),
@@ -108,16 +116,18 @@ impl Rotation {
             roots.clone_into(known);
             changed
         });
-        self.endings.send_replace(round.endings);
-        self.tell_of_endings(events);
+        self.pki = Arc::new(round.pki);
+        self.endings.send_replace(round.expiries);
+        self.report_expiring(events);
     }
 
-    fn tell_of_endings(&self, events: &EventRecorder) {
+    fn report_expiring(&self, events: &EventRecorder) {
         let now = OffsetDateTime::now_utc();
-        for ending in self.endings.borrow().iter().filter(|ending| ending.needs_a_hand(now)) {
+        for ending in self.endings.borrow().iter().filter(|ending| ending.needs_manual_renewal(now))
+        {
             let message = format!(
-                "certificate {} ends at {} and is not replaced from here: have it signed anew where \
-                 the key of its authority is, or finish the rollover that waits for `rotate-ca`",
+                "certificate {} expires at {} and cannot be renewed on this host: sign it where the key of \
+                 its authority is, or finish the pending rollover with `coracle certs rotate-ca`",
                 ending.name,
                 rfc3339(ending.validity.not_after)
             );
@@ -131,7 +141,7 @@ fn rfc3339(time: OffsetDateTime) -> String {
     time.format(&Rfc3339).unwrap_or_else(|_| time.to_string())
 }
 
-fn sentence(kind: AuthorityKind, step: Step) -> String {
+fn step_message(kind: AuthorityKind, step: Step) -> String {
     let authority = kind.name();
     match step {
         Step::Announce => format!("authority {authority} has a successor, which is trusted now"),
@@ -140,7 +150,7 @@ fn sentence(kind: AuthorityKind, step: Step) -> String {
     }
 }
 
-/// What events about the PKI are about: it has no object of its own.
+/// Object of events about the PKI, which has no API object of its own.
 fn subject() -> ObjectReference {
     ObjectReference {
         api_version: Some("v1".to_owned()),
@@ -151,14 +161,24 @@ fn subject() -> ObjectReference {
     }
 }
 
-fn turn(place: &Place) -> anyhow::Result<(Round, Vec<Stamp>)> {
+/// One round. `current` is the PKI that the running cluster uses; none at the start.
+fn run_round(
+    config: &PkiConfig,
+    current: Option<&ClusterPki>,
+) -> anyhow::Result<(Round, Vec<Stamp>)> {
     let now = OffsetDateTime::now_utc();
-    let round = round(&place.pki, &place.host, &place.settings, now)?;
-    round.pki.ensure_admin_kubeconfig(&place.kubeconfig, &place.server)?;
-    Ok((round, stamps(&place.pki)))
+    let round = match current {
+        Some(current) => round_after(current, now)?,
+        None => round(&config.pki, &config.host, &config.settings, now)?,
+    };
+    round.pki.ensure_admin_kubeconfig(&config.kubeconfig, &config.server)?;
+    if let Some(copy) = &config.kubeconfig_copy {
+        copy.refresh(&config.kubeconfig)?;
+    }
+    Ok((round, stamps(&config.pki)))
 }
 
-/// Files are replaced by renaming, which their directory shows.
+/// Modification times of the PKI's directories. Files are replaced by renaming, which changes them.
 fn stamps(pki: &Path) -> Vec<Stamp> {
     let of = |path: &Path| {
         let metadata = std::fs::metadata(path).ok()?;

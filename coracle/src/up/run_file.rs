@@ -1,4 +1,4 @@
-//! `run.json`: where the running cluster is, for other programs of this host.
+//! `run.json`: pid and addresses of the running cluster, for other programs on this host.
 
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,7 @@ pub struct RunFile {
 }
 
 impl RunFile {
-    /// Writes it atomically: a reader sees all of it or none.
+    /// Writes the file atomically.
     pub fn write(&self, path: &Path) -> anyhow::Result<()> {
         certs::write_public(path, &serde_json::to_vec(self)?)?;
         Ok(())

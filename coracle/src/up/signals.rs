@@ -1,4 +1,4 @@
-//! SIGINT and SIGTERM.
+//! Handling of SIGINT and SIGTERM.
 
 use std::fmt;
 
@@ -10,35 +10,35 @@ pub struct Signals {
     terminate: Signal,
 }
 
-/// Which signal came.
+/// The received signal.
 #[derive(Clone, Copy, Debug)]
-pub enum Caught {
+pub enum StopSignal {
     Interrupt,
     Terminate,
 }
 
-impl Caught {
-    /// Ends this process as the signal would have without a handler, so that its parent sees why.
-    pub fn die(self) {
+impl StopSignal {
+    /// Ends this process by the signal's default action, so that its parent sees the signal as the cause.
+    pub fn terminate(self) {
         let signal = match self {
-            Caught::Interrupt => nix::sys::signal::Signal::SIGINT,
-            Caught::Terminate => nix::sys::signal::Signal::SIGTERM,
+            StopSignal::Interrupt => nix::sys::signal::Signal::SIGINT,
+            StopSignal::Terminate => nix::sys::signal::Signal::SIGTERM,
         };
-        // SAFETY: the default action is no handler of ours that could do something unsafe.
+        // SAFETY: the default action runs no code of this process.
         let reset =
             unsafe { nix::sys::signal::signal(signal, nix::sys::signal::SigHandler::SigDfl) };
-        // Where it cannot be reset, an ordinary exit has to do.
+        // If the handler cannot be reset, the process exits normally.
         if reset.is_ok() {
             let _ = nix::sys::signal::raise(signal);
         }
     }
 }
 
-impl fmt::Display for Caught {
+impl fmt::Display for StopSignal {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
-            Caught::Interrupt => "SIGINT",
-            Caught::Terminate => "SIGTERM",
+            StopSignal::Interrupt => "SIGINT",
+            StopSignal::Terminate => "SIGTERM",
         })
     }
 }
@@ -52,10 +52,10 @@ impl Signals {
         })
     }
 
-    pub async fn next(&mut self) -> Caught {
+    pub async fn next(&mut self) -> StopSignal {
         tokio::select! {
-            _ = self.interrupt.recv() => Caught::Interrupt,
-            _ = self.terminate.recv() => Caught::Terminate,
+            _ = self.interrupt.recv() => StopSignal::Interrupt,
+            _ = self.terminate.recv() => StopSignal::Terminate,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! TLS of the cluster's listeners and clients, which follows the files of its PKI.
+//! TLS of the cluster's listeners and clients, reloaded when the files of its PKI change.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use certs::{
     PairFiles, Protocol, RevocationFile, Revocations, ServerFiles, Trust,
 };
 
-/// What is served here is gRPC, HTTP/2 or HTTP/1.1.
+/// Protocols of gRPC and HTTP.
 const ALPN: [&str; 2] = ["h2", "http/1.1"];
 
 pub struct Tls {
@@ -18,13 +18,13 @@ pub struct Tls {
     pub kubelet: LiveServer,
     pub etcd_clients: LiveServer,
     pub etcd_peers: LiveServer,
-    /// The apiserver towards kubelets.
-    pub of_kubelets: LiveClient,
+    /// Client configuration of the API server for kubelets.
+    pub kubelet_client: LiveClient,
     revocations: Arc<Revocations>,
 }
 
 impl Tls {
-    /// `pki` is whole.
+    /// Requires a complete PKI.
     pub fn open(pki: &Path) -> Result<Self, Error> {
         let lists = RevocationFile::of_cluster(pki.join(REVOCATION_LISTS));
         let revocations = Revocations::open(lists.clone())?;
@@ -38,7 +38,7 @@ impl Tls {
             let protocol = Protocol::default();
             let files =
                 ServerFiles::open(purpose, files(pki, pair), Some(clients), protocol, &ALPN)?;
-            Ok(LiveServer::new(files, Some(Arc::clone(&revocations))))
+            Ok::<_, Error>(LiveServer::new(files, Some(Arc::clone(&revocations))))
         };
         let (kubernetes, etcd) = (AuthorityKind::Kubernetes, AuthorityKind::Etcd);
         let (required, optional) = (ClientAuth::Required, ClientAuth::Optional);
@@ -47,7 +47,7 @@ impl Tls {
             kubelet: serve("the kubelet", "kubelet-server", kubernetes, required)?,
             etcd_clients: serve("the store's clients", "etcd/server", etcd, required)?,
             etcd_peers: serve("the store's peers", "etcd/peer", etcd, required)?,
-            of_kubelets: ClientConfigFiles::open(
+            kubelet_client: ClientConfigFiles::open(
                 "calls to kubelets",
                 Some(files(pki, "apiserver-kubelet-client")),
                 Trust::Authorities(Authorities::Signers(authority(pki, kubernetes))),
@@ -58,7 +58,7 @@ impl Tls {
         })
     }
 
-    /// Notices who is revoked, for as long as it is polled.
+    /// Follows the revocation lists. Never returns.
     pub async fn follow(&self) {
         self.revocations.follow().await;
     }

@@ -1,4 +1,4 @@
-//! Frames, calls and requests in masses, and requests that are too large.
+//! Floods of HTTP/2 frames and calls, and requests above the size limit.
 
 use std::io::Write;
 
@@ -11,7 +11,7 @@ const FRAMES: u32 = 50_000;
 const BOUND: u64 = 64 * MIB;
 const CANCEL: [u8; 4] = [0, 0, 0, 8];
 
-/// Sends frames until they are all sent or the server has enough of them.
+/// Sends frames until all are sent or the server closes the connection.
 fn flood(port: u16, mut next: impl FnMut(u32) -> Vec<u8>) {
     let socket = raw::connect(port);
     let mut writer = socket.try_clone().expect("a copy");
@@ -40,7 +40,7 @@ async fn floods_of_frames_drown_nobody() {
         std::thread::spawn(move || flood(port, reset)),
         std::thread::spawn(move || flood(port, |_| raw::frame(raw::PING, 0, 0, &[0; 8]))),
         std::thread::spawn(move || flood(port, |_| raw::frame(raw::SETTINGS, 0, 0, &[]))),
-        // Calls that never say what they ask for.
+        // Calls whose message never comes.
         std::thread::spawn(move || {
             flood(port, |number| raw::call(2 * (number % 10_000) + 1, "/etcdserverpb.KV/Put", None))
         }),

@@ -1,4 +1,4 @@
-//! Storms of leases, and of wrong passwords.
+//! Many short leases at once, and many wrong passwords.
 
 use std::io::{BufReader, Read, Write};
 use std::net::TcpStream;
@@ -7,46 +7,46 @@ use std::process::Command;
 use store::Store;
 
 use super::target::{MIB, Target, put};
-use crate::member::PATIENCE;
+use crate::member::TIMEOUT;
 
 const LEASES: usize = 20_000;
-/// Granted and revoked side by side.
-const AT_ONCE: usize = 200;
+/// Concurrent clients.
+const CLIENTS: usize = 200;
 const TTL: i64 = 5;
-/// What a lease may take.
+/// Memory bound per lease.
 const LEASE_BYTES: u64 = 4 << 10;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leases_that_come_and_go_in_a_storm_hold_up_no_write() {
+async fn many_short_leases_do_not_delay_writes() {
     let target = Target::start();
     let store = target.connect().await;
     put(&store, "before", b"1").await;
     let before = target.resident();
-    let storm: Vec<_> = (0..AT_ONCE)
+    let clients: Vec<_> = (0..CLIENTS)
         .map(|_| {
             let store = store.clone();
             tokio::spawn(async move {
-                for _ in 0..LEASES / AT_ONCE {
+                for _ in 0..LEASES / CLIENTS {
                     store.lease_grant(0, TTL).await.expect("it is granted");
                 }
             })
         })
         .collect();
     target.serves().await;
-    for granting in storm {
+    for granting in clients {
         granting.await.expect("it ends");
     }
     target.assert_grown_less(before, LEASES as u64 * LEASE_BYTES + 32 * MIB);
-    // They end by themselves, and writes go on meanwhile.
+    // They expire, and writes are served meanwhile.
     let ending = async {
         while !store.leases().await.expect("they are told").is_empty() {
             target.serves().await;
         }
     };
-    tokio::time::timeout(3 * PATIENCE, ending).await.expect("all leases end");
+    tokio::time::timeout(3 * TIMEOUT, ending).await.expect("all leases end");
 }
 
-/// Passwords that are guessed at once; each takes a while to be found wrong.
+/// Concurrent logins with a wrong password; each costs a bcrypt hash.
 const WRONG: usize = 100;
 
 /// The answer to a call of the JSON gateway.
@@ -64,13 +64,13 @@ fn ask(port: u16, path: &str, token: &str, body: &str) -> TcpStream {
          Content-Length: {length}\r\n\r\n{body}"
     );
     let mut socket = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
-    socket.set_read_timeout(Some(PATIENCE)).expect("a time can be set");
+    socket.set_read_timeout(Some(TIMEOUT)).expect("a time can be set");
     socket.write_all(request.as_bytes()).expect("it is taken");
     socket
 }
 
 #[test]
-fn wrong_passwords_in_masses_hold_up_nobody_who_is_in() {
+fn wrong_passwords_do_not_delay_authenticated_users() {
     let target = Target::start();
     let endpoint = format!("http://127.0.0.1:{}", target.client);
     for words in ["user add root:secret", "user grant-role root root", "auth enable"] {

@@ -1,5 +1,4 @@
-//! Clients that mean ill, or do not know better: what they take of a member is bounded, and others
-//! are served meanwhile.
+//! Misbehaving clients: the memory that they cost a member is bounded, and other clients are served.
 
 mod floods;
 mod leases;

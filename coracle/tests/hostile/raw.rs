@@ -1,9 +1,9 @@
-//! HTTP/2 frame by frame, for what no library does.
+//! HTTP/2 frames built by hand, to send what no library sends.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
 
-use crate::member::PATIENCE;
+use crate::member::TIMEOUT;
 
 pub const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 pub const DATA: u8 = 0;
@@ -36,7 +36,7 @@ fn call_head(path: &str) -> Vec<u8> {
     head
 }
 
-/// A call's head and, if it has one, its only message.
+/// The frames of a call: headers and, if given, its message.
 pub fn call(stream: u32, path: &str, message: Option<&[u8]>) -> Vec<u8> {
     let mut bytes = frame(HEADERS, END_HEADERS, stream, &call_head(path));
     if let Some(message) = message {
@@ -47,17 +47,17 @@ pub fn call(stream: u32, path: &str, message: Option<&[u8]>) -> Vec<u8> {
     bytes
 }
 
-/// A connection that has been greeted.
+/// Opens a connection and sends the HTTP/2 preface.
 pub fn connect(port: u16) -> TcpStream {
     let mut socket = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
-    socket.set_read_timeout(Some(PATIENCE)).expect("a time can be set");
-    socket.set_write_timeout(Some(PATIENCE)).expect("a time can be set");
+    socket.set_read_timeout(Some(TIMEOUT)).expect("a time can be set");
+    socket.set_write_timeout(Some(TIMEOUT)).expect("a time can be set");
     let greeting = [PREFACE, &frame(SETTINGS, 0, 0, &[])].concat();
     socket.write_all(&greeting).expect("it is taken");
     socket
 }
 
-/// Reads and drops what comes, until the server ends the connection.
+/// Reads and discards data until the server closes the connection.
 pub fn drain(mut socket: TcpStream) -> io::Result<u64> {
     io::copy(&mut Read::by_ref(&mut socket), &mut io::sink())
 }

@@ -1,4 +1,4 @@
-//! Clients that ask and do not read.
+//! Clients that send requests but do not read the answers.
 
 use std::io::Write;
 use std::net::TcpStream;
@@ -9,20 +9,20 @@ use super::raw;
 use super::target::{MIB, Target, put};
 
 const VALUE_BYTES: usize = 64 << 10;
-/// So that an answer with all of them has 8 MiB.
+/// A range over all of them is 8 MiB.
 const VALUES: usize = 128;
 const CONNECTIONS: usize = 8;
-/// Asked for on each connection: 8 GiB in all.
-const ASKED: u32 = 128;
-/// What a connection may hold: an answer that is written out, what the allocator keeps of the one
-/// before, buffers.
+/// Requests per connection: 8 GiB of answers in total.
+const REQUESTS: u32 = 128;
+/// Memory bound per connection: one encoded answer, what the allocator keeps of the previous one, and
+/// buffers.
 const CONNECTION_BYTES: u64 = 24 << 20;
 
 /// `Range` of everything.
 const EVERYTHING: &[u8] = &[0x0a, 1, 0, 0x12, 1, 0];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_reads_no_answers_holds_few_of_them() {
+async fn unread_answers_take_bounded_memory() {
     let target = Target::start();
     let store = target.connect().await;
     for number in 0..VALUES {
@@ -32,7 +32,7 @@ async fn who_reads_no_answers_holds_few_of_them() {
     let mut held = Vec::new();
     for _ in 0..CONNECTIONS {
         let mut socket = raw::connect(target.client);
-        for number in 0..ASKED {
+        for number in 0..REQUESTS {
             let ask = raw::call(2 * number + 1, "/etcdserverpb.KV/Range", Some(EVERYTHING));
             socket.write_all(&ask).expect("it is taken");
         }
@@ -47,8 +47,8 @@ async fn who_reads_no_answers_holds_few_of_them() {
 const WATCH_CONNECTIONS: usize = 4;
 const WATCHERS: u32 = 1000;
 const WRITES: usize = 2000;
-/// What a watcher alone on its stream may hold: 1024 items that share their events, 64 answers, two
-/// pieces of 32 KiB written out, its task; and what the allocator rounds up to.
+/// Memory bound per watcher alone on its stream: 1024 queued items that share their events, 64 answers,
+/// two encoded chunks of 32 KiB, its task, and the allocator's rounding.
 const WATCHER_BYTES: u64 = 192 << 10;
 
 /// A stream of watches with one on everything: create { key: "\0", range_end: "\0" }.
@@ -61,7 +61,7 @@ fn watch(stream: u32) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn thousands_of_watchers_that_never_read_hold_up_nobody() {
+async fn thousands_of_watchers_that_never_read_delay_nobody() {
     let target = Target::start();
     let store = target.connect().await;
     let range = KeyRange::prefix("write/");
@@ -81,10 +81,10 @@ async fn thousands_of_watchers_that_never_read_hold_up_nobody() {
         put(&store, &format!("write/{}", number % 100), &[7; 512]).await;
     }
     target.serves().await;
-    // One that reads is told everything all the while.
+    // A watcher that reads gets all events.
     let mut told = 0;
     while told < WRITES {
-        let item = tokio::time::timeout(crate::member::PATIENCE, reader.items.recv());
+        let item = tokio::time::timeout(crate::member::TIMEOUT, reader.items.recv());
         match item.await.expect("it comes in time").expect("the watch goes on") {
             store::WatchItem::Events { events, .. } => told += events.len(),
             store::WatchItem::Progress { .. } => {}
@@ -92,7 +92,7 @@ async fn thousands_of_watchers_that_never_read_hold_up_nobody() {
         }
     }
     let watchers = WATCH_CONNECTIONS as u64 * u64::from(WATCHERS);
-    // History has what was written, whoever reads it.
+    // The 32 MiB are for the written history.
     target.assert_grown_less(before, watchers * WATCHER_BYTES + 32 * MIB);
     drop(held);
     target.serves().await;

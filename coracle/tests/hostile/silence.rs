@@ -1,4 +1,4 @@
-//! Connections that say nothing, or stop half-way.
+//! Idle connections, and connections that stop in the middle of a request.
 
 use std::io::Write;
 use std::net::TcpStream;
@@ -6,15 +6,15 @@ use std::net::TcpStream;
 use super::raw;
 use super::target::{MIB, Target};
 
-/// Of each kind.
+/// Number of connections of each kind.
 const CONNECTIONS: usize = 100;
-/// What one of them may take: its task, HTTP/2's buffers, and what the allocator rounds up to.
+/// Memory bound per connection: its task, HTTP/2 buffers, and the allocator's rounding.
 const CONNECTION_BYTES: u64 = 128 << 10;
 /// The first bytes of a TLS client, which never says more.
 const HALF_A_HELLO: &[u8] = &[22, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn those_who_say_nothing_keep_nobody_out() {
+async fn idle_connections_keep_nobody_out() {
     let target = Target::start();
     target.serves().await;
     let before = target.resident();
@@ -34,7 +34,7 @@ async fn those_who_say_nothing_keep_nobody_out() {
     for port in [target.client, target.peer] {
         for beginning in beginnings {
             for _ in 0..CONNECTIONS {
-                // Who is turned away at once holds nothing either.
+                // A refused connection costs nothing.
                 let Ok(mut socket) = TcpStream::connect(("127.0.0.1", port)) else { continue };
                 let _ = socket.write_all(beginning);
                 held.push(socket);

@@ -1,11 +1,11 @@
-//! The member that is treated so.
+//! The member under test, with measurements of its memory.
 
 use std::sync::Arc;
 
 use store::remote::Remote;
 use store::{PutRequest, Store};
 
-use crate::member::{Member, PATIENCE, connect, free_ports, store};
+use crate::member::{Member, TIMEOUT, connect, free_ports, store};
 
 const KIB: u64 = 1024;
 pub const MIB: u64 = 1024 * KIB;
@@ -34,10 +34,10 @@ impl Target {
         connect(&endpoint, None).await.expect("another client is taken")
     }
 
-    /// Somebody else comes, and is served.
+    /// Checks that a new client is served.
     pub async fn serves(&self) {
         let serving = async { put(&*self.connect().await, "others", b"served").await };
-        tokio::time::timeout(PATIENCE, serving).await.expect("others are served in the end");
+        tokio::time::timeout(TIMEOUT, serving).await.expect("others are served in the end");
     }
 
     /// Resident memory, in bytes.

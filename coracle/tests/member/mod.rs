@@ -1,4 +1,4 @@
-//! Members of stores as processes of their own, and what talks to them.
+//! Store members as child processes, and clients for them.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 
 use store::remote::{Options, Remote, Tls};
 
-/// Longer than a member takes on the busiest machine.
-pub const PATIENCE: Duration = Duration::from_secs(90);
-/// Between two looks at what is waited for.
-const LOOK: Duration = Duration::from_millis(20);
+/// Longer than any wait on a busy machine.
+pub const TIMEOUT: Duration = Duration::from_secs(90);
+/// Polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub const READY: &str = "ready to serve client requests";
 
-/// Ports that were free a moment ago. Held together, so that they differ.
+/// Ports that were free a moment ago. All are bound at once, so that they differ.
 pub fn free_ports<const N: usize>() -> [u16; N] {
     let held: [TcpListener; N] =
         std::array::from_fn(|_| TcpListener::bind("127.0.0.1:0").expect("a port is free"));
@@ -45,7 +45,7 @@ pub fn etcd(directory: &Path) -> Command {
     clean(Command::new(link))
 }
 
-/// Without the variables of whoever runs the tests.
+/// Removes the caller's `ETCD_*` variables.
 fn clean(mut command: Command) -> Command {
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("ETCD_") {
@@ -100,12 +100,12 @@ impl Member {
         self.child.id()
     }
 
-    /// How it ended, if it has.
+    /// Exit status, if it has ended.
     pub fn ended(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().expect("a child can be asked")
     }
 
-    /// Asks it to end, and waits until it has.
+    /// Sends a signal and waits for the end.
     pub fn end(&mut self, signal: &str) -> ExitStatus {
         let pid = self.child.id().to_string();
         let sent = Command::new("kill").args([signal, &pid]).status().expect("kill runs");
@@ -121,15 +121,15 @@ impl Drop for Member {
     }
 }
 
-/// Looks until there is something, within [`PATIENCE`].
+/// Polls until `look` returns a value. Panics after [`TIMEOUT`].
 pub fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = look() {
             return found;
         }
         assert!(Instant::now() < deadline, "waited too long for {what}");
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -143,7 +143,7 @@ pub fn get(mut connection: impl Read + Write, path: &str) -> String {
 }
 
 pub async fn connect(endpoint: &str, tls: Option<Tls>) -> Result<Arc<Remote>, String> {
-    let options = Options { endpoints: vec![endpoint.to_owned()], tls, connect_timeout: PATIENCE };
+    let options = Options { endpoints: vec![endpoint.to_owned()], tls, connect_timeout: TIMEOUT };
     Remote::connect(&options).await.map_err(|error| format!("{error:?}"))
 }
 
@@ -185,7 +185,7 @@ impl Pki {
         (path("crt"), path("key"))
     }
 
-    /// What a client called `common_name` trusts and shows.
+    /// TLS of a client with the common name `common_name`.
     pub fn client(&self, common_name: &str) -> Tls {
         let pair = self.issue(common_name);
         Tls {

@@ -1,4 +1,4 @@
-//! Backups while everything is written to, and a cluster that is nothing but its backup.
+//! Backups under load, and restoring a lost cluster from one.
 
 use std::path::Path;
 
@@ -13,21 +13,21 @@ const FOUNDING: &str = "Three members with TLS";
 const BACKUP: &str = "Backup and restore";
 const NAMES: [char; 3] = ['a', 'b', 'c'];
 
-/// The revision that `snapshot status` tells of a file.
+/// Revision of a snapshot file, from `snapshot status`.
 fn revision(hosts: &Hosts, name: char, file: &str) -> i64 {
     let status = document::command(BACKUP, "coracle ctl snapshot status");
     let status = status.replace("backup.db", file).replace("-w table", "-w json");
     let told: serde_json::Value =
-        serde_json::from_str(&hosts.told(name, &status)).expect("it is JSON");
+        serde_json::from_str(&hosts.run_ok(name, &status)).expect("it is JSON");
     told["revision"].as_i64().expect("it has a revision")
 }
 
-/// Starts a member alone on what a file holds.
+/// Restores a snapshot into a single member and starts it.
 fn alone(hosts: &Hosts, file: &Path, client: u16) -> Member {
     let data = file.with_extension("data");
     let (from, into) = (file.display(), data.display());
     let restore = format!("coracle ctl snapshot restore {from} --name default --data-dir {into}");
-    // Not as a host of the document, whose name it would be given.
+    // Through `shell`, which keeps the name `default`.
     assert!(hosts.shell('a', &restore).status().expect("it runs").success());
     let mut command = store();
     command.arg("--data-dir").arg(data);
@@ -49,7 +49,7 @@ async fn a_backup_taken_while_all_is_written_to_holds_one_revision() {
     load.grow(100).await;
     let save = document::command(BACKUP, "coracle ctl snapshot save");
     let mut backups = Vec::new();
-    // Of all three: so of the leader and of others.
+    // From all three: the leader and the followers.
     for name in NAMES {
         for format in ["etcd", "coracle"] {
             let file = format!("{format}.db");
@@ -86,7 +86,7 @@ async fn a_cluster_that_is_lost_whole_comes_back_from_its_backup() {
     }
     let load = Load::start(stores.clone());
     load.grow(50).await;
-    hosts.told('a', &document::command(BACKUP, "coracle ctl snapshot save"));
+    hosts.run_ok('a', &document::command(BACKUP, "coracle ctl snapshot save"));
     load.grow(50).await;
     load.stop().await;
     let revision = revision(&hosts, 'a', "backup.db");
@@ -100,11 +100,11 @@ async fn a_cluster_that_is_lost_whole_comes_back_from_its_backup() {
     copy(&hosts.file('a', "backup.db"), &hosts.file('b', "backup.db"));
     copy(&hosts.file('a', "backup.db"), &hosts.file('c', "backup.db"));
     for name in NAMES {
-        hosts.told(name, &document::command(BACKUP, "coracle ctl snapshot restore"));
+        hosts.run_ok(name, &document::command(BACKUP, "coracle ctl snapshot restore"));
     }
     let _members = hosts.start_all(&NAMES, &document::command(BACKUP, "coracle store"));
-    hosts.told('b', &document::command(FOUNDING, "coracle ctl endpoint health"));
-    let status = hosts.told('c', &document::command(FOUNDING, "coracle ctl endpoint status"));
+    hosts.run_ok('b', &document::command(FOUNDING, "coracle ctl endpoint health"));
+    let status = hosts.run_ok('c', &document::command(FOUNDING, "coracle ctl endpoint status"));
     assert_eq!(status.matches(":2379").count(), 3, "{status}");
     for (name, before) in NAMES.into_iter().zip(0..) {
         let store = hosts.connect(name).await;

@@ -1,4 +1,4 @@
-//! Disks that are really full.
+//! Full disks.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,14 +13,14 @@ use super::load::contents;
 use crate::member::{Member, until};
 
 const FULL: &str = "The disk or the quota is full";
-/// Room for the log's first segment and a little more.
+/// Room for little more than the log's first segment.
 const SMALL: &str = "size=100m";
 const LARGE: &str = "size=600m";
 const VALUE_BYTES: usize = 1 << 20;
-/// More than goes onto the small disk.
+/// More values than fit on the small disk.
 const TRIES: usize = 400;
 
-/// A disk of its own at a place. Taken away when it is dropped.
+/// A tmpfs mounted at a path. Unmounted when dropped.
 struct Disk(PathBuf);
 
 fn run(program: &str, arguments: &[&str], path: &Path) -> bool {
@@ -47,7 +47,7 @@ impl Drop for Disk {
     }
 }
 
-/// Puts large values until one is refused or `done`. How many were acknowledged.
+/// Puts large values until one is refused or `done`; returns the number acknowledged.
 async fn fill(store: &Arc<Remote>, mut done: impl FnMut() -> bool) -> usize {
     for number in 0..TRIES {
         let (key, value) = (format!("{number:03}").into(), vec![1; VALUE_BYTES].into());
@@ -59,8 +59,8 @@ async fn fill(store: &Arc<Remote>, mut done: impl FnMut() -> bool) -> usize {
     panic!("the disk never was full");
 }
 
-/// Waits until the member has ended, and for its reason.
-fn ended_for_want_of_space(member: &mut Member, hosts: &Hosts) {
+/// Waits until the member has exited, and checks that it names the full disk.
+fn wait_disk_full(member: &mut Member, hosts: &Hosts) {
     let status = until("the end of the member", || member.ended());
     let log = member.log();
     assert_eq!(status.code(), Some(1), "{log}");
@@ -77,11 +77,11 @@ async fn a_full_disk_stops_a_member_and_loses_nothing() {
     let (_, after) = after.split_once(' ').expect("more follows");
     let mut members = hosts.start_all(&['a'], &format!("{before} {after}"));
     let acknowledged = fill(&hosts.connect('a').await, || false).await;
-    ended_for_want_of_space(&mut members[0], &hosts);
+    wait_disk_full(&mut members[0], &hosts);
     disk.make_room();
     let _again = hosts.start_all(&['a'], &document::command(FULL, "coracle store"));
     let (_, there) = contents(&*hosts.connect('a').await, 0).await;
-    // One more may be there: its answer did not come.
+    // One more may have been written without an answer.
     assert!([acknowledged, acknowledged + 1].contains(&there.len()), "{acknowledged}");
 }
 
@@ -92,7 +92,7 @@ async fn a_member_whose_disk_is_full_stops_and_the_others_go_on() {
     let mut members = hosts.start_all(&['a', 'b', 'c'], &document::first_start());
     let store = hosts.connect('b').await;
     let acknowledged = fill(&store, || members[0].ended().is_some()).await;
-    ended_for_want_of_space(&mut members[0], &hosts);
+    wait_disk_full(&mut members[0], &hosts);
     let put = PutRequest { key: "after".into(), value: "1".into(), ..PutRequest::default() };
     store.put(put).await.expect("the others go on");
     disk.make_room();

@@ -1,11 +1,11 @@
-//! The commands of `docs/operations.md`.
+//! Reads the commands out of `docs/operations.md`.
 
 const DOCUMENT: &str = include_str!("../../../docs/operations.md");
 
-/// Stands in the document for the addresses and certificates of the member.
+/// Placeholder in the document for the addresses and certificates of the member.
 const ETC: &str = "…";
 
-/// The commands below the heading `title`, one a line, as an operator pastes them.
+/// The commands below the heading `title`, one a line.
 fn commands(title: &str) -> Vec<String> {
     let heading = format!("## {title}\n");
     let (_, section) = DOCUMENT.split_once(&heading).unwrap_or_else(|| panic!("no {title:?}"));
@@ -15,7 +15,7 @@ fn commands(title: &str) -> Vec<String> {
     joined.flat_map(|block| block.lines().map(str::to_owned).collect::<Vec<_>>()).collect()
 }
 
-/// The command below `title` that begins with `start`. There is one.
+/// The only command below `title` that begins with `start`.
 pub fn command(title: &str, start: &str) -> String {
     let found: Vec<_> =
         commands(title).into_iter().filter(|command| command.starts_with(start)).collect();
@@ -32,7 +32,7 @@ pub fn first_start() -> String {
     command("Three members with TLS", "coracle store")
 }
 
-/// What belongs to every start: all that follows `--initial-cluster` in the first.
+/// Flags of every start: those after `--initial-cluster` in the first.
 fn every_start() -> String {
     let first = first_start();
     let (_, rest) = first.split_once("--initial-cluster ").expect("it founds a cluster");

@@ -1,6 +1,4 @@
-//! From a real etcd and back, where one is installed.
-
-use std::process::Command;
+//! Moving data from a real etcd to the store and back.
 
 use store::{KeyRange, RangeRequest, Store};
 
@@ -12,22 +10,14 @@ use crate::member::Member;
 const BACKUP: &str = "Backup and restore";
 const ETCD: &str = "From etcd, and back";
 
-/// What etcd is called here, and what has its restore; `None` where one is missing.
-fn installed() -> Option<(&'static str, &'static str)> {
-    let runs = |program: &str, word: &str| {
-        let run = Command::new(program).arg(word).env("ETCDCTL_API", "3").output();
-        run.is_ok_and(|output| output.status.success())
-    };
-    // `.ci/tools` installs the second.
-    let etcd = ["etcd", "etcd3.4"].into_iter().find(|etcd| runs(etcd, "--version"));
-    let Some(etcd) = etcd.filter(|_| runs("etcdctl", "version")) else {
-        println!("skipped: etcd and etcdctl are not installed");
-        return None;
-    };
-    Some((etcd, if runs("etcdutl", "version") { "etcdutl" } else { "etcdctl" }))
+/// Paths of etcd and etcdutl.
+fn installed() -> Option<(String, String)> {
+    let etcd = tests::find_etcd("etcd")?;
+    let restorer = tests::find_etcd("etcdutl")?;
+    Some((etcd.display().to_string(), restorer.display().to_string()))
 }
 
-/// Only member `a`, where a command of the document names three.
+/// A command of the document with only member `a` instead of three.
 fn alone(command: &str) -> String {
     let (before, after) = command.split_once(",b=").expect("it has others");
     let (_, after) = after.split_once(' ').expect("more follows");
@@ -35,7 +25,7 @@ fn alone(command: &str) -> String {
 }
 
 fn start_etcd(hosts: &Hosts, etcd: &str, name: char, command: &str) -> Member {
-    // What a real etcd is called on the command line is all that differs.
+    // etcd takes the same flags.
     let mut member = hosts.start(name, &command.replace("coracle store", etcd));
     member.wait_ready();
     member
@@ -46,7 +36,7 @@ async fn data_move_from_etcd_to_the_store_and_back() {
     let Some((program, restorer)) = installed() else { return };
     let hosts = Hosts::new();
     let first = alone(&document::first_start());
-    let etcd = start_etcd(&hosts, program, 'a', &first);
+    let etcd = start_etcd(&hosts, &program, 'a', &first);
     let from_etcd = hosts.connect('a').await;
     let load = Load::start(vec![from_etcd.clone()]);
     load.grow(60).await;
@@ -63,7 +53,7 @@ async fn data_move_from_etcd_to_the_store_and_back() {
     hosts.wipe('a');
 
     let restore = alone(&document::command(BACKUP, "coracle ctl snapshot restore"));
-    hosts.told('a', &restore.replace("backup.db", "etcd.db"));
+    hosts.run_ok('a', &restore.replace("backup.db", "etcd.db"));
     let member = hosts.start_all(&['a'], &document::command(BACKUP, "coracle store"));
     let store = hosts.connect('a').await;
     let (latest, now) = contents(&store, 0).await;
@@ -79,10 +69,9 @@ async fn data_move_from_etcd_to_the_store_and_back() {
     drop((member, store));
     hosts.wipe('a');
 
-    let back = restore.replace("coracle ctl", restorer);
-    // etcd's own knows no variables that it does not use.
-    hosts.told('a', &back);
-    let _etcd = start_etcd(&hosts, program, 'a', &first);
+    let back = restore.replace("coracle ctl", &restorer);
+    hosts.run_ok('a', &back);
+    let _etcd = start_etcd(&hosts, &program, 'a', &first);
     let etcd = hosts.connect('a').await;
     let (latest, now) = contents(&etcd, 0).await;
     assert!(now == then && latest == revision, "revision {revision} became {latest}");

@@ -1,4 +1,4 @@
-//! Hosts of the document, `10.0.0.1` and on, as directories and addresses on loopback.
+//! The document's hosts, `10.0.0.1` and so on, as directories and loopback addresses.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -9,12 +9,12 @@ use store::remote::{Remote, Tls};
 use super::document;
 use crate::member::{Member, connect, until};
 
-/// What stands for the document's `/var/lib/store`, in the directory of each host.
+/// Data directory in the document; each host has its own instead.
 const STORE: &str = "/var/lib/store";
 
 pub struct Hosts {
     directory: tempfile::TempDir,
-    /// What stands for the document's `10.0.0`.
+    /// Loopback network that replaces the document's `10.0.0`.
     network: String,
     authority: certs::Authority,
 }
@@ -37,19 +37,19 @@ impl Hosts {
         });
         let authority = certs::Authority::generate("hosts").expect("an authority is made");
         let hosts = Self { directory, network, authority };
-        ('a'..='d').for_each(|name| hosts.equip(name));
+        ('a'..='d').for_each(|name| hosts.create_certificates(name));
         hosts
     }
 
-    /// A host's certificates, by their names in the document.
-    fn equip(&self, name: char) {
+    /// Creates a host's certificates, with the document's file names.
+    fn create_certificates(&self, name: char) {
         let directory = self.host(name);
         std::fs::create_dir_all(&directory).expect("made");
         std::fs::write(directory.join("ca.crt"), self.authority.certificate_pem())
             .expect("written");
         let address = format!("{}.{}", self.network, number(name));
         for file in ["server", "peer", "client"] {
-            // Peers look where a peer comes from, and on loopback that is this.
+            // Peers connect from 127.0.0.1, which their check compares with the certificate.
             let pair = self.issue(file, &[&address, "127.0.0.1"]);
             let path = |extension: &str| directory.join(format!("{file}.{extension}"));
             certs::write_private(&path("key"), pair.key.as_bytes()).expect("written");
@@ -77,13 +77,13 @@ impl Hosts {
         self.host(name).join("store")
     }
 
-    /// Takes a host's data away.
+    /// Deletes a host's data.
     pub fn wipe(&self, name: char) {
         std::fs::remove_dir_all(self.data(name)).expect("it was there");
     }
 
-    /// A command of the document as it is run on a host: what it says of member `a` said of this.
-    fn on(&self, name: char, command: &str) -> Command {
+    /// A command of the document, changed from member `a` to that of the host `name`.
+    fn command_for(&self, name: char, command: &str) -> Command {
         let own = format!("10.0.0.{}:", number(name));
         let words = command.split_whitespace().enumerate().map(|(at, word)| {
             let after = at.checked_sub(1).and_then(|at| command.split_whitespace().nth(at));
@@ -97,7 +97,7 @@ impl Hosts {
         self.shell(name, &command)
     }
 
-    /// A shell on a host, where addresses and directories of the document lead to the test's.
+    /// A shell command on a host, with the test's addresses and directories in place of the document's.
     pub fn shell(&self, name: char, command: &str) -> Command {
         let command = command.replace("10.0.0.", &format!("{}.", self.network));
         let command = command.replace(STORE, &self.data(name).display().to_string());
@@ -121,11 +121,11 @@ impl Hosts {
 
     /// Runs `command` on a host to its end.
     pub fn run(&self, name: char, command: &str) -> Output {
-        self.on(name, command).output().expect("it runs")
+        self.command_for(name, command).output().expect("it runs")
     }
 
-    /// As [`Hosts::run`]; it must succeed. What it printed.
-    pub fn told(&self, name: char, command: &str) -> String {
+    /// As [`Hosts::run`], but must succeed; returns the output.
+    pub fn run_ok(&self, name: char, command: &str) -> String {
         let output = self.run(name, command);
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{command}: {error}");
@@ -134,7 +134,7 @@ impl Hosts {
 
     /// Starts a member; it may not serve yet.
     pub fn start(&self, name: char, command: &str) -> Member {
-        Member::start(self.on(name, command))
+        Member::start(self.command_for(name, command))
     }
 
     /// Starts members and waits until all serve.
@@ -160,9 +160,9 @@ impl Hosts {
         connect(&self.endpoint(name), Some(self.tls())).await.expect("it answers")
     }
 
-    /// The id of the member on a host, as `member list` tells it.
-    pub fn id(&self, asked: char, name: char) -> String {
-        let list = self.told(asked, "coracle ctl member list");
+    /// Id of the member `name`, from `member list` on the host `on`.
+    pub fn id(&self, on: char, name: char) -> String {
+        let list = self.run_ok(on, "coracle ctl member list");
         let of = format!(", {name}, ");
         let line = list.lines().find(|line| line.contains(&of)).expect("it is listed");
         line.split(',').next().expect("its id").to_owned()
@@ -173,7 +173,6 @@ impl Hosts {
     }
 }
 
-/// Where a file of the document lies on another host as well.
 pub fn copy(from: &Path, to: &Path) {
     std::fs::copy(from, to).expect("it is copied");
 }

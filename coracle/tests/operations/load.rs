@@ -1,4 +1,4 @@
-//! Writes under which things happen, and what is left of them.
+//! Background writes, and checks that none was lost or torn.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,8 +8,7 @@ use store::remote::Remote;
 use store::{KeyRange, PutRequest, RangeRequest, RequestOp, Store, Txn};
 use tokio::task::JoinHandle;
 
-/// Transactions that each put one counter under two keys of a writer: a state in which they differ
-/// is torn.
+/// Writers whose transactions put one counter under two keys: if they differ, a transaction was torn.
 pub struct Load {
     stop: Arc<AtomicBool>,
     acknowledged: Vec<Arc<AtomicU64>>,
@@ -17,7 +16,7 @@ pub struct Load {
 }
 
 fn put(key: String, value: u64) -> RequestOp {
-    // Some bytes, so that snapshots take a while.
+    // Padded, so that snapshots take some time.
     let value = format!("{value:0200}");
     RequestOp::Put(PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() })
 }
@@ -44,14 +43,14 @@ impl Load {
                 .zip(&goals)
                 .all(|(last, goal)| last.load(Ordering::SeqCst) >= *goal)
         };
-        let deadline = tokio::time::Instant::now() + crate::member::PATIENCE;
+        let deadline = tokio::time::Instant::now() + crate::member::TIMEOUT;
         while !grown() {
             assert!(tokio::time::Instant::now() < deadline, "writes do not go on");
             tokio::time::sleep(std::time::Duration::from_millis(10)).await;
         }
     }
 
-    /// Ends it. The last counter of each writer that was acknowledged.
+    /// Stops the writers; returns the last acknowledged counter of each.
     pub async fn stop(self) -> Vec<u64> {
         self.stop.store(true, Ordering::SeqCst);
         for writer in self.writers {
@@ -71,14 +70,14 @@ async fn write(writer: usize, store: Arc<Remote>, last: Arc<AtomicU64>, stop: Ar
             put(format!("right/{writer}/{number:03}"), value),
             put(format!("last/{writer}"), value),
         ];
-        // While members go, some fail; what came of them is not known, and the next tells.
+        // Writes may fail while members stop; whether they were applied is unknown.
         if store.txn(Txn { success, ..Txn::default() }).await.is_ok() {
             last.store(value, Ordering::SeqCst);
         }
     }
 }
 
-/// What a store holds at a revision, 0 for the present: values and mod revisions by keys.
+/// All keys at a revision (0 for the latest) with their values and mod revisions.
 pub async fn contents(store: &Remote, revision: i64) -> (i64, BTreeMap<String, (String, i64)>) {
     let range = RangeRequest { range: KeyRange::prefix(""), revision, ..RangeRequest::default() };
     let answer = store.range(range).await.expect("it is read");
@@ -87,7 +86,7 @@ pub async fn contents(store: &Remote, revision: i64) -> (i64, BTreeMap<String, (
     (answer.header.revision, keys.collect())
 }
 
-/// Panics if a transaction is there in part.
+/// Panics if a transaction was applied partially.
 pub fn assert_whole(contents: &BTreeMap<String, (String, i64)>) {
     for (key, left) in contents.iter().filter(|(key, _)| key.starts_with("left/")) {
         let right = contents.get(&key.replace("left/", "right/"));
@@ -95,7 +94,7 @@ pub fn assert_whole(contents: &BTreeMap<String, (String, i64)>) {
     }
 }
 
-/// Panics if anything is missing that was acknowledged.
+/// Panics if an acknowledged write is missing.
 pub fn assert_kept(contents: &BTreeMap<String, (String, i64)>, acknowledged: &[u64]) {
     for (writer, last) in acknowledged.iter().enumerate() {
         let (kept, _) = &contents[&format!("last/{writer}")];

@@ -1,4 +1,4 @@
-//! Members that are lost, one or most of them.
+//! Replacing a lost member, and recovering from a lost quorum.
 
 use super::document;
 use super::hosts::Hosts;
@@ -8,13 +8,13 @@ const LOST: &str = "A member is lost";
 const QUORUM: &str = "The quorum is lost";
 const NAMES: [char; 3] = ['a', 'b', 'c'];
 
-/// Adds the member on a host, asked of another, and tells how it is started: with the members that
-/// `member add` prints.
-fn add(hosts: &Hosts, asked: char, name: char) -> String {
+/// Adds the member `name` by a request to the host `on`; returns its start command, with the
+/// `--initial-cluster` that `member add` prints.
+fn add(hosts: &Hosts, on: char, name: char) -> String {
     let command = document::command(LOST, "coracle ctl member add");
     let number = u32::from(name) - u32::from('a') + 1;
     let command = command.replace("add d", &format!("add {name}"));
-    let told = hosts.told(asked, &command.replace("10.0.0.4", &format!("10.0.0.{number}")));
+    let told = hosts.run_ok(on, &command.replace("10.0.0.4", &format!("10.0.0.{number}")));
     let members = told.lines().find_map(|line| line.strip_prefix("ETCD_INITIAL_CLUSTER="));
     let members = members.expect("it is told").trim_matches('"');
     let start = document::command(LOST, "coracle store");
@@ -33,7 +33,7 @@ async fn a_lost_member_is_replaced_while_writes_go_on() {
     hosts.wipe('c');
     load.grow(10).await;
     let remove = document::command(LOST, "coracle ctl member remove");
-    hosts.told('a', &remove.replace("8e9e05c52164694d", &hosts.id('a', 'c')));
+    hosts.run_ok('a', &remove.replace("8e9e05c52164694d", &hosts.id('a', 'c')));
     let start = add(&hosts, 'a', 'd');
     members.extend(hosts.start_all(&['d'], &start));
     load.grow(10).await;
@@ -41,9 +41,9 @@ async fn a_lost_member_is_replaced_while_writes_go_on() {
     let (_, there) = contents(&*hosts.connect('d').await, 0).await;
     assert_whole(&there);
     assert_kept(&there, &acknowledged);
-    let list = hosts.told('d', "coracle ctl member list");
+    let list = hosts.run_ok('d', "coracle ctl member list");
     assert_eq!(list.lines().count(), 3, "{list}");
-    // Half of the old ones are enough with the new one.
+    // With the new member, two of the three are a quorum.
     drop(members.remove(0));
     let load = Load::start(vec![hosts.connect('d').await]);
     load.grow(5).await;
@@ -64,7 +64,7 @@ async fn a_lost_quorum_is_made_anew_around_one_member() {
         document::command(QUORUM, "coracle store --name a --data-dir /var/lib/store --force");
     let mut forced = hosts.start_all(&['a'], &starts);
     assert_eq!(forced[0].end("-TERM").code(), Some(0));
-    // The one start without the flag, as it always is.
+    // Started without --force-new-cluster, as from now on.
     let always = document::command(QUORUM, "coracle store --name a --data-dir /var/lib/store …");
     let mut members = hosts.start_all(&['a'], &always);
     for name in ['b', 'c'] {

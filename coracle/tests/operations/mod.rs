@@ -1,4 +1,4 @@
-//! What `docs/operations.md` tells operators to do, done: its own commands, read out of it.
+//! Runs the procedures of `docs/operations.md` with the commands read from that page.
 
 mod backup;
 mod disk;

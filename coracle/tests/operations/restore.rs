@@ -1,4 +1,4 @@
-//! Restores and downloads that are cut off.
+//! Interrupted restores and downloads of snapshots.
 
 use std::io::Read;
 use std::net::{TcpListener, TcpStream};
@@ -15,10 +15,10 @@ use crate::member::{Member, connect, free_ports, store};
 const BACKUP: &str = "Backup and restore";
 const VALUE_BYTES: usize = 1 << 20;
 const VALUES: usize = 24;
-/// Restores that are killed, each a while later than the one before.
+/// Number of killed restores, each a little later than the one before.
 const KILLS: u32 = 12;
 
-/// A member with some MiB, which no piece of a stream holds.
+/// A member with more data than one chunk of a snapshot stream.
 async fn filled(hosts: &Hosts, client: u16) -> Member {
     let mut command = store();
     command.arg("--data-dir").arg(hosts.file('a', "plain"));
@@ -59,7 +59,7 @@ async fn a_restore_that_is_killed_is_refused_by_members_and_done_again() {
         child.kill().expect("it is a child");
         child.wait().expect("it ends");
         if ended || hosts.data('a').join("member.json").exists() {
-            break; // It was done before.
+            break; // It finished before it was killed.
         }
         killed += 1;
         if hosts.data('a').join("restoring").exists() {
@@ -73,14 +73,14 @@ async fn a_restore_that_is_killed_is_refused_by_members_and_done_again() {
     println!("{killed} restores were killed, {refused} of them in the directory");
     assert!(killed > 0);
     if !hosts.data('a').join("member.json").exists() {
-        hosts.told('a', &restore);
+        hosts.run_ok('a', &restore);
     }
     let _member = hosts.start_all(&['a'], &start);
     let (_, there) = contents(&*hosts.connect('a').await, 0).await;
     assert_eq!(there.len(), VALUES);
 }
 
-/// Passes on what comes from `to` until so many bytes went through, and then nothing any more.
+/// Proxy to port `to` that closes each connection after `bytes` of the answer.
 fn cut_after(to: u16, bytes: u64) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let port = listener.local_addr().expect("bound").port();
@@ -118,7 +118,7 @@ async fn a_download_that_is_cut_off_is_no_backup() {
             assert!(!hosts.file('a', left).exists(), "{left} is left");
         }
     }
-    // Killed itself, it may leave a part, and never under the name of the whole.
+    // A killed `save` may leave the `.part` file, never an incomplete one under the final name.
     let mut child = to(client, &save).spawn().expect("it runs");
     crate::member::until("the first bytes", || {
         hosts.file('a', "backup.db.part").exists().then_some(())
@@ -129,5 +129,5 @@ async fn a_download_that_is_cut_off_is_no_backup() {
     assert!(!whole || hosts.run('a', "coracle ctl snapshot status backup.db").status.success());
     assert!(to(client, &save).status().expect("it runs").success(), "the part is no obstacle");
     assert!(!hosts.file('a', "backup.db.part").exists());
-    hosts.told('a', &document::command(BACKUP, "coracle ctl snapshot status"));
+    hosts.run_ok('a', &document::command(BACKUP, "coracle ctl snapshot status"));
 }

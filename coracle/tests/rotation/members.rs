@@ -1,4 +1,4 @@
-//! Three members, each with a PKI of its own host, that share an authority.
+//! Rollover of the authority shared by three members, while clients write.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,14 +13,14 @@ use store::Store;
 use store::remote::Tls;
 use time::OffsetDateTime;
 
-use super::asking::{get, read_pair};
+use super::request::{get, read_pair};
 use crate::member::{Member, connect, free_ports, store, until};
-use crate::put;
+use crate::store_command::put;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
-/// Between two looks of a keeper at its directory.
-const KEEPER_PAUSE: Duration = Duration::from_millis(250);
-/// Writes over one connection: then a client comes anew, with what its files hold by then.
+/// Interval of the rotation rounds.
+const ROUND_INTERVAL: Duration = Duration::from_millis(250);
+/// Writes per connection; each new connection reads the certificate files again.
 const WRITES: u32 = 20;
 
 fn settings() -> Settings {
@@ -37,11 +37,11 @@ fn round(pki: &Path, name: &str) {
     rotation::round(pki, &host, &settings(), now).expect("the PKI is kept");
 }
 
-/// The PKIs of three hosts, kept as a running cluster keeps its own.
+/// The PKIs of three hosts, rotated as by a running cluster.
 struct Hosts {
     directories: Vec<PathBuf>,
     stop: Arc<AtomicBool>,
-    keepers: Vec<JoinHandle<()>>,
+    rotations: Vec<JoinHandle<()>>,
 }
 
 impl Hosts {
@@ -59,15 +59,15 @@ impl Hosts {
             std::thread::spawn(move || {
                 while !stop.load(Ordering::Relaxed) {
                     round(&directory, name);
-                    std::thread::sleep(KEEPER_PAUSE);
+                    std::thread::sleep(ROUND_INTERVAL);
                 }
             })
         };
-        let keepers = directories.iter().zip(NAMES).map(keep).collect();
-        Self { directories, stop, keepers }
+        let rotations = directories.iter().zip(NAMES).map(keep).collect();
+        Self { directories, stop, rotations }
     }
 
-    fn take(&self, step: Step) {
+    fn apply(&self, step: Step) {
         for directory in &self.directories {
             if step == Step::Announce && *directory != self.directories[0] {
                 copy(&self.directories[0], directory, &["ca.next.crt", "ca.next.key"]);
@@ -94,8 +94,8 @@ impl Hosts {
 
     fn end(self) {
         self.stop.store(true, Ordering::Relaxed);
-        for keeper in self.keepers {
-            keeper.join().expect("no round failed");
+        for rotation in self.rotations {
+            rotation.join().expect("no round failed");
         }
     }
 }
@@ -108,7 +108,7 @@ fn copy(from: &Path, to: &Path, names: &[&str]) {
     }
 }
 
-/// Writes until told to stop, on one connection after the other. Panics when a write fails.
+/// Writes until stopped, with a new connection every [`WRITES`] writes. Panics if a write fails.
 async fn load(endpoint: String, hosts: Arc<Hosts>, stop: Arc<AtomicBool>, done: Arc<AtomicU64>) {
     while !stop.load(Ordering::Relaxed) {
         let remote = connect(&endpoint, Some(hosts.tls())).await.expect("a connection");
@@ -165,13 +165,12 @@ async fn an_authority_of_three_members_rolls_over_and_no_write_fails() {
     };
     let (former, veteran) = (hosts.authority(), hosts.client());
     tokio::task::block_in_place(|| {
-        hosts.take(Step::Announce);
+        hosts.apply(Step::Announce);
         let both = hosts.authority();
         let read = |name: &str| {
             std::fs::read_to_string(hosts.directories[0].join(name)).expect("readable")
         };
-        // Nobody has been issued anything by the successor yet; its own certificate shows who is
-        // taken in.
+        // The new authority has signed nothing yet, so a client certificate is issued here.
         let newcomer =
             Pair { certificate: read("etcd/ca.next.crt"), key: read("etcd/ca.next.key") };
         let newcomer = certs::Authority::from_pair(newcomer).expect("an authority");
@@ -179,12 +178,12 @@ async fn an_authority_of_three_members_rolls_over_and_no_write_fails() {
         everywhere("the successor's clients are taken", &|port, path| {
             get(port, &both, Some(&newcomer), path) == Ok(200)
         });
-        hosts.take(Step::Switch);
+        hosts.apply(Step::Switch);
         let successor = both.strip_prefix(&former).expect("the successor stands behind").to_owned();
         everywhere("listeners show certificates of the successor", &|port, path| {
             get(port, &successor, Some(&hosts.client()), path) == Ok(200)
         });
-        hosts.take(Step::Retire);
+        hosts.apply(Step::Retire);
         everywhere("the former authority's clients are refused", &|port, path| {
             get(port, &successor, Some(&veteran), path).is_err()
         });
@@ -199,7 +198,7 @@ async fn an_authority_of_three_members_rolls_over_and_no_write_fails() {
         worker.await.expect("no write failed");
     }
 
-    // Who comes back has only the successor's certificates to meet the others with.
+    // A restarted member has only certificates of the new authority.
     let _ = members.remove(0);
     members.insert(0, Member::ready(command(0)));
     let remote = connect(&client(0), Some(hosts.tls())).await.expect("a connection");

@@ -1,5 +1,5 @@
-//! Certificates, authorities and revocation change under running members and clusters, under load.
+//! Rotation of certificates and authorities, and revocation, in running members and clusters under load.
 
-mod asking;
 mod members;
+mod request;
 mod up;

@@ -1,4 +1,4 @@
-//! A whole cluster, and who uses it meanwhile.
+//! Rollover of all authorities, and revocation, under `coracle up`.
 
 use std::io::Read;
 use std::path::Path;
@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use certs::cluster::{AuthorityKind, ClusterAuthority, Settings};
 use certs::{Embedded, Pair};
 
-use super::asking::{ask, connect, get, send};
+use super::request::{connect, get, request, send};
 use crate::member::{Member, free_ports, until};
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
@@ -35,7 +35,7 @@ fn up(directory: &Path, api: u16, etcd: u16) -> Member {
     member
 }
 
-/// The administrator's kubeconfig, as it is now.
+/// The current administrator's kubeconfig.
 fn admin(directory: &Path) -> Embedded {
     let text = std::fs::read_to_string(directory.join("admin.kubeconfig")).expect("readable");
     Embedded::parse(&text).expect("a kubeconfig")
@@ -48,7 +48,7 @@ fn certs_command(directory: &Path, arguments: &[&str]) {
     assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// A watch that is read by a thread of its own.
+/// A watch that is read by its own thread.
 struct Watch {
     text: Arc<Mutex<String>>,
     ended: Arc<AtomicBool>,
@@ -84,21 +84,22 @@ impl Watch {
 fn create(port: u16, admin: &Embedded, name: &str) {
     let body =
         format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","metadata":{{"name":"{name}"}}}}"#);
-    let created = ask(port, &admin.authorities, Some(&admin.pair), ("POST", CONFIG_MAPS, &body));
+    let created =
+        request(port, &admin.authorities, Some(&admin.pair), ("POST", CONFIG_MAPS, &body));
     assert_eq!(created.expect("an answer").0, 201);
 }
 
-/// Of the one node, as it says.
+/// Port of the kubelet, from the Node object.
 fn kubelet_port(api: u16, admin: &Embedded) -> u16 {
     until("a node with a port", || {
         let nodes = ("GET", "/api/v1/nodes", "");
-        let (_, text) = ask(api, &admin.authorities, Some(&admin.pair), nodes).ok()?;
+        let (_, text) = request(api, &admin.authorities, Some(&admin.pair), nodes).ok()?;
         let (_, rest) = text.split_once(r#""kubeletEndpoint":{"Port":"#)?;
         rest.split_once('}')?.0.parse().ok()
     })
 }
 
-/// Asks until told to stop, each time with what the kubeconfig holds just then.
+/// Sends requests until stopped, each with the current kubeconfig.
 fn load(directory: &Path, port: u16, stop: &AtomicBool, done: &AtomicU64) {
     while !stop.load(Ordering::Relaxed) {
         let admin = admin(directory);
@@ -131,13 +132,13 @@ fn a_watch_outlives_all_authorities_and_no_request_fails() {
             let now = admin(directory);
             (!now.authorities.contains(&first.authorities)).then_some(now)
         });
-        // Listeners look once a second.
+        // Listeners reload once a second.
         until("the former authority's users are refused", || {
             get(api, &last.authorities, Some(&first.pair), "/api/v1/namespaces").err()
         });
         until("pods are given the successor alone", || {
             let answer =
-                ask(api, &last.authorities, Some(&last.pair), ("GET", ROOT_CA, "")).ok()?;
+                request(api, &last.authorities, Some(&last.pair), ("GET", ROOT_CA, "")).ok()?;
             let told = answer.1.replace("\\n", "\n");
             (told.contains(&last.authorities) && !told.contains(&first.authorities)).then_some(())
         });
@@ -185,7 +186,7 @@ fn the_revoked_lose_what_they_have_and_get_nothing_new() {
         certs_command(directory, &["revoke-certificate", path.to_str().expect("text")]);
     }
     until("the watch ends", || watch.has_ended().then_some(()));
-    // The store's end of the connection is closed, with or without a goodbye.
+    // The store closes the connection, with or without a close_notify.
     let mut rest = Vec::new();
     let _ = held.read_to_end(&mut rest);
     until("the API refuses", || get(api, &ca, Some(&somebody), "/api/v1/namespaces").err());

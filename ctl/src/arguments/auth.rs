@@ -1,4 +1,4 @@
-//! Users and roles: `auth`, `user`, `role`.
+//! Arguments of `auth`, `user` and `role`.
 
 use std::ffi::OsString;
 
@@ -6,17 +6,17 @@ use clap::{ArgAction, Args, Subcommand, ValueEnum};
 
 #[derive(Debug, Subcommand)]
 pub enum Auth {
-    /// Demand authentication from now on; the user root must exist
+    /// Turn authentication on; the user root must exist
     Enable,
-    /// Demand no authentication any more
+    /// Turn authentication off
     Disable,
-    /// Tell whether authentication is demanded
+    /// Print whether authentication is on
     Status,
 }
 
 #[derive(Debug, Subcommand)]
 pub enum User {
-    /// Add a user; the password is asked for unless it is given
+    /// Add a user; prompts for the password unless it is given
     Add {
         #[arg(value_name = "NAME[:PASSWORD]")]
         name: String,
@@ -26,7 +26,7 @@ pub enum User {
         /// Password of the new user
         #[arg(long, value_name = "PASSWORD")]
         new_user_password: Option<String>,
-        /// Without a password: the user is known by the common name of its certificate only
+        /// Create the user without a password; it logs in by the common name of its certificate
         #[arg(long)]
         no_password: bool,
     },
@@ -48,9 +48,9 @@ pub enum User {
         #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value_t = true, action = ArgAction::Set)]
         interactive: bool,
     },
-    /// Give a role to a user
+    /// Grant a role to a user
     GrantRole { name: String, role: String },
-    /// Take a role from a user
+    /// Revoke a role from a user
     RevokeRole { name: String, role: String },
 }
 
@@ -64,7 +64,7 @@ pub enum Role {
     Get { role: String },
     /// Print all roles
     List,
-    /// Permit a role to read or write keys
+    /// Grant a role permission to read or write keys
     GrantPermission {
         role: String,
         #[arg(value_enum, ignore_case = true)]
@@ -72,7 +72,7 @@ pub enum Role {
         #[command(flatten)]
         keys: Keys,
     },
-    /// Take the permission on keys, named as they were granted
+    /// Revoke the permission on a key or range, given as it was granted
     RevokePermission {
         role: String,
         #[command(flatten)]

@@ -1,22 +1,22 @@
-//! `check …`.
+//! Arguments of `check`.
 
 use clap::{Args, Subcommand, ValueEnum};
 
 #[derive(Debug, Subcommand)]
 pub enum Check {
-    /// Write for a minute at a set rate, and tell whether the cluster keeps up
+    /// Write for a minute at a set rate, and report whether the cluster keeps up
     Perf(Workload<Perf>),
-    /// Write many keys, and tell how much memory they take
+    /// Write many keys, and report how much memory they take
     Datascale(Workload<Datascale>),
 }
 
 #[derive(Debug, Args)]
 pub struct Workload<P: Args> {
-    /// How much is written by how many clients
+    /// Size of the workload: number of writes and of clients
     #[arg(long, value_enum, default_value_t = Load::S)]
     pub load: Load,
     #[command(flatten)]
-    pub place: P,
+    pub options: P,
     /// Compact up to the last revision afterwards
     #[arg(long)]
     pub auto_compact: bool,
@@ -27,14 +27,14 @@ pub struct Workload<P: Args> {
 
 #[derive(Debug, Args)]
 pub struct Perf {
-    /// What the keys that are written begin with
+    /// Prefix of the keys that are written
     #[arg(long, default_value = "/etcdctl-check-perf/")]
     pub prefix: String,
 }
 
 #[derive(Debug, Args)]
 pub struct Datascale {
-    /// What the keys that are written begin with
+    /// Prefix of the keys that are written
     #[arg(long, default_value = "/etcdctl-check-datascale/")]
     pub prefix: String,
 }

@@ -1,4 +1,4 @@
-//! Members and endpoints: `member`, `endpoint`, `alarm`, `defrag`, `move-leader`, `downgrade`.
+//! Arguments of `member`, `endpoint`, `alarm`, `defrag`, `move-leader` and `downgrade`.
 
 use std::path::PathBuf;
 
@@ -9,14 +9,14 @@ use super::values::member_id;
 
 #[derive(Debug, Subcommand)]
 pub enum Member {
-    /// Add a member, and print the settings that it is to be started with
+    /// Add a member, and print the settings to start it with
     Add {
         #[arg(value_name = "NAME")]
         member_name: String,
         /// Peer URLs of the new member, separated by commas
         #[arg(long, value_name = "URLS")]
         peer_urls: Option<String>,
-        /// Let it catch up as a learner, which has no vote until it is promoted
+        /// Add it as a learner, which has no vote until it is promoted
         #[arg(long)]
         learner: bool,
     },
@@ -37,11 +37,11 @@ pub enum Member {
     ///
     /// `simple` prints id, status, name, peer addresses, client addresses, whether a learner.
     List {
-        /// `l` waits for the cluster's agreement, `s` answers from the member asked
+        /// `l`: linearizable, confirmed by a quorum; `s`: serializable, from one member
         #[arg(long, value_enum, default_value_t = Consistency::L)]
         consistency: Consistency,
     },
-    /// Give a learner its vote
+    /// Promote a learner to a voting member
     Promote {
         #[arg(value_parser = member_id)]
         member_id: u64,
@@ -84,24 +84,24 @@ pub struct Defrag {
     /// Use all endpoints of the cluster's members
     #[arg(long, conflicts_with = "data_dir")]
     pub cluster: bool,
-    /// Work on the files of a store that does not run
+    /// Data directory of a store that does not run
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 pub struct MoveLeader {
-    /// The member to lead
+    /// The new leader
     #[arg(value_parser = member_id)]
     pub member_id: u64,
 }
 
 #[derive(Debug, Subcommand)]
 pub enum Downgrade {
-    /// Ask whether the cluster can go down to a version
+    /// Check whether the cluster can be downgraded to a version
     Validate { target_version: String },
-    /// Begin going down to a version
+    /// Start a downgrade to a version
     Enable { target_version: String },
-    /// Stop going down
+    /// Cancel the downgrade
     Cancel,
 }

@@ -1,4 +1,4 @@
-//! `lock` and `elect`.
+//! Arguments of `lock` and `elect`.
 
 use std::ffi::OsString;
 
@@ -12,7 +12,7 @@ pub struct Lock {
     /// before it when it has options
     #[arg(value_name = "COMMAND")]
     pub exec: Vec<OsString>,
-    /// Seconds after which the lock of a process that died is free again
+    /// Seconds after which the lock of a dead process is released
     #[arg(long, default_value_t = 10)]
     pub ttl: i64,
 }
@@ -21,7 +21,7 @@ pub struct Lock {
 pub struct Elect {
     #[arg(value_name = "ELECTION")]
     pub election: OsString,
-    /// What to say when elected
+    /// Value to publish when elected
     pub proposal: Option<OsString>,
     /// Only print who is elected
     #[arg(short, long)]

@@ -1,4 +1,4 @@
-//! The options that every command takes, and their `ETCDCTL_*` variables.
+//! Global options of all commands, and their `ETCDCTL_*` variables.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,7 +13,7 @@ pub struct Global {
     /// gRPC endpoints of the store, separated by commas; the next is tried when one fails
     #[arg(long, global = true, value_delimiter = ',', env = "ETCDCTL_ENDPOINTS")]
     pub endpoints: Vec<String>,
-    /// How results are printed
+    /// Output format
     #[arg(
         short = 'w',
         long,
@@ -27,16 +27,16 @@ pub struct Global {
     /// Print byte strings and ids as hex
     #[arg(long, global = true, env = "ETCDCTL_HEX")]
     pub hex: bool,
-    /// Time to wait for a connection
+    /// Time to wait for a connection, 0 for no limit
     #[arg(hide_short_help = true, long, global = true, value_name = "DURATION", default_value = "2s", value_parser = duration::parse, env = "ETCDCTL_DIAL_TIMEOUT")]
     pub dial_timeout: Duration,
-    /// Time that a short command may take
+    /// Timeout of a command, except for long-running ones
     #[arg(long, global = true, value_name = "DURATION", default_value = "5s", value_parser = duration::parse, env = "ETCDCTL_COMMAND_TIMEOUT")]
     pub command_timeout: Duration,
-    /// Time without traffic after which a connection is probed
+    /// Idle time after which a connection is pinged, 0 for never
     #[arg(hide_short_help = true, long, global = true, value_name = "DURATION", default_value = "2s", value_parser = duration::parse, env = "ETCDCTL_KEEPALIVE_TIME")]
     pub keepalive_time: Duration,
-    /// Time that a probed connection has to answer
+    /// Time to wait for the answer to a ping
     #[arg(hide_short_help = true, long, global = true, value_name = "DURATION", default_value = "6s", value_parser = duration::parse, env = "ETCDCTL_KEEPALIVE_TIMEOUT")]
     pub keepalive_timeout: Duration,
     /// Largest request to send, in bytes; 0 for 2 MiB
@@ -49,7 +49,7 @@ pub struct Global {
         env = "ETCDCTL_MAX_REQUEST_BYTES"
     )]
     pub max_request_bytes: usize,
-    /// Largest answer to take, in bytes; 0 for 2 GiB
+    /// Largest answer to accept, in bytes; 0 for 2 GiB
     #[arg(
         hide_short_help = true,
         long,
@@ -68,7 +68,7 @@ pub struct Global {
     /// Key of the client certificate
     #[arg(id = "key_file", long = "key", global = true, value_name = "FILE", env = "ETCDCTL_KEY")]
     pub key: Option<PathBuf>,
-    /// Speak without TLS to endpoints that do not say https://; false to demand TLS of them
+    /// Connect without TLS to endpoints without a scheme; false uses TLS
     #[arg(hide_short_help = true,
         long,
         global = true,
@@ -81,10 +81,10 @@ pub struct Global {
         env = "ETCDCTL_INSECURE_TRANSPORT"
     )]
     pub insecure_transport: bool,
-    /// Take any server certificate (for tests only: whoever answers is believed)
+    /// Do not verify the server's certificate (for tests only: the server may be anyone)
     #[arg(hide_short_help = true, long, global = true, env = "ETCDCTL_INSECURE_SKIP_TLS_VERIFY")]
     pub insecure_skip_tls_verify: bool,
-    /// `name:password` to authenticate with; the password is asked for when it is left out
+    /// `name:password` to authenticate with; prompts for the password if it is left out
     #[arg(
         id = "as_user",
         long = "user",
@@ -131,10 +131,10 @@ pub struct Global {
         hide = true
     )]
     pub discovery_srv_name: Option<String>,
-    /// Without effect: it is about --discovery-srv
+    /// Has no effect: it belongs to --discovery-srv
     #[arg(long, global = true, env = "ETCDCTL_INSECURE_DISCOVERY", hide = true)]
     pub insecure_discovery: bool,
-    /// Tell on standard error which settings are in force and which endpoints are tried
+    /// Print settings and connection attempts to standard error
     #[arg(hide_short_help = true, long, global = true, env = "ETCDCTL_DEBUG")]
     pub debug: bool,
     /// Data directory of a cluster of this host, whose endpoint and certificates are used
@@ -165,7 +165,7 @@ impl Format {
 }
 
 impl Global {
-    /// The settings as `--debug` tells them: one variable a line, secrets left out.
+    /// The settings as `--debug` prints them: one variable a line, without secrets.
     pub fn describe(&self) -> String {
         let path = |path: &Option<PathBuf>| {
             path.as_ref().map_or(String::new(), |path| path.display().to_string())

@@ -1,20 +1,19 @@
-//! What a Go program's flags take beyond clap's: `--flag=false`, values that begin with a dash,
-//! an option given twice (the last counts), commands by a unique beginning. A variable that is set
-//! to nothing is one that is not set.
+//! Go's flag syntax for clap: `--flag=false`, values that begin with a dash, repeated options (the last
+//! counts), commands by a unique prefix. An empty environment variable counts as unset.
 
 use clap::builder::{Resettable, ValueParser};
 use clap::{Arg, ArgAction, Command};
 
-/// Makes a command and its subcommands take their flags so.
-pub fn like_go(command: Command) -> Command {
+/// Applies that syntax to a command and its subcommands.
+pub fn with_go_syntax(command: Command) -> Command {
     command
         .args_override_self(true)
         .infer_subcommands(true)
-        .mut_args(relax)
-        .mut_subcommands(like_go)
+        .mut_args(accept_go_values)
+        .mut_subcommands(with_go_syntax)
 }
 
-fn relax(arg: Arg) -> Arg {
+fn accept_go_values(arg: Arg) -> Arg {
     let variable = arg.get_env().and_then(std::env::var_os);
     let arg = match variable {
         Some(value) if value.is_empty() => arg.env(Resettable::Reset),
@@ -40,7 +39,7 @@ fn relax(arg: Arg) -> Arg {
     }
 }
 
-/// The words of Go's `ParseBool`.
+/// As Go's `strconv.ParseBool`.
 fn boolean(text: &str) -> Result<bool, String> {
     match text {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),

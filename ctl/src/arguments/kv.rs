@@ -1,4 +1,4 @@
-//! Keys and values: `get`, `put`, `del`, `txn`, `watch`, `compaction`.
+//! Arguments of `get`, `put`, `del`, `txn`, `watch` and `compaction`.
 
 use std::ffi::OsString;
 
@@ -23,34 +23,34 @@ pub struct Get {
     /// Read at this revision, 0 for the latest
     #[arg(long, value_name = "REVISION", default_value_t = 0)]
     pub rev: i64,
-    /// Order of results
+    /// Sort order of the results
     #[arg(long, value_enum, ignore_case = true)]
     pub order: Option<Order>,
-    /// What results are sorted by
+    /// Sort key of the results
     #[arg(long, value_enum, ignore_case = true)]
     pub sort_by: Option<SortBy>,
-    /// Leave the values out
+    /// Print keys without values
     #[arg(long)]
     pub keys_only: bool,
-    /// Only count (with -w fields)
+    /// Print only the number of keys (with -w fields)
     #[arg(long)]
     pub count_only: bool,
-    /// Print values alone (with -w simple)
+    /// Print only the values (with -w simple)
     #[arg(long)]
     pub print_value_only: bool,
-    /// `l` waits for the cluster's agreement, `s` answers from the member asked
+    /// `l`: linearizable, confirmed by a quorum; `s`: serializable, from one member
     #[arg(long, value_enum, default_value_t = Consistency::L)]
     pub consistency: Consistency,
-    /// Leave out keys created before this revision
+    /// Skip keys created before this revision
     #[arg(long, value_name = "REVISION", default_value_t = 0)]
     pub min_create_rev: i64,
-    /// Leave out keys created after this revision
+    /// Skip keys created after this revision
     #[arg(long, value_name = "REVISION", default_value_t = 0)]
     pub max_create_rev: i64,
-    /// Leave out keys last changed before this revision
+    /// Skip keys last changed before this revision
     #[arg(long, value_name = "REVISION", default_value_t = 0)]
     pub min_mod_rev: i64,
-    /// Leave out keys last changed after this revision
+    /// Skip keys last changed after this revision
     #[arg(long, value_name = "REVISION", default_value_t = 0)]
     pub max_mod_rev: i64,
 }
@@ -86,13 +86,13 @@ pub struct Put {
     /// Lease to attach, in hexadecimal
     #[arg(long, value_name = "LEASE_ID", value_parser = lease_id, default_value = "0")]
     pub lease: i64,
-    /// Print the pair that was replaced
+    /// Print the previous key-value pair
     #[arg(long)]
     pub prev_kv: bool,
-    /// Keep the present value
+    /// Keep the current value
     #[arg(long)]
     pub ignore_value: bool,
-    /// Keep the present lease
+    /// Keep the current lease
     #[arg(long)]
     pub ignore_lease: bool,
 }
@@ -108,17 +108,17 @@ pub struct Del {
     /// Keys from KEY on, in byte order
     #[arg(long)]
     pub from_key: bool,
-    /// Delete the range at once, without the two seconds in which to change one's mind
+    /// Delete the range at once, without the delay of two seconds for interrupting it
     #[arg(long)]
     pub range: bool,
-    /// Print what was deleted
+    /// Print the deleted key-value pairs
     #[arg(long)]
     pub prev_kv: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Txn {
-    /// Say which part of the transaction is read next
+    /// Print a prompt before each part of the transaction
     #[arg(short, long)]
     pub interactive: bool,
 }
@@ -139,13 +139,13 @@ pub struct Watch {
     /// Keys that start with KEY
     #[arg(long)]
     pub prefix: bool,
-    /// Start at this revision, 0 for from now on
+    /// Start at this revision, 0 for the current one
     #[arg(long, value_name = "REVISION", default_value_t = 0)]
     pub rev: i64,
-    /// Print the pair before each change
+    /// Print the previous key-value pair of each change
     #[arg(long)]
     pub prev_kv: bool,
-    /// Ask the server for word of its revision when nothing changes
+    /// Ask the server for periodic progress notifications
     #[arg(long)]
     pub progress_notify: bool,
 }
@@ -153,7 +153,7 @@ pub struct Watch {
 #[derive(Debug, Args)]
 pub struct Compaction {
     pub revision: i64,
-    /// Wait until old revisions are gone from the disk
+    /// Wait until the old revisions are removed from disk
     #[arg(long)]
     pub physical: bool,
 }

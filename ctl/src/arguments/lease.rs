@@ -1,4 +1,4 @@
-//! `lease …`.
+//! Arguments of `lease`.
 
 use clap::Subcommand;
 
@@ -6,14 +6,14 @@ use super::values::lease_id;
 
 #[derive(Debug, Subcommand)]
 pub enum Lease {
-    /// Grant a lease of so many seconds
+    /// Grant a lease with a TTL in seconds
     Grant { ttl: i64 },
     /// Revoke a lease, deleting its keys
     Revoke {
         #[arg(value_parser = lease_id)]
         lease_id: i64,
     },
-    /// Print what is left of a lease
+    /// Print the remaining TTL of a lease
     Timetolive {
         #[arg(value_parser = lease_id)]
         lease_id: i64,
@@ -27,7 +27,7 @@ pub enum Lease {
     KeepAlive {
         #[arg(value_parser = lease_id)]
         lease_id: i64,
-        /// Renew once and stop
+        /// Renew once and exit
         #[arg(long)]
         once: bool,
     },

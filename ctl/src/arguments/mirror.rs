@@ -1,4 +1,4 @@
-//! `make-mirror`.
+//! Arguments of `make-mirror`.
 
 use std::path::PathBuf;
 
@@ -11,16 +11,16 @@ pub struct MakeMirror {
     /// Keys that start with this, instead of all
     #[arg(long, default_value = "")]
     pub prefix: String,
-    /// Begin with this revision's changes, without copying what was there before
+    /// Start with the changes of this revision, without copying existing keys first
     #[arg(long, default_value_t = 0)]
     pub rev: i64,
-    /// Greatest number of operations of one transaction at the destination
+    /// Greatest number of operations in one transaction at the destination
     #[arg(long, default_value_t = 128)]
     pub max_txn_ops: usize,
-    /// What takes the place of --prefix at the destination
+    /// Replacement of --prefix at the destination
     #[arg(long, default_value = "")]
     pub dest_prefix: String,
-    /// Leave --prefix out at the destination
+    /// Remove --prefix at the destination
     #[arg(long)]
     pub no_dest_prefix: bool,
     /// Client certificate for the destination
@@ -32,10 +32,10 @@ pub struct MakeMirror {
     /// Certificate authority of the destination
     #[arg(long, value_name = "FILE")]
     pub dest_cacert: Option<PathBuf>,
-    /// Speak without TLS to a destination that does not say https://; false to demand TLS
+    /// Connect without TLS to a destination without a scheme; false uses TLS
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value_t = true, action = ArgAction::Set)]
     pub dest_insecure_transport: bool,
-    /// `name:password` for the destination; the password is asked for when it is left out
+    /// `name:password` for the destination; prompts for the password if it is left out
     #[arg(long, value_name = "NAME[:PASSWORD]")]
     pub dest_user: Option<String>,
     /// Password of `--dest-user`

@@ -1,13 +1,13 @@
-//! The command line: etcdctl's and etcdutl's names and flags, parsed into proven types.
+//! Command line with the commands and flags of etcdctl and etcdutl.
 //!
-//! `ctl` knows all commands; `etcdctl` and `etcdutl` show theirs. Positional arguments are counted
-//! and converted here; what hangs on several arguments together is checked by the command, in
-//! etcd's words.
+//! `ctl` lists all commands; `etcdctl` and `etcdutl` list theirs. Single arguments are validated here,
+//! combinations by the commands, with etcd's messages.
 
 pub mod auth;
 pub mod check;
 pub mod cluster;
 pub mod concurrency;
+mod flag_order;
 mod global;
 mod go_flags;
 pub mod kv;
@@ -18,7 +18,8 @@ mod program;
 pub mod snapshot;
 mod values;
 
+pub use flag_order::reorder;
 pub use global::{Format, Global};
-pub use go_flags::like_go;
-pub use program::{Arguments, Called, Command, parse, program};
+pub use go_flags::with_go_syntax;
+pub use program::{Arguments, Command, ProgramName, parse, program};
 pub use snapshot::Snapshot;

@@ -1,4 +1,4 @@
-//! What works on files: `hashkv`, `migrate`, `completion`.
+//! Arguments of the commands that need no server: `hashkv`, `migrate`, `completion`.
 
 use std::path::PathBuf;
 
@@ -18,7 +18,7 @@ pub struct Migrate {
     /// Data directory
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// etcd version, as 3.6
+    /// etcd version, such as 3.6
     #[arg(long, value_name = "VERSION")]
     pub target_version: String,
     #[arg(long)]

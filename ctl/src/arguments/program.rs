@@ -1,23 +1,24 @@
-//! All commands, and which of them a program of a given name has.
+//! All commands, and the subset that each program name lists.
 
 use std::ffi::OsString;
 
 use clap::error::ErrorKind;
 use clap::{Args, FromArgMatches, Subcommand};
 
-use super::go_flags::like_go;
+use super::flag_order::reorder;
+use super::go_flags::with_go_syntax;
 use super::{Global, Snapshot, auth, check, cluster, concurrency, kv, lease, mirror, offline};
 
-/// The name that the program goes by: it decides the commands shown and the exit codes.
+/// Name under which the program runs. It decides on the listed commands and the exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Called {
+pub enum ProgramName {
     /// Part of `coracle`: 1 for failures, 2 for wrong usage.
     Ctl,
     Etcdctl,
     Etcdutl,
 }
 
-impl Called {
+impl ProgramName {
     pub fn named(name: &str) -> Self {
         match name {
             "etcdctl" => Self::Etcdctl,
@@ -38,18 +39,18 @@ impl Called {
 /// A whole command line.
 #[derive(Debug)]
 pub struct Arguments {
-    pub(crate) called: Called,
+    pub(crate) called: ProgramName,
     pub(crate) global: Global,
     pub(crate) command: Command,
 }
 
-/// Read, write and look after an etcd store, as etcdctl and etcdutl do
+/// Read, write, back up and administer an etcd store, as etcdctl and etcdutl do
 ///
 /// Without `--endpoints` the running cluster of this host is used, with its certificates: the one
 /// of `--cluster-dir`, `$CORACLE_DATA_DIR`, `$KUBECONFIG`, or the default data directory; else
 /// 127.0.0.1:2379.
 #[derive(Debug, Args)]
-struct Words {
+struct CommandLine {
     #[command(flatten)]
     global: Global,
     #[command(subcommand)]
@@ -67,81 +68,81 @@ pub enum Command {
     /// Run the transaction on standard input
     ///
     /// Three lists, each ended by an empty line: compares, as `mod("key") > "0"` (also version,
-    /// create, value, lease; operators =, !=, <, >); requests for when all hold; requests for when
-    /// not, as `put key "value"`, `get key`, `del key`.
+    /// create, value, lease; operators =, !=, <, >); requests to run if all are true; requests to run
+    /// otherwise, as `put key "value"`, `get key`, `del key`.
     Txn(kv::Txn),
-    /// Forget history before a revision
+    /// Compact the history before a revision
     Compaction(kv::Compaction),
     /// Print changes of a key or a range of keys as they happen
     Watch(kv::Watch),
-    /// Grant, revoke, renew and look at leases
+    /// Grant, revoke, renew and list leases
     #[command(subcommand)]
     Lease(lease::Lease),
     /// List, add, remove, update and promote members
     #[command(subcommand)]
     Member(cluster::Member),
-    /// Ask each endpoint for its health, status or hash
+    /// Print health, status or hash of each endpoint
     Endpoint(cluster::Endpoint),
     /// List and clear alarms
     #[command(subcommand)]
     Alarm(cluster::Alarm),
-    /// Give space that is free inside the store back to the file system
+    /// Return free space inside the store to the file system
     Defrag(cluster::Defrag),
-    /// Make another member lead
+    /// Transfer leadership to another member
     MoveLeader(cluster::MoveLeader),
-    /// Save a snapshot, look into one, restore one
+    /// Save, inspect, restore and convert snapshots
     #[command(subcommand)]
     Snapshot(Snapshot),
     /// Copy keys and their changes to another cluster until interrupted
     MakeMirror(mirror::MakeMirror),
-    /// Hold a lock, until interrupted or while a command runs
+    /// Acquire a lock, and hold it until interrupted or while a command runs
     Lock(concurrency::Lock),
-    /// Take part in an election, or watch one
+    /// Take part in an election, or observe one
     Elect(concurrency::Elect),
     /// Turn authentication on and off
     #[command(subcommand)]
     Auth(auth::Auth),
-    /// Look after users
+    /// Add, delete and list users, and change their passwords and roles
     #[command(subcommand)]
     User(auth::User),
-    /// Look after roles
+    /// Add, delete and list roles, and change their permissions
     #[command(subcommand)]
     Role(auth::Role),
-    /// Measure the cluster
+    /// Measure the performance of the cluster
     #[command(subcommand)]
     Check(check::Check),
-    /// Prepare the cluster for an older version
+    /// Prepare the cluster for a downgrade to an older version
     #[command(subcommand)]
     Downgrade(cluster::Downgrade),
     /// Print the hash of a file's history
     Hashkv(offline::HashKv),
-    /// Change the files of etcd to fit another version of it
+    /// Migrate an etcd data directory to another version
     Migrate(offline::Migrate),
     /// Print a completion script for a shell
     Completion(offline::Completion),
-    /// Print the version of this program and of the API that it speaks
+    /// Print the version of this program and of the etcd API
     Version,
 }
 
 /// Commands that work on files: etcdutl's.
 const OFFLINE: [&str; 6] = ["snapshot", "defrag", "hashkv", "migrate", "completion", "version"];
-/// Those of them that etcdctl does not have.
+/// The subset of them that etcdctl does not have.
 const ONLY_OFFLINE: [&str; 2] = ["hashkv", "migrate"];
 
 impl Args for Arguments {
     fn augment_args(command: clap::Command) -> clap::Command {
-        like_go(Words::augment_args(command))
+        with_go_syntax(CommandLine::augment_args(command))
     }
 
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
-        like_go(Words::augment_args_for_update(command))
+        with_go_syntax(CommandLine::augment_args_for_update(command))
     }
 }
 
 impl FromArgMatches for Arguments {
     fn from_arg_matches(matches: &clap::ArgMatches) -> Result<Self, clap::Error> {
-        let Words { global, command } = Words::from_arg_matches(matches)?;
-        Ok(Self { called: Called::Ctl, global, command })
+        let CommandLine { global, command } = CommandLine::from_arg_matches(matches)?;
+        Ok(Self { called: ProgramName::Ctl, global, command })
     }
 
     fn update_from_arg_matches(&mut self, matches: &clap::ArgMatches) -> Result<(), clap::Error> {
@@ -150,8 +151,8 @@ impl FromArgMatches for Arguments {
     }
 }
 
-/// The program of that name, for parsing and for completion scripts.
-pub fn program(called: Called) -> clap::Command {
+/// Builds the clap command of a program, for parsing and for completion scripts.
+pub fn program(called: ProgramName) -> clap::Command {
     let command = clap::Command::new(called.name())
         .version(env!("CARGO_PKG_VERSION"))
         .arg_required_else_help(true)
@@ -161,14 +162,14 @@ pub fn program(called: Called) -> clap::Command {
         .get_subcommands()
         .map(|subcommand| subcommand.get_name().to_owned())
         .filter(|name| match called {
-            Called::Ctl => false,
-            Called::Etcdctl => ONLY_OFFLINE.contains(&name.as_str()),
-            Called::Etcdutl => !OFFLINE.contains(&name.as_str()),
+            ProgramName::Ctl => false,
+            ProgramName::Etcdctl => ONLY_OFFLINE.contains(&name.as_str()),
+            ProgramName::Etcdutl => !OFFLINE.contains(&name.as_str()),
         })
         .collect();
-    if called == Called::Etcdutl {
-        let form = |arg: &clap::Arg| arg.get_id() == "write_out";
-        command = command.mut_args(|arg| if form(&arg) { arg } else { arg.hide(true) });
+    if called == ProgramName::Etcdutl {
+        let is_write_out = |arg: &clap::Arg| arg.get_id() == "write_out";
+        command = command.mut_args(|arg| if is_write_out(&arg) { arg } else { arg.hide(true) });
     }
     for name in hidden {
         command = command.mut_subcommand(name, |subcommand| subcommand.hide(true));
@@ -176,9 +177,9 @@ pub fn program(called: Called) -> clap::Command {
     command
 }
 
-/// The help of the innermost command that is named: what there is to choose from. clap tells it by
-/// itself only where not even a variable is set.
-fn help(called: Called, words: &[OsString]) -> clap::Error {
+/// Help of the innermost subcommand given, to print if its own subcommand is missing. clap does so by
+/// itself only if no environment variable is set either.
+fn help(called: ProgramName, words: &[OsString]) -> clap::Error {
     let mut command = program(called);
     command.build();
     let mut inner = &command;
@@ -193,9 +194,11 @@ fn help(called: Called, words: &[OsString]) -> clap::Error {
     clap::Error::raw(ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand, text)
 }
 
-/// Parses a command line whose first word is the program's own name.
-pub fn parse(called: Called, words: Vec<OsString>) -> Result<Arguments, clap::Error> {
-    let matches = program(called).try_get_matches_from(&words).map_err(|error| {
+/// Parses a command line, including `argv[0]`.
+pub fn parse(called: ProgramName, words: Vec<OsString>) -> Result<Arguments, clap::Error> {
+    let program = program(called);
+    let words = reorder(&program, words);
+    let matches = program.try_get_matches_from(&words).map_err(|error| {
         if error.kind() == ErrorKind::MissingSubcommand { help(called, &words) } else { error }
     })?;
     let arguments = Arguments::from_arg_matches(&matches)?;
@@ -208,12 +211,12 @@ mod tests {
 
     fn of(words: &[&str]) -> Result<Arguments, clap::Error> {
         let words = std::iter::once(&"etcdctl").chain(words).map(OsString::from).collect();
-        parse(Called::Etcdctl, words)
+        parse(ProgramName::Etcdctl, words)
     }
 
     #[test]
     fn the_command_lines_are_consistent() {
-        for called in [Called::Ctl, Called::Etcdctl, Called::Etcdutl] {
+        for called in [ProgramName::Ctl, ProgramName::Etcdctl, ProgramName::Etcdutl] {
             program(called).debug_assert();
         }
     }
@@ -272,6 +275,8 @@ mod tests {
             "--user root:x --password y get k",
             "get k --insecure-skip-tls-verify=false --insecure-transport=false",
             "get k --limit 1 --limit 2",
+            "--consistency s get a",
+            "--limit=2 --prefix=true get a",
         ] {
             if let Err(error) = of(&line.split(' ').collect::<Vec<_>>()) {
                 panic!("{line:?}: {error}");

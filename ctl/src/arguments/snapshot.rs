@@ -1,4 +1,4 @@
-//! `snapshot …`.
+//! Arguments of `snapshot`.
 
 use std::path::PathBuf;
 
@@ -8,16 +8,16 @@ use clap::{Args, Subcommand, ValueEnum};
 pub enum Snapshot {
     /// Save a consistent snapshot of the store to FILE
     Save(Save),
-    /// Check a snapshot file and print what it holds
+    /// Verify a snapshot file, and print its hash, revision and size
     Status { file: PathBuf },
-    /// Make a data directory from a snapshot file, of this store or of etcd
+    /// Create a data directory from a snapshot file, of this store or of etcd
     ///
-    /// With none of --name, --initial-cluster, --initial-advertise-peer-urls and --wal-dir the
-    /// directory is made for `coracle up --data-dir`. With any of them it is made for the member
-    /// that `coracle store --data-dir` starts (also as `etcd`). To restore a cluster, run this once for
-    /// each member, with the same file, --initial-cluster and --initial-cluster-token.
+    /// Without --name, --initial-cluster, --initial-advertise-peer-urls and --wal-dir the directory is
+    /// for `coracle up --data-dir`. With any of them it is for one member, started by `coracle store
+    /// --data-dir` (also as `etcd`). To restore a store of several members, run this once for each, with
+    /// the same file, --initial-cluster and --initial-cluster-token.
     Restore(Restore),
-    /// Write a snapshot file in the other format
+    /// Convert a snapshot file to the other format
     Convert(Convert),
 }
 
@@ -36,10 +36,10 @@ pub struct Convert {
     pub file: PathBuf,
     /// File to write
     pub output: PathBuf,
-    /// Format to write; otherwise the one that FILE does not have
+    /// Format to write [default: the one that FILE does not have]
     #[arg(long, value_enum)]
     pub format: Option<Layout>,
-    /// Take a file whose checksum is missing or wrong
+    /// Accept a file whose checksum is missing or wrong
     #[arg(long)]
     pub skip_hash_check: bool,
 }
@@ -53,36 +53,36 @@ pub enum Layout {
 #[derive(Debug, Args)]
 pub struct Restore {
     pub file: PathBuf,
-    /// Directory to make; it must be empty or absent. Otherwise NAME.etcd, for a member
+    /// Directory to create; it must be empty or absent [default: NAME.etcd, with --name]
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
-    /// Directory for the log, apart from the rest; it must be absent
+    /// Directory of the write-ahead log, if it has its own; it must be absent
     #[arg(long, value_name = "DIR")]
     pub wal_dir: Option<PathBuf>,
     /// Name of the member [default: default]
     #[arg(long)]
     pub name: Option<String>,
-    /// Members that found the new cluster, as a=http://10.0.0.1:2380,b=http://10.0.0.2:2380
+    /// Initial members of the new cluster, as a=http://10.0.0.1:2380,b=http://10.0.0.2:2380
     /// [default: NAME=http://localhost:2380]
     #[arg(long, value_name = "MEMBERS")]
     pub initial_cluster: Option<String>,
-    /// Keeps clusters with the same URLs apart
+    /// Token that distinguishes clusters with the same URLs
     #[arg(long, value_name = "TOKEN", default_value = "etcd-cluster")]
     pub initial_cluster_token: String,
     /// Peer URLs of this member, as they stand in --initial-cluster
     /// [default: http://localhost:2380]
     #[arg(long, value_name = "URLS", value_delimiter = ',')]
     pub initial_advertise_peer_urls: Vec<String>,
-    /// Take a file whose checksum is missing or wrong, as one copied from a data directory
+    /// Accept a file whose checksum is missing or wrong, as one copied from a data directory
     #[arg(long)]
     pub skip_hash_check: bool,
-    /// Raise the latest revision by so much, so that no client sees it decrease
+    /// Raise the latest revision by N, so that clients never see it decrease
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub bump_revision: u64,
-    /// Mark everything before the raised revision as compacted: goes with --bump-revision
+    /// Mark all revisions before the raised one as compacted; required with --bump-revision
     #[arg(long)]
     pub mark_compacted: bool,
-    /// etcd's: size of the memory map of its database, of which there is none here
+    /// Has no effect: this store has no memory-mapped database
     #[arg(long, value_name = "BYTES", hide_short_help = true)]
     pub initial_memory_map_size: Option<u64>,
 }

@@ -1,4 +1,4 @@
-//! Single values of the command line.
+//! Parsers of lease and member ids.
 
 /// A lease's id, in hexadecimal.
 pub fn lease_id(text: &str) -> Result<i64, String> {

@@ -1,14 +1,14 @@
-//! `completion`: scripts that let a shell complete commands and flags.
+//! `completion`: shell completion scripts.
 
 use clap_complete::{Shell as Script, generate};
 
 use crate::arguments::offline::{Completion, Shell};
-use crate::arguments::{Called, program};
+use crate::arguments::{ProgramName, program};
 use crate::output::write;
 
-/// Under `coracle` the script is for `etcdctl`: `coracle completion` knows of `coracle ctl`.
-pub fn run(called: Called, arguments: &Completion) -> anyhow::Result<()> {
-    let called = if called == Called::Ctl { Called::Etcdctl } else { called };
+/// `coracle ctl completion` prints the script for `etcdctl`: `coracle completion` covers `coracle ctl`.
+pub fn run(called: ProgramName, arguments: &Completion) -> anyhow::Result<()> {
+    let called = if called == ProgramName::Ctl { ProgramName::Etcdctl } else { called };
     let shell = match arguments.shell {
         Shell::Bash => Script::Bash,
         Shell::Zsh => Script::Zsh,

@@ -1,11 +1,11 @@
-//! `defrag`: endpoint after endpoint, so that never more than one member is busy with it.
+//! `defrag`: one endpoint after the other, so that at most one member is busy with it.
 
 use std::time::Instant;
 
 use store_proto::etcdserverpb as pb;
 
 use super::{Context, endpoint, within};
-use crate::failure::Told;
+use crate::failure::AlreadyReported;
 use crate::go::duration;
 use crate::output::line;
 
@@ -29,5 +29,5 @@ pub async fn run(run: &Context, cluster: bool) -> anyhow::Result<()> {
             }
         }
     }
-    if failed { Err(Told.into()) } else { Ok(()) }
+    if failed { Err(AlreadyReported.into()) } else { Ok(()) }
 }

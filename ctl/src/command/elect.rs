@@ -8,16 +8,16 @@ use store_proto::etcdserverpb::range_request::{SortOrder, SortTarget};
 use store_proto::mvccpb;
 use store_proto::mvccpb::event::EventType;
 
-use super::keep_alive::Held;
-use super::queue::{Place, prefix_of};
+use super::keep_alive::HeldLease;
+use super::queue::{QueueEntry, prefix_of};
 use super::request::prefix_end;
-use super::watcher::{Watcher, Wish};
+use super::watcher::{WatchOptions, Watcher};
 use super::{Context, refusal, within};
 use crate::arguments::concurrency::Elect;
 use crate::connect::Session;
 use crate::{Usage, signals};
 
-/// Seconds that a leader who died stays one: the default of clientv3's sessions.
+/// Lease TTL in seconds, after which a dead leader is replaced: clientv3's session default.
 const TTL: i64 = 60;
 
 pub async fn run(run: &Context, arguments: Elect) -> anyhow::Result<()> {
@@ -30,36 +30,36 @@ pub async fn run(run: &Context, arguments: Elect) -> anyhow::Result<()> {
         }
         (None, true) => tokio::select! {
             outcome = observe(run, prefix) => outcome,
-            () = signals::ended() => Ok(()),
+            () = signals::terminated() => Ok(()),
         },
     }
 }
 
 async fn campaign(run: &Context, prefix: Bytes, proposal: Bytes) -> anyhow::Result<()> {
     let session = run.session().await?;
-    let lease = Held::grant(session.clone(), TTL, run.timeout).await?;
-    let place = Place::take(session, prefix, lease.id, proposal, run.timeout).await?;
+    let lease = HeldLease::grant(session.clone(), TTL, run.timeout).await?;
+    let entry = QueueEntry::enqueue(session, prefix, lease.id, proposal, run.timeout).await?;
     let lead = async {
         tokio::select! {
-            waited = place.wait_first() => waited?,
-            () = signals::ended() => {
+            waited = entry.wait_first() => waited?,
+            () = signals::terminated() => {
                 anyhow::bail!("context canceled: interrupted before the election was won")
             }
         };
-        run.printer.get(&place.read().await?)?;
-        signals::ended().await;
+        run.printer.get(&entry.read().await?)?;
+        signals::terminated().await;
         Ok(())
     };
     let outcome = tokio::select! {
         outcome = lead => outcome,
         () = lease.lost() => Err(anyhow::anyhow!("elect: session expired")),
     };
-    let left = place.leave().await;
-    lease.let_go(run.timeout).await;
+    let left = entry.leave().await;
+    lease.revoke(run.timeout).await;
     outcome.and(left)
 }
 
-/// Prints each leader and what it says, as it changes.
+/// Prints each new leader and its proposal.
 async fn observe(run: &Context, prefix: Bytes) -> anyhow::Result<()> {
     let session = run.session().await?;
     loop {
@@ -67,8 +67,8 @@ async fn observe(run: &Context, prefix: Bytes) -> anyhow::Result<()> {
         let mut revision = header.revision;
         let key = leader.key.clone();
         show(run, Some(header), leader)?;
-        let wish = Wish::new((key, Bytes::new()), revision + 1);
-        let mut watcher = open(&session, wish).await?;
+        let options = WatchOptions::new((key, Bytes::new()), revision + 1);
+        let mut watcher = open(&session, options).await?;
         'leads: loop {
             let answer = watcher.next().await?;
             anyhow::ensure!(!answer.canceled, "elect: observer lost");
@@ -84,11 +84,11 @@ async fn observe(run: &Context, prefix: Bytes) -> anyhow::Result<()> {
     }
 }
 
-async fn open(session: &Session, wish: Wish) -> anyhow::Result<Watcher> {
-    Watcher::open(session.clone(), wish).await.map_err(|status| refusal(&status))
+async fn open(session: &Session, options: WatchOptions) -> anyhow::Result<Watcher> {
+    Watcher::open(session.clone(), options).await.map_err(|status| refusal(&status))
 }
 
-/// The oldest key of the election, waited for when there is none.
+/// The oldest key of the election; waits until there is one.
 async fn leader(
     run: &Context,
     session: &Session,
@@ -107,8 +107,8 @@ async fn leader(
     if let Some(kv) = answer.kvs.pop() {
         return Ok((header, kv));
     }
-    let wish = Wish::new((prefix.clone(), prefix_end(prefix)), header.revision);
-    let mut watcher = open(session, wish).await?;
+    let options = WatchOptions::new((prefix.clone(), prefix_end(prefix)), header.revision);
+    let mut watcher = open(session, options).await?;
     loop {
         let answer = watcher.next().await?;
         anyhow::ensure!(!answer.canceled, "elect: observer lost");

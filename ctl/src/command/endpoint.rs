@@ -1,4 +1,4 @@
-//! `endpoint health|status|hashkv`: each endpoint is asked for itself.
+//! `endpoint health|status|hashkv`: one request to each endpoint.
 
 use std::time::Instant;
 
@@ -8,7 +8,7 @@ use store_proto::etcdserverpb::alarm_request::AlarmAction;
 
 use super::{Context, member, within};
 use crate::arguments::cluster::{Endpoint, EndpointCommand};
-use crate::failure::Told;
+use crate::failure::AlreadyReported;
 use crate::output::{Answer, Health};
 
 pub async fn run(run: &Context, arguments: Endpoint) -> anyhow::Result<()> {
@@ -20,12 +20,12 @@ pub async fn run(run: &Context, arguments: Endpoint) -> anyhow::Result<()> {
     }
 }
 
-/// Those that were named, or those of all members.
+/// The endpoints given by flags, or with `cluster` those of all members.
 pub async fn endpoints(run: &Context, cluster: bool) -> anyhow::Result<Vec<String>> {
     if cluster { member::client_urls(run).await } else { Ok(run.target.endpoints.clone()) }
 }
 
-/// Asks all at once: one that hangs does not keep the others from being told of.
+/// Probes all endpoints concurrently, so that one that hangs does not delay the others.
 async fn health(run: &Context, endpoints: Vec<String>) -> anyhow::Result<()> {
     let answers = join_all(endpoints.into_iter().map(|endpoint| probe(run, endpoint))).await;
     run.printer.print(&Answer::Health(&answers))?;
@@ -33,7 +33,7 @@ async fn health(run: &Context, endpoints: Vec<String>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A linearizable read, which needs a leader and a quorum, and no alarm.
+/// Healthy if a linearizable read succeeds, which needs a quorum, and no alarm is active.
 async fn probe(run: &Context, endpoint: String) -> Health {
     let session = match run.target.only(&endpoint).await {
         Ok(session) => session,
@@ -77,7 +77,7 @@ async fn status(run: &Context, endpoints: Vec<String>) -> anyhow::Result<()> {
         }
     }
     run.printer.print(&Answer::Status(&answers))?;
-    if failed { Err(Told.into()) } else { Ok(()) }
+    if failed { Err(AlreadyReported.into()) } else { Ok(()) }
 }
 
 async fn hash_kv(run: &Context, endpoints: Vec<String>, revision: i64) -> anyhow::Result<()> {

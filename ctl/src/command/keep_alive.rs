@@ -1,4 +1,4 @@
-//! A lease that is renewed, whatever becomes of the connection.
+//! Lease keep-alive that survives a broken connection.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-use super::watcher::is_passing;
+use super::watcher::is_transient;
 use super::{refusal, within};
 use crate::connect::Session;
 
@@ -23,7 +23,7 @@ pub struct KeepAlive {
     session: Session,
     id: i64,
     stream: Option<Opened>,
-    /// When the lease is gone unless it is renewed; unknown until the first answer.
+    /// Expiry of the lease, from the last renewal; unknown until the first answer.
     expires: Option<Instant>,
 }
 
@@ -32,8 +32,8 @@ impl KeepAlive {
         Self { session, id, stream: None, expires: None }
     }
 
-    /// One renewal. The answer's TTL is 0 when the lease is gone, which a server that stays away
-    /// for longer than the lease lasts means as well.
+    /// Renews once. The answer's TTL is 0 if the lease has expired; that is also assumed when no
+    /// server answers for longer than the TTL.
     pub async fn renew(&mut self) -> anyhow::Result<pb::LeaseKeepAliveResponse> {
         loop {
             match self.try_renew().await {
@@ -42,9 +42,9 @@ impl KeepAlive {
                     self.expires = Some(Instant::now() + ttl);
                     return Ok(answer);
                 }
-                Err(status) if is_passing(&status) || is_old_token(&status) => {
+                Err(status) if is_transient(&status) || is_expired_token(&status) => {
                     self.stream = None;
-                    if is_old_token(&status) {
+                    if is_expired_token(&status) {
                         self.session.forget_token().await;
                     }
                     match self.expires {
@@ -60,35 +60,35 @@ impl KeepAlive {
 
     async fn try_renew(&mut self) -> Result<pb::LeaseKeepAliveResponse, Status> {
         let request = pb::LeaseKeepAliveRequest { id: self.id };
-        let patience = self.patience();
+        let deadline = self.answer_timeout();
         if self.stream.is_none() {
             let (requests, stream) = mpsc::channel(1);
             requests.send(request).await.map_err(|_| Status::unavailable("closed"))?;
             let mut client = self.session.lease();
             let opening = client.lease_keep_alive(ReceiverStream::new(stream));
-            let answers = timeout(patience, opening).await.map_err(|_| too_late())??;
+            let answers = timeout(deadline, opening).await.map_err(|_| no_answer())??;
             self.stream = Some((requests, answers.into_inner()));
         } else if let Some((requests, _)) = &self.stream {
             requests.send(request).await.map_err(|_| Status::unavailable("closed"))?;
         }
-        let Some((_, answers)) = &mut self.stream else { return Err(too_late()) };
-        let answer = timeout(patience, answers.message()).await.map_err(|_| too_late())??;
+        let Some((_, answers)) = &mut self.stream else { return Err(no_answer()) };
+        let answer = timeout(deadline, answers.message()).await.map_err(|_| no_answer())??;
         answer.ok_or_else(|| Status::unavailable("the server ended the stream"))
     }
 
-    /// How long one answer is waited for: until the lease is gone, once that is known.
-    fn patience(&self) -> Duration {
+    /// Timeout of one renewal: the rest of the lease's TTL, once that is known.
+    fn answer_timeout(&self) -> Duration {
         const FIRST: Duration = Duration::from_secs(10);
         let left = self.expires.map(|expires| expires.saturating_duration_since(Instant::now()));
         left.map_or(FIRST, |left| left.max(PAUSE))
     }
 }
 
-fn too_late() -> Status {
+fn no_answer() -> Status {
     Status::unavailable("the renewal of the lease was not answered")
 }
 
-fn is_old_token(status: &Status) -> bool {
+fn is_expired_token(status: &Status) -> bool {
     status.message().contains("invalid auth token")
 }
 
@@ -97,40 +97,40 @@ pub fn interval(ttl: i64) -> Duration {
     Duration::from_secs_f64(ttl.max(1) as f64 / 3.0)
 }
 
-/// A lease of one's own, renewed in the background until it is let go.
-pub struct Held {
+/// A lease granted to this process and renewed in the background.
+pub struct HeldLease {
     pub id: i64,
     session: Session,
     lost: watch::Receiver<bool>,
     renewal: JoinHandle<()>,
 }
 
-impl Held {
-    pub async fn grant(session: Session, ttl: i64, patience: Duration) -> anyhow::Result<Self> {
+impl HeldLease {
+    pub async fn grant(session: Session, ttl: i64, timeout: Duration) -> anyhow::Result<Self> {
         let request = pb::LeaseGrantRequest { ttl, id: 0 };
-        let granted = within(patience, session.lease().lease_grant(request)).await?;
-        let (lose, lost) = watch::channel(false);
-        let mut keeper = KeepAlive::new(session.clone(), granted.id);
+        let granted = within(timeout, session.lease().lease_grant(request)).await?;
+        let (expired, lost) = watch::channel(false);
+        let mut keep_alive = KeepAlive::new(session.clone(), granted.id);
         let renewal = tokio::spawn(async move {
-            while let Ok(pb::LeaseKeepAliveResponse { ttl: 1.., .. }) = keeper.renew().await {
+            while let Ok(pb::LeaseKeepAliveResponse { ttl: 1.., .. }) = keep_alive.renew().await {
                 sleep(interval(granted.ttl)).await;
             }
-            lose.send_replace(true);
+            expired.send_replace(true);
         });
         Ok(Self { id: granted.id, session, lost, renewal })
     }
 
-    /// Returns when the lease is gone.
+    /// Returns when the lease has expired.
     pub async fn lost(&self) {
-        // The sender says so before it goes; that it went otherwise is a loss all the same.
+        // A dropped sender means that the renewal task ended: the lease is lost too.
         let _ = self.lost.clone().wait_for(|lost| *lost).await;
     }
 
-    /// Lets the lease go at once instead of when its time is up.
-    pub async fn let_go(self, patience: Duration) {
+    /// Revokes the lease now instead of letting it expire.
+    pub async fn revoke(self, timeout: Duration) {
         self.renewal.abort();
         let request = pb::LeaseRevokeRequest { id: self.id };
-        // It ends by itself when this fails.
-        let _ = within(patience, self.session.lease().lease_revoke(request)).await;
+        // If this fails, the lease expires by itself.
+        let _ = within(timeout, self.session.lease().lease_revoke(request)).await;
     }
 }

@@ -14,8 +14,8 @@ use crate::go::quote::quote;
 use crate::output::{Answer, line};
 use crate::{Usage, txn};
 
-/// Time to change one's mind before a range is deleted.
-const REGRET: Duration = Duration::from_secs(2);
+/// Time to interrupt the command before a range is deleted.
+const CANCEL_WINDOW: Duration = Duration::from_secs(2);
 
 pub async fn get(run: &Run, get: &Get) -> anyhow::Result<()> {
     let request = request::range(get)?;
@@ -40,7 +40,7 @@ pub async fn put(run: &Run, put: &Put) -> anyhow::Result<()> {
     run.printer.print(&Answer::Put(&response))
 }
 
-/// An empty value is not read, only given: it is what a pipe that failed looks like.
+/// Reads a value from standard input. Empty input is refused: it may come from a failed pipe.
 fn read_value() -> anyhow::Result<Vec<u8>> {
     let mut value = Vec::new();
     stdin().read_to_end(&mut value).context("cannot read standard input")?;
@@ -62,7 +62,7 @@ pub async fn del(run: &Run, del: &Del) -> anyhow::Result<()> {
             quote(del.key.as_bytes()),
             quote(end.as_bytes())
         );
-        tokio::time::sleep(REGRET).await;
+        tokio::time::sleep(CANCEL_WINDOW).await;
     }
     let response = within(run.timeout, run.session().await?.kv().delete_range(request)).await?;
     run.printer.print(&Answer::Del(&response))
@@ -72,7 +72,7 @@ pub async fn txn(run: &Run, arguments: &Txn) -> anyhow::Result<()> {
     let announce = |list: &str| {
         if arguments.interactive { line(list) } else { Ok(()) }
     };
-    let request = txn::read(stdin().lock(), announce)?;
+    let request = txn::read(crate::stdin::text()?, announce)?;
     let response = within(run.timeout, run.session().await?.kv().txn(request)).await?;
     run.printer.print(&Answer::Txn(&response))
 }

@@ -7,7 +7,7 @@ use super::keep_alive::{KeepAlive, interval};
 use super::{Context, within};
 use crate::arguments::lease::Lease;
 use crate::connect::Session;
-use crate::failure::{Failure, Kind, kinded};
+use crate::failure::{Failure, Kind, with_kind};
 use crate::output::{Answer, line};
 
 pub async fn run(run: &Context, command: Lease) -> anyhow::Result<()> {
@@ -31,13 +31,13 @@ pub async fn run(run: &Context, command: Lease) -> anyhow::Result<()> {
         Lease::Timetolive { lease_id: id, keys } => {
             let request = pb::LeaseTimeToLiveRequest { id, keys };
             let response = within(run.timeout, client.lease_time_to_live(request)).await;
-            let response = response.map_err(kinded(Kind::Connection))?;
+            let response = response.map_err(with_kind(Kind::Connection))?;
             run.printer.print(&Answer::TimeToLive { response: &response, keys })
         }
         Lease::List => {
             let response =
                 within(run.timeout, client.lease_leases(pb::LeaseLeasesRequest {})).await;
-            run.printer.print(&Answer::Leases(&response.map_err(kinded(Kind::Connection))?))
+            run.printer.print(&Answer::Leases(&response.map_err(with_kind(Kind::Connection))?))
         }
         Lease::KeepAlive { lease_id, once } => keep_alive(run, session, lease_id, once).await,
     }
@@ -45,9 +45,9 @@ pub async fn run(run: &Context, command: Lease) -> anyhow::Result<()> {
 
 /// Renews at a third of the TTL, until the lease is gone.
 async fn keep_alive(run: &Context, session: Session, id: i64, once: bool) -> anyhow::Result<()> {
-    let mut keeper = KeepAlive::new(session, id);
+    let mut keep_alive = KeepAlive::new(session, id);
     loop {
-        let answer = keeper.renew().await.map_err(kinded(Kind::Connection))?;
+        let answer = keep_alive.renew().await.map_err(with_kind(Kind::Connection))?;
         if answer.ttl <= 0 && once {
             let reason = "etcdserver: requested lease not found";
             return Err(Failure::new(Kind::Connection, reason).into());

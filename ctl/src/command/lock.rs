@@ -7,43 +7,43 @@ use bytes::Bytes;
 use tokio::process::Command;
 
 use super::Context;
-use super::keep_alive::Held;
-use super::queue::{Place, prefix_of};
+use super::keep_alive::HeldLease;
+use super::queue::{QueueEntry, prefix_of};
 use crate::arguments::concurrency::Lock;
 use crate::failure::{Failure, Kind};
 use crate::signals;
 
 pub async fn run(run: &Context, arguments: Lock) -> anyhow::Result<()> {
     let session = run.session().await?;
-    let lease = Held::grant(session.clone(), arguments.ttl, run.timeout).await?;
+    let lease = HeldLease::grant(session.clone(), arguments.ttl, run.timeout).await?;
     let prefix = prefix_of(arguments.lock_name.as_bytes());
-    let place = Place::take(session, prefix, lease.id, Bytes::new(), run.timeout).await?;
+    let entry = QueueEntry::enqueue(session, prefix, lease.id, Bytes::new(), run.timeout).await?;
     let outcome = tokio::select! {
-        outcome = hold(run, &arguments, &place) => outcome,
+        outcome = hold(run, &arguments, &entry) => outcome,
         () = lease.lost() => Err(anyhow::anyhow!("session expired")),
     };
-    let left = place.leave().await;
-    lease.let_go(run.timeout).await;
+    let left = entry.leave().await;
+    lease.revoke(run.timeout).await;
     outcome.and(left)
 }
 
-/// Waits for the lock and holds it for as long as it is wanted.
-async fn hold(run: &Context, arguments: &Lock, place: &Place) -> anyhow::Result<()> {
+/// Acquires the lock and holds it until interrupted or until the command ends.
+async fn hold(run: &Context, arguments: &Lock, entry: &QueueEntry) -> anyhow::Result<()> {
     let waited = tokio::select! {
-        waited = place.wait_first() => waited?,
-        () = signals::ended() => {
+        waited = entry.wait_first() => waited?,
+        () = signals::terminated() => {
             anyhow::bail!("context canceled: interrupted before the lock was held")
         }
     };
-    let held = place.read().await?;
+    let held = entry.read().await?;
     anyhow::ensure!(!held.kvs.is_empty(), "lock lost on init");
     let Some((program, words)) = arguments.exec.split_first() else {
         run.printer.get(&held)?;
-        signals::ended().await;
+        signals::terminated().await;
         return Ok(());
     };
-    let key = std::ffi::OsString::from_vec(place.key.to_vec());
-    let since = if waited { held.header.unwrap_or_default() } else { place.header };
+    let key = std::ffi::OsString::from_vec(entry.key.to_vec());
+    let since = if waited { held.header.unwrap_or_default() } else { entry.header };
     let status = Command::new(program)
         .args(words)
         .env("ETCD_LOCK_KEY", key)

@@ -78,7 +78,7 @@ async fn add(
     Ok(())
 }
 
-/// What the new member is to be started with.
+/// Environment variables to start the new member with.
 fn settings(name: &str, peer_urls: &str, answer: &pb::MemberAddResponse) -> String {
     let id = answer.member.as_ref().map_or(0, |member| member.id);
     let cluster: Vec<String> = answer

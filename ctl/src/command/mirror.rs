@@ -1,10 +1,10 @@
 //! `make-mirror`: copies keys, then their changes, to another cluster until interrupted.
 //!
 //! Changes of one revision arrive in one transaction, unless they are more than --max-txn-ops.
-//! What was there before is copied in transactions as well: order does not matter there, and one
-//! round trip a key would.
+//! The initial copy is batched into transactions too: its order does not matter, and one round trip
+//! per key would be slow.
 
-use std::io::IsTerminal;
+use std::io::{IsTerminal, Write};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,19 +16,18 @@ use store_proto::mvccpb::event::EventType;
 use tokio::time::interval;
 
 use super::request::{Range, prefix_end};
-use super::watcher::{Watcher, Wish};
+use super::watcher::{WatchOptions, Watcher};
 use super::{Context, refusal, within};
 use crate::Usage;
 use crate::arguments::mirror::MakeMirror;
 use crate::connect::{Login, Session, Tls};
-use crate::output::line;
 
-/// Keys of one read.
+/// Keys per read of the initial copy.
 const PAGE: i64 = 1000;
 /// Bytes of values after which a transaction is sent; a server takes 1.5 MiB.
 const TXN_BYTES: usize = 1 << 20;
-/// How often the number of keys is told where no progress is shown.
-const TELL: Duration = Duration::from_secs(30);
+/// Interval at which the number of keys is printed if standard error is no terminal.
+const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
 pub async fn run(run: &Context, arguments: MakeMirror) -> anyhow::Result<()> {
     if arguments.no_dest_prefix && !arguments.dest_prefix.is_empty() {
@@ -49,20 +48,20 @@ pub async fn run(run: &Context, arguments: MakeMirror) -> anyhow::Result<()> {
         max_ops: arguments.max_txn_ops.max(1),
         progress: Progress::new(),
     };
-    let told = mirror.progress.clone();
+    let progress = mirror.progress.clone();
     tokio::select! {
         outcome = mirror.run(run.timeout, arguments.rev) => outcome,
-        () = told.tell() => Ok(()),
+        () = progress.report() => Ok(()),
     }
 }
 
-/// The other cluster, with its own certificates and user.
+/// Connection settings of the destination cluster, which has its own certificates and user.
 fn destination(run: &Context, arguments: &MakeMirror) -> anyhow::Result<crate::connect::Target> {
     let tls = Tls {
         authority: arguments.dest_cacert.clone(),
         certificate: arguments.dest_cert.clone(),
         key: arguments.dest_key.clone(),
-        believe_anyone: false,
+        skip_verification: false,
     };
     let with_tls =
         tls.authority.is_some() || tls.certificate.is_some() || !arguments.dest_insecure_transport;
@@ -72,31 +71,31 @@ fn destination(run: &Context, arguments: &MakeMirror) -> anyhow::Result<crate::c
         None,
         "Destination Password: ",
     )?;
-    run.target.elsewhere(&arguments.destination, tls, with_tls, login)
+    run.target.for_other_cluster(&arguments.destination, tls, with_tls, login)
 }
 
-/// What keys are called at the destination.
+/// Maps keys to their names at the destination.
 struct Rename {
     prefix: Bytes,
-    instead: Bytes,
+    replacement: Bytes,
 }
 
 impl Rename {
     fn new(arguments: &MakeMirror) -> Self {
-        let instead = match (arguments.no_dest_prefix, arguments.dest_prefix.is_empty()) {
+        let replacement = match (arguments.no_dest_prefix, arguments.dest_prefix.is_empty()) {
             (true, _) => "",
             (false, true) => &arguments.prefix,
             (false, false) => &arguments.dest_prefix,
         };
         Self {
             prefix: Bytes::copy_from_slice(arguments.prefix.as_bytes()),
-            instead: Bytes::copy_from_slice(instead.as_bytes()),
+            replacement: Bytes::copy_from_slice(replacement.as_bytes()),
         }
     }
 
     fn key(&self, key: &[u8]) -> Bytes {
         let rest = key.strip_prefix(&self.prefix[..]).unwrap_or(key);
-        [&self.instead[..], rest].concat().into()
+        [&self.replacement[..], rest].concat().into()
     }
 
     fn range(&self) -> Range {
@@ -111,7 +110,7 @@ struct Mirror {
     source: Session,
     destination: Session,
     rename: Rename,
-    /// The transaction that is being put together.
+    /// Operations of the next transaction.
     ops: Vec<pb::RequestOp>,
     bytes: usize,
     max_ops: usize,
@@ -119,14 +118,14 @@ struct Mirror {
 }
 
 impl Mirror {
-    /// With a revision, begins with its changes; without, copies what there is first.
-    async fn run(&mut self, patience: Duration, revision: i64) -> anyhow::Result<()> {
+    /// Begins with the changes of `revision`; if that is 0, copies all keys first.
+    async fn run(&mut self, timeout: Duration, revision: i64) -> anyhow::Result<()> {
         let seen = match revision - 1 {
             before @ 1.. => before,
-            _ => self.copy(patience).await?,
+            _ => self.copy(timeout).await?,
         };
-        let wish = Wish::new(self.rename.range(), seen + 1);
-        let opened = Watcher::open(self.source.clone(), wish).await;
+        let options = WatchOptions::new(self.rename.range(), seen + 1);
+        let opened = Watcher::open(self.source.clone(), options).await;
         let mut watcher = opened.map_err(|status| refusal(&status))?;
         loop {
             let answer = watcher.next().await?;
@@ -140,7 +139,7 @@ impl Mirror {
                 let kind = event.r#type();
                 let kv = event.kv.unwrap_or_default();
                 if kv.mod_revision != last {
-                    self.send(patience).await?;
+                    self.send(timeout).await?;
                     last = kv.mod_revision;
                 }
                 let request = match kind {
@@ -150,15 +149,15 @@ impl Mirror {
                         ..Default::default()
                     }),
                 };
-                self.push(request, kv.value.len(), patience).await?;
+                self.push(request, kv.value.len(), timeout).await?;
             }
-            self.send(patience).await?;
+            self.send(timeout).await?;
             self.progress.at(last);
         }
     }
 
-    /// Copies all keys as they are at one revision, which it gives.
-    async fn copy(&mut self, patience: Duration) -> anyhow::Result<i64> {
+    /// Copies all keys at one revision, and returns that revision.
+    async fn copy(&mut self, timeout: Duration) -> anyhow::Result<i64> {
         let (mut key, range_end) = self.rename.range();
         let mut revision = 0;
         loop {
@@ -169,18 +168,18 @@ impl Mirror {
                 revision,
                 ..Default::default()
             };
-            let page = within(patience, self.source.kv().range(request)).await?;
+            let page = within(timeout, self.source.kv().range(request)).await?;
             if revision == 0 {
                 revision = page.header.unwrap_or_default().revision;
             }
             for kv in &page.kvs {
                 let request = self.put(kv);
-                self.push(request, kv.value.len(), patience).await?;
+                self.push(request, kv.value.len(), timeout).await?;
             }
             let Some(last) = page.kvs.last().filter(|_| page.more) else { break };
             key = [&last.key[..], b"\0"].concat().into();
         }
-        self.send(patience).await?;
+        self.send(timeout).await?;
         self.progress.at(revision);
         Ok(revision)
     }
@@ -193,16 +192,16 @@ impl Mirror {
         })
     }
 
-    async fn push(&mut self, op: Request, bytes: usize, patience: Duration) -> anyhow::Result<()> {
+    async fn push(&mut self, op: Request, bytes: usize, timeout: Duration) -> anyhow::Result<()> {
         if self.ops.len() == self.max_ops || (self.bytes > 0 && self.bytes + bytes > TXN_BYTES) {
-            self.send(patience).await?;
+            self.send(timeout).await?;
         }
         self.ops.push(pb::RequestOp { request: Some(op) });
         self.bytes += bytes;
         Ok(())
     }
 
-    async fn send(&mut self, patience: Duration) -> anyhow::Result<()> {
+    async fn send(&mut self, timeout: Duration) -> anyhow::Result<()> {
         if self.ops.is_empty() {
             return Ok(());
         }
@@ -210,14 +209,14 @@ impl Mirror {
         self.bytes = 0;
         let count = success.len();
         let txn = pb::TxnRequest { success, ..Default::default() };
-        within(patience, self.destination.kv().txn(txn)).await?;
+        within(timeout, self.destination.kv().txn(txn)).await?;
         self.progress.add(count);
         Ok(())
     }
 }
 
-/// How much was copied: a line on standard error for people, and for logs the number on standard
-/// output every half minute, as etcdctl prints it.
+/// Progress: a spinner on a terminal, else the number of keys on standard output every half minute,
+/// as etcdctl prints it.
 #[derive(Clone)]
 struct Progress {
     bar: ProgressBar,
@@ -239,14 +238,14 @@ impl Progress {
     }
 
     /// Never returns.
-    async fn tell(self) {
-        let mut ticks = interval(TELL);
+    async fn report(self) {
+        let mut ticks = interval(REPORT_INTERVAL);
         ticks.tick().await;
         loop {
             ticks.tick().await;
             if !std::io::stderr().is_terminal() {
-                // Nobody reads: the mirror goes on.
-                let _ = line(self.bar.position());
+                // A closed standard output does not end the mirror.
+                let _ = writeln!(std::io::stdout(), "{}", self.bar.position());
             }
         }
     }
@@ -258,9 +257,9 @@ mod tests {
 
     #[test]
     fn keys_are_renamed() {
-        let rename = |prefix: &str, instead: &str| Rename {
+        let rename = |prefix: &str, replacement: &str| Rename {
             prefix: Bytes::copy_from_slice(prefix.as_bytes()),
-            instead: Bytes::copy_from_slice(instead.as_bytes()),
+            replacement: Bytes::copy_from_slice(replacement.as_bytes()),
         };
         assert_eq!(rename("a/", "b/").key(b"a/a/k"), "b/a/k");
         assert_eq!(rename("a/", "").key(b"a/k"), "k");

@@ -1,4 +1,4 @@
-//! One module per family of commands.
+//! Implementation of the commands, one module per family.
 
 mod alarm;
 mod auth;
@@ -30,15 +30,15 @@ use std::time::Duration;
 use tonic::Status;
 
 use crate::Host;
-use crate::arguments::{Arguments, Called, Command, Global};
+use crate::arguments::{Arguments, Command, Global, ProgramName};
 use crate::connect::{Session, Target};
 use crate::output::Printer;
 
-/// What every command that talks to a server needs.
+/// Connection target, output printer and timeout of a command that talks to a server.
 pub struct Context {
     pub target: Target,
     pub printer: Printer,
-    /// Time that a short command may take.
+    /// `--command-timeout`.
     pub timeout: Duration,
 }
 
@@ -65,7 +65,9 @@ pub async fn run(arguments: Arguments, host: &Host<'_>) -> anyhow::Result<()> {
         Command::Completion(arguments) => completion::run(called, &arguments),
         Command::Migrate(arguments) => offline::migrate(&arguments),
         Command::Hashkv(arguments) => offline::hash_kv(&arguments, &printer, host),
-        Command::Defrag(arguments) if arguments.data_dir.is_some() || called == Called::Etcdutl => {
+        Command::Defrag(arguments)
+            if arguments.data_dir.is_some() || called == ProgramName::Etcdutl =>
+        {
             offline::defrag(&arguments, host)
         }
         Command::Snapshot(command) => snapshot::run(called, command, &global, &printer, host).await,
@@ -104,7 +106,7 @@ async fn online(run: &Context, command: Command) -> anyhow::Result<()> {
     }
 }
 
-/// Waits for an answer for as long as `--command-timeout` allows. etcd's own words come first.
+/// Waits for an answer until `timeout`. The error text begins with that of etcd's client.
 pub async fn within<T>(
     timeout: Duration,
     answer: impl Future<Output = Result<tonic::Response<T>, Status>>,
@@ -119,7 +121,7 @@ pub async fn within<T>(
     }
 }
 
-/// A server's refusal in its own words.
+/// The server's error message, or the status code if there is none.
 pub fn refusal(status: &Status) -> anyhow::Error {
     if status.message().is_empty() {
         return anyhow::anyhow!("the server refused: {}", status.code().description());

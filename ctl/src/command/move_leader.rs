@@ -1,4 +1,4 @@
-//! `move-leader`: asks the endpoint that leads, which has to be among those named.
+//! `move-leader`: sends the request to the leader, which must be among the endpoints.
 
 use store_proto::etcdserverpb as pb;
 

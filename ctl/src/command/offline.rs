@@ -1,5 +1,5 @@
-//! What works on files, for which the host of this program knows the formats: `hashkv`, `defrag
-//! --data-dir`, `migrate`.
+//! Commands on files: `hashkv`, `defrag --data-dir`, `migrate`. The formats are known to
+//! [`SnapshotFiles`](crate::SnapshotFiles).
 
 use anyhow::Context;
 

@@ -1,7 +1,7 @@
-//! The queue of keys beneath locks and elections: who created the oldest key of a prefix is first.
+//! Queue of waiters for locks and elections: the oldest key under a prefix is at its head.
 //!
-//! The same keys as clientv3's `concurrency` package, so that locks and elections are shared with
-//! programs in Go: `<name>/<lease in hex>`, attached to the lease, ordered by creation.
+//! Uses the keys of clientv3's `concurrency` package, so that locks and elections are shared with Go
+//! programs: `<name>/<lease in hex>`, attached to the lease, ordered by creation.
 
 use std::time::Duration;
 
@@ -14,36 +14,35 @@ use store_proto::mvccpb;
 use store_proto::mvccpb::event::EventType;
 
 use super::request::prefix_end;
-use super::watcher::{Watcher, Wish};
+use super::watcher::{WatchOptions, Watcher};
 use super::{refusal, within};
 use crate::connect::Session;
 
-/// A place in a queue.
-pub struct Place {
+/// This process's entry in a queue.
+pub struct QueueEntry {
     session: Session,
-    patience: Duration,
+    timeout: Duration,
     prefix: Bytes,
     pub key: Bytes,
     /// The revision that created the key.
     pub revision: i64,
-    /// Of the answer that made it so.
+    /// Header of the transaction that created or found the key.
     pub header: pb::ResponseHeader,
 }
 
-/// What a name's keys begin with.
+/// Key prefix of a lock or an election.
 pub fn prefix_of(name: &[u8]) -> Bytes {
     [name, b"/"].concat().into()
 }
 
-impl Place {
-    /// Goes to the end of the queue, or to the place that the lease already has in it, with
-    /// `value` as what the key says.
-    pub async fn take(
+impl QueueEntry {
+    /// Appends a key with `value`, or takes over the one that the lease already has.
+    pub async fn enqueue(
         session: Session,
         prefix: Bytes,
         lease: i64,
         value: Bytes,
-        patience: Duration,
+        timeout: Duration,
     ) -> anyhow::Result<Self> {
         let key: Bytes = [&prefix[..], format!("{lease:x}").as_bytes()].concat().into();
         let put =
@@ -54,34 +53,34 @@ impl Place {
             success: vec![op(request_op::Request::RequestPut(put.clone()))],
             failure: vec![op(request_op::Request::RequestRange(get))],
         };
-        let answer = within(patience, session.kv().txn(txn)).await?;
+        let answer = within(timeout, session.kv().txn(txn)).await?;
         let header = answer.header.unwrap_or_default();
         let present = answer.responses.first().and_then(pair_of);
         let revision = match (answer.succeeded, &present) {
             (false, Some(kv)) => kv.create_revision,
             _ => header.revision,
         };
-        let place = Self { session, patience, prefix, key, revision, header };
+        let entry = Self { session, timeout, prefix, key, revision, header };
         if present.is_some_and(|kv| kv.value != value) {
-            place.say(put).await?;
+            entry.set_value(put).await?;
         }
-        Ok(place)
+        Ok(entry)
     }
 
-    /// Changes what the key says, while it is the same key.
-    async fn say(&self, put: pb::PutRequest) -> anyhow::Result<()> {
+    /// Changes the value, provided that the key still is the one created by this entry.
+    async fn set_value(&self, put: pb::PutRequest) -> anyhow::Result<()> {
         let txn = pb::TxnRequest {
             compare: vec![created_at(&self.key, self.revision)],
             success: vec![op(request_op::Request::RequestPut(put))],
             failure: Vec::new(),
         };
-        let answer = within(self.patience, self.session.kv().txn(txn)).await?;
+        let answer = within(self.timeout, self.session.kv().txn(txn)).await?;
         anyhow::ensure!(answer.succeeded, "election: not leader");
         Ok(())
     }
 
-    /// Returns when no older key is left, and says whether that had to be waited for. Of those before it only the youngest is watched, so that
-    /// a key that goes wakes one waiter and not all.
+    /// Returns when no older key is left: true if it had to wait. Only the next older key is watched,
+    /// so that a deleted key wakes one waiter and not all.
     pub async fn wait_first(&self) -> anyhow::Result<bool> {
         let mut waited = false;
         loop {
@@ -94,17 +93,17 @@ impl Place {
                 max_create_revision: self.revision - 1,
                 ..Default::default()
             };
-            let answer = within(self.patience, self.session.kv().range(request)).await?;
+            let answer = within(self.timeout, self.session.kv().range(request)).await?;
             let Some(before) = answer.kvs.first() else { return Ok(waited) };
             waited = true;
             let revision = answer.header.unwrap_or_default().revision;
-            self.wait_gone(before.key.clone(), revision).await?;
+            self.wait_deleted(before.key.clone(), revision).await?;
         }
     }
 
-    async fn wait_gone(&self, key: Bytes, revision: i64) -> anyhow::Result<()> {
-        let wish = Wish::new((key, Bytes::new()), revision);
-        let opened = Watcher::open(self.session.clone(), wish).await;
+    async fn wait_deleted(&self, key: Bytes, revision: i64) -> anyhow::Result<()> {
+        let options = WatchOptions::new((key, Bytes::new()), revision);
+        let opened = Watcher::open(self.session.clone(), options).await;
         let mut watcher = opened.map_err(|status| refusal(&status))?;
         loop {
             let answer = watcher.next().await?;
@@ -115,10 +114,10 @@ impl Place {
         }
     }
 
-    /// The key as it is now; empty when the lease took it away.
+    /// The key as it is now; empty if it was deleted with its lease.
     pub async fn read(&self) -> anyhow::Result<pb::RangeResponse> {
         let request = pb::RangeRequest { key: self.key.clone(), ..Default::default() };
-        within(self.patience, self.session.kv().range(request)).await
+        within(self.timeout, self.session.kv().range(request)).await
     }
 
     /// Leaves the queue.
@@ -129,7 +128,7 @@ impl Place {
             success: vec![op(request_op::Request::RequestDeleteRange(delete))],
             failure: Vec::new(),
         };
-        within(self.patience, self.session.kv().txn(txn)).await.map(|_| ())
+        within(self.timeout, self.session.kv().txn(txn)).await.map(|_| ())
     }
 }
 

@@ -1,4 +1,4 @@
-//! Requests from arguments: etcd's rules for ranges, prefixes and what excludes what.
+//! Builds requests from arguments, by etcdctl's rules for ranges, prefixes and exclusive flags.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;

@@ -14,14 +14,14 @@ use store_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 
 use super::refusal;
 use crate::arguments::snapshot::{Convert, Layout, Restore, Save};
-use crate::arguments::{Called, Global, Snapshot};
+use crate::arguments::{Global, ProgramName, Snapshot};
 use crate::connect::Target;
-use crate::output::Printer;
+use crate::output::{Printer, line};
 use crate::{Host, Progress, RestoredAs, SnapshotFormat, Usage};
 
 const DIGEST_BYTES: usize = 32;
 
-/// Asks a server of ours for a format; others do not know it and send etcd's.
+/// gRPC metadata that requests a snapshot format; other servers ignore it and send etcd's.
 const FORMAT_KEY: &str = "coracle-snapshot-format";
 
 /// etcdutl's defaults.
@@ -29,7 +29,7 @@ const DEFAULT_NAME: &str = "default";
 const DEFAULT_PEER_URL: &str = "http://localhost:2380";
 
 pub async fn run(
-    called: Called,
+    called: ProgramName,
     command: Snapshot,
     global: &Global,
     printer: &Printer,
@@ -52,7 +52,7 @@ impl From<Layout> for SnapshotFormat {
     }
 }
 
-fn restore(called: Called, arguments: Restore, host: &Host<'_>) -> anyhow::Result<()> {
+fn restore(called: ProgramName, arguments: Restore, host: &Host<'_>) -> anyhow::Result<()> {
     let restore = plan(called, arguments)?;
     let bar = Bar::default();
     host.snapshots.restore(&restore, &|progress| bar.show(progress))?;
@@ -60,23 +60,25 @@ fn restore(called: Called, arguments: Restore, host: &Host<'_>) -> anyhow::Resul
     let (file, data_dir) = (restore.snapshot.display(), restore.data_dir.display());
     match &restore.member {
         RestoredAs::Host => {
-            println!("restored {file} into {data_dir}, for `coracle up --data-dir {data_dir}`");
+            line(format_args!(
+                "restored {file} into {data_dir}, for `coracle up --data-dir {data_dir}`"
+            ))?;
         }
         RestoredAs::Member { name, .. } => {
-            println!("restored {file} into {data_dir}, for member {name}");
+            line(format_args!("restored {file} into {data_dir}, for member {name}"))?;
         }
     }
     Ok(())
 }
 
-/// What the flags ask for, as etcdutl understands them. Only `ctl` itself may mean the cluster of
-/// this host: when nothing says which member the directory is for.
-fn plan(called: Called, arguments: Restore) -> anyhow::Result<crate::Restore> {
+/// Interprets the flags as etcdutl does. Only `coracle ctl` may restore for `coracle up`: if no flag
+/// names a member.
+fn plan(called: ProgramName, arguments: Restore) -> anyhow::Result<crate::Restore> {
     if arguments.mark_compacted != (arguments.bump_revision > 0) {
         let message = "--mark-compacted required if --revision-bump > 0";
         return Err(Usage(message.to_owned()).into());
     }
-    let is_member = called != Called::Ctl
+    let is_member = called != ProgramName::Ctl
         || arguments.name.is_some()
         || arguments.initial_cluster.is_some()
         || arguments.wal_dir.is_some()
@@ -130,13 +132,13 @@ fn convert(arguments: &Convert, host: &Host<'_>) -> anyhow::Result<()> {
     let skip_hash_check = arguments.skip_hash_check;
     host.snapshots.convert(from, to, format, skip_hash_check, &|progress| bar.show(progress))?;
     bar.clear();
-    println!("Snapshot written to {}", to.display());
+    line(format_args!("Snapshot written to {}", to.display()))?;
     Ok(())
 }
 
-/// Streams into a part file beside the file asked for, checks the digest at its end, syncs, renames:
-/// under its own name a snapshot is whole. A server that sends another format than was asked for is
-/// any etcd; then the file is converted here.
+/// Streams into `FILE.part`, checks the digest at its end, syncs and renames, so that a file under the
+/// final name is always complete. If the server sent another format than requested, as any etcd does,
+/// the file is converted here.
 async fn save(target: &Target, arguments: &Save, host: &Host<'_>) -> anyhow::Result<()> {
     let file = &arguments.file;
     let mut client = MaintenanceClient::new(target.any().await?);
@@ -148,7 +150,7 @@ async fn save(target: &Target, arguments: &Save, host: &Host<'_>) -> anyhow::Res
     request.metadata_mut().insert(FORMAT_KEY, tonic::metadata::MetadataValue::from_static(name));
     let answer = client.snapshot(request).await;
     let mut blobs = answer.map_err(|status| refusal(&status))?.into_inner();
-    let mut part = Part::create(file)?;
+    let mut part = PartialFile::create(file)?;
     let bar = Bar::default();
     let mut version = String::new();
     while let Some(blob) = blobs.message().await.map_err(|status| refusal(&status))? {
@@ -166,27 +168,27 @@ async fn save(target: &Target, arguments: &Save, host: &Host<'_>) -> anyhow::Res
         host.snapshots.convert(&part.path, file, wanted, false, &|progress| bar.show(progress))?;
         bar.clear();
     }
-    println!("Snapshot saved at {}", file.display());
+    line(format_args!("Snapshot saved at {}", file.display()))?;
     if !version.is_empty() {
-        println!("Server version {version}");
+        line(format_args!("Server version {version}"))?;
     }
     Ok(())
 }
 
-/// A file that is not whole yet. Gone when dropped, unless it was renamed.
-struct Part {
+/// Partially written snapshot file. Removed when dropped, unless renamed.
+struct PartialFile {
     path: PathBuf,
     file: File,
     digest: TrailingDigest,
 }
 
-impl Part {
+impl PartialFile {
     fn create(file: &Path) -> anyhow::Result<Self> {
         let mut path = file.as_os_str().to_owned();
         path.push(".part");
         let path = PathBuf::from(path);
         let mut options = OpenOptions::new();
-        // A snapshot holds everything, secrets among it.
+        // Readable by its owner only: a snapshot contains all Secrets.
         let opened = options.write(true).create(true).truncate(true).mode(0o600).open(&path);
         let file = opened.with_context(|| format!("could not open {}", path.display()))?;
         Ok(Self { path, file, digest: TrailingDigest::default() })
@@ -197,7 +199,7 @@ impl Part {
         self.file.write_all(bytes).with_context(|| format!("cannot write {}", self.path.display()))
     }
 
-    /// Checks that all arrived, and makes it durable.
+    /// Verifies the checksum and syncs the file.
     fn finish(&mut self) -> anyhow::Result<()> {
         if !std::mem::take(&mut self.digest).holds() {
             bail!("the snapshot arrived damaged (its checksum does not fit); try again");
@@ -216,14 +218,14 @@ impl Part {
     }
 }
 
-impl Drop for Part {
+impl Drop for PartialFile {
     fn drop(&mut self) {
-        // Renamed, it is not there any more.
+        // Fails after a rename, as intended.
         let _ = fs::remove_file(&self.path);
     }
 }
 
-/// Progress on a terminal, and nothing elsewhere.
+/// Progress bar on standard error, if that is a terminal.
 #[derive(Default)]
 struct Bar(RefCell<Option<(&'static str, ProgressBar)>>);
 
@@ -310,10 +312,10 @@ mod tests {
 
     #[test]
     fn a_directory_is_for_this_host_unless_a_member_is_named() {
-        let host = plan(Called::Ctl, restore_with(&["--data-dir", "d"])).expect("a plan");
+        let host = plan(ProgramName::Ctl, restore_with(&["--data-dir", "d"])).expect("a plan");
         assert!(matches!(host.member, RestoredAs::Host));
-        assert!(plan(Called::Ctl, restore_with(&[])).is_err());
-        let named = plan(Called::Ctl, restore_with(&["--name", "a"])).expect("a plan");
+        assert!(plan(ProgramName::Ctl, restore_with(&[])).is_err());
+        let named = plan(ProgramName::Ctl, restore_with(&["--name", "a"])).expect("a plan");
         assert_eq!(named.data_dir, Path::new("a.etcd"));
         let RestoredAs::Member { name, .. } = named.member else { panic!("it is a member") };
         assert_eq!(name, "a");
@@ -321,7 +323,7 @@ mod tests {
 
     #[test]
     fn etcdutls_defaults_make_etcds_default_member() {
-        let plan = plan(Called::Etcdutl, restore_with(&[])).expect("a plan");
+        let plan = plan(ProgramName::Etcdutl, restore_with(&[])).expect("a plan");
         assert_eq!(plan.data_dir, Path::new("default.etcd"));
         let RestoredAs::Member { name, initial_cluster, token, peer_urls, wal_dir: None } =
             plan.member
@@ -335,12 +337,12 @@ mod tests {
     }
 
     #[test]
-    fn raising_and_marking_go_together() {
+    fn bump_revision_and_mark_compacted_need_each_other() {
         for words in [&["--bump-revision=5"][..], &["--mark-compacted"]] {
-            let error = plan(Called::Etcdutl, restore_with(words)).expect_err("refused");
+            let error = plan(ProgramName::Etcdutl, restore_with(words)).expect_err("refused");
             assert_eq!(error.to_string(), "--mark-compacted required if --revision-bump > 0");
         }
         let both = restore_with(&["--bump-revision=5", "--mark-compacted"]);
-        assert_eq!(plan(Called::Etcdutl, both).expect("a plan").bump_revision, 5);
+        assert_eq!(plan(ProgramName::Etcdutl, both).expect("a plan").bump_revision, 5);
     }
 }

@@ -10,7 +10,7 @@ use crate::output::{Answer, line};
 use crate::{Usage, secret};
 
 pub async fn run(run: &Context, command: User) -> anyhow::Result<()> {
-    // Passwords are asked for before anything is connected: a person may take their time.
+    // Passwords are read before connecting: typing may take longer than a timeout.
     match command {
         User::Add { name, interactive, new_user_password, no_password } => {
             let (name, password) = if no_password {
@@ -29,7 +29,7 @@ pub async fn run(run: &Context, command: User) -> anyhow::Result<()> {
             done(run, format!("User {name} created"), &answer.header)
         }
         User::Passwd { name, interactive } => {
-            let password = if interactive { ask_twice(&name)? } else { read()? };
+            let password = if interactive { ask_and_confirm(&name)? } else { read()? };
             let request =
                 pb::AuthUserChangePasswordRequest { name, password, ..Default::default() };
             let mut client = run.session().await?.auth();
@@ -99,7 +99,7 @@ async fn details(
     Ok(())
 }
 
-/// Name and password of a user to add: from the flag, from `name:password`, or asked for.
+/// Name and password of a user to add: from the flag, from `name:password`, or prompted for.
 fn new_password(
     name: &str,
     flag: Option<String>,
@@ -111,7 +111,7 @@ fn new_password(
     match name.split_once(':') {
         Some(("", _)) => Err(Usage("empty user name is not allowed".to_owned())),
         Some((name, password)) => Ok((name.to_owned(), password.to_owned())),
-        None if interactive => Ok((name.to_owned(), ask_twice(name)?)),
+        None if interactive => Ok((name.to_owned(), ask_and_confirm(name)?)),
         None => Ok((name.to_owned(), read()?)),
     }
 }
@@ -120,7 +120,7 @@ fn read() -> Result<String, Usage> {
     secret::read().map_err(|error| Usage(format!("failed to read password: {error}")))
 }
 
-fn ask_twice(name: &str) -> Result<String, Usage> {
+fn ask_and_confirm(name: &str) -> Result<String, Usage> {
     let ask = |prompt: String| {
         secret::ask(&prompt).map_err(|error| {
             Usage(format!(

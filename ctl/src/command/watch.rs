@@ -12,21 +12,23 @@ use tokio::process::Command;
 use tokio::sync::mpsc;
 
 use super::request::{Range, range_of};
-use super::watcher::{ProgressAsked, ProgressRequests, Watcher, Wish, progress_requests};
+use super::watcher::{
+    ProgressReceiver, ProgressRequests, WatchOptions, Watcher, progress_requests,
+};
 use super::{Context, refusal};
 use crate::Usage;
 use crate::arguments::kv::Watch;
-use crate::arguments::like_go;
+use crate::arguments::with_go_syntax;
 use crate::connect::Session;
 use crate::failure::{Failure, Kind};
 use crate::go::quote::quote;
 use crate::output::{Answer, Printer, line};
 use crate::txn::words;
 
-/// Lines read ahead of what is done with them.
+/// Queue of lines read from standard input.
 const LINES: usize = 16;
 
-/// Key and range end of the environment, which stand for those of the command line.
+/// Key and range end from `ETCDCTL_WATCH_KEY` and `ETCDCTL_WATCH_RANGE_END`.
 struct Environment {
     key: Option<OsString>,
     range_end: Option<OsString>,
@@ -44,7 +46,7 @@ impl Environment {
         }
     }
 
-    /// What to watch. A key in both places is refused.
+    /// The range to watch. A key in both the environment and the arguments is refused.
     fn range(&self, watch: &Watch) -> Result<Range, Usage> {
         let (key, end) = match (&watch.key, &self.key) {
             (Some(_), Some(_)) => {
@@ -72,24 +74,24 @@ pub async fn run(run: &Context, watch: Watch) -> anyhow::Result<()> {
     if watch.interactive {
         return interactive(run, &environment).await;
     }
-    let wish = wish(&watch, &environment)?;
+    let options = watch_options(&watch, &environment)?;
     let mut follower =
         Follower { session: run.session().await?, printer: run.printer.clone(), exec: watch.exec };
-    let (_keep, asked) = progress_requests();
-    follower.follow(wish, asked).await?;
+    let (_requests, progress) = progress_requests();
+    follower.follow(options, progress).await?;
     Err(Failure::new(Kind::Interrupted, "watch is canceled by the server").into())
 }
 
-fn wish(watch: &Watch, environment: &Environment) -> Result<Wish, Usage> {
-    Ok(Wish {
+fn watch_options(watch: &Watch, environment: &Environment) -> Result<WatchOptions, Usage> {
+    Ok(WatchOptions {
         prev_kv: watch.prev_kv,
         progress_notify: watch.progress_notify,
         require_leader: true,
-        ..Wish::new(environment.range(watch)?, watch.rev)
+        ..WatchOptions::new(environment.range(watch)?, watch.rev)
     })
 }
 
-/// Prints one watch, or runs a command for its events.
+/// Prints the events of one watch, or runs a command for each.
 struct Follower {
     session: Session,
     printer: Printer,
@@ -97,14 +99,18 @@ struct Follower {
 }
 
 impl Follower {
-    /// Until the server ends the watch.
-    async fn follow(&mut self, wish: Wish, mut asked: ProgressAsked) -> anyhow::Result<()> {
-        let opened = Watcher::open(self.session.clone(), wish).await;
+    /// Runs until the server cancels the watch.
+    async fn follow(
+        &mut self,
+        options: WatchOptions,
+        mut progress: ProgressReceiver,
+    ) -> anyhow::Result<()> {
+        let opened = Watcher::open(self.session.clone(), options).await;
         let mut watcher = opened.map_err(|status| refusal(&status))?;
         loop {
             let answer = tokio::select! {
                 answer = watcher.next() => answer?,
-                Some(()) = asked.recv() => {
+                Some(()) = progress.recv() => {
                     watcher.ask_progress().await;
                     continue;
                 }
@@ -149,7 +155,7 @@ impl Follower {
     }
 }
 
-/// Why the server ended a watch, in the words of its client library.
+/// Reason for which the server cancelled a watch, in clientv3's wording.
 fn reason(answer: &store_proto::etcdserverpb::WatchResponse) -> String {
     match answer {
         answer if answer.compact_revision != 0 => format!(
@@ -195,18 +201,18 @@ async fn interactive(run: &Context, environment: &Environment) -> anyhow::Result
                     continue;
                 }
                 let watch = parse(rest)?;
-                let wish = wish(&watch, environment)?;
+                let options = watch_options(&watch, environment)?;
                 let mut follower = Follower {
                     session: session.clone(),
                     printer: run.printer.clone(),
                     exec: watch.exec,
                 };
-                let (requests, asked) = progress_requests();
+                let (requests, progress) = progress_requests();
                 open.push(requests);
                 let failed = failed.clone();
                 tokio::spawn(async move {
-                    if let Err(error) = follower.follow(wish, asked).await {
-                        // Nobody listens only when the program is ending anyway.
+                    if let Err(error) = follower.follow(options, progress).await {
+                        // The receiver is dropped only when the program ends.
                         let _ = failed.send(error).await;
                     }
                 });
@@ -228,7 +234,7 @@ fn unreadable(reason: &str) -> anyhow::Error {
 
 fn parse(words: &[Vec<u8>]) -> Result<Watch, Usage> {
     let words = words.iter().map(|word| OsString::from_vec(word.clone()));
-    let command = like_go(<Line as clap::CommandFactory>::command());
+    let command = with_go_syntax(<Line as clap::CommandFactory>::command());
     let parsed = command
         .try_get_matches_from(words)
         .and_then(|matches| <Line as clap::FromArgMatches>::from_arg_matches(&matches));
@@ -245,8 +251,8 @@ fn parse(words: &[Vec<u8>]) -> Result<Watch, Usage> {
     }
 }
 
-/// Lines of standard input. The thread that reads them is left behind when the program ends: a
-/// read from a terminal cannot be called off.
+/// Lines of standard input, read by a thread that is never joined: a read from a terminal cannot
+/// be cancelled.
 fn stdin_lines() -> mpsc::Receiver<std::io::Result<String>> {
     let (sender, receiver) = mpsc::channel(LINES);
     std::thread::spawn(move || {

@@ -1,28 +1,28 @@
-//! Endpoints as people write them: `host:port`, `http://…`, `https://…`, `unix://…`, `unixs://…`.
+//! Parser of endpoints: `host:port`, `http://…`, `https://…`, `unix://…`, `unixs://…`.
 
 use crate::Usage;
 
-/// Where to connect.
+/// A parsed endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address {
-    /// As it was written; results are printed with it.
+    /// The text as given, which results are printed with.
     pub written: String,
-    pub place: Place,
+    pub transport: Transport,
     pub security: Security,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum Transport {
     Tcp { host: String, port: u16 },
     Unix { path: String },
 }
 
-/// What the scheme says about TLS.
+/// TLS as chosen by the URL's scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Security {
     Plain,
     Tls,
-    /// Without a scheme: TLS when the flags tell of it.
+    /// No scheme: TLS if the flags configure it.
     AsConfigured,
 }
 
@@ -43,32 +43,35 @@ impl Address {
             "" => Security::AsConfigured,
             other => return Err(wrong(&format!("{other} is none of http, https, unix, unixs"))),
         };
-        let place = if scheme.starts_with("unix") {
-            Place::Unix { path: rest.to_owned() }
+        let transport = if scheme.starts_with("unix") {
+            Transport::Unix { path: rest.to_owned() }
         } else {
             let rest = rest.split('/').next().unwrap_or(rest);
             let (host, port) = rest.rsplit_once(':').unwrap_or((rest, "2379"));
             let host = host.trim_start_matches('[').trim_end_matches(']');
             let port = port.parse().map_err(|_| wrong("write host:port"))?;
-            Place::Tcp { host: if host.is_empty() { "localhost" } else { host }.to_owned(), port }
+            Transport::Tcp {
+                host: if host.is_empty() { "localhost" } else { host }.to_owned(),
+                port,
+            }
         };
-        Ok(Self { written: written.to_owned(), place, security })
+        Ok(Self { written: written.to_owned(), transport, security })
     }
 
-    /// What requests say they are sent to.
+    /// The `:authority` header of requests.
     pub fn authority(&self) -> String {
-        match &self.place {
-            Place::Tcp { host, port } if host.contains(':') => format!("[{host}]:{port}"),
-            Place::Tcp { host, port } => format!("{host}:{port}"),
-            Place::Unix { .. } => "localhost".to_owned(),
+        match &self.transport {
+            Transport::Tcp { host, port } if host.contains(':') => format!("[{host}]:{port}"),
+            Transport::Tcp { host, port } => format!("{host}:{port}"),
+            Transport::Unix { .. } => "localhost".to_owned(),
         }
     }
 
-    /// The name that the server's certificate is expected to carry.
+    /// The name expected in the server's certificate.
     pub fn server_name(&self) -> &str {
-        match &self.place {
-            Place::Tcp { host, .. } => host,
-            Place::Unix { .. } => "localhost",
+        match &self.transport {
+            Transport::Tcp { host, .. } => host,
+            Transport::Unix { .. } => "localhost",
         }
     }
 }
@@ -79,19 +82,19 @@ mod tests {
 
     #[test]
     fn addresses_are_read() {
-        let tcp = |host: &str, port| Place::Tcp { host: host.to_owned(), port };
+        let tcp = |host: &str, port| Transport::Tcp { host: host.to_owned(), port };
         let cases = [
             ("127.0.0.1:2379", tcp("127.0.0.1", 2379), Security::AsConfigured),
             (" etcd ", tcp("etcd", 2379), Security::AsConfigured),
             (":2379", tcp("localhost", 2379), Security::AsConfigured),
             ("http://a:1/", tcp("a", 1), Security::Plain),
             ("https://[::1]:2379", tcp("::1", 2379), Security::Tls),
-            ("unix:///run/etcd", Place::Unix { path: "/run/etcd".to_owned() }, Security::Plain),
-            ("unixs://etcd.sock", Place::Unix { path: "etcd.sock".to_owned() }, Security::Tls),
+            ("unix:///run/etcd", Transport::Unix { path: "/run/etcd".to_owned() }, Security::Plain),
+            ("unixs://etcd.sock", Transport::Unix { path: "etcd.sock".to_owned() }, Security::Tls),
         ];
-        for (written, place, security) in cases {
+        for (written, transport, security) in cases {
             let address = Address::parse(written).expect(written);
-            assert_eq!((address.place, address.security), (place, security), "{written}");
+            assert_eq!((address.transport, address.security), (transport, security), "{written}");
         }
         for wrong in ["ftp://a:1", "a:b", "a:99999"] {
             assert!(Address::parse(wrong).is_err(), "{wrong}");

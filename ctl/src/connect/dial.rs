@@ -1,7 +1,6 @@
-//! One connection to one address: TCP or a Unix socket, with TLS or without, HTTP/2 on top.
+//! Opens a connection to one endpoint: TCP or a Unix socket, with or without TLS, HTTP/2 on top.
 //!
-//! TLS is done here rather than by tonic, whose own cannot be told to believe any certificate and
-//! knows no Unix sockets.
+//! TLS is done here because tonic's cannot skip verification and does not support Unix sockets.
 
 use std::io;
 use std::pin::Pin;
@@ -18,20 +17,22 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint, Uri};
 
-use super::address::{Address, Place, Security};
+use super::address::{Address, Security, Transport};
 
-/// Largest page that is read over HTTP/1.
+/// Greatest size in bytes of a page read over HTTP/1.
 const PAGE_BYTES: u64 = 16 * 1024 * 1024;
 
-/// How to connect, whatever the address.
+/// Connection settings that all endpoints share.
 #[derive(Clone, Debug)]
 pub struct Dialer {
-    /// For addresses that say `https` or `unixs`.
+    /// TLS configuration for `https` and `unixs`.
     pub tls: Option<Arc<ClientConfig>>,
-    /// Whether addresses without a scheme are spoken to with TLS.
-    pub tls_unless_told: bool,
-    pub dial_timeout: Duration,
-    pub keepalive_time: Duration,
+    /// True if endpoints without a scheme use TLS.
+    pub tls_by_default: bool,
+    /// `None` waits without a limit.
+    pub dial_timeout: Option<Duration>,
+    /// `None` sends no pings.
+    pub keepalive_time: Option<Duration>,
     pub keepalive_timeout: Duration,
 }
 
@@ -40,7 +41,7 @@ impl Dialer {
         let wanted = match address.security {
             Security::Plain => false,
             Security::Tls => true,
-            Security::AsConfigured => self.tls_unless_told,
+            Security::AsConfigured => self.tls_by_default,
         };
         match (&self.tls, wanted) {
             (_, false) => Ok(None),
@@ -51,7 +52,7 @@ impl Dialer {
         }
     }
 
-    /// Connects, and says in one sentence why not. The connection renews itself when it breaks.
+    /// Connects, or returns the reason of the failure. The channel reconnects by itself.
     pub async fn connect(&self, address: &Address) -> Result<Channel, String> {
         let tls = self.tls_for(address).map_err(|error| error.to_string())?;
         let scheme = if tls.is_some() { "https" } else { "http" };
@@ -59,18 +60,21 @@ impl Dialer {
         let uri = |scheme: &str| {
             format!("{scheme}://{authority}").parse::<Uri>().map_err(|error| error.to_string())
         };
-        let endpoint = Endpoint::from(uri("http")?)
-            .origin(uri(scheme)?)
-            .connect_timeout(self.dial_timeout)
-            .http2_keep_alive_interval(self.keepalive_time)
-            .keep_alive_timeout(self.keepalive_timeout)
-            .tcp_nodelay(true);
+        let mut endpoint = Endpoint::from(uri("http")?).origin(uri(scheme)?).tcp_nodelay(true);
+        if let Some(timeout) = self.dial_timeout {
+            endpoint = endpoint.connect_timeout(timeout);
+        }
+        if let Some(interval) = self.keepalive_time {
+            endpoint = endpoint
+                .http2_keep_alive_interval(interval)
+                .keep_alive_timeout(self.keepalive_timeout);
+        }
         let address = address.clone();
         let connector = tower::service_fn(move |_: Uri| {
             let (address, tls) = (address.clone(), tls.clone());
             async move { Stream::open(&address, tls).await.map(TokioIo::new) }
         });
-        endpoint.connect_with_connector(connector).await.map_err(|error| innermost(&error))
+        endpoint.connect_with_connector(connector).await.map_err(|error| root_cause(&error))
     }
 }
 
@@ -82,8 +86,11 @@ impl Dialer {
             tls.alpn_protocols = vec![b"http/1.1".to_vec()];
             Arc::new(tls)
         });
-        let mut stream =
-            tokio::time::timeout(self.dial_timeout, Stream::open(address, tls)).await??;
+        let opening = Stream::open(address, tls);
+        let mut stream = match self.dial_timeout {
+            Some(timeout) => tokio::time::timeout(timeout, opening).await??,
+            None => opening.await?,
+        };
         // HTTP/1.0: the page ends where the connection does.
         let request = format!("GET {path} HTTP/1.0\r\nHost: {}\r\n\r\n", address.authority());
         stream.write_all(request.as_bytes()).await?;
@@ -97,8 +104,8 @@ impl Dialer {
     }
 }
 
-/// The reason at the bottom of a chain of wrappers.
-pub fn innermost(error: &dyn std::error::Error) -> String {
+/// The root cause of an error.
+pub fn root_cause(error: &dyn std::error::Error) -> String {
     let mut error = error;
     while let Some(source) = error.source() {
         error = source;
@@ -106,7 +113,7 @@ pub fn innermost(error: &dyn std::error::Error) -> String {
     error.to_string()
 }
 
-/// Anything that bytes go through.
+/// A TCP, Unix or TLS stream.
 pub struct Stream(Pin<Box<dyn ReadWrite>>);
 
 trait ReadWrite: AsyncRead + AsyncWrite + Send {}
@@ -114,13 +121,13 @@ impl<T: AsyncRead + AsyncWrite + Send> ReadWrite for T {}
 
 impl Stream {
     pub async fn open(address: &Address, tls: Option<Arc<ClientConfig>>) -> io::Result<Self> {
-        let plain = match &address.place {
-            Place::Tcp { host, port } => {
+        let plain = match &address.transport {
+            Transport::Tcp { host, port } => {
                 let stream = TcpStream::connect((host.as_str(), *port)).await?;
                 stream.set_nodelay(true)?;
                 Self(Box::pin(stream))
             }
-            Place::Unix { path } => Self(Box::pin(UnixStream::connect(path).await?)),
+            Transport::Unix { path } => Self(Box::pin(UnixStream::connect(path).await?)),
         };
         let Some(tls) = tls else { return Ok(plain) };
         let name = ServerName::try_from(address.server_name().to_owned())

@@ -1,18 +1,17 @@
-//! Who asks: a user with a password, for which the server gives a token, or a token itself.
+//! Credentials of the client: user name and password, or a token.
 
 use crate::Usage;
 use crate::secret;
 
 #[derive(Clone)]
 pub enum Login {
-    Nobody,
+    Anonymous,
     User { name: String, password: String },
     Token(String),
 }
 
 impl Login {
-    /// From `--user`, `--password` and `--auth-jwt-token`. Asks on the terminal for a password
-    /// that is missing.
+    /// From `--user`, `--password` and `--auth-jwt-token`. Prompts for a missing password.
     pub fn from_flags(
         user: Option<&str>,
         password: Option<&str>,
@@ -23,7 +22,7 @@ impl Login {
         if let Some(token) = given(token) {
             return Ok(Self::Token(token));
         }
-        let Some(user) = given(user) else { return Ok(Self::Nobody) };
+        let Some(user) = given(user) else { return Ok(Self::Anonymous) };
         if let Some(password) = given(password) {
             return Ok(Self::User { name: user, password });
         }

@@ -1,13 +1,12 @@
-//! Connections to endpoints: where they go, how they are secured, who asks, and what happens when
-//! one breaks.
+//! Connections to endpoints: discovery, TLS, authentication and failover.
 //!
 //! ```text
 //! flags, environment, run.json ──▶ Target ──▶ Session ──▶ generated clients
 //!                                             (endpoints, token, failover)
 //! ```
 //!
-//! Failover and renewal of tokens are in one place, beneath the generated clients, so that no
-//! command knows of them.
+//! Failover and token renewal happen beneath the generated clients, so that commands need not handle
+//! them.
 
 mod address;
 mod dial;

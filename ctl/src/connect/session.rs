@@ -1,12 +1,11 @@
-//! The one service beneath all generated clients: it connects to the first endpoint that answers,
-//! goes on to the next when one fails, and logs in.
+//! gRPC transport shared by all generated clients: connects to the first endpoint that answers, fails
+//! over to the next, and authenticates.
 //!
-//! What is sent again, and what not: a request whose client sends one message is kept until it is
-//! answered. It is repeated with a new token when the server does not know the old one, because
-//! nothing has happened then. Towards another endpoint it is repeated only when it merely reads,
-//! or when it never left: a write whose answer was lost may have happened, and only the user knows
-//! whether it may happen twice. Requests that stream from the client (watches and keep-alives) are
-//! taken up again by the commands, which know where they were.
+//! Retries: a unary request is kept until it is answered. If the server refuses its token, it is sent
+//! again with a new one, because the refused request had no effect. It is sent to another endpoint only
+//! if it is read-only or was never sent: a write whose answer was lost may have been applied, and only
+//! the user knows whether it may be applied twice. Streaming requests (watch, keep-alive) are resumed
+//! by the commands, which know their position.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -25,14 +24,15 @@ use tower::{Service, ServiceExt};
 
 use super::Login;
 use super::address::Address;
-use super::dial::{Dialer, innermost};
+use super::dial::{Dialer, root_cause};
 use crate::failure::{Failure, Kind};
 
-/// Paths whose clients send a stream, which cannot be kept for a second try.
-const STREAMING: [&str; 2] = ["/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"];
+/// Methods whose request is a stream, which cannot be sent again.
+const STREAMING_PATHS: [&str; 2] =
+    ["/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"];
 
-/// Paths that change nothing.
-const READING: [&str; 12] = [
+/// Methods that change nothing.
+const READ_ONLY_PATHS: [&str; 12] = [
     "/etcdserverpb.KV/Range",
     "/etcdserverpb.Cluster/MemberList",
     "/etcdserverpb.Lease/LeaseTimeToLive",
@@ -47,7 +47,7 @@ const READING: [&str; 12] = [
     "/etcdserverpb.Auth/RoleList",
 ];
 
-/// Times that one request is sent with a new token before the refusal stands.
+/// Number of token renewals for one request.
 const TOKEN_RENEWALS: usize = 1;
 
 #[derive(Clone)]
@@ -64,7 +64,7 @@ struct Shared {
     state: Mutex<State>,
 }
 
-/// Bytes of one message.
+/// Greatest message sizes in bytes.
 #[derive(Clone, Copy)]
 pub struct Limits {
     pub send: usize,
@@ -78,18 +78,18 @@ struct State {
     token: Option<HeaderValue>,
 }
 
-/// What a request is sent with.
+/// An open channel and the token to send with it.
 struct Ready {
     at: usize,
-    /// The endpoint as it was written.
+    /// The endpoint as given by the user.
     endpoint: String,
     channel: Channel,
     token: Option<HeaderValue>,
 }
 
-/// What a refusal calls for.
+/// Retry strategy for a failed request.
 #[derive(Debug, PartialEq, Eq)]
-enum Remedy {
+enum Retry {
     None,
     NewToken,
     OtherEndpoint,
@@ -107,9 +107,9 @@ impl Session {
         Self { shared: Arc::new(Shared { addresses, dialer, login, limits, debug, state }) }
     }
 
-    /// Connects now, to tell early and clearly when nothing answers.
+    /// Connects now, so that a connection error is reported before the first request.
     pub async fn ready(self) -> anyhow::Result<Self> {
-        // Only a server that refuses the user answers otherwise than by not being there.
+        // Any other code comes from a server that refused the credentials.
         let failure = |status: Status| match status.code() {
             tonic::Code::Unavailable => anyhow::anyhow!(status.message().to_owned()),
             _ => Failure::new(Kind::Connection, status.message()).into(),
@@ -118,7 +118,7 @@ impl Session {
         Ok(self)
     }
 
-    /// Asks for a new token before the next request: the server does not know the old one.
+    /// Discards the token, so that the next request gets a new one.
     pub async fn forget_token(&self) {
         self.shared.forget_token().await;
     }
@@ -154,7 +154,7 @@ impl Session {
 }
 
 impl Shared {
-    /// A connection with a token: those there are, or new ones. Every endpoint is tried once.
+    /// Returns the current channel and token, or opens new ones. Tries every endpoint once.
     async fn ready(&self) -> Result<Ready, Status> {
         let mut state = self.state.lock().await;
         if state.channel.is_none() {
@@ -183,17 +183,21 @@ impl Shared {
                 Err(reason) => reasons.push(format!("{}: {reason}", address.written)),
             }
         }
+        let hint = match crate::discover::may_be_unreadable() {
+            true => "; a cluster that root started needs `sudo coracle ctl`",
+            false => "",
+        };
         Err(Status::unavailable(format!(
             "cannot connect to {}; is the store running there, and do the certificates belong \
-             to it?",
+             to it?{hint}",
             reasons.join("; ")
         )))
     }
 
-    /// The token to send. A server without authentication wants none.
+    /// Authenticates and returns the token; `None` if the server has no authentication.
     async fn log_in(&self, channel: Channel) -> Result<Option<HeaderValue>, Status> {
         let token = match &self.login {
-            Login::Nobody => return Ok(None),
+            Login::Anonymous => return Ok(None),
             Login::Token(token) => token.clone(),
             Login::User { name, password } => {
                 let request =
@@ -213,8 +217,8 @@ impl Shared {
         Ok(Some(value))
     }
 
-    /// Leaves an endpoint that failed, unless another request has done so already.
-    async fn leave(&self, at: usize) {
+    /// Switches to the next endpoint, unless another request has done so already.
+    async fn switch_endpoint(&self, at: usize) {
         let mut state = self.state.lock().await;
         if state.at == at {
             state.at = (at + 1) % self.addresses.len();
@@ -227,46 +231,46 @@ impl Shared {
     }
 
     async fn send(&self, request: Request<Body>) -> Result<Response<Body>, Status> {
-        if STREAMING.contains(&request.uri().path()) {
+        if STREAMING_PATHS.contains(&request.uri().path()) {
             let ready = self.ready().await?;
             let answer = send_with(&ready, request).await;
-            match remedy_of(&answer) {
-                Remedy::NewToken => self.forget_token().await,
-                Remedy::OtherEndpoint => self.leave(ready.at).await,
-                Remedy::None => {}
+            match retry_for_answer(&answer) {
+                Retry::NewToken => self.forget_token().await,
+                Retry::OtherEndpoint => self.switch_endpoint(ready.at).await,
+                Retry::None => {}
             }
             return answer;
         }
         let (parts, body) = request.into_parts();
-        let reads = READING.contains(&parts.uri.path());
+        let reads = READ_ONLY_PATHS.contains(&parts.uri.path());
         let body = body.collect().await?.to_bytes();
         let (mut renewals, mut moves) = (0, 0);
         loop {
             let ready = self.ready().await?;
-            let again = Request::from_parts(parts.clone(), whole(body.clone()));
+            let again = Request::from_parts(parts.clone(), full_body(body.clone()));
             let answer = send_with(&ready, again).await;
-            match remedy_of(&answer) {
-                Remedy::NewToken
+            match retry_for_answer(&answer) {
+                Retry::NewToken
                     if renewals < TOKEN_RENEWALS && matches!(self.login, Login::User { .. }) =>
                 {
                     renewals += 1;
                     self.forget_token().await;
                 }
-                Remedy::OtherEndpoint if reads && moves + 1 < self.addresses.len() => {
+                Retry::OtherEndpoint if reads && moves + 1 < self.addresses.len() => {
                     moves += 1;
-                    self.leave(ready.at).await;
+                    self.switch_endpoint(ready.at).await;
                 }
-                Remedy::OtherEndpoint => {
-                    self.leave(ready.at).await;
+                Retry::OtherEndpoint => {
+                    self.switch_endpoint(ready.at).await;
                     return answer;
                 }
-                Remedy::NewToken | Remedy::None => return answer,
+                Retry::NewToken | Retry::None => return answer,
             }
         }
     }
 }
 
-fn whole(body: Bytes) -> Body {
+fn full_body(body: Bytes) -> Body {
     Body::new(Full::new(body))
 }
 
@@ -281,28 +285,28 @@ async fn send_with(ready: &Ready, mut request: Request<Body>) -> Result<Response
             "the connection to {} failed: {}; does it speak TLS, does it want a client \
              certificate, or has it just stopped?",
             ready.endpoint,
-            innermost(&error)
+            root_cause(&error)
         ))
     })
 }
 
-/// A connection that failed is no better than an endpoint that says it cannot.
-fn remedy_of(answer: &Result<Response<Body>, Status>) -> Remedy {
-    answer.as_ref().map_or(Remedy::OtherEndpoint, |response| remedy(response.headers()))
+/// A failed connection is handled like an endpoint that answers `Unavailable`.
+fn retry_for_answer(answer: &Result<Response<Body>, Status>) -> Retry {
+    answer.as_ref().map_or(Retry::OtherEndpoint, |response| retry_for(response.headers()))
 }
 
-/// Refusals stand in the headers when nothing else is answered.
-fn remedy(headers: &HeaderMap) -> Remedy {
-    let Some(status) = Status::from_header_map(headers) else { return Remedy::None };
-    const OUTDATED: [&str; 3] = [
+/// Reads the status from the headers, where it is if the answer has no body.
+fn retry_for(headers: &HeaderMap) -> Retry {
+    let Some(status) = Status::from_header_map(headers) else { return Retry::None };
+    const EXPIRED_TOKEN: [&str; 3] = [
         "etcdserver: invalid auth token",
         "etcdserver: revision of auth store is old",
         "etcdserver: user name is empty",
     ];
     match status.code() {
-        tonic::Code::Unavailable => Remedy::OtherEndpoint,
-        _ if OUTDATED.contains(&status.message()) => Remedy::NewToken,
-        _ => Remedy::None,
+        tonic::Code::Unavailable => Retry::OtherEndpoint,
+        _ if EXPIRED_TOKEN.contains(&status.message()) => Retry::NewToken,
+        _ => Retry::None,
     }
 }
 
@@ -326,18 +330,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refusals_call_for_remedies() {
+    fn each_refusal_has_its_retry() {
         let cases = [
-            (Status::unauthenticated("etcdserver: invalid auth token"), Remedy::NewToken),
-            (Status::invalid_argument("etcdserver: user name is empty"), Remedy::NewToken),
-            (Status::unavailable("etcdserver: no leader"), Remedy::OtherEndpoint),
-            (Status::permission_denied("etcdserver: permission denied"), Remedy::None),
+            (Status::unauthenticated("etcdserver: invalid auth token"), Retry::NewToken),
+            (Status::invalid_argument("etcdserver: user name is empty"), Retry::NewToken),
+            (Status::unavailable("etcdserver: no leader"), Retry::OtherEndpoint),
+            (Status::permission_denied("etcdserver: permission denied"), Retry::None),
         ];
         for (status, expected) in cases {
             let mut headers = HeaderMap::new();
             status.add_header(&mut headers).expect("a status can be a header");
-            assert_eq!(remedy(&headers), expected, "{status}");
+            assert_eq!(retry_for(&headers), expected, "{status}");
         }
-        assert_eq!(remedy(&HeaderMap::new()), Remedy::None);
+        assert_eq!(retry_for(&HeaderMap::new()), Retry::None);
     }
 }

@@ -1,5 +1,5 @@
-//! Which endpoints are meant, and with which certificates: flags and environment first, then the
-//! running cluster of this host.
+//! Selection of endpoints and certificates: from flags and environment, else from the running cluster
+//! of this host.
 
 use super::address::{Address, Security};
 use super::dial::Dialer;
@@ -9,18 +9,18 @@ use super::{Login, Session};
 use crate::arguments::Global;
 use crate::{Host, Usage, discover};
 
-/// Where etcd listens unless told otherwise.
+/// etcd's default endpoint.
 const DEFAULT_ENDPOINT: &str = "127.0.0.1:2379";
 
-/// Largest request unless told otherwise: what etcd's own client sends.
+/// Default limit of a request in bytes: that of etcd's client.
 const SEND_BYTES: usize = 2 * 1024 * 1024;
-/// Largest answer unless told otherwise: ranges of a whole store are long.
+/// Default limit of an answer in bytes: a range can cover the whole store.
 const RECEIVE_BYTES: usize = i32::MAX as usize;
 
-/// Where to connect, and how to prove who asks.
+/// Endpoints with TLS settings and credentials.
 #[derive(Clone)]
 pub struct Target {
-    /// As they were named.
+    /// The endpoints as given.
     pub endpoints: Vec<String>,
     addresses: Vec<Address>,
     dialer: Dialer,
@@ -31,7 +31,7 @@ pub struct Target {
 }
 
 impl Target {
-    /// Decides from flags, environment and the running cluster.
+    /// Builds the target from flags, environment and the running cluster.
     pub fn resolve(global: &Global, host: &Host<'_>) -> anyhow::Result<Self> {
         if global.discovery_srv.is_some() || global.discovery_srv_name.is_some() {
             return Err(Usage(
@@ -65,14 +65,14 @@ impl Target {
                     authority: file("ca.crt"),
                     certificate: file("healthcheck-client.crt"),
                     key: file("healthcheck-client.key"),
-                    believe_anyone: global.insecure_skip_tls_verify,
+                    skip_verification: global.insecure_skip_tls_verify,
                 }
             }
             _ => Tls {
                 authority: global.cacert.clone(),
                 certificate: global.cert.clone(),
                 key: global.key.clone(),
-                believe_anyone: global.insecure_skip_tls_verify,
+                skip_verification: global.insecure_skip_tls_verify,
             },
         };
         let login = Login::from_flags(
@@ -88,9 +88,10 @@ impl Target {
         };
         let dialer = Dialer {
             tls: None,
-            tls_unless_told: named_tls || insecure || global.cluster_dir.is_some(),
-            dial_timeout: global.dial_timeout,
-            keepalive_time: global.keepalive_time,
+            tls_by_default: named_tls || insecure || global.cluster_dir.is_some(),
+            // As in clientv3, 0 turns these off.
+            dial_timeout: Some(global.dial_timeout).filter(|timeout| !timeout.is_zero()),
+            keepalive_time: Some(global.keepalive_time).filter(|time| !time.is_zero()),
             keepalive_timeout: global.keepalive_timeout,
         };
         let target = Self {
@@ -102,11 +103,11 @@ impl Target {
             limits,
             debug: global.debug,
         };
-        target.towards(endpoints)
+        target.with_endpoints(endpoints)
     }
 
-    /// The same certificates and user, other endpoints.
-    pub fn towards(&self, endpoints: Vec<String>) -> anyhow::Result<Self> {
+    /// The same certificates and user with other endpoints.
+    pub fn with_endpoints(&self, endpoints: Vec<String>) -> anyhow::Result<Self> {
         let addresses = endpoints
             .iter()
             .map(|endpoint| Address::parse(endpoint))
@@ -115,7 +116,7 @@ impl Target {
         let secured = |address: &Address| match address.security {
             Security::Plain => false,
             Security::Tls => true,
-            Security::AsConfigured => dialer.tls_unless_told,
+            Security::AsConfigured => dialer.tls_by_default,
         };
         if dialer.tls.is_none() && addresses.iter().any(secured) {
             dialer.tls = Some(self.tls.client()?);
@@ -123,27 +124,27 @@ impl Target {
         Ok(Self { endpoints, addresses, dialer, ..self.clone() })
     }
 
-    /// Another cluster, with certificates and a user of its own.
-    pub fn elsewhere(
+    /// The target of another cluster, with its own certificates and user.
+    pub fn for_other_cluster(
         &self,
         endpoint: &str,
         tls: Tls,
         with_tls: bool,
         login: Login,
     ) -> anyhow::Result<Self> {
-        let dialer = Dialer { tls: None, tls_unless_told: with_tls, ..self.dialer.clone() };
+        let dialer = Dialer { tls: None, tls_by_default: with_tls, ..self.dialer.clone() };
         let other = Self { dialer, tls, login, ..self.clone() };
-        other.towards(vec![endpoint.to_owned()])
+        other.with_endpoints(vec![endpoint.to_owned()])
     }
 
-    /// All endpoints; the first that answers is used.
+    /// Connects to the first endpoint that answers.
     pub async fn any(&self) -> anyhow::Result<Session> {
         self.session(self.addresses.clone()).ready().await
     }
 
-    /// One endpoint and no other.
+    /// Connects to this endpoint only.
     pub async fn only(&self, endpoint: &str) -> anyhow::Result<Session> {
-        let one = self.towards(vec![endpoint.to_owned()])?;
+        let one = self.with_endpoints(vec![endpoint.to_owned()])?;
         one.session(one.addresses.clone()).ready().await
     }
 

@@ -1,8 +1,8 @@
-//! Durations: `1m2.5s`, `300ms`, `12.345µs`.
+//! Durations in Go's text form: `1m2.5s`, `300ms`, `12.345µs`.
 
 use std::time::Duration;
 
-/// Reads a duration as a flag of a Go program takes it: numbers with units, one after the other.
+/// Parses a duration as Go's `time.ParseDuration`: numbers with units, one after the other.
 pub fn parse(text: &str) -> Result<Duration, String> {
     let wrong = || format!("{text:?} is no duration; write for example 300ms, 5s or 1m30s");
     if text == "0" {
@@ -35,7 +35,7 @@ pub fn parse(text: &str) -> Result<Duration, String> {
     Ok(total)
 }
 
-/// Writes a duration as Go's `Duration.String` does.
+/// Formats a duration as Go's `Duration.String`.
 pub fn show(duration: Duration) -> String {
     let nanos = duration.as_nanos();
     let (unit, per_unit) = match nanos {

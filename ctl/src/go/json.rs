@@ -1,18 +1,18 @@
-//! JSON as Go's `encoding/json` writes it: members in the order given, `<`, `>` and `&` escaped,
-//! byte strings in base64, and what is zero left out where the Go struct says `omitempty`.
+//! JSON encoder with the output of Go's `encoding/json`: members in the order given, `<`, `>` and `&` escaped,
+//! byte strings in base64, and zero values left out for `omitempty`.
 //!
 //! `serde_json` sorts members and escapes less, so its output would differ to the byte.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-/// Text that is JSON already.
+/// Encoded JSON.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Json(pub String);
 
-/// What can be a member of an object.
+/// A value that can be encoded.
 pub trait Value {
-    /// Whether `omitempty` leaves it out.
+    /// True if `omitempty` leaves it out.
     fn is_zero(&self) -> bool;
     fn write(&self, out: &mut String);
 }
@@ -79,7 +79,7 @@ impl Value for Option<Json> {
     }
 }
 
-/// A slice that is there: `[]` when empty.
+/// A non-nil slice: `[]` if empty.
 impl<T: Value> Value for Vec<T> {
     fn is_zero(&self) -> bool {
         self.is_empty()
@@ -102,7 +102,7 @@ pub fn array<T: Value>(items: impl IntoIterator<Item = T>) -> Json {
     Json(out)
 }
 
-/// A slice that may be nil: `null` when empty.
+/// A slice that is nil if empty: `null`.
 pub fn array_or_null<T: Value>(items: impl IntoIterator<Item = T>) -> Json {
     let mut items = items.into_iter().peekable();
     if items.peek().is_none() { Json("null".to_owned()) } else { array(items) }
@@ -129,7 +129,7 @@ impl Object {
         self
     }
 
-    /// `omitempty`.
+    /// Adds a member with `omitempty`.
     pub fn unless_zero(self, name: &str, value: impl Value) -> Self {
         if value.is_zero() { self } else { self.member(name, value) }
     }

@@ -1,7 +1,6 @@
-//! Go's text forms, which etcdctl's output and input are made of.
+//! Go's text formats, which etcdctl reads and prints: quoting, durations, `encoding/json`.
 //!
-//! Scripts depend on them to the byte: quoting, durations, and the JSON of `encoding/json`. Each is
-//! written here rather than taken from a crate, because no Rust crate writes quite the same.
+//! Scripts depend on them to the byte, and no Rust crate has exactly the same output.
 
 pub mod duration;
 pub mod json;

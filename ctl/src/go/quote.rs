@@ -1,6 +1,6 @@
-//! Double-quoted strings as `strconv.Quote` writes them and `%q` reads them.
+//! Quoted strings in the syntax of Go's `strconv.Quote` and `strconv.Unquote`.
 
-/// Quotes bytes: printable UTF-8 as it is, everything else escaped.
+/// Quotes bytes: printable UTF-8 is kept, everything else is escaped.
 pub fn quote(bytes: &[u8]) -> String {
     let mut out = String::with_capacity(bytes.len() + 2);
     out.push('"');
@@ -42,8 +42,8 @@ fn is_printable(character: char) -> bool {
     text.escape_debug().nth(1) == Some(character)
 }
 
-/// Reads the quoted string that `text` begins with; gives it and what follows. Back quotes enclose
-/// a raw string. `None` when it does not begin with a whole one.
+/// Parses the quoted string at the start of `text`; returns it and the rest. Back quotes enclose a raw
+/// string. `None` if there is no complete one.
 pub fn unquote(text: &str) -> Option<(Vec<u8>, &str)> {
     if let Some(raw) = text.strip_prefix('`') {
         let (body, rest) = raw.split_once('`')?;
@@ -64,7 +64,7 @@ pub fn unquote(text: &str) -> Option<(Vec<u8>, &str)> {
     }
 }
 
-/// Reads what follows a backslash.
+/// Parses an escape sequence after its backslash.
 fn escape<'a>(rest: &'a str, bytes: &mut Vec<u8>) -> Option<&'a str> {
     let kind = rest.chars().next()?;
     let after = &rest[kind.len_utf8()..];

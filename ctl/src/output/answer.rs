@@ -1,4 +1,4 @@
-//! What there is to print, and the rows that several forms share.
+//! Results to print, and the table rows that several output formats share.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub enum Answer<'a> {
     },
     Leases(&'a pb::LeaseLeasesResponse),
     MemberAdded(&'a pb::MemberAddResponse),
-    /// Removed, updated or promoted: the members that there are now.
+    /// A member was removed, updated or promoted; `members` is the new list.
     MemberChanged {
         id: u64,
         done: &'static str,
@@ -49,7 +49,7 @@ pub enum Answer<'a> {
         done: &'static str,
         response: &'a pb::DowngradeResponse,
     },
-    /// An answer that is a header and nothing else; people read the sentence.
+    /// An answer without fields of its own; `simple` prints the sentence.
     Done {
         sentence: String,
         header: &'a Option<pb::ResponseHeader>,
@@ -69,10 +69,10 @@ pub enum Answer<'a> {
     FileHash(&'a Hash),
 }
 
-/// What one endpoint said of its health.
+/// Health of one endpoint.
 pub struct Health {
     pub endpoint: String,
-    /// Nothing when it could not be asked.
+    /// `None` if it could not be reached.
     pub took: Option<Duration>,
     /// Empty when it is healthy.
     pub error: String,

@@ -1,4 +1,4 @@
-//! `-w json`: the Go client's structs as Go's encoder writes them.
+//! `-w json`: the Go client's structs in the output of Go's encoder.
 //!
 //! Members of protobuf messages are left out when zero; those of the Go client's own structs are
 //! not, and answers about leases have their header's members among their own. Scripts know these
@@ -203,7 +203,7 @@ fn members(all: &[pb::Member]) -> Vec<Json> {
     all.iter().map(member).collect()
 }
 
-/// With `--hex` ids are strings, and neither revisions nor learners are told of.
+/// With `--hex` ids are strings, and revisions and learners are left out.
 fn members_in_hex(response: &pb::MemberListResponse) -> Json {
     let header = response.header.unwrap_or_default();
     let id = |id: u64| format!("{id:x}");

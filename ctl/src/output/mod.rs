@@ -1,8 +1,7 @@
-//! Results on standard output, to the byte as etcdctl 3.6 prints them.
+//! Output formats, byte for byte those of etcdctl 3.6.
 //!
-//! An [`Answer`] is what there is to print; each form has one printer, a function from answers to
-//! text. What etcdctl refuses to print in a form is refused here with its words and exit code,
-//! after the command has done its work, as there.
+//! Each format is a function from an [`Answer`] to text. What etcdctl cannot print in a format is refused
+//! with its message and exit code, after the command has run, as there.
 
 mod answer;
 mod fields;
@@ -14,13 +13,15 @@ mod table;
 use std::io::Write;
 
 pub use answer::{Answer, Hash, Health};
+use anyhow::Context;
 use store_proto::etcdserverpb as pb;
 
 use crate::SnapshotStatus;
 use crate::arguments::Format;
 use crate::failure::{Failure, Kind};
+use crate::signals::end_by_sigpipe;
 
-/// Prints results in one form.
+/// Prints results in the format of `--write-out`.
 #[derive(Clone, Debug)]
 pub struct Printer {
     pub format: Format,
@@ -61,16 +62,17 @@ impl Printer {
     }
 }
 
-/// Writes to standard output. A reader that went away is no failure.
+/// Writes to standard output. If its reader has gone, the process ends as the stock programs do.
 pub fn write(text: &[u8]) -> anyhow::Result<()> {
     let mut output = std::io::stdout().lock();
     match output.write_all(text).and_then(|()| output.flush()) {
-        Err(error) if error.kind() != std::io::ErrorKind::BrokenPipe => Err(error.into()),
-        _ => Ok(()),
+        Ok(()) => Ok(()),
+        Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => end_by_sigpipe(),
+        Err(error) => Err(error).context("cannot write to standard output"),
     }
 }
 
-/// Writes a line that is the same in every form.
+/// Prints a line that is the same in every format.
 pub fn line(text: impl std::fmt::Display) -> anyhow::Result<()> {
     write(format!("{text}\n").as_bytes())
 }

@@ -1,7 +1,7 @@
-//! `-w protobuf`: the answer's message as it came over the wire.
+//! `-w protobuf`: the encoded response message.
 //!
-//! Of granted, kept and listed leases etcdctl writes only the header, because that is what its
-//! structs encode to; so does this. A revoked lease, which it cannot write at all, is written.
+//! For granted, renewed and listed leases only the header is written, as by etcdctl, whose structs encode
+//! to that. Revoked leases, which etcdctl cannot print in this format, are printed.
 
 use prost::Message;
 use store_proto::etcdserverpb as pb;

@@ -1,4 +1,4 @@
-//! `-w simple`: lines for people and for `cut`.
+//! `-w simple`: plain lines.
 
 use store_proto::authpb::Permission;
 use store_proto::authpb::permission::Type;
@@ -27,7 +27,7 @@ pub fn print(answer: &Answer<'_>, hex: bool) -> Vec<u8> {
     }
 }
 
-/// Answers that are lines of text, without bytes of the user's.
+/// Answers without keys or values, as text.
 fn sentence(answer: &Answer<'_>) -> String {
     match answer {
         Answer::Granted(response) => {
@@ -165,7 +165,7 @@ fn member_added(response: &pb::MemberAddResponse) -> String {
     format!("Member {:16x} added{learner}to cluster {cluster:16x}\n", member.id)
 }
 
-/// As Go prints a message: fields that are zero are left out.
+/// Go's text form of a protobuf message: zero fields are left out.
 fn alarm(alarm: &pb::AlarmMember) -> String {
     let mut out = String::new();
     if alarm.member_id != 0 {
@@ -190,7 +190,7 @@ fn healthy(answers: &[Health]) -> String {
     answers.iter().filter(|health| health.error.is_empty()).map(line).collect()
 }
 
-/// For standard error.
+/// Lines about unhealthy endpoints, for standard error.
 pub fn unhealthy(answers: &[Health]) -> String {
     let line = |health: &Health| {
         format!("{} is unhealthy: failed to commit proposal: {}\n", health.endpoint, health.error)

@@ -1,5 +1,5 @@
-//! `-w table`: frames as etcdctl's table writer draws them. Headings are in capitals and centred,
-//! cells to the right; a cell with words is broken into lines of at most thirty characters.
+//! `-w table`: tables in the style of etcdctl's table writer. Headings are upper case and centred, cells
+//! aligned right and wrapped at thirty characters.
 
 use super::answer::{self, Answer, Rows};
 
@@ -88,8 +88,7 @@ fn lines(
     }
 }
 
-/// Breaks a cell at spaces so that the lines are evenly long: the sum of the squares of what they
-/// leave empty is least, the last line apart.
+/// Wraps a cell at spaces with the least sum of squared line gaps, not counting the last line.
 fn wrap(text: &str) -> Vec<String> {
     let words: Vec<&str> = text.split([' ', '\n']).collect();
     let lengths: Vec<usize> = words.iter().map(|word| word.chars().count()).collect();

@@ -1,4 +1,4 @@
-//! `mod("key") > "0"`.
+//! Parser of a transaction's comparisons, such as `mod("key") > "0"`.
 
 use bytes::Bytes;
 use store_proto::etcdserverpb as pb;

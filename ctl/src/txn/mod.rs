@@ -1,16 +1,16 @@
-//! The text of a transaction, as `txn` reads it from standard input.
+//! Parser of the transaction that `txn` reads from standard input.
 //!
 //! ```text
 //! mod("key1") > "0"        compares, one a line
 //!
-//! put key1 "overwritten"   requests for when all hold
+//! put key1 "overwritten"   requests if all are true
 //!
-//! get key1                 requests for when not
+//! get key1                 requests otherwise
 //!
 //! ```
 //!
-//! Each list ends with an empty line. Input that ends earlier is refused, as etcdctl does: half a
-//! transaction that was cut off on its way must not be run.
+//! Each list ends with an empty line. Input that ends earlier is refused, as by etcdctl: a truncated
+//! transaction must not run.
 
 mod compare;
 mod operation;
@@ -28,7 +28,8 @@ use crate::failure::{Failure, Kind};
 const LISTS: [&str; 3] =
     ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"];
 
-/// Reads a whole transaction. `announce` is told which list comes next. Errors name the line.
+/// Reads a transaction. Calls `announce` with the name of each list before reading it. Errors name the
+/// line.
 pub fn read(
     input: impl BufRead,
     announce: impl Fn(&str) -> anyhow::Result<()>,

@@ -1,4 +1,4 @@
-//! `get …`, `put …` and `del …` in a transaction, with the flags of the commands.
+//! Parser of a transaction's operations: `get`, `put` and `del` with their commands' flags.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -9,7 +9,7 @@ use store_proto::etcdserverpb::request_op::Request;
 
 use super::words;
 use crate::arguments::kv::{Del, Get, Put};
-use crate::arguments::like_go;
+use crate::arguments::with_go_syntax;
 use crate::command::request;
 
 #[derive(Parser)]
@@ -28,7 +28,7 @@ enum Operation {
 
 pub fn parse(line: &str) -> Result<pb::RequestOp, String> {
     let words = words(line)?.into_iter().map(OsString::from_vec);
-    let command = like_go(<Line as clap::CommandFactory>::command());
+    let command = with_go_syntax(<Line as clap::CommandFactory>::command());
     let parsed = command
         .try_get_matches_from(words)
         .and_then(|matches| <Line as clap::FromArgMatches>::from_arg_matches(&matches));

@@ -1,5 +1,5 @@
-//! A line in words, as etcdctl splits it: `"quoted"` with Go's escapes, `'raw'`, or what has no
-//! space in it.
+//! Splits a line into words as etcdctl does: `"quoted"` with Go's escapes, `'raw'`, or text without
+//! spaces.
 
 use crate::go::quote::unquote;
 

@@ -1,6 +1,5 @@
-//! Follows the cluster's authority: what namespaces are told of it (`kube-root-ca.crt`) is written
-//! where this kubelet's connections and its listener read it. So an authority that rolls over finds
-//! the node prepared.
+//! Keeps the CA file up to date with the cluster's `kube-root-ca.crt`, so that this kubelet's
+//! connections and listener trust a new CA before it is used.
 
 use std::path::Path;
 
@@ -14,7 +13,7 @@ const NAMESPACE: &str = "kube-system";
 const NAME: &str = "kube-root-ca.crt";
 const FIELD: &str = "ca.crt";
 
-/// Never returns; what it reads comes over a connection that the present authority vouches for.
+/// Never returns. It reads over a connection that is verified with the present CA.
 pub async fn follow(client: Client, path: &Path) {
     let api: Api<ConfigMap> = Api::namespaced(client, NAMESPACE);
     let selected = watcher::Config::default().fields(&format!("metadata.name={NAME}"));
@@ -24,27 +23,27 @@ pub async fn follow(client: Client, path: &Path) {
             Ok(watcher::Event::InitApply(map) | watcher::Event::Apply(map)) => map,
             Ok(_) => continue,
             Err(error) => {
-                tracing::debug!(%error, "watch of the cluster's authority");
+                tracing::debug!(%error, "watch of kube-root-ca.crt");
                 continue;
             }
         };
         let pem = map.data.as_ref().and_then(|data| data.get(FIELD)).map_or("", String::as_str);
         match take(pem, path) {
-            Ok(true) => tracing::info!(path = %path.display(), "the cluster's authority changed"),
+            Ok(true) => tracing::info!(path = %path.display(), "the cluster's CA changed"),
             Ok(false) => {}
-            Err(error) => tracing::warn!(error, "the cluster's authority cannot be taken up"),
+            Err(error) => tracing::warn!(error, "the cluster's new CA cannot be used"),
         }
     }
 }
 
-/// Whether there was anything new.
+/// Writes the CA file. True if it changed.
 fn take(pem: &str, path: &Path) -> Result<bool, String> {
     if std::fs::read_to_string(path).is_ok_and(|present| present == pem) {
         return Ok(false);
     }
     let certificates = Certificate::all_from_pem(pem).map_err(|error| error.to_string())?;
     if certificates.is_empty() || !certificates.iter().all(Certificate::is_authority) {
-        return Err(format!("{NAME} holds something else than authorities"));
+        return Err(format!("{NAME} holds a certificate that is not a CA"));
     }
     certs::write_public(path, pem.as_bytes()).map_err(|error| error.to_string())?;
     Ok(true)

@@ -1,4 +1,4 @@
-//! Why there is no certificate.
+//! Errors of joining and of certificate requests.
 
 use std::path::PathBuf;
 
@@ -15,7 +15,7 @@ pub enum Error {
     Write { path: PathBuf, source: std::io::Error },
     #[error(transparent)]
     Certificate(#[from] x509::Error),
-    #[error("cannot ask for a certificate")]
+    #[error("cannot request a certificate")]
     Request(#[source] kube::Error),
     #[error("the request {name} was denied: {message}")]
     Denied { name: String, message: String },
@@ -31,19 +31,19 @@ pub enum Error {
     #[error("{server} does not take the token of {path}: it is wrong, has expired or was removed")]
     Token { server: String, path: PathBuf },
     #[error(
-        "{kubeconfig} is missing or its client certificate has ended, and there is no \
+        "{kubeconfig} is missing or its client certificate has expired, and there is no \
          --bootstrap-kubeconfig to join with"
     )]
     NothingToJoinWith { kubeconfig: PathBuf },
 }
 
 impl Error {
-    /// Whether asking again with the same credentials can help.
+    /// True if the API refused the credentials: a retry with the same ones cannot help.
     pub fn is_refused_credentials(&self) -> bool {
         matches!(self, Self::Request(kube::Error::Api(status)) if status.code == 401)
     }
 
-    /// The message with those of its causes, for one line of a log.
+    /// The message and its causes in one line, for logs.
     pub fn chain(&self) -> String {
         let mut text = self.to_string();
         let mut cause = std::error::Error::source(self);

@@ -1,4 +1,4 @@
-//! How a kubelet becomes a node: with the kubeconfig that it has, or by joining.
+//! Joining the cluster: with the existing kubeconfig, or by TLS bootstrap.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -8,13 +8,13 @@ use client::backoff::{Backoff, Bounds};
 use client::https::{Credentials, Kubeconfig};
 use jiff::Timestamp;
 
-use super::ask::ask;
 use super::error::Error;
-use super::plan::has_ended;
+use super::renewal::is_expired;
+use super::request::request_certificate;
+use super::spec::CertificateSpec;
 use super::store::Store;
-use super::wanted::Wanted;
 
-/// Between attempts to reach an API that is not there yet.
+/// Backoff while the API cannot be reached.
 const RETRY: Bounds = Bounds { base: Duration::from_millis(200), max: Duration::from_secs(10) };
 
 /// The files of `--kubeconfig`, `--bootstrap-kubeconfig` and `--cert-dir`.
@@ -26,23 +26,23 @@ pub struct Paths {
 }
 
 impl Paths {
-    /// Who signs the API's certificate, and clients of this kubelet.
+    /// The CA of the API's certificate, and of clients of this kubelet.
     pub fn authority(&self) -> PathBuf {
         self.certificates.join("ca.crt")
     }
 }
 
-/// A node that may speak to the API.
+/// A node with credentials for the API.
 pub struct Joined {
     pub kubeconfig: Kubeconfig,
-    /// Whether the client certificate is ours to renew: it lies in the directory of certificates.
+    /// True if this kubelet renews the client certificate: it lies in the certificate directory.
     pub renews: bool,
 }
 
-/// Takes the kubeconfig if its client certificate is good. Else asks for one with the bootstrap
-/// kubeconfig, and writes the kubeconfig.
+/// Uses the kubeconfig if its client certificate is valid. Otherwise requests one with the bootstrap
+/// kubeconfig and writes the kubeconfig.
 ///
-/// Waits for an API that cannot be reached; a token that is not taken is an error at once.
+/// Retries while the API cannot be reached; a refused token is an error at once.
 pub async fn join(paths: &Paths, node: &str) -> Result<Joined, Error> {
     let store = Store::client(&paths.certificates);
     if let Some(kubeconfig) = usable(&paths.kubeconfig, Timestamp::now()) {
@@ -59,10 +59,10 @@ pub async fn join(paths: &Paths, node: &str) -> Result<Joined, Error> {
     };
     let bootstrap = Kubeconfig::read(path)?;
     tracing::info!(server = bootstrap.server, node, "joining");
-    let (client, wanted) = (bootstrap.client()?, Wanted::client(node));
+    let (client, spec) = (bootstrap.client("kubelet")?, CertificateSpec::client(node));
     let mut backoff = Backoff::new(RETRY);
     let (certificate, key) = loop {
-        match ask(&client, &wanted).await {
+        match request_certificate(&client, &spec).await {
             Ok(answer) => break answer,
             Err(error) if error.is_refused_credentials() => {
                 return Err(Error::Token { server: bootstrap.server, path: path.clone() });
@@ -79,13 +79,13 @@ pub async fn join(paths: &Paths, node: &str) -> Result<Joined, Error> {
     Ok(Joined { kubeconfig: Kubeconfig::read(&paths.kubeconfig)?, renews: true })
 }
 
-/// The kubeconfig, if it is there and its certificate, where it has one, is in its time.
+/// The kubeconfig, if it exists and its client certificate, if any, has not expired.
 fn usable(path: &Path, now: Timestamp) -> Option<Kubeconfig> {
     if !path.exists() {
         return None;
     }
     let unusable = |reason: String| {
-        tracing::warn!(kubeconfig = %path.display(), reason, "joining anew");
+        tracing::warn!(kubeconfig = %path.display(), reason, "cannot use the kubeconfig; joining again");
         None
     };
     let kubeconfig = match Kubeconfig::read(path) {
@@ -102,8 +102,8 @@ fn usable(path: &Path, now: Timestamp) -> Option<Kubeconfig> {
         Credentials::Nobody => return unusable("it names no user".to_owned()),
     };
     match Certificate::from_pem(&pem) {
-        Ok(certificate) if has_ended(&certificate, now) => {
-            unusable("its client certificate has ended".to_owned())
+        Ok(certificate) if is_expired(&certificate, now) => {
+            unusable("its client certificate has expired".to_owned())
         }
         Ok(_) => Some(kubeconfig),
         Err(error) => unusable(error.to_string()),
@@ -119,7 +119,7 @@ fn ensure_authority(paths: &Paths, kubeconfig: &Kubeconfig) -> Result<(), Error>
     Ok(())
 }
 
-/// A kubeconfig that names its files, so that renewals need not write it again.
+/// A kubeconfig that refers to the certificate files, so that renewals need not rewrite it.
 fn render(server: &str, authority: &Path, pair: &Path) -> String {
     // JSON's strings are YAML's.
     let quoted = |path: &Path| serde_json::Value::from(path.to_string_lossy()).to_string();

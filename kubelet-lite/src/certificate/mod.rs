@@ -1,4 +1,4 @@
-//! The certificates of a kubelet that stands alone: how it joins, and how it keeps them fresh.
+//! Certificates of a standalone kubelet: joining (TLS bootstrap) and rotation.
 //!
 //! ```text
 //! bootstrap kubeconfig (token) ──► key, request ──► approved, signed
@@ -10,22 +10,22 @@
 //!        └──► client ──► requests for the serving certificate, renewals of both
 //! ```
 //!
-//! The files are the truth: connections and the listener follow them, and nobody is told of a new
-//! one. A start goes on with what lies there; a client certificate that ended meanwhile is asked
-//! for anew with the bootstrap kubeconfig. The layout of the directory is upstream's.
+//! The files hold the state: connections and the listener reload them when they change. A start
+//! uses what it finds; if the client certificate has expired, a new one is requested with the
+//! bootstrap kubeconfig. The layout of the directory is upstream's.
 
-mod ask;
 mod authority;
 mod error;
 mod join;
-mod plan;
+mod renewal;
+mod request;
 mod rotation;
+mod spec;
 mod store;
-mod wanted;
 
 pub use authority::follow as follow_authority;
 pub use error::Error;
 pub use join::{Joined, Paths, join};
 pub use rotation::Rotation;
+pub use spec::CertificateSpec;
 pub use store::Store;
-pub use wanted::Wanted;

@@ -1,4 +1,4 @@
-//! Keeps one certificate: asks for the first, and for the next before it ends.
+//! Rotation of one certificate: requests the first one, and a new one before it expires.
 
 use std::time::Duration;
 
@@ -8,31 +8,31 @@ use kube::Client;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::ask::ask;
 use super::error::Error;
-use super::plan::{due, has_ended};
+use super::renewal::{is_expired, renewal_time};
+use super::request::request_certificate;
+use super::spec::CertificateSpec;
 use super::store::Store;
-use super::wanted::Wanted;
 use crate::pod::time::Clock;
 
-/// Between requests that fail.
+/// Backoff of failed requests.
 const RETRY: Bounds = Bounds { base: Duration::from_secs(1), max: Duration::from_secs(60) };
 
-/// A sleep is cut into parts: clocks of machines that slept, or were set, are looked at again.
+/// Longest sleep before the clock is read again: the machine may have slept, or its clock been set.
 const LONGEST_SLEEP: Duration = Duration::from_secs(60);
 
 pub struct Rotation {
     pub store: Store,
-    pub wanted: Wanted,
+    pub spec: CertificateSpec,
     /// The node's own client.
     pub client: Client,
-    /// For when the node's own certificate has ended.
+    /// Used when the node's own certificate has expired.
     pub bootstrap: Option<Client>,
     pub clock: Clock,
 }
 
 impl Rotation {
-    /// Runs until cancelled. `there` turns true once there is a certificate that serves.
+    /// Runs until cancelled. Sets `there` once there is a valid certificate.
     pub async fn run(self, cancel: CancellationToken, there: watch::Sender<bool>) {
         cancel.run_until_cancelled(self.keep(&there)).await;
     }
@@ -41,14 +41,14 @@ impl Rotation {
         let mut backoff = Backoff::new(RETRY);
         loop {
             let held = self.store.current();
-            if let Some(due) = due(held.as_ref(), &self.wanted, self.now(), rand::random()) {
+            if let Some(due) = renewal_time(held.as_ref(), &self.spec, self.now(), rand::random()) {
                 there.send_replace(true);
                 self.sleep_until(due).await;
             }
             match self.renew().await {
                 Ok(()) => backoff.reset(),
                 Err(error) => {
-                    let signer = self.wanted.signer;
+                    let signer = self.spec.signer;
                     tracing::warn!(signer, error = error.chain(), "no certificate; trying again");
                     tokio::time::sleep(backoff.next(rand::random())).await;
                 }
@@ -57,11 +57,11 @@ impl Rotation {
     }
 
     async fn renew(&self) -> Result<(), Error> {
-        let ended = self.store.current().is_none_or(|held| has_ended(&held, self.now()));
+        let ended = self.store.current().is_none_or(|held| is_expired(&held, self.now()));
         let client = self.bootstrap.as_ref().filter(|_| ended).unwrap_or(&self.client);
-        let (certificate, key) = ask(client, &self.wanted).await?;
+        let (certificate, key) = request_certificate(client, &self.spec).await?;
         self.store.update(&certificate, &key, self.now())?;
-        tracing::info!(path = %self.store.current_path().display(), "a certificate was renewed");
+        tracing::info!(path = %self.store.current_path().display(), "certificate renewed");
         Ok(())
     }
 

@@ -1,4 +1,4 @@
-//! Where a certificate lies with its key: one file for each, and a link to the one that counts.
+//! Certificate files: one per certificate with its key, and a link to the current one.
 //!
 //! ```text
 //! kubelet-client-2026-01-31-12-00-00.pem     certificate, then key; mode 0600
@@ -15,7 +15,7 @@ use jiff::Timestamp;
 
 use super::error::Error;
 
-/// Files of one kind that are kept: the current and the one before it.
+/// Number of files kept: the current one and its predecessor.
 const KEPT: usize = 2;
 
 #[derive(Clone, Debug)]
@@ -37,8 +37,8 @@ impl Store {
         self.directory.join(format!("{}-current.pem", self.name))
     }
 
-    /// The current certificate, if its key fits. What cannot be used counts as missing: it is asked
-    /// for anew.
+    /// The current certificate, if its key matches. An unusable one counts as missing, so that a new
+    /// one is requested.
     pub fn current(&self) -> Option<Certificate> {
         let path = self.current_path();
         let text = match fs::read_to_string(&path) {
@@ -86,7 +86,7 @@ impl Store {
         Ok(())
     }
 
-    /// Best effort: a file too many is no reason to go without a certificate.
+    /// Best effort: a file too many does no harm.
     fn remove_old(&self, current: &str) {
         let prefix = format!("{}-2", self.name);
         let entries = fs::read_dir(&self.directory).into_iter().flatten().flatten();

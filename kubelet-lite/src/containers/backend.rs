@@ -1,4 +1,4 @@
-//! The runtime's face to the kubelet.
+//! The [`Runtime`] trait, implemented by [`Containers`].
 
 use std::time::Duration;
 
@@ -18,6 +18,14 @@ impl Runtime for Containers {
         format!("coracle://{}", env!("CARGO_PKG_VERSION"))
     }
 
+    fn applies_seccomp(&self) -> bool {
+        true
+    }
+
+    fn enforces_limits(&self) -> bool {
+        self.rootless.as_ref().is_none_or(|rootless| rootless.limits)
+    }
+
     async fn run_pod_sandbox(&self, config: SandboxConfig) -> Result<Sandbox, Error> {
         self.run_sandbox(config).await
     }
@@ -31,7 +39,7 @@ impl Runtime for Containers {
     }
 
     async fn list_pod_sandboxes(&self) -> Result<Vec<Sandbox>, Error> {
-        Ok(self.all_pods().iter().map(|pod| pod.live().sandbox()).collect())
+        Ok(self.all_pods().iter().map(|pod| pod.state().sandbox()).collect())
     }
 
     async fn create_container(
@@ -58,9 +66,9 @@ impl Runtime for Containers {
     async fn list_containers(&self, sandbox_id: Option<&str>) -> Result<Vec<Container>, Error> {
         let mut containers = vec![];
         for pod in self.all_pods() {
-            let live = pod.live();
-            if sandbox_id.is_none_or(|id| live.record.id == id) {
-                containers.extend(live.containers());
+            let state = pod.state();
+            if sandbox_id.is_none_or(|id| state.record.id == id) {
+                containers.extend(state.containers());
             }
         }
         Ok(containers)
@@ -69,10 +77,10 @@ impl Runtime for Containers {
     async fn pod(&self, uid: &str) -> Result<(Vec<Sandbox>, Vec<Container>), Error> {
         let (mut sandboxes, mut containers) = (vec![], vec![]);
         for pod in self.all_pods() {
-            let live = pod.live();
-            if live.record.uid == uid {
-                sandboxes.push(live.sandbox());
-                containers.extend(live.containers());
+            let state = pod.state();
+            if state.record.uid == uid {
+                sandboxes.push(state.sandbox());
+                containers.extend(state.containers());
             }
         }
         Ok((sandboxes, containers))
@@ -107,18 +115,27 @@ impl Runtime for Containers {
         let store = self.store.clone();
         let credentials =
             auth.map(|auth| Credentials { username: auth.username, password: auth.password });
-        // Downloads are written, hashed and unpacked by blocking code: on a thread for that.
+        // Downloads are written, hashed and unpacked by blocking code, hence the blocking thread.
         let handle = tokio::runtime::Handle::current();
-        let work = move || -> Result<Image, image::Error> {
-            let record = handle.block_on(image::pull(&store, &reference, credentials))?;
+        let stopping = self.stopping.clone();
+        let work = move || -> Result<Option<Image>, image::Error> {
+            let pull = image::pull(&store, &reference, credentials);
+            let Some(record) = handle.block_on(stopping.run_until_cancelled(pull)) else {
+                return Ok(None);
+            };
+            let record = record?;
             store.unpack(&record)?;
-            describe(&store, record).map_err(|error| image::Error::InvalidDocument {
+            describe(&store, record).map(Some).map_err(|error| image::Error::InvalidDocument {
                 what: reference.to_string(),
                 reason: error.to_string(),
             })
         };
         match tokio::task::spawn_blocking(work).await {
-            Ok(Ok(image)) => Ok(image),
+            Ok(Ok(Some(image))) => Ok(image),
+            Ok(Ok(None)) => Err(pull_failed(name, "the node is stopping")),
+            Ok(Err(error)) if error.depends_on_credentials() => {
+                Err(Error::ImageAccess { image: name.to_owned(), reason: error.to_string() })
+            }
             Ok(Err(error)) => Err(pull_failed(name, error)),
             Err(error) => Err(pull_failed(name, error)),
         }
@@ -147,6 +164,7 @@ impl Runtime for Containers {
     }
 
     async fn shutdown(&self) -> Result<(), Error> {
+        self.stopping.cancel();
         self.close().await
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-/// Every capability, in the kernel's numbering.
+/// All capabilities, in the kernel's numbering.
 const NAMES: [&str; 41] = [
     "CHOWN",
     "DAC_OVERRIDE",
@@ -47,7 +47,7 @@ const NAMES: [&str; 41] = [
     "CHECKPOINT_RESTORE",
 ];
 
-/// What containerd gives a container that asks for nothing.
+/// containerd's default set.
 const DEFAULT: [&str; 14] = [
     "CHOWN",
     "DAC_OVERRIDE",
@@ -67,7 +67,7 @@ const DEFAULT: [&str; 14] = [
 
 pub(crate) type Capabilities = BTreeSet<&'static str>;
 
-/// What this process could hand on. A container cannot get more, whatever it asks for.
+/// This process's bounding set: a container cannot get more than that.
 pub(crate) fn available() -> Capabilities {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status
@@ -81,6 +81,14 @@ pub(crate) fn available() -> Capabilities {
 fn from_mask(mask: u64) -> Capabilities {
     let numbered = NAMES.iter().enumerate();
     numbered.filter(|(bit, _)| mask & (1 << bit) != 0).map(|(_, name)| *name).collect()
+}
+
+/// As the kernel writes a set in `/proc/<pid>/status`.
+pub(crate) fn mask(capabilities: &Capabilities) -> String {
+    let numbered = NAMES.iter().enumerate();
+    let bits =
+        numbered.filter(|(_, name)| capabilities.contains(**name)).map(|(bit, _)| 1_u64 << bit);
+    format!("{:016x}", bits.sum::<u64>())
 }
 
 /// The default set without `drop`, with `add`, within `available`. `ALL` stands for all; what is
@@ -111,7 +119,7 @@ pub(crate) fn granted(
     Ok(granted.intersection(available).copied().collect())
 }
 
-/// Kubernetes leaves `CAP_` off, others do not.
+/// The capability of a name, with or without the prefix `CAP_`.
 fn known(name: &str) -> Result<&'static str, String> {
     let upper = name.to_ascii_uppercase();
     let plain = upper.strip_prefix("CAP_").unwrap_or(&upper);
@@ -128,6 +136,13 @@ mod tests {
         // As on a machine whose root lacks SYS_RESOURCE.
         let available = from_mask(!(1 << 24));
         granted(false, &own(add), &own(drop), &available).map(|set| set.into_iter().collect())
+    }
+
+    #[test]
+    fn masks_are_the_kernels() {
+        for bits in [0, 0xa804_25fb, 0x01ff_ffff_ffff] {
+            assert_eq!(mask(&from_mask(bits)), format!("{bits:016x}"));
+        }
     }
 
     #[test]

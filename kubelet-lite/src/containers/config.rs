@@ -1,4 +1,4 @@
-//! What the runtime needs to be told, and whether it can work here at all.
+//! Configuration of the `containers` runtime, and the check whether the machine supports it.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -9,18 +9,18 @@ use super::cgroup;
 
 #[derive(Clone, Debug)]
 pub struct ContainersConfig {
-    /// Folder for images, sandboxes and the addresses' file.
+    /// Directory for images, sandboxes and the file of assigned addresses.
     pub root: PathBuf,
-    /// Tells this cluster's bridge, cgroups and namespaces from another's on the same machine.
+    /// Distinguishes this cluster's bridge, cgroups and namespaces from another's on the machine.
     pub cluster_id: String,
-    /// Addresses of all pods of the cluster: what is not masqueraded.
+    /// Address range of all pods of the cluster; traffic within it is not masqueraded.
     pub cluster_cidr: Ipv4Net,
-    /// Addresses of this node's pods.
+    /// Address range of this node's pods.
     pub pod_cidr: Ipv4Net,
-    /// The program that is a pod's shim: the running binary, whose first argument `shim` leads to
+    /// Program to run as a pod's shim: this binary, whose first argument `shim` leads to
     /// [`super::shim_main`].
     pub shim_exe: PathBuf,
-    /// What comes before the sandbox's folder on the shim's command line.
+    /// Arguments before the sandbox's directory on the shim's command line.
     pub shim_args: Vec<OsString>,
 }
 
@@ -55,14 +55,17 @@ pub enum OpenError {
     Io { operation: &'static str, path: PathBuf, source: std::io::Error },
 }
 
-/// Whether this machine lets us run containers; otherwise why not, in one line. Takes well under a
-/// millisecond and leaves nothing.
+/// Fails with a reason of one line if this machine cannot run containers. Takes well under a
+/// millisecond and leaves nothing behind.
 pub fn check() -> Result<(), String> {
     if !nix::unistd::geteuid().is_root() {
-        return Err("it takes root to make network namespaces and cgroups".to_owned());
+        return Err("network namespaces and cgroups need root".to_owned());
     }
-    cgroup::check()?;
-    // A thread of its own, which ends in the namespace it made.
+    // Without root, containers may do without limits.
+    if !network::node_netns::is_separate() {
+        cgroup::check()?;
+    }
+    // On a thread of its own, which ends with the namespaces it has created.
     let made = std::thread::spawn(|| {
         nix::sched::unshare(
             nix::sched::CloneFlags::CLONE_NEWNS | nix::sched::CloneFlags::CLONE_NEWNET,
@@ -71,6 +74,6 @@ pub fn check() -> Result<(), String> {
     match made.join() {
         Ok(Ok(())) => Ok(()),
         Ok(Err(errno)) => Err(format!("the kernel refuses new namespaces: {errno}")),
-        Err(_) => Err("the check for namespaces failed".to_owned()),
+        Err(_) => Err("the check for namespaces panicked".to_owned()),
     }
 }

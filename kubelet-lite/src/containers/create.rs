@@ -1,41 +1,44 @@
-//! Containers in a sandbox: made, started, stopped, removed.
+//! Creating, starting, stopping and removing containers.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::capability::{self, Capabilities};
-use super::cgroup;
 use super::client::ShimError;
 use super::device;
-use super::folder::{ContainerFolder, ContainerRecord, SandboxFolder, SandboxRecord};
-use super::pod::{Member, Pod};
-use super::protocol::{Phase, Reply, Request, StartContainer, Status};
+use super::directory::{ContainerDirectory, ContainerRecord, SandboxDirectory, SandboxRecord};
+use super::host_namespaces::HostNamespaces;
+use super::pod::{Pod, PodContainer};
+use super::protocol::{Phase, Reply, Request, SHIM_VERSION, StartContainer, Status};
 use super::rootfs::{self, MountError};
+use super::rootless::Rootless;
 use super::spec::{ContainerSpec, PodNamespaces, command_line, environment};
 use super::state::{Containers, blocking, failed, now, random_id};
-use super::user::{Accounts, Wish};
+use super::user::{Accounts, UserRequest};
+use super::{cgroup, seccomp, signal, volume};
 use crate::image::{ImageConfig, ImageRecord, Store};
-use crate::runtime::{ContainerConfig, Error};
+use crate::runtime::{ContainerConfig, Error, Mount};
 
 const CREATE: &str = "create container";
 const START: &str = "start container";
 const STOP: &str = "stop container";
 const REMOVE: &str = "remove container";
-/// A process that was sent SIGKILL and does not end hangs in the kernel.
-const KILL_PATIENCE: Duration = Duration::from_secs(10);
-/// Exit code of what could not be started.
+/// Time for a container to exit after SIGKILL. One that takes longer hangs in the kernel.
+const KILL_TIMEOUT: Duration = Duration::from_secs(10);
+/// Exit code of a container that could not be started.
 const START_FAILED: i32 = 128;
 
-/// All that the making of a container takes, away from the runtime.
-struct Plan {
+/// Everything that creating a container needs, for a blocking thread.
+struct Creation {
     store: Store,
     image: ImageRecord,
     config: ContainerConfig,
     pod: SandboxRecord,
     pause: i32,
     available: Capabilities,
-    folder: ContainerFolder,
-    sandbox: SandboxFolder,
+    rootless: Option<Rootless>,
+    directory: ContainerDirectory,
+    sandbox: SandboxDirectory,
     record: ContainerRecord,
 }
 
@@ -46,16 +49,23 @@ impl Containers {
         config: ContainerConfig,
     ) -> Result<String, Error> {
         let pod = self.find_pod(sandbox_id)?;
+        if pod.state().record.shim_version < SHIM_VERSION {
+            // It would run the container with more privileges than configured.
+            self.stop_sandbox(sandbox_id).await?;
+            return Err(failed(CREATE)(
+                "the pod's shim is of an earlier version of coracle: the pod is started anew",
+            ));
+        }
         let (pod_record, pause) = {
-            let live = pod.live();
-            let pause = live.pause.filter(|_| live.is_ready());
+            let state = pod.state();
+            let pause = state.pause.filter(|_| state.is_ready());
             let pause = pause.ok_or_else(|| failed(CREATE)("the pod's sandbox is not ready"))?;
-            (live.record.clone(), pause)
+            (state.record.clone(), pause)
         };
         let image = self.find_image(&config.image).await?;
         let image = image.ok_or_else(|| Error::ImageNotFound { image: config.image.clone() })?;
         let id = random_id();
-        let plan = Plan {
+        let creation = Creation {
             store: self.store.clone(),
             record: ContainerRecord {
                 id: id.clone(),
@@ -66,27 +76,29 @@ impl Containers {
                 created_at: now(),
                 log_path: config.log_path.clone(),
                 tty: config.tty,
+                stdin: config.stdin,
                 oom_score_adj: config.resources.oom_score_adj,
                 stop_signal: nix::libc::SIGTERM,
                 cgroup: format!("{}/{}", pod_record.cgroup, &id[..16]),
             },
-            folder: pod.folder.container(&id),
-            sandbox: pod.folder.clone(),
+            directory: pod.directory.container(&id),
+            sandbox: pod.directory.clone(),
             available: self.available.clone(),
+            rootless: self.rootless.clone(),
             image,
             config,
             pod: pod_record,
             pause,
         };
-        let record = blocking(CREATE, move || plan.carry_out()).await?;
-        let uid = pod.update(|live| {
-            let member = Member {
+        let record = blocking(CREATE, move || creation.run()).await?;
+        let uid = pod.update(|state| {
+            let entry = PodContainer {
                 record,
                 status: Status { container: id.clone(), ..Status::default() },
                 lost: false,
             };
-            live.containers.insert(id.clone(), member);
-            live.record.uid.clone()
+            state.containers.insert(id.clone(), entry);
+            state.record.uid.clone()
         });
         self.events.changed(&uid);
         Ok(id)
@@ -95,40 +107,40 @@ impl Containers {
     pub(crate) async fn start(&self, id: &str) -> Result<(), Error> {
         let pod = self.find_container(id)?;
         let (request, shim) = {
-            let live = pod.live();
-            let Some(member) = live.containers.get(id) else {
+            let state = pod.state();
+            let Some(entry) = state.containers.get(id) else {
                 return Err(Error::ContainerNotFound { id: id.to_owned() });
             };
-            let shim = live.shim.clone().filter(|_| live.is_ready());
+            let shim = state.shim.clone().filter(|_| state.is_ready());
             let shim = shim.ok_or_else(|| failed(START)("the pod's sandbox is not ready"))?;
-            (start_request(&pod, &live.record, &member.record), shim)
+            (start_request(&pod, &state.record, &entry.record), shim)
         };
-        let reply = shim.ask(Request::Start(request)).await;
-        let uid = pod.live().record.uid.clone();
+        let reply = shim.call(Request::Start(request)).await;
+        let uid = pod.state().record.uid.clone();
         let result = match reply {
             Ok(Reply::Started { pid }) => {
-                pod.update(|live| {
-                    // Its end may have been heard of before this.
-                    let member = live.containers.get_mut(id);
-                    if let Some(member) = member.filter(|m| m.status.phase == Phase::Created) {
-                        member.status.phase = Phase::Running;
-                        member.status.pid = pid;
-                        member.status.started_at = now();
+                pod.update(|state| {
+                    // Its exit event may have come before this reply.
+                    let entry = state.containers.get_mut(id);
+                    if let Some(entry) = entry.filter(|m| m.status.phase == Phase::Created) {
+                        entry.status.phase = Phase::Running;
+                        entry.status.pid = pid;
+                        entry.status.started_at = now();
                     }
                 });
                 Ok(())
             }
-            Ok(_) => Err(failed(START)(ShimError::Confused)),
+            Ok(_) => Err(failed(START)(ShimError::UnexpectedReply)),
             Err(error) => {
                 let reason = error.to_string();
-                pod.update(|live| {
-                    let member = live.containers.get_mut(id);
-                    if let Some(member) = member.filter(|m| m.status.phase == Phase::Created) {
-                        member.status.phase = Phase::Exited;
-                        member.status.started_at = now();
-                        member.status.finished_at = now();
-                        member.status.exit_code = START_FAILED;
-                        member.status.start_error = Some(reason.clone());
+                pod.update(|state| {
+                    let entry = state.containers.get_mut(id);
+                    if let Some(entry) = entry.filter(|m| m.status.phase == Phase::Created) {
+                        entry.status.phase = Phase::Exited;
+                        entry.status.started_at = now();
+                        entry.status.finished_at = now();
+                        entry.status.exit_code = START_FAILED;
+                        entry.status.start_error = Some(reason.clone());
                     }
                 });
                 Err(failed(START)(reason))
@@ -138,38 +150,38 @@ impl Containers {
         result
     }
 
-    /// Asks the container to end, waits, and ends it.
+    /// Sends the stop signal, waits for `grace`, then sends SIGKILL.
     pub(crate) async fn stop(&self, id: &str, grace: Duration) -> Result<(), Error> {
         let Ok(pod) = self.find_container(id) else {
             return Ok(());
         };
         let (stop_signal, shim) = {
-            let live = pod.live();
-            match live.containers.get(id).filter(|member| member.is_running()) {
-                Some(member) => (member.record.stop_signal, live.shim.clone()),
+            let state = pod.state();
+            match state.containers.get(id).filter(|entry| entry.is_running()) {
+                Some(entry) => (entry.record.stop_signal, state.shim.clone()),
                 None => return Ok(()),
             }
         };
         let Some(shim) = shim else {
-            return Ok(()); // Nothing runs without its shim.
+            return Ok(()); // Containers do not outlive their shim.
         };
-        let signals = [(stop_signal, grace), (nix::libc::SIGKILL, KILL_PATIENCE)];
-        for (signal, patience) in signals {
-            if patience.is_zero() {
+        let signals = [(stop_signal, grace), (nix::libc::SIGKILL, KILL_TIMEOUT)];
+        for (signal, timeout) in signals {
+            if timeout.is_zero() {
                 continue;
             }
             let container = id.to_owned();
-            match shim.ask(Request::Signal { container, signal }).await {
-                Ok(_) | Err(ShimError::Refused(_) | ShimError::Gone) => {}
+            match shim.call(Request::Signal { container, signal }).await {
+                Ok(_) | Err(ShimError::Refused(_) | ShimError::Disconnected) => {}
                 Err(error) => return Err(failed(STOP)(error)),
             }
-            if pod.wait_for_end(id, patience).await {
+            if pod.wait_for_exit(id, timeout).await {
                 return Ok(());
             }
         }
         Err(failed(STOP)(format!(
-            "container {id} did not end within {} s of SIGKILL",
-            KILL_PATIENCE.as_secs()
+            "container {id} did not exit within {} s of SIGKILL",
+            KILL_TIMEOUT.as_secs()
         )))
     }
 
@@ -178,19 +190,20 @@ impl Containers {
             return Ok(());
         };
         self.stop(id, Duration::ZERO).await?;
-        let (folder, store, own) = (pod.folder.container(id), self.store.clone(), id.to_owned());
-        let state = pod.folder.path().join("state").join(id);
-        let cgroup = pod.live().containers.get(id).map(|member| member.record.cgroup.clone());
+        let (directory, store, own) =
+            (pod.directory.container(id), self.store.clone(), id.to_owned());
+        let state = pod.directory.path().join("state").join(id);
+        let cgroup = pod.state().containers.get(id).map(|entry| entry.record.cgroup.clone());
         blocking(REMOVE, move || {
             if let Some(cgroup) = cgroup {
                 cgroup::remove(&cgroup).map_err(failed(REMOVE))?;
             }
-            clear(&folder, &store, &own)?;
+            remove_files(&directory, &store, &own)?;
             let _ = std::fs::remove_dir_all(state); // Part of the sandbox, and removed with it.
             Ok(())
         })
         .await?;
-        pod.update(|live| live.containers.remove(id));
+        pod.update(|state| state.containers.remove(id));
         Ok(())
     }
 
@@ -206,53 +219,54 @@ impl Containers {
     }
 }
 
-/// Removes what a container has on disk. Idempotent.
-fn clear(folder: &ContainerFolder, store: &Store, id: &str) -> Result<(), Error> {
-    super::sandbox::wipe(folder.path())?;
+/// Removes a container's files and its hold on the image. Idempotent.
+fn remove_files(directory: &ContainerDirectory, store: &Store, id: &str) -> Result<(), Error> {
+    super::sandbox::remove_tree(directory.path())?;
     store.release(id).map_err(failed(REMOVE))
 }
 
 fn start_request(pod: &Pod, sandbox: &SandboxRecord, record: &ContainerRecord) -> StartContainer {
     StartContainer {
         container: record.id.clone(),
-        bundle: pod.folder.container(&record.id).path().to_owned(),
+        bundle: pod.directory.container(&record.id).path().to_owned(),
         log_path: record.log_path.clone(),
         tty: record.tty,
+        stdin: record.stdin,
         oom_score_adj: record.oom_score_adj,
         cgroup: record.cgroup.clone(),
         shares_pids: sandbox.shares_pids || sandbox.host_pid,
     }
 }
 
-impl Plan {
+impl Creation {
     /// Leaves nothing behind when it fails.
-    fn carry_out(mut self) -> Result<ContainerRecord, Error> {
-        match self.make() {
+    fn run(mut self) -> Result<ContainerRecord, Error> {
+        match self.create() {
             Ok(()) => Ok(self.record),
             Err(error) => {
-                let _ = clear(&self.folder, &self.store, &self.record.id);
+                let _ = remove_files(&self.directory, &self.store, &self.record.id);
                 Err(error)
             }
         }
     }
 
-    fn make(&mut self) -> Result<(), Error> {
+    fn create(&mut self) -> Result<(), Error> {
         let image_config = self.store.config(&self.image).map_err(failed(CREATE))?;
-        self.record.stop_signal = stop_signal(&image_config.stop_signal)?;
-        std::fs::create_dir_all(self.folder.path()).map_err(failed(CREATE))?;
-        self.folder.save(&self.record).map_err(failed(CREATE))?;
+        self.record.stop_signal = stop_signal(&self.config.stop_signal, &image_config.stop_signal);
+        std::fs::create_dir_all(self.directory.path()).map_err(failed(CREATE))?;
+        self.directory.save(&self.record).map_err(failed(CREATE))?;
         let layers = self.store.acquire(&self.image, &self.record.id).map_err(failed(CREATE))?;
-        self.make_rootfs(&layers)?;
+        self.mount_rootfs(&layers)?;
         let spec = self.spec(&image_config)?;
-        self.folder.save_config(&spec).map_err(failed(CREATE))
+        self.directory.save_config(&spec).map_err(failed(CREATE))
     }
 
-    fn make_rootfs(&self, layers: &[PathBuf]) -> Result<(), Error> {
-        match rootfs::mount_overlay(&self.folder, layers) {
+    fn mount_rootfs(&self, layers: &[PathBuf]) -> Result<(), Error> {
+        match rootfs::mount_overlay(&self.directory, layers) {
             Ok(()) => Ok(()),
             Err(MountError::OverlayRefused(errno)) => {
-                tracing::warn!(%errno, "overlayfs is refused: the image is copied for each container");
-                let target = self.folder.rootfs();
+                tracing::warn!(%errno, "no overlayfs: the image is copied for each container");
+                let target = self.directory.rootfs();
                 self.store.copy_tree(&self.image, &target).map_err(failed(CREATE))
             }
             Err(error) => Err(failed(CREATE)(error)),
@@ -261,16 +275,22 @@ impl Plan {
 
     fn spec(&self, image: &ImageConfig) -> Result<serde_json::Value, Error> {
         let (config, security) = (&self.config, &self.config.security);
-        let rootfs = self.folder.rootfs();
-        let wish = Wish {
+        let rootfs = self.directory.rootfs();
+        let request = UserRequest {
             image_user: &image.user,
             run_as_user: security.run_as_user,
             run_as_group: security.run_as_group,
             supplemental_groups: &security.supplemental_groups,
+            strict_groups: security.strict_groups,
         };
-        let identity = Accounts::read(&rootfs).resolve(&wish).map_err(failed(CREATE))?;
+        let mut identity = Accounts::read(&rootfs).resolve(&request).map_err(failed(CREATE))?;
         if security.run_as_non_root && identity.uid == 0 {
             return Err(failed(CREATE)("container has runAsNonRoot and image will run as root"));
+        }
+        if let Some(rootless) = &self.rootless {
+            rootless
+                .confine(&mut identity, &security.supplemental_groups)
+                .map_err(failed(CREATE))?;
         }
         let args = command_line(&image.entrypoint, &image.cmd, &config.command, &config.args);
         if args.is_empty() {
@@ -283,9 +303,18 @@ impl Plan {
             &self.available,
         )
         .map_err(failed(CREATE))?;
+        if !security.privileged {
+            let filter = seccomp::filter(&security.seccomp, &capabilities);
+            if let Some(filter) = filter.map_err(failed(CREATE))? {
+                self.directory.save_seccomp(&filter).map_err(failed(CREATE))?;
+            }
+        }
+        let volumes = volume::mounts(&rootfs, image.volumes.keys(), &config.mounts)
+            .map_err(|error| failed(CREATE)(format!("volumes of the image: {error}")))?;
+        let mounts: Vec<Mount> = config.mounts.iter().cloned().chain(volumes).collect();
         let cwd = [config.working_dir.as_str(), image.working_dir.as_str(), "/"];
         let cwd = cwd.into_iter().find(|cwd| !cwd.is_empty()).unwrap_or("/");
-        rootfs::make_folder(&rootfs, Path::new(cwd))
+        rootfs::create_directory(&rootfs, Path::new(cwd))
             .map_err(|error| failed(CREATE)(format!("working directory {cwd:?}: {error}")))?;
         let (shm, resolv_conf) = (self.sandbox.shm(), self.sandbox.resolv_conf());
         let hostname = self.sandbox.hostname();
@@ -321,43 +350,39 @@ impl Plan {
                 false => &shm,
             },
             etc: &[("/etc/resolv.conf", &resolv_conf), ("/etc/hostname", &hostname)],
-            mounts: &config.mounts,
+            mounts: &mounts,
             resources: &config.resources,
             cgroup: &self.record.cgroup,
             unified: cgroup::is_unified(),
             hierarchies: &cgroup::hierarchy_names(),
-            counts_swap: cgroup::counts_swap(),
+            counts_swap: cgroup::counts_swap(&self.pod.cgroup),
             devices: &devices,
         };
-        Ok(spec.to_json())
+        let mut config = spec.to_json();
+        if let Some(rootless) = &self.rootless {
+            rootless.adapt(&mut config, HostNamespaces::of(&self.pod));
+        }
+        Ok(config)
     }
 }
 
-/// `SIGTERM`, `TERM` or a number; nothing is SIGTERM.
-fn stop_signal(name: &str) -> Result<i32, Error> {
-    if name.is_empty() {
-        return Ok(nix::libc::SIGTERM);
+/// The pod's stop signal, else the image's. One that is unknown must not keep the image from running.
+fn stop_signal(of_pod: &str, of_image: &str) -> i32 {
+    let requested = [of_pod, of_image].into_iter().find(|signal| !signal.is_empty());
+    let number = requested.and_then(signal::number);
+    if let (Some(signal), None) = (requested, number) {
+        tracing::warn!(signal, "unknown stop signal: the container is stopped with SIGTERM");
     }
-    if let Ok(number) = name.parse::<i32>() {
-        return Ok(number);
-    }
-    let upper = name.to_ascii_uppercase();
-    let full = match upper.starts_with("SIG") {
-        true => upper,
-        false => format!("SIG{upper}"),
-    };
-    let signal: Result<nix::sys::signal::Signal, _> = full.parse();
-    let refused = || failed(CREATE)(format!("the image's stop signal {name:?} is none"));
-    signal.map(|signal| signal as i32).map_err(|_| refused())
+    number.unwrap_or(nix::libc::SIGTERM)
 }
 
-/// Reads back what [`Plan`] and the shim wrote.
-pub(crate) fn load_member(folder: &ContainerFolder) -> Option<Member> {
-    let record = folder.load()?;
-    let status = folder
+/// Reads what [`Creation`] and the shim have written.
+pub(crate) fn load_container(directory: &ContainerDirectory) -> Option<PodContainer> {
+    let record = directory.load()?;
+    let status = directory
         .status()
         .unwrap_or_else(|| Status { container: record.id.clone(), ..Status::default() });
-    Some(Member { record, status, lost: false })
+    Some(PodContainer { record, status, lost: false })
 }
 
 #[cfg(test)]
@@ -365,10 +390,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stop_signals_are_named_or_numbered() {
-        for (name, expected) in [("", 15), ("SIGQUIT", 3), ("quit", 3), ("9", 9), ("SIGUSR1", 10)] {
-            assert_eq!(stop_signal(name).unwrap(), expected, "{name}");
+    fn the_pods_stop_signal_comes_first_and_an_unknown_one_is_sigterm() {
+        for (of_pod, of_image, expected) in [
+            ("", "", 15),
+            ("", "SIGRTMIN+3", 37),
+            ("SIGUSR1", "SIGQUIT", 10),
+            ("", "SIGNOTHING", 15),
+        ] {
+            assert_eq!(stop_signal(of_pod, of_image), expected, "{of_pod:?} {of_image:?}");
         }
-        assert!(stop_signal("SIGNOTHING").is_err());
     }
 }

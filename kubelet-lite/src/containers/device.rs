@@ -1,26 +1,26 @@
-//! The host's devices, which privileged containers see.
+//! Device nodes of the host, for privileged containers.
 
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 
 use super::spec::Device;
 
-/// What a container has of its own below `/dev`.
+/// Entries of `/dev` that a container has of its own.
 const OWN: [&str; 12] = [
     "console", "fd", "full", "mqueue", "null", "ptmx", "pts", "random", "shm", "tty", "urandom",
     "zero",
 ];
 const DEPTH: usize = 3;
 
-/// Every device node below `/dev` that a container does not have anyway.
+/// Every device node below `/dev` except those that each container has.
 pub(crate) fn of_host() -> Vec<Device> {
     let mut devices = vec![];
     collect(Path::new("/dev"), DEPTH, &mut devices);
     devices
 }
 
-fn collect(folder: &Path, depth: usize, devices: &mut Vec<Device>) {
-    let Ok(entries) = std::fs::read_dir(folder) else {
+fn collect(directory: &Path, depth: usize, devices: &mut Vec<Device>) {
+    let Ok(entries) = std::fs::read_dir(directory) else {
         return;
     };
     for entry in entries.flatten() {

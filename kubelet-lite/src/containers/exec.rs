@@ -1,17 +1,20 @@
-//! Commands run beside a container's own.
+//! Commands run in a running container (exec).
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use super::client::ShimClient;
+use super::pod::{Pod, PodState};
 use super::protocol::{Exec, Request};
 use super::state::{Containers, blocking, failed};
 use crate::runtime::{Error, ExecOutput};
 
 const EXEC: &str = "exec";
-/// More than a probe should print; the rest is dropped, as kubelet does.
+/// Longest output that is kept, in bytes; the rest is dropped.
 const OUTPUT_LIMIT: u64 = 16 * 1024 * 1024;
-/// Exit code of a command that was not found, as a shell has it.
+/// Exit code of a command that could not be executed, as in a shell.
 const NOT_FOUND: i32 = 126;
 
 static EXECS: AtomicU64 = AtomicU64::new(1);
@@ -24,51 +27,82 @@ impl Containers {
         timeout: Duration,
     ) -> Result<ExecOutput, Error> {
         let pod = self.find_container(id)?;
-        let shim = pod.live().shim.clone();
+        let shim = pod.state().shim.clone();
         let shim = shim.ok_or_else(|| failed(EXEC)(format!("container {id} does not run")))?;
-        let exec = EXECS.fetch_add(1, Ordering::Relaxed);
-        let folder = pod.folder.container(id);
-        let stdout = folder.path().join(format!("exec-{exec}.out"));
-        let stderr = folder.path().join(format!("exec-{exec}.err"));
+        let mut running = Running::new(pod.clone(), shim.clone(), id);
+        let exec = running.exec;
         let request = Request::Exec(Exec {
             container: id.to_owned(),
             command: command.to_vec(),
-            stdout: stdout.clone(),
-            stderr: stderr.clone(),
+            stdout: running.stdout.clone(),
+            stderr: running.stderr.clone(),
             exec,
         });
-        let asked = shim.ask(request).await;
-        let ended = match asked {
-            Ok(_) => {
-                let ended = pod.wait_for(timeout, |live| live.execs.remove(&exec)).await;
-                if ended.is_none() {
-                    let _ = shim.ask(Request::KillExec { exec }).await;
-                }
-                Ok(ended)
-            }
-            Err(error) => Err(error.to_string()),
+        if let Err(error) = shim.call(request).await {
+            let reason = error.to_string();
+            return match reason.starts_with("exec: ") {
+                true => Ok(ExecOutput {
+                    exit_code: NOT_FOUND,
+                    stdout: vec![],
+                    stderr: reason.into_bytes(),
+                }),
+                false => Err(failed(EXEC)(reason)),
+            };
+        }
+        let exited = |state: &mut PodState| state.execs.get(&exec).copied().flatten();
+        let Some(exit_code) = pod.wait_for(timeout, exited).await else {
+            let seconds = timeout.as_secs_f64();
+            return Err(failed(EXEC)(format!("command {command:?} timed out after {seconds} s")));
         };
-        let (out, err) = blocking(EXEC, move || Ok((take(&stdout), take(&stderr)))).await?;
-        match ended {
-            Ok(Some(exit_code)) => Ok(ExecOutput { exit_code, stdout: out, stderr: err }),
-            Ok(None) => Err(failed(EXEC)(format!(
-                "command {command:?} timed out after {} s",
-                timeout.as_secs_f64()
-            ))),
-            Err(reason) if reason.starts_with("exec: ") => {
-                Ok(ExecOutput { exit_code: NOT_FOUND, stdout: out, stderr: reason.into_bytes() })
-            }
-            Err(reason) => Err(failed(EXEC)(reason)),
+        running.exited = true;
+        let (stdout, stderr) = (running.stdout.clone(), running.stderr.clone());
+        blocking(EXEC, move || {
+            Ok(ExecOutput { exit_code, stdout: read(&stdout), stderr: read(&stderr) })
+        })
+        .await
+    }
+}
+
+/// A command that was started. Dropping it kills the command unless it has exited: on a timeout, and
+/// when the caller drops the future.
+struct Running {
+    pod: Arc<Pod>,
+    shim: Arc<ShimClient>,
+    exec: u64,
+    stdout: PathBuf,
+    stderr: PathBuf,
+    exited: bool,
+}
+
+impl Running {
+    fn new(pod: Arc<Pod>, shim: Arc<ShimClient>, container: &str) -> Self {
+        let exec = EXECS.fetch_add(1, Ordering::Relaxed);
+        pod.state().execs.insert(exec, None);
+        let directory = pod.directory.container(container).path().to_owned();
+        let stdout = directory.join(format!("exec-{exec}.out"));
+        let stderr = directory.join(format!("exec-{exec}.err"));
+        Self { pod, shim, exec, stdout, stderr, exited: false }
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.pod.state().execs.remove(&self.exec);
+        for path in [&self.stdout, &self.stderr] {
+            let _ = std::fs::remove_file(path);
+        }
+        if !self.exited {
+            let (shim, exec) = (self.shim.clone(), self.exec);
+            tokio::spawn(async move { shim.call(Request::KillExec { exec }).await });
         }
     }
 }
 
-fn take(path: &Path) -> Vec<u8> {
+fn read(path: &Path) -> Vec<u8> {
     use std::io::Read;
     let mut bytes = vec![];
     if let Ok(file) = std::fs::File::open(path) {
         let _ = file.take(OUTPUT_LIMIT).read_to_end(&mut bytes);
     }
-    let _ = std::fs::remove_file(path);
     bytes
 }

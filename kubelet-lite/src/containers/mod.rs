@@ -1,27 +1,29 @@
-//! Real containers, without a container daemon.
+//! The `containers` runtime: runs pods with libcontainer, without a container daemon.
 //!
 //! ```text
 //! kubelet ── Containers ──socket──► shim (one per pod) ── pause        holds the namespaces
 //!               │                    │ libcontainer    ├─ container    own mounts, cgroup, PIDs
-//!               │                    └─ logs, ends     └─ container
+//!               │                    └─ logs, exits    └─ container
 //!               ├─ image store, overlay mounts
 //!               └─ network namespace, bridge, addresses
 //! ```
 //!
-//! **Ownership.** The runtime (this process) makes and removes what outlives a process: folders,
-//! mounts, namespaces' names, interfaces, cgroups. The shim owns the processes: it alone starts,
-//! signals and waits for them, writes their logs and, when one ends, its `status.json`.
+//! **Ownership.** The runtime (this process) creates and removes everything that outlives a process:
+//! directories, mounts, named namespaces, interfaces, cgroups. The shim owns the processes: it alone
+//! starts, signals and waits for them, writes their logs and, when one exits, its `status.json`.
 //!
-//! **Ordering.** A record is on disk before the first thing it names is made, and is removed after
-//! the last. So whatever a crash leaves is found by the record, and what has no record but carries
-//! our name is rubbish ([`recover`](self)). A container's end is in its file before it is reported.
+//! **Ordering.** A record is on disk before the first resource it names is created, and is removed
+//! after the last. So a crash leaves nothing that the record does not lead to; a resource with this
+//! cluster's name and no record is a leftover, removed by [`recover`](self). A container's exit is in
+//! its file before it is reported.
 //!
-//! **Crash.** The shims outlive the runtime. The next one connects to their sockets, asks what runs,
-//! and carries on; a pod whose shim is gone too is shown as ended, for the kubelet to replace.
+//! **Crash.** The shims outlive the runtime. The next runtime connects to their sockets, lists what
+//! runs, and carries on; a pod whose shim is gone too is reported as exited, for the kubelet to
+//! replace.
 //!
 //! **Rejected.** containerd behind CRI: another daemon to install, 180–390 ms per pod against 60.
-//! Running containers as children of this process: they would die with it, and libcontainer forks,
-//! which a process with threads must not.
+//! Containers as children of this process: they would die with it, and libcontainer forks, which a
+//! process with threads must not.
 
 mod backend;
 mod capability;
@@ -30,17 +32,26 @@ mod client;
 mod config;
 mod create;
 mod device;
+mod directory;
 mod exec;
-mod folder;
+mod host_namespaces;
+mod host_ports;
+pub mod leftovers;
 mod pod;
+mod port_proxy;
 mod protocol;
 mod recover;
 mod rootfs;
+mod rootless;
 mod sandbox;
+mod seccomp;
 mod shim;
+mod signal;
 mod spec;
 mod state;
+mod sysctl;
 mod user;
+mod volume;
 
 pub use config::{ContainersConfig, OpenError, check};
 pub use shim::shim_main;

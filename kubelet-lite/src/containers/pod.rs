@@ -1,4 +1,4 @@
-//! One pod as the runtime sees it now.
+//! State of one pod in the runtime's memory.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,47 +7,47 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::client::ShimClient;
-use super::folder::{ContainerRecord, SandboxFolder, SandboxRecord};
-use super::protocol::{End, Phase, Status};
+use super::directory::{ContainerRecord, SandboxDirectory, SandboxRecord};
+use super::protocol::{ExitEvent, Phase, Status};
 use crate::runtime::{Container, ContainerState, Sandbox, SandboxState};
 
-/// Exit code and reason of a container whose end nobody saw, as containerd has them.
+/// Exit code of a container whose exit was not observed, as in containerd.
 const UNKNOWN_EXIT: i32 = 255;
 
-/// A sandbox with its containers. The folder is its memory; this is what was read or heard since.
+/// A sandbox with its containers, as read from its directory and updated by the shim's events.
 #[derive(Debug)]
 pub(crate) struct Pod {
-    pub(crate) folder: SandboxFolder,
-    /// Held while the sandbox is made, stopped or removed: one of these at a time.
+    pub(crate) directory: SandboxDirectory,
+    /// Held while the sandbox is created, stopped or removed: one of these at a time.
     pub(crate) lifecycle: tokio::sync::Mutex<()>,
-    live: Mutex<Live>,
+    state: Mutex<PodState>,
     version: watch::Sender<u64>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Live {
+pub(crate) struct PodState {
     pub(crate) record: SandboxRecord,
     pub(crate) shim: Option<Arc<ShimClient>>,
     pub(crate) pause: Option<i32>,
-    pub(crate) containers: BTreeMap<String, Member>,
-    /// Commands that have ended and whose askers have not looked yet.
-    pub(crate) execs: HashMap<u64, i32>,
+    pub(crate) containers: BTreeMap<String, PodContainer>,
+    /// Exit codes of commands that are waited for; `None` while they run.
+    pub(crate) execs: HashMap<u64, Option<i32>>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Member {
+pub(crate) struct PodContainer {
     pub(crate) record: ContainerRecord,
     pub(crate) status: Status,
-    /// Its end was not seen by anybody.
+    /// True if its exit was not observed.
     pub(crate) lost: bool,
 }
 
 impl Pod {
-    pub(crate) fn new(folder: SandboxFolder, record: SandboxRecord) -> Self {
+    pub(crate) fn new(directory: SandboxDirectory, record: SandboxRecord) -> Self {
         Self {
-            folder,
+            directory,
             lifecycle: tokio::sync::Mutex::new(()),
-            live: Mutex::new(Live {
+            state: Mutex::new(PodState {
                 record,
                 shim: None,
                 pause: None,
@@ -58,72 +58,74 @@ impl Pod {
         }
     }
 
-    pub(crate) fn live(&self) -> MutexGuard<'_, Live> {
-        self.live.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn state(&self) -> MutexGuard<'_, PodState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes the state and wakes whoever waits for a change.
-    pub(crate) fn update<T>(&self, change: impl FnOnce(&mut Live) -> T) -> T {
-        let result = change(&mut self.live());
+    /// Changes the state and wakes the tasks that wait for a change.
+    pub(crate) fn update<T>(&self, change: impl FnOnce(&mut PodState) -> T) -> T {
+        let result = change(&mut self.state());
         self.version.send_modify(|version| *version += 1);
         result
     }
 
-    /// Waits until `ready` gives something, `timeout` at most.
+    /// Waits until `ready` returns a value, for `timeout` at most.
     pub(crate) async fn wait_for<T>(
         &self,
         timeout: Duration,
-        mut ready: impl FnMut(&mut Live) -> Option<T>,
+        mut ready: impl FnMut(&mut PodState) -> Option<T>,
     ) -> Option<T> {
         let mut changes = self.version.subscribe();
         let waiting = async {
             loop {
-                if let Some(value) = ready(&mut self.live()) {
+                if let Some(value) = ready(&mut self.state()) {
                     return value;
                 }
-                // Cannot fail: the sender is this very pod's.
+                // Cannot fail: `self` holds the sender.
                 let _ = changes.changed().await;
             }
         };
         tokio::time::timeout(timeout, waiting).await.ok()
     }
 
-    /// Waits for a container's end. False if it still runs after `timeout`.
-    pub(crate) async fn wait_for_end(&self, id: &str, timeout: Duration) -> bool {
-        let ended = |live: &mut Live| {
-            let runs = live.containers.get(id).is_some_and(Member::is_running);
+    /// Waits for a container's exit. False if it still runs after `timeout`.
+    pub(crate) async fn wait_for_exit(&self, id: &str, timeout: Duration) -> bool {
+        let ended = |state: &mut PodState| {
+            let runs = state.containers.get(id).is_some_and(PodContainer::is_running);
             (!runs).then_some(())
         };
         self.wait_for(timeout, ended).await.is_some()
     }
 
-    pub(crate) fn apply(&self, end: End) {
-        self.update(|live| match end {
-            End::Container(status) => {
-                if let Some(member) = live.containers.get_mut(&status.container) {
-                    member.status = status;
+    pub(crate) fn apply(&self, end: ExitEvent) {
+        self.update(|state| match end {
+            ExitEvent::Container(status) => {
+                if let Some(entry) = state.containers.get_mut(&status.container) {
+                    entry.status = status;
                 }
             }
-            End::Exec { exec, exit_code } => {
-                live.execs.insert(exec, exit_code);
+            ExitEvent::Exec { exec, exit_code } => {
+                if let Some(code) = state.execs.get_mut(&exec) {
+                    *code = Some(exit_code);
+                }
             }
-            End::Pause => live.pause = None,
+            ExitEvent::Pause => state.pause = None,
         });
     }
 
-    /// The shim is gone, and with it whoever could tell how its children end.
+    /// Marks the pod as without a shim; exits of its containers can no longer be observed.
     pub(crate) fn lose_shim(&self, now: i64) {
-        self.update(|live| {
-            live.shim = None;
-            live.pause = None;
-            for member in live.containers.values_mut() {
-                member.lose(now);
+        self.update(|state| {
+            state.shim = None;
+            state.pause = None;
+            for entry in state.containers.values_mut() {
+                entry.lose(now);
             }
         });
     }
 }
 
-impl Live {
+impl PodState {
     pub(crate) fn is_ready(&self) -> bool {
         self.record.ready && !self.record.stopped && self.pause.is_some() && self.shim.is_some()
     }
@@ -147,16 +149,16 @@ impl Live {
     }
 
     pub(crate) fn containers(&self) -> impl Iterator<Item = Container> {
-        self.containers.values().map(|member| member.container(&self.record))
+        self.containers.values().map(|entry| entry.container(&self.record))
     }
 }
 
-impl Member {
+impl PodContainer {
     pub(crate) fn is_running(&self) -> bool {
         self.status.phase == Phase::Running
     }
 
-    /// Marks a running container as ended in an unknown way.
+    /// Marks a running container as exited with an unknown result.
     pub(crate) fn lose(&mut self, now: i64) {
         if self.is_running() {
             self.status.phase = Phase::Exited;
@@ -192,7 +194,7 @@ impl Member {
         }
     }
 
-    /// In the words that containerd has and `kubectl describe` shows.
+    /// containerd's reasons, which `kubectl describe` shows.
     fn reason(&self) -> &'static str {
         let status = &self.status;
         match status.phase {
@@ -210,8 +212,8 @@ impl Member {
 mod tests {
     use super::*;
 
-    fn member(status: Status) -> Member {
-        Member {
+    fn entry(status: Status) -> PodContainer {
+        PodContainer {
             record: ContainerRecord {
                 id: "c".into(),
                 name: "main".into(),
@@ -221,6 +223,7 @@ mod tests {
                 created_at: 1,
                 log_path: "/log".into(),
                 tty: false,
+                stdin: false,
                 oom_score_adj: None,
                 stop_signal: 15,
                 cgroup: "/c".into(),
@@ -231,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn ends_have_reasons() {
+    fn exits_have_reasons() {
         let exited = |exit_code, oom_killed, start_error: Option<&str>| {
             let status = Status {
                 phase: Phase::Exited,
@@ -240,7 +243,7 @@ mod tests {
                 start_error: start_error.map(str::to_owned),
                 ..Status::default()
             };
-            member(status).reason()
+            entry(status).reason()
         };
         assert_eq!(exited(0, false, None), "Completed");
         assert_eq!(exited(3, false, None), "Error");
@@ -250,12 +253,12 @@ mod tests {
     }
 
     #[test]
-    fn only_what_runs_can_be_lost() {
-        let mut running = member(Status { phase: Phase::Running, ..Status::default() });
+    fn only_a_running_container_is_lost() {
+        let mut running = entry(Status { phase: Phase::Running, ..Status::default() });
         running.lose(9);
         assert_eq!((running.reason(), running.status.exit_code), ("Unknown", UNKNOWN_EXIT));
         assert_eq!(running.status.finished_at, 9);
-        let mut exited = member(Status { phase: Phase::Exited, ..Status::default() });
+        let mut exited = entry(Status { phase: Phase::Exited, ..Status::default() });
         exited.lose(9);
         assert_eq!(exited.reason(), "Completed");
     }

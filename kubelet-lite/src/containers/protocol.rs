@@ -1,22 +1,34 @@
-//! What the runtime and a pod's shim say to each other: JSON behind a length of four bytes.
+//! Protocol between the runtime and a pod's shim: JSON frames, each after its length in four bytes.
 //!
-//! Requests are answered in order. Between answers the shim reports ends of processes as they
-//! happen, to whoever is connected. A report may get lost with its reader: the status files tell the
-//! same to who comes later.
+//! Requests are answered in order. Between replies the shim sends the exits of processes as they
+//! happen, to every client. An exit event may be lost with its client: the status files hold the same
+//! for the next one.
+//!
+//! Names in the frames are kept as they are: a shim outlives an upgrade of the runtime.
 
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// A longer frame is a broken peer. A list of a hundred containers takes a twentieth of it.
+/// Version of the shim, recorded with each sandbox. Raised when a shim could not run a newer runtime's
+/// containers as configured. 0 is a shim without seccomp, which leaves capabilities to libcontainer.
+pub(crate) const SHIM_VERSION: u32 = 1;
+/// Longest frame, in bytes. A list of a hundred containers takes a twentieth of it.
 pub(crate) const FRAME_LIMIT: usize = 1 << 20;
 const LENGTH_BYTES: usize = 4;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Frame {
-    Request { id: u64, request: Request },
-    Reply { id: u64, reply: Reply },
-    End(End),
+    Request {
+        id: u64,
+        request: Request,
+    },
+    Reply {
+        id: u64,
+        reply: Reply,
+    },
+    #[serde(rename = "End")]
+    Exit(ExitEvent),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,19 +42,19 @@ pub(crate) enum Request {
         signal: i32,
     },
     List,
-    /// Runs a command in a container and answers with [`Reply::Done`]; its end is an event.
+    /// Runs a command in a container and answers with [`Reply::Done`]; its exit is an event.
     Exec(Exec),
-    /// Ends such a command.
+    /// Kills such a command.
     KillExec {
         exec: u64,
     },
-    /// Ends everything in the pod and then the shim.
+    /// Kills everything in the pod, then ends the shim.
     Quit,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StartPause {
-    /// Folder with `config.json`.
+    /// Directory with `config.json`.
     pub bundle: PathBuf,
     pub oom_score_adj: Option<i32>,
 }
@@ -50,14 +62,16 @@ pub(crate) struct StartPause {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StartContainer {
     pub container: String,
-    /// Folder with `config.json`; the status is kept there too.
+    /// Directory with `config.json`; the status is kept there too.
     pub bundle: PathBuf,
     pub log_path: PathBuf,
     pub tty: bool,
+    /// True if standard input stays open.
+    pub stdin: bool,
     pub oom_score_adj: Option<i32>,
     /// Path of the container's cgroup below each hierarchy's root.
     pub cgroup: String,
-    /// Other processes may outlive the first, because the PID namespace is not the container's own.
+    /// True if the PID namespace is not the container's own: processes may then outlive the first.
     pub shares_pids: bool,
 }
 
@@ -65,10 +79,10 @@ pub(crate) struct StartContainer {
 pub(crate) struct Exec {
     pub container: String,
     pub command: Vec<String>,
-    /// Files that take what the command prints.
+    /// Files for the command's output.
     pub stdout: PathBuf,
     pub stderr: PathBuf,
-    /// Names the end in [`End::Exec`].
+    /// Id of the command in [`ExitEvent::Exec`].
     pub exec: u64,
 }
 
@@ -80,27 +94,27 @@ pub(crate) enum Reply {
     Failed { reason: String },
 }
 
-/// The end of a process, as it happens.
+/// The exit of a process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum End {
+pub(crate) enum ExitEvent {
     Container(Status),
     Exec { exec: u64, exit_code: i32 },
     Pause,
 }
 
-/// What became of a container. Kept in a file beside its configuration.
+/// State of a container. Kept in a file beside its configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Status {
     pub container: String,
     pub phase: Phase,
     pub pid: i32,
-    /// Nanoseconds since the epoch, 0 for never.
+    /// Nanoseconds since the epoch, 0 if it has not started.
     pub started_at: i64,
     pub finished_at: i64,
     pub exit_code: i32,
     pub signal: i32,
     pub oom_killed: bool,
-    /// Why it could not be started.
+    /// Reason why it could not be started.
     pub start_error: Option<String>,
 }
 
@@ -116,7 +130,7 @@ pub(crate) enum Phase {
 pub(crate) enum CodecError {
     #[error("frame of {length} bytes is longer than {FRAME_LIMIT}")]
     TooLong { length: usize },
-    #[error("frame is not understood: {reason}")]
+    #[error("malformed frame: {reason}")]
     Malformed { reason: String },
 }
 
@@ -130,7 +144,7 @@ impl Frame {
     }
 }
 
-/// Puts frames together from whatever pieces a socket gives.
+/// Reassembles frames from the pieces that a socket delivers.
 #[derive(Debug, Default)]
 pub(crate) struct Decoder {
     buffer: Vec<u8>,
@@ -141,7 +155,7 @@ impl Decoder {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The next whole frame, if it is there. After an error the connection is of no more use.
+    /// The next complete frame, if any. After an error the connection cannot be used any more.
     pub(crate) fn next(&mut self) -> Result<Option<Frame>, CodecError> {
         let Some(prefix) = self.buffer.first_chunk::<LENGTH_BYTES>() else {
             return Ok(None);
@@ -171,7 +185,7 @@ mod tests {
                 request: Request::Signal { container: "c".into(), signal: 15 },
             },
             Frame::Reply { id: 7, reply: Reply::Failed { reason: "kein Prozeß".into() } },
-            Frame::End(End::Container(Status {
+            Frame::Exit(ExitEvent::Container(Status {
                 container: "c".into(),
                 phase: Phase::Exited,
                 exit_code: 137,

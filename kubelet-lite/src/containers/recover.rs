@@ -1,5 +1,5 @@
-//! What an earlier runtime left: adopted where it still lives, shown where it ended, removed where
-//! it was never finished or has no record.
+//! Recovery at start: adopts pods that still run, reports those that have exited, and removes what was
+//! never finished or has no record.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -9,136 +9,142 @@ use std::time::Duration;
 use super::cgroup;
 use super::client::ShimClient;
 use super::config::OpenError;
-use super::create::load_member;
-use super::folder::{ContainerFolder, SandboxFolder, children};
+use super::create::load_container;
+use super::directory::{ContainerDirectory, SandboxDirectory, children};
 use super::pod::Pod;
 use super::protocol::{Reply, Request, Status};
-use super::sandbox::wipe;
+use super::sandbox::remove_tree;
 use super::state::{Containers, now};
 
-/// A shim that lives answers at once.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// Timeout for a shim to answer. A running one does so in milliseconds.
+const TIMEOUT: Duration = Duration::from_secs(5);
 const AT_ONCE: usize = 32;
 
 pub(crate) async fn recover(containers: &Arc<Containers>) -> Result<(), OpenError> {
     use futures::StreamExt;
-    let folders = children(&containers.sandboxes());
-    if !folders.is_empty() {
-        futures::stream::iter(folders)
-            .for_each_concurrent(AT_ONCE, |path| readmit(containers, SandboxFolder::new(path)))
+    let directories = children(&containers.sandboxes());
+    if !directories.is_empty() {
+        futures::stream::iter(directories)
+            .for_each_concurrent(AT_ONCE, |path| {
+                recover_sandbox(containers, SandboxDirectory::new(path))
+            })
             .await;
+        containers.restore_host_ports().await;
     }
-    sweep(containers).await
+    remove_leftovers(containers).await
 }
 
-/// Takes one sandbox folder back in, or removes it with all that belongs to it.
-async fn readmit(containers: &Arc<Containers>, folder: SandboxFolder) {
-    let Some(record) = folder.load() else {
-        // Not even planned: nothing was made in its name, unless the file was damaged. Then its
-        // shim still knows what to end.
-        discard_unknown(&folder).await;
+/// Recovers one sandbox from its directory, or removes it with all its resources.
+async fn recover_sandbox(containers: &Arc<Containers>, directory: SandboxDirectory) {
+    let Some(record) = directory.load() else {
+        // Without a record nothing was created, unless the file is damaged. Then its shim still
+        // knows the processes to kill.
+        discard(&directory).await;
         return;
     };
     let id = record.id.clone();
     let finished = record.ready;
-    let pod = Arc::new(Pod::new(folder.clone(), record.clone()));
+    let pod = Arc::new(Pod::new(directory.clone(), record.clone()));
     let shim = match record.stopped {
         true => None,
         false => connect(containers, &pod).await,
     };
-    let mut heard = Heard::default();
+    let mut report = ShimReport::default();
     if let Some(shim) = shim {
-        match tokio::time::timeout(PATIENCE, shim.ask(Request::List)).await {
+        match tokio::time::timeout(TIMEOUT, shim.call(Request::List)).await {
             Ok(Ok(Reply::Listed { pause, containers })) => {
-                heard.pause = pause;
-                heard.statuses = containers;
-                heard.shim = Some(Arc::new(shim));
+                report.pause = pause;
+                report.statuses = containers;
+                report.shim = Some(Arc::new(shim));
             }
-            _ => tracing::warn!(sandbox = %id, "the pod's shim does not answer: its pod is ended"),
+            _ => {
+                tracing::warn!(sandbox = %id, "the pod's shim does not answer: the pod is stopped")
+            }
         }
     }
-    let adopted = heard.shim.is_some();
-    admit(&pod, heard);
+    let adopted = report.shim.is_some();
+    restore(&pod, report);
     containers.pods().insert(id.clone(), pod.clone());
     if adopted && finished {
         tracing::info!(pod = %format!("{}/{}", record.namespace, record.name), "adopted");
         return;
     }
-    // Not stopped on purpose: its containers stay listed with their ends, for the kubelet to see,
-    // but nothing of it runs any more.
+    // Not stopped on request: its containers stay listed with their exit codes for the kubelet, but
+    // nothing of it may go on running.
     if !record.stopped
-        && let Err(error) = containers.take_down(&pod).await
+        && let Err(error) = containers.tear_down(&pod).await
     {
-        tracing::warn!(sandbox = %id, %error, "remains of a pod could not be removed");
+        tracing::warn!(sandbox = %id, %error, "leftovers of a pod could not be removed");
     }
-    if !finished && let Err(error) = containers.forget(&pod).await {
-        tracing::warn!(sandbox = %id, %error, "remains of a pod could not be removed");
+    if !finished && let Err(error) = containers.delete(&pod).await {
+        tracing::warn!(sandbox = %id, %error, "leftovers of a pod could not be removed");
     }
 }
 
+/// A shim's report about its pod.
 #[derive(Default)]
-struct Heard {
+struct ShimReport {
     shim: Option<Arc<ShimClient>>,
     pause: Option<i32>,
     statuses: Vec<Status>,
 }
 
-/// Puts together what the files say and what the shim says. The shim knows better.
-fn admit(pod: &Pod, heard: Heard) {
-    let members: Vec<_> = pod.folder.containers().iter().filter_map(load_member).collect();
-    pod.update(|live| {
-        for member in members {
-            live.containers.insert(member.record.id.clone(), member);
+/// Sets the pod's state from its files and, with precedence, from the shim's report.
+fn restore(pod: &Pod, report: ShimReport) {
+    let entries: Vec<_> = pod.directory.containers().iter().filter_map(load_container).collect();
+    pod.update(|state| {
+        for entry in entries {
+            state.containers.insert(entry.record.id.clone(), entry);
         }
-        for status in heard.statuses {
-            if let Some(member) = live.containers.get_mut(&status.container) {
-                member.status = status;
+        for status in report.statuses {
+            if let Some(entry) = state.containers.get_mut(&status.container) {
+                entry.status = status;
             }
         }
-        live.pause = heard.pause;
-        live.shim = heard.shim;
-        if live.shim.is_none() {
+        state.pause = report.pause;
+        state.shim = report.shim;
+        if state.shim.is_none() {
             let time = now();
-            live.containers.values_mut().for_each(|member| member.lose(time));
+            state.containers.values_mut().for_each(|entry| entry.lose(time));
         }
     });
-    // An end that was only concluded is written down: the next runtime shall see the same.
-    let lost: Vec<(ContainerFolder, Status)> = {
-        let live = pod.live();
-        let lost = live.containers.values().filter(|member| member.lost);
-        lost.map(|member| (pod.folder.container(&member.record.id), member.status.clone()))
+    // Exits that were inferred are saved, so that the next runtime reports the same.
+    let lost: Vec<(ContainerDirectory, Status)> = {
+        let state = pod.state();
+        let lost = state.containers.values().filter(|entry| entry.lost);
+        lost.map(|entry| (pod.directory.container(&entry.record.id), entry.status.clone()))
             .collect()
     };
-    for (folder, status) in lost {
-        let _ = folder.save_status(&status);
+    for (directory, status) in lost {
+        let _ = directory.save_status(&status);
     }
 }
 
 async fn connect(containers: &Arc<Containers>, pod: &Arc<Pod>) -> Option<ShimClient> {
-    let connecting = ShimClient::connect(pod.folder.path(), containers.listener(pod));
-    tokio::time::timeout(PATIENCE, connecting).await.ok()?.ok()
+    let connecting = ShimClient::connect(pod.directory.path(), containers.listener(pod));
+    tokio::time::timeout(TIMEOUT, connecting).await.ok()?.ok()
 }
 
-async fn discard_unknown(folder: &SandboxFolder) {
+async fn discard(directory: &SandboxDirectory) {
     let ignore = Box::new(|_| ());
-    if let Ok(shim) = ShimClient::connect(folder.path(), ignore).await {
-        let _ = tokio::time::timeout(PATIENCE, shim.ask(Request::Quit)).await;
+    if let Ok(shim) = ShimClient::connect(directory.path(), ignore).await {
+        let _ = tokio::time::timeout(TIMEOUT, shim.call(Request::Quit)).await;
     }
-    if let Err(error) = wipe(folder.path()) {
-        tracing::warn!(folder = %folder.path().display(), %error, "cannot be removed");
+    if let Err(error) = remove_tree(directory.path()) {
+        tracing::warn!(directory = %directory.path().display(), %error, "cannot be removed");
     }
 }
 
-/// Removes what carries our name and belongs to no pod.
-async fn sweep(containers: &Arc<Containers>) -> Result<(), OpenError> {
+/// Removes resources with this cluster's name that belong to no pod.
+async fn remove_leftovers(containers: &Arc<Containers>) -> Result<(), OpenError> {
     let (mut cgroups, mut namespaces, mut links) =
         (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     let (mut holders, mut users) = (BTreeSet::new(), BTreeSet::new());
     for pod in containers.all_pods() {
-        let live = pod.live();
-        let record = &live.record;
-        users.extend(live.containers.keys().cloned());
-        if !live.is_ready() {
+        let state = pod.state();
+        let record = &state.record;
+        users.extend(state.containers.keys().cloned());
+        if !state.is_ready() {
             continue;
         }
         cgroups.extend(record.cgroup.rsplit('/').next().map(str::to_owned));

@@ -1,4 +1,4 @@
-//! A container's root file system: what it writes, over the image's layers.
+//! A container's root file system: an overlay mount of its changes over the image's layers.
 
 use std::fs;
 use std::io;
@@ -9,15 +9,16 @@ use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, mkdirat, openat, openat2};
 
-use super::folder::ContainerFolder;
+use super::directory::ContainerDirectory;
+use crate::user_namespace::Ids;
 
-/// The kernel takes a page of mount options.
+/// Longest mount options, in bytes: the kernel takes one page.
 const OPTIONS_LIMIT: usize = 4000;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MountError {
-    /// The kernel or the file system below has no overlayfs for us; a copy does.
-    #[error("overlayfs is refused here: {0}")]
+    /// The kernel or the underlying file system does not support it; the image is copied instead.
+    #[error("mount overlayfs: {0}")]
     OverlayRefused(Errno),
     #[error("{operation} {path:?}: {source}")]
     Io { operation: &'static str, path: PathBuf, source: io::Error },
@@ -25,21 +26,23 @@ pub(crate) enum MountError {
 
 /// Mounts the container's root over `layers`, the topmost first.
 pub(crate) fn mount_overlay(
-    folder: &ContainerFolder,
+    directory: &ContainerDirectory,
     layers: &[PathBuf],
 ) -> Result<(), MountError> {
-    for path in [folder.rootfs(), folder.upper(), folder.work()] {
+    for path in [directory.rootfs(), directory.upper(), directory.work()] {
         fs::create_dir_all(&path).map_err(failed("create", &path))?;
     }
-    // A container's root is searchable by whoever it runs as.
-    fs::set_permissions(folder.upper(), std::os::unix::fs::PermissionsExt::from_mode(0o755))
-        .map_err(failed("create", &folder.upper()))?;
-    let upper = (folder.upper(), folder.work());
+    // Any user of the container may search its root.
+    fs::set_permissions(directory.upper(), std::os::unix::fs::PermissionsExt::from_mode(0o755))
+        .map_err(failed("create", &directory.upper()))?;
+    let upper = (directory.upper(), directory.work());
     let options = options(layers, &upper.0, &upper.1);
     if options.len() < OPTIONS_LIMIT && layers.iter().all(|layer| is_plain(layer)) {
-        return overlay(&folder.rootfs(), &options);
+        overlay(&directory.rootfs(), &options)?;
+        let_user_delete(&upper.1);
+        return Ok(());
     }
-    // Many layers or odd paths: name them by descriptor, 17 characters each.
+    // Many layers or special characters: name them by descriptor, 17 characters each.
     let mut open = vec![];
     for layer in layers {
         let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
@@ -48,11 +51,25 @@ pub(crate) fn mount_overlay(
     }
     let named: Vec<PathBuf> =
         open.iter().map(|fd| PathBuf::from(format!("/proc/self/fd/{}", fd.as_raw_fd()))).collect();
-    overlay(&folder.rootfs(), &self::options(&named, &upper.0, &upper.1))
+    overlay(&directory.rootfs(), &self::options(&named, &upper.0, &upper.1))?;
+    let_user_delete(&upper.1);
+    Ok(())
 }
 
-/// A container's writes die with it, so they need not reach the disk: `volatile` spares each
-/// removal a sync of the whole file system below. Kernels before 5.10 do not know it.
+/// The kernel closes its directories to everybody but root. Without root, the user could not delete them after
+/// a crash. Best effort.
+fn let_user_delete(work: &Path) {
+    if Ids::users().is_complete() {
+        return;
+    }
+    for directory in ["work", "work/incompat", "work/incompat/volatile"] {
+        let mode = std::os::unix::fs::PermissionsExt::from_mode(0o700);
+        let _ = fs::set_permissions(work.join(directory), mode);
+    }
+}
+
+/// A container's changes are lost with it, so they need no sync: `volatile` saves one of the whole
+/// underlying file system at each removal. Kernels before 5.10 do not support it.
 fn overlay(target: &Path, options: &str) -> Result<(), MountError> {
     let try_with = |options: &str| {
         mount(Some("overlay"), target, Some("overlay"), MsFlags::empty(), Some(options))
@@ -65,26 +82,33 @@ fn overlay(target: &Path, options: &str) -> Result<(), MountError> {
 
 fn options(layers: &[PathBuf], upper: &Path, work: &Path) -> String {
     let layers: Vec<String> = layers.iter().map(|layer| layer.display().to_string()).collect();
-    format!("lowerdir={},upperdir={},workdir={}", layers.join(":"), upper.display(), work.display())
+    // The attributes that overlayfs uses by default are root's.
+    let attributes = if Ids::users().is_complete() { "" } else { ",userxattr" };
+    format!(
+        "lowerdir={},upperdir={},workdir={}{attributes}",
+        layers.join(":"),
+        upper.display(),
+        work.display()
+    )
 }
 
-/// Colons and commas separate in mount options.
+/// False for paths with characters that have a meaning in overlayfs' mount options.
 fn is_plain(path: &Path) -> bool {
     path.to_str().is_some_and(|path| !path.contains([':', ',', '\\']))
 }
 
-/// Makes a folder below `rootfs`, resolving the image's own links within it.
-pub(crate) fn make_folder(rootfs: &Path, path: &Path) -> io::Result<()> {
+/// Creates a directory below `rootfs` with its parents, resolving the image's links within it.
+pub(crate) fn create_directory(rootfs: &Path, path: &Path) -> io::Result<()> {
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
     let root = openat(CWD, rootfs, flags, Mode::empty())?;
     let open = |path: &Path| openat2(&root, path, flags, Mode::empty(), ResolveFlags::IN_ROOT);
-    let mut folder = open(Path::new("."))?;
+    let mut directory = open(Path::new("."))?;
     let mut prefix = PathBuf::from("/");
     for component in path.components() {
         prefix.push(component);
-        folder = match open(&prefix) {
+        directory = match open(&prefix) {
             Err(rustix::io::Errno::NOENT) => {
-                mkdirat(&folder, component.as_os_str(), Mode::from_raw_mode(0o755))?;
+                mkdirat(&directory, component.as_os_str(), Mode::from_raw_mode(0o755))?;
                 open(&prefix)?
             }
             other => other?,
@@ -93,14 +117,14 @@ pub(crate) fn make_folder(rootfs: &Path, path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// A fresh tmpfs, for a pod's shared memory.
+/// Mounts a new tmpfs for a pod's shared memory.
 pub(crate) fn mount_shm(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path)?;
     let flags = MsFlags::MS_NOEXEC | MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
     Ok(mount(Some("shm"), path, Some("tmpfs"), flags, Some("mode=1777,size=67108864"))?)
 }
 
-/// Unmounts what is at `path`, if anything. Idempotent.
+/// Unmounts `path`, if it is a mount point. Idempotent.
 pub(crate) fn unmount(path: &Path) -> io::Result<()> {
     match umount2(path, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW) {
         Ok(()) | Err(Errno::EINVAL | Errno::ENOENT) => Ok(()),
@@ -108,21 +132,21 @@ pub(crate) fn unmount(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Where anything is mounted below `folder`, the deepest first.
-pub(crate) fn mounts_below(folder: &Path) -> Vec<PathBuf> {
+/// Mount points at and below `directory`, the deepest first.
+pub(crate) fn mounts_below(directory: &Path) -> Vec<PathBuf> {
     let table = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
     let mut below: Vec<PathBuf> = table
         .lines()
         .filter_map(|line| line.split(' ').nth(4))
         .map(|point| PathBuf::from(unescape(point)))
-        .filter(|point| point.starts_with(folder))
+        .filter(|point| point.starts_with(directory))
         .collect();
     below.sort();
     below.reverse();
     below
 }
 
-/// The kernel writes blanks and backslashes in octal.
+/// Decodes the octal escapes of blanks and backslashes in the mount table.
 fn unescape(point: &str) -> String {
     ["\\040", "\\011", "\\012", "\\134"]
         .iter()
@@ -145,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn odd_paths_are_not_put_into_options() {
+    fn special_characters_are_not_put_into_options() {
         assert!(is_plain(Path::new("/var/lib/coracle")));
         for odd in ["/a:b", "/a,b", "/a\\b"] {
             assert!(!is_plain(Path::new(odd)), "{odd}");

@@ -1,4 +1,4 @@
-//! Sandboxes: a pod's namespaces, address, cgroup and shim.
+//! Pod sandboxes: namespaces, address, cgroup and shim.
 
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
@@ -10,47 +10,56 @@ use std::time::Duration;
 use network::PodLink;
 
 use super::cgroup;
-use super::client::{Listener, ShimClient};
-use super::folder::{DnsRecord, NetworkRecord, SandboxFolder, SandboxRecord, save};
+use super::client::{Listener, ShimClient, ShimError};
+use super::directory::{DnsRecord, NetworkRecord, SandboxDirectory, SandboxRecord, save};
+use super::host_namespaces::HostNamespaces;
 use super::pod::Pod;
-use super::protocol::{Reply, Request, StartPause};
+use super::protocol::{Reply, Request, SHIM_VERSION, StartPause};
 use super::rootfs;
+use super::rootless::Rootless;
 use super::spec::PauseSpec;
 use super::state::{Containers, blocking, failed, now, random_id};
+use super::sysctl;
 use crate::image::HELLO;
-use crate::runtime::{Error, Resources, Sandbox, SandboxConfig};
+use crate::runtime::{Error, Sandbox, SandboxConfig};
 
 const CREATE: &str = "create pod sandbox";
 const STOP: &str = "stop pod sandbox";
 const REMOVE: &str = "remove pod sandbox";
-/// The score of pause processes, as kubelet sets it: the last to go. Needs a privilege to be lower
-/// than ours, so it may have no effect.
+/// `oom_score_adj` of pause processes, as kubelet sets it: killed last. Lowering it needs
+/// CAP_SYS_RESOURCE, so it may have no effect.
 const PAUSE_OOM_SCORE: i32 = -998;
-/// What a container gets at the end of the whole runtime, between SIGTERM and SIGKILL.
+/// Time between the stop signal and SIGKILL when the whole runtime shuts down.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(1);
 const HOST_RESOLV_CONF: &str = "/etc/resolv.conf";
 
 impl Containers {
     pub(crate) async fn run_sandbox(&self, config: SandboxConfig) -> Result<Sandbox, Error> {
+        let host = HostNamespaces {
+            network: config.host_network,
+            ipc: config.host_ipc,
+            pid: config.host_pid,
+        };
+        sysctl::check(&config.sysctls, host, Path::new("/proc/sys")).map_err(failed(CREATE))?;
         let id = random_id();
         let record = self.plan_sandbox(&id, &config)?;
-        let pod = Arc::new(Pod::new(self.folder(&id), record.clone()));
-        std::fs::create_dir_all(pod.folder.path())
-            .and_then(|()| pod.folder.save(&record))
+        let pod = Arc::new(Pod::new(self.directory(&id), record.clone()));
+        std::fs::create_dir_all(pod.directory.path())
+            .and_then(|()| pod.directory.save(&record))
             .map_err(failed(CREATE))?;
         self.pods().insert(id.clone(), pod.clone());
         let _lifecycle = pod.lifecycle.lock().await;
-        if let Err(error) = self.bring_up(&pod, &config).await {
-            let _ = self.take_down(&pod).await;
-            let _ = self.forget(&pod).await;
+        if let Err(error) = self.set_up(&pod, &config).await {
+            let _ = self.tear_down(&pod).await;
+            let _ = self.delete(&pod).await;
             return Err(error);
         }
         self.events.changed(&record.uid);
-        let sandbox = pod.live().sandbox();
+        let sandbox = pod.state().sandbox();
         Ok(sandbox)
     }
 
-    /// Everything that is going to be made, by name.
+    /// The record, with the names of all resources that are going to be created.
     fn plan_sandbox(&self, id: &str, config: &SandboxConfig) -> Result<SandboxRecord, Error> {
         let network = match config.host_network {
             true => None,
@@ -58,6 +67,7 @@ impl Containers {
                 netns: self.names.netns(id),
                 veth: self.names.veth(id),
                 address: self.ipam().assign(id).map_err(failed(CREATE))?,
+                host_ports: config.host_ports.clone(),
             }),
         };
         Ok(SandboxRecord {
@@ -78,36 +88,47 @@ impl Containers {
                 searches: config.dns.searches.clone(),
                 options: config.dns.options.clone(),
             },
+            shim_version: SHIM_VERSION,
             ready: false,
             stopped: false,
         })
     }
 
-    /// The network, the shim's start and the folder's content have nothing to wait for from each
-    /// other; the pause process needs all three.
-    async fn bring_up(&self, pod: &Arc<Pod>, config: &SandboxConfig) -> Result<(), Error> {
-        let record = pod.live().record.clone();
+    /// Creates the network, the shim and the directory's content concurrently, then the pause
+    /// process, which needs all three.
+    async fn set_up(&self, pod: &Arc<Pod>, config: &SandboxConfig) -> Result<(), Error> {
+        let record = pod.state().record.clone();
         let prepared = async {
             let rootfs = self.pause_rootfs().await?;
-            let (folder, record) = (pod.folder.clone(), record.clone());
+            let (directory, record) = (pod.directory.clone(), record.clone());
             let sysctls = config.sysctls.clone();
-            let resources = config.resources.clone();
-            blocking(CREATE, move || prepare(&folder, &record, &rootfs, &sysctls, &resources)).await
+            let (resources, rootless) = (config.resources.clone(), self.rootless.clone());
+            blocking(CREATE, move || {
+                if rootless.as_ref().is_none_or(|rootless| rootless.limits) {
+                    cgroup::create(&record.cgroup, &resources).map_err(|error| {
+                        failed(CREATE)(format!("cgroup {}: {error}", record.cgroup))
+                    })?;
+                }
+                prepare(&directory, &record, &rootfs, &sysctls, rootless.as_ref())
+            })
+            .await
         };
         let (shim, _, ()) = tokio::try_join!(self.spawn_shim(pod), self.attach(&record), prepared)?;
         let shim = Arc::new(shim);
-        pod.update(|live| live.shim = Some(shim.clone()));
-        let start = StartPause { bundle: pod.folder.pause(), oom_score_adj: Some(PAUSE_OOM_SCORE) };
-        let reply = shim.ask(Request::StartPause(start)).await;
+        pod.update(|state| state.shim = Some(shim.clone()));
+        self.open_host_ports(&record).await?;
+        let start =
+            StartPause { bundle: pod.directory.pause(), oom_score_adj: Some(PAUSE_OOM_SCORE) };
+        let reply = shim.call(Request::StartPause(start)).await;
         let Reply::Started { pid } = reply.map_err(failed(CREATE))? else {
-            return Err(failed(CREATE)("the shim answered something else"));
+            return Err(failed(CREATE)(ShimError::UnexpectedReply));
         };
-        let record = pod.update(|live| {
-            live.pause = Some(pid);
-            live.record.ready = true;
-            live.record.clone()
+        let record = pod.update(|state| {
+            state.pause = Some(pid);
+            state.record.ready = true;
+            state.record.clone()
         });
-        pod.folder.save(&record).map_err(failed(CREATE))
+        pod.directory.save(&record).map_err(failed(CREATE))
     }
 
     async fn attach(&self, record: &SandboxRecord) -> Result<(), Error> {
@@ -129,14 +150,16 @@ impl Containers {
     async fn make_bridge(&self) -> Result<u32, Error> {
         let index = network::ensure_bridge(&self.names, self.config.pod_cidr).await;
         let index = index.map_err(failed(CREATE))?;
-        let (names, pods, cluster) =
-            (self.names.clone(), self.config.pod_cidr, self.config.cluster_cidr);
-        // Pods reach each other without these: better a pod without the world than none.
+        if self.rootless.is_some() {
+            return Ok(index); // Nothing to forward to.
+        }
+        let nat = self.nat.clone();
+        // Pods reach each other without these, so a failure is logged and the pod runs.
         let _ = tokio::task::spawn_blocking(move || {
             if let Err(error) = network::nat::enable_forwarding() {
                 tracing::warn!(%error, "pods will not reach beyond this machine");
             }
-            match network::nat::install_masquerade(&names, pods, cluster) {
+            match nat.install() {
                 Ok(network::nat::Masquerade::Installed) => {}
                 Ok(network::nat::Masquerade::NoNft) => tracing::info!(
                     "nft is not installed: pods reach this machine and each other, not the world"
@@ -148,7 +171,7 @@ impl Containers {
         Ok(index)
     }
 
-    /// The pause process's root: a folder with nothing but the program.
+    /// Root directory of pause processes, which holds the program alone.
     async fn pause_rootfs(&self) -> Result<PathBuf, Error> {
         let rootfs = self.pause_rootfs.get_or_try_init(|| async {
             let root = self.config.root.join("pause");
@@ -157,29 +180,29 @@ impl Containers {
         rootfs.await.cloned()
     }
 
-    /// Starts the shim. Its first connection is passed to it, so there is nothing to wait for.
+    /// Starts the shim. It inherits its first connection, so there is no socket to wait for.
     async fn spawn_shim(&self, pod: &Arc<Pod>) -> Result<ShimClient, Error> {
         let (ours, theirs) = UnixStream::pair().map_err(failed(CREATE))?;
-        let log = std::fs::File::create(pod.folder.path().join("shim.log"));
+        let log = std::fs::File::create(pod.directory.path().join("shim.log"));
         let mut command = tokio::process::Command::new(&self.config.shim_exe);
         command
             .args(&self.config.shim_args)
-            .arg(pod.folder.path())
+            .arg(pod.directory.path())
             .env_clear()
             .current_dir("/")
             .stdin(Stdio::from(OwnedFd::from(theirs)))
             .stdout(Stdio::null())
             .stderr(log.map_err(failed(CREATE))?)
-            // Out of reach of the terminal's Ctrl-C.
+            // Ctrl-C on a terminal must not reach it.
             .process_group(0);
-        // Dropped without being killed: it is waited for in the background when it ends.
+        // The handle is dropped without a kill; tokio reaps the process when it exits.
         command.spawn().map_err(|error| {
             failed(CREATE)(format!("start {}: {error}", self.config.shim_exe.display()))
         })?;
         ShimClient::from_std(ours, self.listener(pod)).map_err(failed(CREATE))
     }
 
-    /// Takes a shim's reports into the pod's state.
+    /// Applies a shim's exit events to the pod's state.
     pub(crate) fn listener(&self, pod: &Arc<Pod>) -> Listener {
         let (pod, events) = (Arc::downgrade(pod), self.events.clone());
         Box::new(move |end| {
@@ -189,12 +212,12 @@ impl Containers {
             match end {
                 Some(end) => pod.apply(end),
                 None => {
-                    // Without their shim nobody takes what they print, nor their end.
-                    cgroup::kill_all(&pod.live().record.cgroup);
+                    // Without their shim their logs and exits would be lost.
+                    cgroup::kill_all(&pod.state().record.cgroup);
                     pod.lose_shim(now());
                 }
             }
-            let uid = pod.live().record.uid.clone();
+            let uid = pod.state().record.uid.clone();
             events.changed(&uid);
         })
     }
@@ -208,43 +231,46 @@ impl Containers {
     }
 
     async fn stop_locked(&self, pod: &Arc<Pod>) -> Result<(), Error> {
-        let record = pod.live().record.clone();
+        let record = pod.state().record.clone();
         if record.stopped {
             return Ok(());
         }
-        self.take_down(pod).await?;
-        // Recorded last: a stop that a crash cut short is begun again.
-        let record = pod.update(|live| {
-            live.record.stopped = true;
-            live.record.clone()
+        self.tear_down(pod).await?;
+        // Recorded last: a stop that a crash has interrupted starts again.
+        let record = pod.update(|state| {
+            state.record.stopped = true;
+            state.record.clone()
         });
-        pod.folder.save(&record).map_err(failed(STOP))?;
+        pod.directory.save(&record).map_err(failed(STOP))?;
         self.events.changed(&record.uid);
         Ok(())
     }
 
-    /// Ends the pod's processes and gives back its address, interfaces, mounts and cgroup. Goes on
-    /// past a failure and returns the first.
-    pub(crate) async fn take_down(&self, pod: &Arc<Pod>) -> Result<(), Error> {
-        let record = pod.live().record.clone();
-        let shim = pod.live().shim.clone();
+    /// Kills the pod's processes and releases its address, interfaces, mounts and cgroup. Goes on
+    /// after a failure and returns the first.
+    pub(crate) async fn tear_down(&self, pod: &Arc<Pod>) -> Result<(), Error> {
+        let record = pod.state().record.clone();
+        let shim = pod.state().shim.clone();
         if let Some(shim) = shim {
-            // A shim that is gone has nothing left to quit.
-            let _ = shim.ask(Request::Quit).await;
+            // A shim that is gone has no processes left.
+            let _ = shim.call(Request::Quit).await;
         }
-        // Dropped only now: until here it told how the containers ended.
+        // Dropped only now: until here it has reported the containers' exits.
         pod.lose_shim(now());
-        let (folder, cgroup) = (pod.folder.clone(), record.cgroup.clone());
+        let (directory, cgroup) = (pod.directory.clone(), record.cgroup.clone());
         let local = blocking(STOP, move || {
             let removed = cgroup::remove(&cgroup).map_err(failed(STOP));
-            rootfs::unmount(&folder.shm()).map_err(failed(STOP))?;
+            rootfs::unmount(&directory.shm()).map_err(failed(STOP))?;
             removed
         });
         let network = async {
             let Some(network) = &record.network else {
                 return Ok(());
             };
+            let closed = self.close_host_ports(&record).await;
             network::detach_pod(&network.netns, &network.veth).await.map_err(failed(STOP))?;
+            // No other pod may get the address while ports still lead to it.
+            closed?;
             self.ipam().release(&record.id).map_err(failed(STOP))
         };
         let (local, network) = tokio::join!(local, network);
@@ -257,35 +283,35 @@ impl Containers {
         };
         let _lifecycle = pod.lifecycle.lock().await;
         self.stop_locked(&pod).await?;
-        self.forget(&pod).await
+        self.delete(&pod).await
     }
 
-    /// Removes what a stopped sandbox has on disk.
-    pub(crate) async fn forget(&self, pod: &Arc<Pod>) -> Result<(), Error> {
-        let (folder, store) = (pod.folder.clone(), self.store.clone());
-        let containers: Vec<String> = pod.live().containers.keys().cloned().collect();
+    /// Deletes a stopped sandbox with its files.
+    pub(crate) async fn delete(&self, pod: &Arc<Pod>) -> Result<(), Error> {
+        let (directory, store) = (pod.directory.clone(), self.store.clone());
+        let containers: Vec<String> = pod.state().containers.keys().cloned().collect();
         blocking(REMOVE, move || {
-            wipe(folder.path())?;
+            remove_tree(directory.path())?;
             for container in &containers {
                 store.release(container).map_err(failed(REMOVE))?;
             }
             Ok(())
         })
         .await?;
-        let id = pod.live().record.id.clone();
+        let id = pod.state().record.id.clone();
         self.pods().remove(&id);
         Ok(())
     }
 
-    /// Ends everything and leaves nothing.
+    /// Stops and removes all pods and everything the runtime has created, except images.
     pub(crate) async fn close(&self) -> Result<(), Error> {
         use futures::StreamExt;
         const AT_ONCE: usize = 16;
         let mut first_failure = Ok(());
         let ended = futures::stream::iter(self.all_pods())
             .map(|pod| async move {
-                self.ask_all_to_end(&pod).await;
-                let id = pod.live().record.id.clone();
+                self.signal_all(&pod).await;
+                let id = pod.state().record.id.clone();
                 self.remove_sandbox(&id).await
             })
             .buffer_unordered(AT_ONCE);
@@ -296,81 +322,85 @@ impl Containers {
         let network = network::cleanup(&self.names).await.map_err(failed("shut down"));
         let (group, sandboxes) = (format!("/{}", self.names.cgroup()), self.sandboxes());
         let local = blocking("shut down", move || {
-            wipe(&sandboxes)?;
+            remove_tree(&sandboxes)?;
             cgroup::remove(&group).map_err(failed("shut down"))
         });
         first_failure.and(network).and(local.await)
     }
 
-    async fn ask_all_to_end(&self, pod: &Pod) {
-        let Some(shim) = pod.live().shim.clone() else {
+    /// Sends each container its stop signal and waits for them to exit.
+    async fn signal_all(&self, pod: &Pod) {
+        let Some(shim) = pod.state().shim.clone() else {
             return;
         };
         let running: Vec<(String, i32)> = pod
-            .live()
+            .state()
             .containers
             .values()
-            .filter(|member| member.is_running())
-            .map(|member| (member.record.id.clone(), member.record.stop_signal))
+            .filter(|entry| entry.is_running())
+            .map(|entry| (entry.record.id.clone(), entry.record.stop_signal))
             .collect();
         for (container, signal) in running {
-            let _ = shim.ask(Request::Signal { container, signal }).await;
+            let _ = shim.call(Request::Signal { container, signal }).await;
         }
-        let all_ended = |live: &mut super::pod::Live| {
-            let runs = live.containers.values().any(|member| member.is_running());
+        let all_ended = |state: &mut super::pod::PodState| {
+            let runs = state.containers.values().any(|entry| entry.is_running());
             (!runs).then_some(())
         };
         let _ = pod.wait_for(SHUTDOWN_GRACE, all_ended).await;
     }
 }
 
-/// Unmounts what is below a folder and removes it. Idempotent.
-pub(crate) fn wipe(folder: &Path) -> Result<(), Error> {
-    for mount in rootfs::mounts_below(folder) {
+/// Unmounts everything below a directory and removes it. Idempotent.
+pub(crate) fn remove_tree(directory: &Path) -> Result<(), Error> {
+    for mount in rootfs::mounts_below(directory) {
         rootfs::unmount(&mount).map_err(failed(REMOVE))?;
     }
-    match std::fs::remove_dir_all(folder) {
+    match std::fs::remove_dir_all(directory) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(failed(REMOVE)(format!("{}: {error}", folder.display())))
+            Err(failed(REMOVE)(format!("{}: {error}", directory.display())))
         }
         _ => Ok(()),
     }
 }
 
 fn prepare(
-    folder: &SandboxFolder,
+    directory: &SandboxDirectory,
     record: &SandboxRecord,
     pause_rootfs: &Path,
     sysctls: &std::collections::BTreeMap<String, String>,
-    resources: &Resources,
+    rootless: Option<&Rootless>,
 ) -> Result<(), Error> {
-    cgroup::create(&record.cgroup, resources)
-        .map_err(|error| failed(CREATE)(format!("cgroup {}: {error}", record.cgroup)))?;
     let netns = record.network.as_ref().map(|network| network::netns::path(&network.netns));
     let cgroup = format!("{}/pause", record.cgroup);
+    let gid_map = std::fs::read_to_string("/proc/self/gid_map").unwrap_or_default();
     let spec = PauseSpec {
         rootfs: pause_rootfs,
         hostname: &record.hostname,
         netns: netns.as_deref(),
         host_ipc: record.host_ipc,
         host_pid: record.host_pid,
-        sysctls,
+        sysctls: &sysctl::with_defaults(sysctls, record.network.is_none(), &gid_map),
         cgroup: &cgroup,
     };
+    let mut config = spec.to_json();
+    if let Some(rootless) = rootless {
+        rootless.adapt(&mut config, HostNamespaces::of(record));
+    }
     let written = || -> std::io::Result<()> {
-        std::fs::create_dir_all(folder.pause())?;
-        save(&folder.pause().join("config.json"), &spec.to_json())?;
-        std::fs::write(folder.resolv_conf(), resolv_conf(&record.dns))?;
-        std::fs::write(folder.hostname(), format!("{}\n", record.hostname))?;
+        std::fs::create_dir_all(directory.pause())?;
+        save(&directory.pause().join("config.json"), &config)?;
+        std::fs::write(directory.resolv_conf(), resolv_conf(&record.dns))?;
+        std::fs::write(directory.hostname(), format!("{}\n", record.hostname))?;
         match record.host_ipc {
             true => Ok(()),
-            false => rootfs::mount_shm(&folder.shm()),
+            false => rootfs::mount_shm(&directory.shm()),
         }
     };
     written().map_err(failed(CREATE))
 }
 
-/// A pod on the host's network has the host's name.
+/// The pod's hostname; the host's for a pod on the host's network.
 fn hostname(own: &str) -> String {
     if !own.is_empty() {
         return own.to_owned();
@@ -378,7 +408,7 @@ fn hostname(own: &str) -> String {
     nix::unistd::gethostname().map_or_else(|_| String::new(), |name| name.to_string_lossy().into())
 }
 
-/// The pod's resolv.conf: its own, or the host's where it has none.
+/// Content of the pod's resolv.conf: its own DNS configuration, or the host's file if it has none.
 fn resolv_conf(dns: &DnsRecord) -> String {
     if dns.nameservers.is_empty() && dns.searches.is_empty() && dns.options.is_empty() {
         return std::fs::read_to_string(HOST_RESOLV_CONF).unwrap_or_default();
@@ -398,8 +428,8 @@ fn resolv_conf(dns: &DnsRecord) -> String {
 fn write_pause_rootfs(root: &Path) -> std::io::Result<PathBuf> {
     use std::os::unix::fs::PermissionsExt;
     let rootfs = root.join("rootfs");
-    for folder in ["proc", "dev", "sys"] {
-        std::fs::create_dir_all(rootfs.join(folder))?;
+    for directory in ["proc", "dev", "sys"] {
+        std::fs::create_dir_all(rootfs.join(directory))?;
     }
     let program = rootfs.join("hello");
     if std::fs::read(&program).is_ok_and(|bytes| bytes == HELLO) {

@@ -1,14 +1,14 @@
-//! OCI runtime configurations, from what is wanted. Decides only: no file is read here.
+//! OCI runtime configurations (`config.json`) of containers and pause processes. Pure functions.
 
 use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::capability::Capabilities;
+use super::capability::{self, Capabilities};
 use super::user::Identity;
 use crate::runtime::{Mount, Resources};
 
-/// Which namespaces of the pod a container joins, and which it has of its own.
+/// The namespaces that a container joins.
 #[derive(Clone, Debug)]
 pub(crate) struct PodNamespaces {
     pub pause: i32,
@@ -42,15 +42,15 @@ pub(crate) struct ContainerSpec<'a> {
     pub namespaces: PodNamespaces,
     /// The pod's `/dev/shm` on the host.
     pub shm: &'a Path,
-    /// The pod's own files with their paths in the container, unless the mounts bring some.
+    /// Files of the pod with their paths in the container; the pod's mounts take precedence.
     pub etc: &'a [(&'a str, &'a Path)],
     pub mounts: &'a [Mount],
     pub resources: &'a Resources,
     pub cgroup: &'a str,
     pub unified: bool,
-    /// Names of the hierarchies below `/sys/fs/cgroup`; none where there is the one of v2.
+    /// Names of the cgroup v1 hierarchies below `/sys/fs/cgroup`; empty on v2.
     pub hierarchies: &'a [String],
-    /// The kernel counts swap, so a memory limit can include it.
+    /// True if a memory limit can include swap.
     pub counts_swap: bool,
     pub devices: &'a [Device],
 }
@@ -66,10 +66,16 @@ pub(crate) struct PauseSpec<'a> {
     pub cgroup: &'a str,
 }
 
-/// Paths that tell about the host or change it, as containerd's default has them.
-const MASKED: [&str; 10] = [
+/// Annotation of `config.json`: the capabilities of the container as a hexadecimal mask, as in
+/// `/proc/<pid>/status`. The shim applies them, since libcontainer would drop CAP_SYS_ADMIN before the
+/// seccomp filter is installed. `process.capabilities` is left out, so libcontainer drops none.
+pub(crate) const CAPABILITIES_ANNOTATION: &str = "dev.coracle.capabilities";
+
+/// Paths that reveal or change the host's state, as in kubelet's default.
+const MASKED: [&str; 12] = [
     "/proc/asound",
     "/proc/acpi",
+    "/proc/interrupts",
     "/proc/kcore",
     "/proc/keys",
     "/proc/latency_stats",
@@ -77,6 +83,7 @@ const MASKED: [&str; 10] = [
     "/proc/timer_stats",
     "/proc/sched_debug",
     "/proc/scsi",
+    "/sys/devices/virtual/powercap",
     "/sys/firmware",
 ];
 const READONLY: [&str; 5] =
@@ -84,12 +91,16 @@ const READONLY: [&str; 5] =
 
 impl ContainerSpec<'_> {
     pub(crate) fn to_json(&self) -> Value {
-        let capabilities = capabilities(self.capabilities);
         let (masked, readonly) = match self.privileged {
             true => (json!([]), json!([])),
             false => (json!(MASKED), json!(self.readonly_paths())),
         };
         let mut resources = resources(self.resources, self.counts_swap);
+        if self.unified {
+            // Out of memory, all processes of the container are killed, as with kubelet's default
+            // `singleProcessOOMKill: false`. v1 does not support it.
+            resources["unified"] = json!({ "memory.oom.group": "1" });
+        }
         resources["devices"] = json!([{ "allow": self.privileged, "access": "rwm" }]);
         let devices: Vec<Value> = self.devices.iter().map(Device::to_json).collect();
         json!({
@@ -105,9 +116,9 @@ impl ContainerSpec<'_> {
                 "args": self.args,
                 "env": self.env,
                 "cwd": self.cwd,
-                "capabilities": capabilities,
                 "noNewPrivileges": self.no_new_privs,
             },
+            "annotations": { CAPABILITIES_ANNOTATION: capability::mask(self.capabilities) },
             "mounts": self.mounts(),
             "linux": {
                 "namespaces": self.namespaces(),
@@ -120,8 +131,8 @@ impl ContainerSpec<'_> {
         })
     }
 
-    /// libcontainer binds v1's hierarchies writable whatever the mount says, and a container that
-    /// can write there lifts its own limits.
+    /// libcontainer binds v1's hierarchies writable whatever the mount's options say, and a container
+    /// that can write there could lift its own limits.
     fn readonly_paths(&self) -> Vec<String> {
         let hierarchies = self.hierarchies.iter().map(|name| format!("/sys/fs/cgroup/{name}"));
         READONLY.iter().map(ToString::to_string).chain(hierarchies).collect()
@@ -142,7 +153,8 @@ impl ContainerSpec<'_> {
         } else if !pod.host_pid {
             namespaces.push(json!({ "type": "pid" }));
         }
-        if self.unified {
+        // As in containerd, a privileged container sees the host's cgroups.
+        if self.unified && !self.privileged {
             namespaces.push(json!({ "type": "cgroup" }));
         }
         namespaces
@@ -169,16 +181,16 @@ impl ContainerSpec<'_> {
             ),
             bind("/dev/shm", self.shm, false),
         ];
-        // As in containerd, a root that is read-only has read-only files.
+        // As in containerd, these are read-only if the root file system is.
         mounts.extend(self.etc.iter().map(|(at, file)| bind(at, file, self.readonly_rootfs)));
-        // A pod's own mount over one of these takes its place.
+        // A mount of the pod replaces the default at the same path.
         let replaced = |at: &Value| {
             let path = at["destination"].as_str().map(Path::new);
             self.mounts.iter().any(|own| Some(own.container_path.as_path()) == path)
         };
         mounts.retain(|mount| !replaced(mount));
         let mut own: Vec<&Mount> = self.mounts.iter().collect();
-        // Outer mounts first, or they hide the inner ones.
+        // Outer mounts first: they would hide the inner ones.
         own.sort_by_key(|mount| mount.container_path.components().count());
         mounts.extend(
             own.iter().map(|own| {
@@ -211,9 +223,9 @@ impl PauseSpec<'_> {
                 "args": ["/hello", "pause"],
                 "env": ["PATH=/"],
                 "cwd": "/",
-                "capabilities": capabilities(&Capabilities::new()),
                 "noNewPrivileges": true,
             },
+            "annotations": { CAPABILITIES_ANNOTATION: capability::mask(&Capabilities::new()) },
             "mounts": [
                 mount("/proc", "proc", "proc", &["nosuid", "noexec", "nodev"]),
                 device_tmpfs(),
@@ -247,18 +259,6 @@ impl Device {
     }
 }
 
-/// No capability is inheritable or ambient: a program gets them by being root, or not at all.
-fn capabilities(granted: &Capabilities) -> Value {
-    let names: Vec<String> = granted.iter().map(|name| format!("CAP_{name}")).collect();
-    json!({
-        "bounding": names,
-        "effective": names,
-        "permitted": names,
-        "inheritable": [],
-        "ambient": [],
-    })
-}
-
 fn resources(wanted: &Resources, counts_swap: bool) -> Value {
     let mut resources = json!({});
     let mut cpu = json!({});
@@ -275,7 +275,7 @@ fn resources(wanted: &Resources, counts_swap: bool) -> Value {
     if let Some(limit) = wanted.memory_limit_bytes {
         resources["memory"] = json!({ "limit": limit });
         if counts_swap {
-            // A limit that swapping softens is none.
+            // Memory and swap together: no swap beyond the limit.
             resources["memory"]["swap"] = json!(limit);
         }
     }
@@ -303,7 +303,7 @@ fn bind(destination: &str, source: &Path, readonly: bool) -> Value {
     })
 }
 
-/// The environment: the image's, then the pod's, later values taking the place of earlier ones.
+/// The environment: the image's, then the pod's. Later values replace earlier ones.
 pub(crate) fn environment(
     image: &[String],
     hostname: &str,
@@ -334,7 +334,7 @@ pub(crate) fn environment(
     env.into_iter().map(|(name, value)| format!("{name}={value}")).collect()
 }
 
-/// The command line: the pod's command replaces the image's entrypoint and its cmd, the pod's args
+/// The command line: the pod's `command` replaces the image's entrypoint and cmd, the pod's `args`
 /// replace the cmd alone.
 pub(crate) fn command_line(
     entrypoint: &[String],
@@ -381,6 +381,10 @@ mod tests {
     }
 
     fn spec(privileged: bool, host: bool, mounts: &[Mount]) -> Value {
+        spec_on(false, privileged, host, mounts)
+    }
+
+    fn spec_on(unified: bool, privileged: bool, host: bool, mounts: &[Mount]) -> Value {
         let resources = Resources {
             memory_limit_bytes: Some(1 << 20),
             cpu_quota: Some(50_000),
@@ -409,7 +413,7 @@ mod tests {
             mounts,
             resources: &resources,
             cgroup: "/c",
-            unified: false,
+            unified,
             hierarchies: &["memory".to_owned()],
             counts_swap: true,
             devices: &[],
@@ -440,18 +444,33 @@ mod tests {
     }
 
     #[test]
-    fn limits_users_and_privilege_are_told() {
+    fn limits_users_and_privilege_are_set() {
         let plain = spec(false, false, &[]);
         assert_eq!(plain["linux"]["resources"]["memory"]["limit"], 1 << 20);
         assert_eq!(plain["linux"]["resources"]["cpu"]["period"], 100_000);
         assert_eq!(plain["process"]["user"]["uid"], 7);
-        assert_eq!(plain["process"]["capabilities"]["bounding"], json!(["CAP_KILL"]));
-        assert_eq!(plain["linux"]["maskedPaths"].as_array().map(Vec::len), Some(10));
+        assert_eq!(plain["annotations"][CAPABILITIES_ANNOTATION], "0000000000000020");
+        assert_eq!(plain["process"]["capabilities"], Value::Null);
+        assert_eq!(plain["linux"]["maskedPaths"].as_array().map(Vec::len), Some(12));
         let readonly = plain["linux"]["readonlyPaths"].as_array().expect("a list");
         assert!(readonly.contains(&json!("/sys/fs/cgroup/memory")));
         let privileged = spec(true, false, &[]);
         assert_eq!(privileged["linux"]["maskedPaths"], json!([]));
         assert_eq!(privileged["linux"]["resources"]["devices"][0]["allow"], true);
+    }
+
+    #[test]
+    fn on_cgroup_v2_a_container_has_its_own_view_and_is_killed_as_a_whole() {
+        let cgroup_namespaces = |spec: &Value| {
+            let namespaces = spec["linux"]["namespaces"].as_array().expect("a list");
+            namespaces.iter().filter(|namespace| namespace["type"] == "cgroup").count()
+        };
+        let plain = spec_on(true, false, false, &[]);
+        assert_eq!(plain["linux"]["resources"]["unified"], json!({ "memory.oom.group": "1" }));
+        assert_eq!(cgroup_namespaces(&plain), 1);
+        assert_eq!(cgroup_namespaces(&spec_on(true, true, false, &[])), 0);
+        let legacy = spec_on(false, false, false, &[]);
+        assert_eq!(legacy["linux"]["resources"]["unified"], Value::Null);
     }
 
     #[test]

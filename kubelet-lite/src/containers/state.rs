@@ -1,22 +1,25 @@
-//! The runtime itself: what it holds and how its parts find each other.
+//! The [`Containers`] runtime: its shared state, and lookups of pods and containers.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use network::{Ipam, Names};
+use network::{Ipam, Names, NatTable};
 use tokio::sync::OnceCell;
+use tokio_util::sync::CancellationToken;
 
 use super::capability::{self, Capabilities};
 use super::config::{ContainersConfig, OpenError, check};
-use super::folder::SandboxFolder;
+use super::directory::SandboxDirectory;
 use super::pod::Pod;
+use super::port_proxy::PortProxy;
 use super::recover;
+use super::rootless::Rootless;
 use crate::image::Store;
 use crate::runtime::Error;
 use crate::runtime::events::Events;
 
-/// Runs pods' containers on this machine. See the module's description.
+/// Runs pods' containers on this machine. See the documentation of the module.
 #[derive(Debug)]
 pub struct Containers {
     pub(crate) config: ContainersConfig,
@@ -25,15 +28,21 @@ pub struct Containers {
     pub(crate) available: Capabilities,
     pub(crate) events: Arc<Events>,
     pub(crate) pause_rootfs: OnceCell<PathBuf>,
-    /// Index of the bridge. Made for the first pod, so that a start without pods costs nothing.
+    /// Index of the bridge. Created with the first pod, so that a start without pods costs nothing.
     pub(crate) bridge: OnceCell<u32>,
+    pub(crate) nat: Arc<NatTable>,
+    /// In place of `nat` on a node without root.
+    pub(crate) proxy: PortProxy,
+    pub(crate) rootless: Option<Rootless>,
+    /// Ends pulls, which have threads of their own, before the async runtime ends.
+    pub(crate) stopping: CancellationToken,
     ipam: Mutex<Ipam>,
     pods: Mutex<BTreeMap<String, Arc<Pod>>>,
 }
 
 impl Containers {
-    /// Opens the folder, adopts the pods that an earlier runtime left running, and removes what it
-    /// left half done. Fails where [`check`] does.
+    /// Opens the runtime's directory, adopts the pods that an earlier runtime left running, and
+    /// removes what it left unfinished. Fails where [`check`] does.
     pub async fn open(config: ContainersConfig) -> Result<Arc<Self>, OpenError> {
         check().map_err(OpenError::Unsupported)?;
         std::fs::create_dir_all(config.root.join("sandboxes")).map_err(|source| OpenError::Io {
@@ -41,8 +50,13 @@ impl Containers {
             path: config.root.clone(),
             source,
         })?;
+        let names = Names::of(&config.cluster_id);
         let containers = Arc::new(Self {
-            names: Names::of(&config.cluster_id),
+            nat: Arc::new(NatTable::new(names.clone(), config.pod_cidr, config.cluster_cidr)),
+            proxy: PortProxy::default(),
+            rootless: Rootless::detect(),
+            stopping: CancellationToken::new(),
+            names,
             store: Store::open(config.root.join("images"))?,
             ipam: Mutex::new(Ipam::open(config.root.join("ipam.json"), config.pod_cidr)?),
             available: capability::available(),
@@ -56,7 +70,7 @@ impl Containers {
         Ok(containers)
     }
 
-    /// The images of this runtime, for whoever lists or imports them.
+    /// The image store of this runtime, for listing and importing images.
     pub fn images(&self) -> &Store {
         &self.store
     }
@@ -77,23 +91,23 @@ impl Containers {
         self.config.root.join("sandboxes")
     }
 
-    pub(crate) fn folder(&self, id: &str) -> SandboxFolder {
-        SandboxFolder::new(self.sandboxes().join(id))
+    pub(crate) fn directory(&self, id: &str) -> SandboxDirectory {
+        SandboxDirectory::new(self.sandboxes().join(id))
     }
 
     pub(crate) fn find_pod(&self, id: &str) -> Result<Arc<Pod>, Error> {
         self.pods().get(id).cloned().ok_or_else(|| Error::SandboxNotFound { id: id.to_owned() })
     }
 
-    /// The pod that has this container.
+    /// The pod of a container.
     pub(crate) fn find_container(&self, id: &str) -> Result<Arc<Pod>, Error> {
         let pods = self.all_pods();
-        let mut with = pods.into_iter().filter(|pod| pod.live().containers.contains_key(id));
+        let mut with = pods.into_iter().filter(|pod| pod.state().containers.contains_key(id));
         with.next().ok_or_else(|| Error::ContainerNotFound { id: id.to_owned() })
     }
 }
 
-/// Runs blocking work where it blocks nobody.
+/// Runs blocking work on a thread for that.
 pub(crate) async fn blocking<T: Send + 'static>(
     operation: &'static str,
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
@@ -102,7 +116,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
     done.unwrap_or_else(|error| Err(failed(operation)(error)))
 }
 
-/// Makes any error the runtime's.
+/// Wraps any error as a failure of `operation`.
 pub(crate) fn failed<E: std::fmt::Display>(operation: &'static str) -> impl Fn(E) -> Error {
     move |error| Error::Failed { operation, reason: error.to_string() }
 }
@@ -111,7 +125,7 @@ pub(crate) fn now() -> i64 {
     i64::try_from(jiff::Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX)
 }
 
-/// A name for a sandbox or a container: 64 random hex digits.
+/// Id for a sandbox or a container: 64 random hex digits.
 pub(crate) fn random_id() -> String {
     let bytes: [u8; 32] = rand::random();
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()

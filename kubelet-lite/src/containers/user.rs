@@ -1,4 +1,4 @@
-//! Who a container runs as: names of the image's own users and groups.
+//! User and groups of a container's process, from the pod and the image's `/etc/passwd`.
 
 use std::fs::File;
 use std::io::Read;
@@ -6,7 +6,7 @@ use std::path::Path;
 
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat, openat2};
 
-/// A longer `/etc/passwd` is not read: it is the image's, and not trusted.
+/// Longest part of `/etc/passwd` that is read, in bytes: the file is the image's, and not trusted.
 const FILE_LIMIT: u64 = 1 << 20;
 
 /// The image's `/etc/passwd` and `/etc/group`, empty where it has none.
@@ -24,13 +24,15 @@ pub(crate) struct Identity {
     pub home: String,
 }
 
-/// What is asked for; `image_user` is `user[:group]`, either as name or number.
+/// The requested user; `image_user` is `user[:group]`, each a name or a number.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Wish<'a> {
+pub(crate) struct UserRequest<'a> {
     pub image_user: &'a str,
     pub run_as_user: Option<i64>,
     pub run_as_group: Option<i64>,
     pub supplemental_groups: &'a [i64],
+    /// Leaves out the groups of `/etc/group` that list the user.
+    pub strict_groups: bool,
 }
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -39,12 +41,12 @@ pub(crate) enum UserError {
     UnknownUser(String),
     #[error("unable to find group {0}: no matching entries in group file")]
     UnknownGroup(String),
-    #[error("{0} is no user or group id")]
+    #[error("{0} is not a user or group id")]
     OutOfRange(i64),
 }
 
 impl Accounts {
-    /// Reads them below `rootfs`, whatever links the image has there.
+    /// Reads the files below `rootfs`, resolving links within it.
     pub(crate) fn read(rootfs: &Path) -> Self {
         let read = |path: &str| -> Option<String> {
             let flags = OFlags::DIRECTORY | OFlags::PATH | OFlags::CLOEXEC;
@@ -61,14 +63,14 @@ impl Accounts {
         }
     }
 
-    /// As CRI runtimes do: the pod's wish before the image's, the user's own group unless one is
-    /// named, and the groups that list the user besides those asked for.
-    pub(crate) fn resolve(&self, wish: &Wish<'_>) -> Result<Identity, UserError> {
-        let (user, group) = match wish.image_user.split_once(':') {
+    /// As CRI runtimes do: the pod's user before the image's, the user's primary group unless one is
+    /// given, and the groups that list the user besides the supplemental ones.
+    pub(crate) fn resolve(&self, request: &UserRequest<'_>) -> Result<Identity, UserError> {
+        let (user, group) = match request.image_user.split_once(':') {
             Some((user, group)) => (user, Some(group)),
-            None => (wish.image_user, None),
+            None => (request.image_user, None),
         };
-        let entry = match wish.run_as_user {
+        let entry = match request.run_as_user {
             Some(uid) => self.by_uid(id(uid)?),
             None if user.is_empty() => self.by_uid(0),
             None => match user.parse() {
@@ -79,13 +81,18 @@ impl Accounts {
                     .ok_or_else(|| UserError::UnknownUser(user.to_owned()))?,
             },
         };
-        let gid = match (wish.run_as_group, group) {
+        let gid = match (request.run_as_group, group) {
             (Some(gid), _) => id(gid)?,
-            (None, Some(group)) if wish.run_as_user.is_none() => self.group(group)?,
+            (None, Some(group)) if request.run_as_user.is_none() => self.group(group)?,
             (None, _) => entry.gid,
         };
-        let mut groups = self.groups_of(entry.name);
-        for group in wish.supplemental_groups {
+        // The primary group is among them, as in containerd: a program that drops it must not gain
+        // access to files that deny it to that group.
+        let mut groups = vec![gid];
+        if !request.strict_groups {
+            groups.extend(self.groups_of(entry.name));
+        }
+        for group in request.supplemental_groups {
             groups.push(id(*group)?);
         }
         groups.sort_unstable();
@@ -105,7 +112,7 @@ impl Accounts {
         })
     }
 
-    /// A number needs no entry.
+    /// Entry of a user id; a user id without one is allowed.
     fn by_uid(&self, uid: u32) -> Entry<'_> {
         let nameless = Entry { name: "", uid, gid: 0, home: if uid == 0 { "/root" } else { "/" } };
         self.entries().find(|entry| entry.uid == uid).unwrap_or(nameless)
@@ -162,34 +169,51 @@ mod tests {
         type Row<'a> =
             (&'a str, Option<i64>, Option<i64>, &'a [i64], (u32, u32, &'a [u32], &'a str));
         let rows: [Row<'_>; 10] = [
-            ("", None, None, &[], (0, 0, &[29], "/root")),
-            ("web", None, None, &[], (33, 34, &[29, 44], "/srv")),
-            ("33", None, None, &[], (33, 34, &[29, 44], "/srv")),
+            ("", None, None, &[], (0, 0, &[0, 29], "/root")),
+            ("web", None, None, &[], (33, 34, &[29, 34, 44], "/srv")),
+            ("33", None, None, &[], (33, 34, &[29, 34, 44], "/srv")),
             ("web:audio", None, None, &[], (33, 29, &[29, 44], "/srv")),
-            ("web:7", None, None, &[], (33, 7, &[29, 44], "/srv")),
-            ("1000:2000", None, None, &[], (1000, 2000, &[], "/")),
-            ("web", Some(1000), None, &[], (1000, 0, &[], "/")),
-            ("web:7", Some(33), None, &[], (33, 34, &[29, 44], "/srv")),
-            ("", Some(1000), Some(3000), &[5, 29], (1000, 3000, &[5, 29], "/")),
-            ("", None, Some(9), &[29], (0, 9, &[29], "/root")),
+            ("web:7", None, None, &[], (33, 7, &[7, 29, 44], "/srv")),
+            ("1000:2000", None, None, &[], (1000, 2000, &[2000], "/")),
+            ("web", Some(1000), None, &[], (1000, 0, &[0], "/")),
+            ("web:7", Some(33), None, &[], (33, 34, &[29, 34, 44], "/srv")),
+            ("", Some(1000), Some(3000), &[5, 29], (1000, 3000, &[5, 29, 3000], "/")),
+            ("", None, Some(9), &[29], (0, 9, &[9, 29], "/root")),
         ];
         for (image_user, run_as_user, run_as_group, supplemental_groups, expected) in rows {
-            let wish = Wish { image_user, run_as_user, run_as_group, supplemental_groups };
+            let request = UserRequest {
+                image_user,
+                run_as_user,
+                run_as_group,
+                supplemental_groups,
+                strict_groups: false,
+            };
             let (uid, gid, groups, home) = expected;
             let expected = Identity { uid, gid, groups: groups.to_vec(), home: home.to_owned() };
-            assert_eq!(accounts().resolve(&wish), Ok(expected), "{wish:?}");
+            assert_eq!(accounts().resolve(&request), Ok(expected), "{request:?}");
         }
+    }
+
+    #[test]
+    fn strict_groups_leave_out_the_images() {
+        let request = UserRequest {
+            image_user: "web",
+            supplemental_groups: &[5],
+            strict_groups: true,
+            ..UserRequest::default()
+        };
+        assert_eq!(accounts().resolve(&request).expect("a user").groups, [5, 34]);
     }
 
     #[test]
     fn unknown_names_are_refused() {
         let resolve = |image_user| {
-            let wish = Wish { image_user, ..Wish::default() };
-            accounts().resolve(&wish)
+            let request = UserRequest { image_user, ..UserRequest::default() };
+            accounts().resolve(&request)
         };
         assert_eq!(resolve("nobody"), Err(UserError::UnknownUser("nobody".into())));
         assert_eq!(resolve("web:none"), Err(UserError::UnknownGroup("none".into())));
-        let negative = Wish { run_as_user: Some(-1), ..Wish::default() };
+        let negative = UserRequest { run_as_user: Some(-1), ..UserRequest::default() };
         assert_eq!(accounts().resolve(&negative), Err(UserError::OutOfRange(-1)));
     }
 }

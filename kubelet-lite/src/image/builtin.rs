@@ -1,34 +1,36 @@
-//! The image that comes with the binary, so that a first pod needs no registry.
+//! The built-in image `coracle/hello`: a first pod needs no registry.
 
 use std::io::Write;
 use std::path::Path;
 
 use super::config::{
     ConfigFile, Descriptor, ImageConfig, Manifest, OCI_CONFIG, OCI_LAYER, OCI_MANIFEST, RootFs,
-    architecture,
 };
 use super::error::Error;
-use super::store::{Draft, Store};
+use super::platform::architecture;
+use super::staging::{Staged, Staging};
+use super::store::Store;
 
 /// The full name of the built-in image.
 pub const HELLO_REFERENCE: &str = "docker.io/coracle/hello:1";
 
-/// The program inside it, which is also the pause process of every sandbox.
+/// The program in it, which is also the pause process of every sandbox.
 pub const HELLO: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/hello"));
 
 const PASSWD: &[u8] =
     b"root:x:0:0:root:/:/\nhello:x:1000:1000:hello:/:/\nnobody:x:65534:65534:nobody:/:/\n";
 const GROUP: &[u8] = b"root:x:0:\nhello:x:1000:\nnobody:x:65534:\n";
 
-/// Puts the image into the store. Its digests depend on the program alone.
+/// Adds the image to the store. Its digests depend on the program alone.
 pub(super) fn register(store: &Store) -> Result<(), Error> {
-    let draft = Draft::begin(store)?;
-    let file = draft.path().join("layer");
+    let staging = Staging::begin(store)?;
+    let file = staging.path().join("layer");
     write_layer(&file).map_err(Error::io("write", &file))?;
-    let layer = draft.add_file(&file, OCI_LAYER)?;
+    let layer = staging.add_file(&file, OCI_LAYER)?;
     let config = ConfigFile {
         architecture: architecture().to_owned(),
         os: "linux".to_owned(),
+        variant: None,
         config: ImageConfig {
             env: vec!["PATH=/".to_owned()],
             entrypoint: vec!["/hello".to_owned()],
@@ -37,15 +39,16 @@ pub(super) fn register(store: &Store) -> Result<(), Error> {
         },
         rootfs: RootFs { kind: "layers".to_owned(), diff_ids: vec![layer.digest.clone()] },
     };
-    let config = draft.add_document(&config, OCI_CONFIG)?;
+    let config = staging.add_document(&config, OCI_CONFIG)?;
     let manifest = Manifest {
         schema_version: 2,
         media_type: OCI_MANIFEST.to_owned(),
         config,
         layers: vec![layer],
     };
-    let manifest: Descriptor = draft.add_document(&manifest, OCI_MANIFEST)?;
-    draft.commit(&[(manifest, vec![HELLO_REFERENCE.to_owned()], vec![])]).map(|_| ())
+    let manifest: Descriptor = staging.add_document(&manifest, OCI_MANIFEST)?;
+    let names = vec![HELLO_REFERENCE.to_owned()];
+    staging.commit(&[Staged { manifest, names, digests: vec![] }]).map(|_| ())
 }
 
 fn write_layer(path: &Path) -> std::io::Result<()> {

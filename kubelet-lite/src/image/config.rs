@@ -1,11 +1,14 @@
 //! The documents that make up an image: index, manifest, configuration.
 //!
-//! Only what is used is read; media types decide nothing where content tells better (compression is
-//! seen by its first bytes), since Docker's and OCI's differ in name alone.
+//! Fields that nothing here uses are not read. Docker's and OCI's documents differ in their media
+//! types alone; compression is recognised by a layer's first bytes, since its media type is often wrong.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+
+use super::error::Error;
+use super::platform::Platform;
 
 pub(crate) const INDEX_TYPES: [&str; 2] = [
     "application/vnd.oci.image.index.v1+json",
@@ -32,14 +35,6 @@ pub(crate) struct Descriptor {
     pub annotations: BTreeMap<String, String>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Platform {
-    pub architecture: String,
-    pub os: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub variant: Option<String>,
-}
-
 /// An image index or Docker's manifest list.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Index {
@@ -56,7 +51,7 @@ pub(crate) struct Manifest {
     pub layers: Vec<Descriptor>,
 }
 
-/// The part of an image's configuration that says how to run it.
+/// Defaults for running the image: the `config` part of its configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImageConfig {
     #[serde(rename = "User", default, skip_serializing_if = "String::is_empty")]
@@ -71,6 +66,10 @@ pub struct ImageConfig {
     pub working_dir: String,
     #[serde(rename = "StopSignal", default)]
     pub stop_signal: String,
+    /// Paths of the volumes that the image declares; the values are empty objects.
+    #[serde(rename = "Volumes", default, deserialize_with = "nullable")]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub volumes: BTreeMap<String, serde_json::Value>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -79,6 +78,8 @@ pub(crate) struct ConfigFile {
     pub architecture: String,
     #[serde(default)]
     pub os: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub variant: Option<String>,
     #[serde(default, deserialize_with = "nullable")]
     pub config: ImageConfig,
     pub rootfs: RootFs,
@@ -91,28 +92,47 @@ pub(crate) struct RootFs {
     pub diff_ids: Vec<String>,
 }
 
-impl Platform {
-    /// Whether this machine runs it.
-    pub(crate) fn is_ours(&self) -> bool {
-        self.os == "linux" && self.architecture == architecture()
+/// What a registry or an archive holds under a manifest's name.
+pub(crate) enum Document {
+    Manifest(Manifest),
+    Index(Index),
+}
+
+impl Document {
+    /// An index is recognised by its media type or, where it has none, by its list.
+    pub(crate) fn parse(bytes: &[u8], what: &str) -> Result<Self, Error> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Kind {
+            #[serde(default)]
+            media_type: String,
+            manifests: Option<serde::de::IgnoredAny>,
+        }
+        let kind: Kind = parse(bytes, what)?;
+        match INDEX_TYPES.contains(&kind.media_type.as_str()) || kind.manifests.is_some() {
+            true => parse(bytes, what).map(Self::Index),
+            false => parse(bytes, what).map(Self::Manifest),
+        }
     }
 }
 
-impl std::fmt::Display for Platform {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}/{}", self.os, self.architecture)
+impl ConfigFile {
+    /// The platform that the image was built for, if it tells.
+    pub(crate) fn platform(&self) -> Option<Platform> {
+        let platform = Platform {
+            architecture: self.architecture.clone(),
+            os: self.os.clone(),
+            variant: self.variant.clone(),
+        };
+        platform.is_told().then_some(platform)
     }
 }
 
-/// This machine's architecture as images name it.
-pub(crate) fn architecture() -> &'static str {
-    match std::env::consts::ARCH {
-        "x86_64" => "amd64",
-        "x86" => "386",
-        "aarch64" => "arm64",
-        "powerpc64" => "ppc64le",
-        other => other,
-    }
+pub(crate) fn parse<T: serde::de::DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T, Error> {
+    serde_json::from_slice(bytes).map_err(|error| Error::InvalidDocument {
+        what: what.to_owned(),
+        reason: error.to_string(),
+    })
 }
 
 /// Docker writes `null` for an empty list.

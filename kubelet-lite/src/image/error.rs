@@ -1,4 +1,4 @@
-//! What can be wrong with an image or its store.
+//! Errors of images and their store.
 
 use std::io;
 use std::path::PathBuf;
@@ -17,8 +17,8 @@ pub enum Error {
     Reference(#[from] ReferenceError),
     #[error("{path:?} is no image archive: {reason}")]
     NotAnArchive { path: PathBuf, reason: String },
-    #[error("{path:?} has no image for linux/{architecture}, only for {available}")]
-    NoSuchPlatform { path: PathBuf, architecture: &'static str, available: String },
+    #[error("{image} has no image for {machine}, only for {available}")]
+    NoSuchPlatform { image: String, machine: String, available: String },
     #[error("{what} lacks {digest}")]
     MissingBlob { what: String, digest: String },
     #[error("digest {digest:?} is not of the form sha256:<64 hex digits>")]
@@ -29,16 +29,17 @@ pub enum Error {
     InvalidDocument { what: String, reason: String },
     #[error("layer {layer}: {reason}")]
     InvalidLayer { layer: String, reason: String },
-    #[error("{registry} has no {reference}, or it is not for you to see")]
-    Denied { registry: String, reference: String },
-    #[error("{registry} does not know {reference}")]
+    /// The kernel or the file system below the store has no overlayfs for this process.
+    #[error("overlayfs is refused here: {0}")]
+    OverlayRefused(nix::errno::Errno),
+    #[error("{registry} denies access to {reference}: {reason}")]
+    Denied { registry: String, reference: String, reason: String },
+    #[error("{registry} has no {reference}, or it takes other credentials to see it")]
     Unknown { registry: String, reference: String },
     #[error("registry {registry} cannot be reached: {reason}")]
     Unreachable { registry: String, reason: String },
     #[error("registry {registry}: {reason}")]
     Registry { registry: String, reason: String },
-    #[error("the background thread ended early")]
-    WorkerLost,
 }
 
 impl Error {
@@ -48,5 +49,10 @@ impl Error {
     ) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
         move |source| Self::Io { operation, path, source }
+    }
+
+    /// True if the registry may answer otherwise to other credentials.
+    pub(crate) fn depends_on_credentials(&self) -> bool {
+        matches!(self, Self::Denied { .. } | Self::Unknown { .. })
     }
 }

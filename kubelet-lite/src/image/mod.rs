@@ -1,37 +1,44 @@
-//! Images: where they are kept, how they come in, how they become a root file system.
+//! Images: the local store, imports of archives, pulls from registries, unpacking of layers.
 //!
-//! The store is a folder that two processes may share (a running node and `image import`):
+//! The store is a directory that two processes may share (a running node and `image import`):
 //!
 //! ```text
 //! index.json             references → manifest, config, layers; replaced by a rename
 //! blobs/sha256/<hex>     manifests, configs and layers as they came
-//! layers/<hex>/fs        one unpacked layer, named by its diffID, whiteouts as overlayfs has them
+//! layers/<hex>/fs        one unpacked layer, named by its ChainID; deletions as overlayfs marks them
 //! layers/<hex>/users/    one empty file per root file system that is mounted over it
-//! tmp/<pid>.<n>/         what is not complete yet
-//! lock                   held by whoever changes the index or removes content
+//! downloads/<hex>        a blob of a pull that is not complete; `.part` while it is fetched
+//! tmp/<pid>.<n>/         other content that is not complete
+//! lock                   held while the index changes or content is removed
 //! ```
 //!
-//! Nothing appears under its final name before it is complete and its digest verified, so a crash
-//! leaves rubbish in `tmp/` at worst, which the next change sweeps up.
+//! Nothing appears under its final name before it is complete and its digest verified. What a crash
+//! leaves in `tmp/` the next change removes.
 //!
-//! A layer is unpacked once and shared by all images that have it. The alternative, a flat copy per
-//! image, needs no whiteouts but costs each image its base again.
+//! A layer is unpacked once for all images that have it over the same layers. The alternative, a flat
+//! copy per image, needs no whiteouts but costs each image its base again.
 
 mod archive;
 mod builtin;
 mod config;
+mod digest;
 mod error;
+mod index;
 mod layer;
+mod platform;
 mod pull;
 mod reference;
+mod registry;
+mod staging;
 mod store;
-mod tar_entry;
 
 pub use archive::Progress;
 pub use builtin::{HELLO, HELLO_REFERENCE};
 pub use config::ImageConfig;
 pub use error::Error;
-pub use layer::{Whiteouts, unpack as unpack_layer};
-pub use pull::{Credentials, pull};
+pub use index::ImageRecord;
+pub use layer::unpack as unpack_layer;
+pub use pull::pull;
 pub use reference::{Reference, ReferenceError};
-pub use store::{ImageRecord, Store};
+pub use registry::Credentials;
+pub use store::Store;

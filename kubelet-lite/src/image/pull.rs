@@ -1,244 +1,147 @@
-//! Pulls from a registry.
+//! Pulls of images from registries.
 
-use std::net::IpAddr;
+use futures::{StreamExt, TryStreamExt};
 
-use oci_client::client::{ClientConfig, ClientProtocol};
-use oci_client::errors::OciDistributionError;
-use oci_client::secrets::RegistryAuth;
-use oci_client::{Client, Reference as Address};
-
-use super::config::{
-    Descriptor, INDEX_TYPES, Index, MANIFEST_TYPES, Manifest, OCI_MANIFEST, architecture,
-};
+use super::archive::INDEX_DEPTH;
+use super::config::{ConfigFile, Descriptor, Document, Index, Manifest, OCI_MANIFEST, parse};
 use super::error::Error;
+use super::index::ImageRecord;
+use super::platform::{Machine, candidates};
 use super::reference::Reference;
-use super::store::{Draft, Found, ImageRecord, Store, parse};
+use super::registry::{Credentials, Registry, download};
+use super::staging::{Staged, Staging};
+use super::store::Store;
 
-/// What a registry is told about who asks.
-#[derive(Clone, Debug)]
-pub struct Credentials {
-    pub username: String,
-    pub password: String,
-}
+/// Blobs that are fetched at the same time, as containerd does.
+const PARALLEL_DOWNLOADS: usize = 3;
 
-/// Pulls an image for this machine and unpacks nothing yet.
+/// Pulls an image for this machine and unpacks nothing yet. Writes files: to be called where a thread
+/// may block.
 ///
-/// Registries are spoken to by https; one on this machine by http if it has no https.
+/// A failed pull keeps the blobs that it has, complete or not, for the next one.
+///
+/// Requests go by https; to a registry on this machine by http if it has no https.
 pub async fn pull(
     store: &Store,
     reference: &Reference,
     credentials: Option<Credentials>,
 ) -> Result<ImageRecord, Error> {
-    let address = Address::try_from(reference.to_string()).map_err(|error| Error::Registry {
-        registry: reference.registry().to_owned(),
-        reason: format!("{reference}: {error}"),
-    })?;
-    let session = Session {
-        reference,
-        address,
-        auth: credentials.map_or(RegistryAuth::Anonymous, |known| {
-            RegistryAuth::Basic(known.username, known.password)
-        }),
+    let pull = async |scheme, credentials| {
+        let registry = Registry::new(reference, scheme, credentials);
+        let staging = Staging::begin(store)?;
+        Pull { store, reference, registry, staging }.run().await
     };
-    let store = store.clone();
-    match session.pull(&store, ClientProtocol::Https).await {
-        Err(Error::Unreachable { .. }) if is_loopback(reference.registry()) => {
-            session.pull(&store, ClientProtocol::Http).await
+    match pull("https", credentials.clone()).await {
+        Err(Error::Unreachable { .. }) if Registry::is_local(reference) => {
+            pull("http", credentials).await
         }
         other => other,
     }
 }
 
-struct Session<'a> {
+struct Pull<'a> {
+    store: &'a Store,
     reference: &'a Reference,
-    address: Address,
-    auth: RegistryAuth,
+    registry: Registry<'a>,
+    staging: Staging<'a>,
 }
 
-impl Session<'_> {
-    async fn pull(&self, store: &Store, protocol: ClientProtocol) -> Result<ImageRecord, Error> {
-        let client = Client::new(ClientConfig { protocol, ..ClientConfig::default() });
-        let draft = Draft::begin(store)?;
-        let (descriptor, named_digest) = self.manifest(&client, &draft).await?;
-        let manifest: Manifest = parse(&draft.read(&descriptor.digest)?, &descriptor.digest)?;
-        for content in [&manifest.config].into_iter().chain(&manifest.layers) {
-            self.content(&client, &draft, content).await?;
+impl Pull<'_> {
+    async fn run(self) -> Result<ImageRecord, Error> {
+        let (descriptor, named_digest) = self.manifest().await?;
+        let bytes = self.staging.read(&descriptor.digest)?;
+        let manifest: Manifest = parse(&bytes, &descriptor.digest)?;
+        let mut blobs: Vec<&Descriptor> = vec![&manifest.config];
+        for layer in &manifest.layers {
+            if !blobs.iter().any(|blob| blob.digest == layer.digest) {
+                blobs.push(layer);
+            }
         }
-        let names = match self.reference.tag() {
-            Some(_) => vec![self.tagged()],
-            None => vec![],
+        futures::stream::iter(blobs.into_iter().map(|blob| self.blob(blob)))
+            .buffer_unordered(PARALLEL_DOWNLOADS)
+            .try_collect::<()>()
+            .await?;
+        self.staging.sync()?;
+        // With a digest the tag beside it is for humans: the registry may have moved it since.
+        let names = match (self.reference.tag(), self.reference.digest()) {
+            (Some(_), None) => vec![self.reference.to_string()],
+            _ => vec![],
         };
-        let found: Found = (descriptor, names, vec![self.reference.at(&named_digest).to_string()]);
-        draft.sync()?;
-        let mut images = draft.commit(&[found])?;
+        let digests = vec![self.reference.at(&named_digest).to_string()];
+        let mut images = self.staging.commit(&[Staged { manifest: descriptor, names, digests }])?;
         Ok(images.pop().expect("one image was committed"))
     }
 
-    /// The reference by its tag alone: what `name:tag@digest` is listed under.
-    fn tagged(&self) -> String {
-        let full = self.reference.to_string();
-        full.split('@').next().unwrap_or(&full).to_owned()
+    async fn blob(&self, blob: &Descriptor) -> Result<(), Error> {
+        download(&self.registry, self.store, &self.staging, blob).await
     }
 
-    /// The manifest for this machine, and the digest that the name itself stands for: the index's
-    /// where there is one.
-    async fn manifest(
-        &self,
-        client: &Client,
-        draft: &Draft<'_>,
-    ) -> Result<(Descriptor, String), Error> {
-        let (bytes, digest) = self.document(client, &self.address).await?;
-        let media_type = media_type(&bytes);
-        if !INDEX_TYPES.contains(&media_type.as_str()) {
-            let descriptor = draft.add_bytes(&bytes, OCI_MANIFEST)?;
-            return Ok((descriptor, digest));
-        }
-        let index: Index = parse(&bytes, &digest)?;
-        let ours = index
-            .manifests
-            .iter()
-            .find(|manifest| manifest.platform.as_ref().is_some_and(|p| p.is_ours()));
-        let Some(ours) = ours else {
-            let platforms =
-                index.manifests.iter().filter_map(|manifest| manifest.platform.as_ref());
-            let platforms: Vec<String> = platforms.map(ToString::to_string).collect();
-            return Err(self.registry(format!(
-                "{} is there for {} but not for linux/{}",
-                self.reference,
-                platforms.join(", "),
-                architecture()
-            )));
+    /// Stages the manifest for this machine. Returns also the digest that the name itself stands for:
+    /// the index's where there is one.
+    async fn manifest(&self) -> Result<(Descriptor, String), Error> {
+        let name = self.reference.digest().or(self.reference.tag());
+        let name = name.expect("a reference has a tag or a digest");
+        let (bytes, digest) = self.registry.manifest(name).await?;
+        let index = match Document::parse(&bytes, &digest)? {
+            Document::Manifest(_) => {
+                return Ok((self.staging.add_bytes(&bytes, OCI_MANIFEST)?, digest));
+            }
+            Document::Index(index) => index,
         };
-        let at = self.address.clone_with_digest(ours.digest.clone());
-        let (bytes, _) = self.document(client, &at).await?;
-        let descriptor = draft.add_bytes(&bytes, OCI_MANIFEST)?;
-        match descriptor.digest == ours.digest {
-            true => Ok((descriptor, digest)),
-            false => Err(Error::DigestMismatch {
-                expected: ours.digest.clone(),
-                actual: descriptor.digest,
+        match self.choose(index).await? {
+            Ok(manifest) => Ok((manifest, digest)),
+            Err(foreign) => Err(Error::NoSuchPlatform {
+                image: self.reference.to_string(),
+                machine: Machine::this().to_string(),
+                available: match foreign.is_empty() {
+                    true => "nothing at all".to_owned(),
+                    false => foreign.join(", "),
+                },
             }),
         }
     }
 
-    async fn document(
-        &self,
-        client: &Client,
-        address: &Address,
-    ) -> Result<(Vec<u8>, String), Error> {
-        let accepted: Vec<&str> = MANIFEST_TYPES.into_iter().chain(INDEX_TYPES).collect();
-        let pulled = client.pull_manifest_raw(address, &self.auth, &accepted).await;
-        let (bytes, digest) = pulled.map_err(|error| self.translate(error))?;
-        Ok((bytes.to_vec(), digest))
-    }
-
-    /// Fetches a blob that the store lacks. Its digest is checked on the way by the client and once
-    /// more by the name it gets here.
-    async fn content(
-        &self,
-        client: &Client,
-        draft: &Draft<'_>,
-        content: &Descriptor,
-    ) -> Result<(), Error> {
-        if draft.has(&content.digest)? {
-            return Ok(());
+    /// Stages the manifest of an index that suits this machine best, or tells the platforms there are.
+    async fn choose(&self, index: Index) -> Result<Result<Descriptor, Vec<String>>, Error> {
+        let machine = Machine::this();
+        let mut foreign = vec![];
+        let mut open = vec![];
+        let mut add = |open: &mut Vec<(Descriptor, usize)>, index: &Index, depth: usize| {
+            let platforms = index.manifests.iter().filter_map(|entry| entry.platform.as_ref());
+            let others = platforms.filter(|platform| platform.rank(machine).is_none());
+            foreign.extend(others.filter(|platform| platform.is_told()).map(ToString::to_string));
+            let best_last = candidates(&index.manifests, machine).into_iter().rev();
+            open.extend(best_last.map(|entry| (entry, depth)));
+        };
+        add(&mut open, &index, INDEX_DEPTH);
+        while let Some((entry, depth)) = open.pop() {
+            let (bytes, _) = self.registry.manifest(&entry.digest).await?;
+            match Document::parse(&bytes, &entry.digest)? {
+                Document::Index(_) if depth == 0 => {
+                    return Err(Error::InvalidDocument {
+                        what: self.reference.to_string(),
+                        reason: "its indexes are nested too deeply".to_owned(),
+                    });
+                }
+                Document::Index(nested) => add(&mut open, &nested, depth - 1),
+                Document::Manifest(manifest) => {
+                    let is_told = entry.platform.is_some_and(|platform| platform.is_told());
+                    if is_told || self.is_for(machine, &manifest).await? {
+                        return Ok(Ok(self.staging.add_bytes(&bytes, OCI_MANIFEST)?));
+                    }
+                }
+            }
         }
-        let path = draft.path().join("blob");
-        let file = tokio::fs::File::create(&path).await.map_err(Error::io("create", &path))?;
-        client
-            .pull_blob(&self.address, content.digest.as_str(), file)
-            .await
-            .map_err(|error| self.translate(error))?;
-        let taken = draft.add_file(&path, &content.media_type)?;
-        match taken.digest == content.digest {
-            true => Ok(()),
-            false => Err(Error::DigestMismatch {
-                expected: content.digest.clone(),
-                actual: taken.digest,
-            }),
-        }
+        Ok(Err(foreign))
     }
 
-    /// Says what happened in the user's terms.
-    fn translate(&self, error: OciDistributionError) -> Error {
-        let registry = self.reference.registry().to_owned();
-        let reference = self.reference.to_string();
-        match error {
-            OciDistributionError::RequestError(error) => {
-                Error::Unreachable { registry, reason: innermost(&error) }
-            }
-            OciDistributionError::UnauthorizedError { .. }
-            | OciDistributionError::AuthenticationFailure(_) => {
-                Error::Denied { registry, reference }
-            }
-            OciDistributionError::ImageManifestNotFoundError(_) => {
-                Error::Unknown { registry, reference }
-            }
-            OciDistributionError::RegistryError { ref envelope, .. }
-                if envelope.errors.iter().any(|error| {
-                    use oci_client::errors::OciErrorCode::{
-                        ManifestUnknown, NameUnknown, NotFound,
-                    };
-                    matches!(error.code, ManifestUnknown | NameUnknown | NotFound)
-                }) =>
-            {
-                Error::Unknown { registry, reference }
-            }
-            OciDistributionError::ServerError { code: 404, .. } => {
-                Error::Unknown { registry, reference }
-            }
-            other => self.registry(other.to_string()),
-        }
-    }
-
-    fn registry(&self, reason: String) -> Error {
-        Error::Registry { registry: self.reference.registry().to_owned(), reason }
-    }
-}
-
-/// The cause that says something: `dns error`, `connection refused`.
-fn innermost(error: &dyn std::error::Error) -> String {
-    let mut cause = error;
-    while let Some(source) = cause.source() {
-        cause = source;
-    }
-    cause.to_string()
-}
-
-/// What the document says it is; an index tells itself by its list as well.
-fn media_type(bytes: &[u8]) -> String {
-    let document: serde_json::Value = serde_json::from_slice(bytes).unwrap_or_default();
-    match document["mediaType"].as_str() {
-        Some(media_type) => media_type.to_owned(),
-        None if document["manifests"].is_array() => INDEX_TYPES[0].to_owned(),
-        None => OCI_MANIFEST.to_owned(),
-    }
-}
-
-/// Whether this registry is on this machine.
-fn is_loopback(registry: &str) -> bool {
-    let host = registry.rsplit_once(':').map_or(registry, |(host, _)| host);
-    let host = host.trim_matches(['[', ']']);
-    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn plain_http_is_for_this_machine_alone() {
-        for (registry, expected) in [
-            ("localhost:5000", true),
-            ("localhost", true),
-            ("127.0.0.1:5000", true),
-            ("127.9.9.9", true),
-            ("[::1]:5000", true),
-            ("docker.io", false),
-            ("10.0.0.1:5000", false),
-            ("localhost.example.com", false),
-        ] {
-            assert_eq!(is_loopback(registry), expected, "{registry}");
-        }
+    /// Looks into the configuration of an image whose index tells no platform.
+    async fn is_for(&self, machine: Machine, manifest: &Manifest) -> Result<bool, Error> {
+        self.blob(&manifest.config).await?;
+        let bytes = self.staging.read(&manifest.config.digest)?;
+        let Ok(config) = parse::<ConfigFile>(&bytes, &manifest.config.digest) else {
+            return Ok(false); // An artifact, such as a signature or a list of components.
+        };
+        Ok(config.platform().is_none_or(|platform| platform.rank(machine).is_some()))
     }
 }

@@ -1,8 +1,10 @@
-//! Names of images, completed as Docker and CRI runtimes do.
+//! Image references: names of images, completed as Docker and CRI runtimes do.
 
 use std::fmt;
 
-/// A name in full: registry, repository, and a tag or a digest or both.
+use super::digest::is_digest;
+
+/// A complete reference: registry, repository, and a tag or a digest or both.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Reference {
     registry: String,
@@ -11,7 +13,7 @@ pub struct Reference {
     digest: Option<String>,
 }
 
-/// Why a name is none. Worded as Docker words it where it has words.
+/// A refused reference. The texts are Docker's where it has one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReferenceError {
     #[error("invalid reference format: the name is empty")]
@@ -23,7 +25,7 @@ pub enum ReferenceError {
 }
 
 const DEFAULT_REGISTRY: &str = "docker.io";
-/// Docker's older name for the same.
+/// Docker's older name for the default registry.
 const LEGACY_REGISTRY: &str = "index.docker.io";
 const OFFICIAL: &str = "library/";
 const DEFAULT_TAG: &str = "latest";
@@ -77,6 +79,11 @@ impl Reference {
         self.digest.as_deref()
     }
 
+    /// `registry/repository`, without tag and digest.
+    pub fn name(&self) -> String {
+        format!("{}/{}", self.registry, self.repository)
+    }
+
     /// The same repository at a digest.
     pub fn at(&self, digest: &str) -> Self {
         Self {
@@ -117,9 +124,9 @@ fn split_registry(path: &str) -> (String, &str) {
 }
 
 fn check_repository(registry: &str, repository: &str) -> Result<(), ReferenceError> {
-    let host_is_sound =
+    let host_is_valid =
         registry.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-:[]".contains(&byte));
-    if registry.is_empty() || !host_is_sound {
+    if registry.is_empty() || !host_is_valid {
         return Err(invalid("registry", registry));
     }
     if repository.bytes().any(|byte| byte.is_ascii_uppercase()) {
@@ -135,22 +142,22 @@ fn check_repository(registry: &str, repository: &str) -> Result<(), ReferenceErr
 fn is_component(text: &str) -> bool {
     let alphanumeric = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     let bytes = text.as_bytes();
-    let ends_well = matches!((bytes.first(), bytes.last()), (Some(first), Some(last))
+    let has_valid_ends = matches!((bytes.first(), bytes.last()), (Some(first), Some(last))
         if alphanumeric(*first) && alphanumeric(*last));
     let separators = text.split(|c: char| c.is_ascii_lowercase() || c.is_ascii_digit());
-    ends_well
+    has_valid_ends
         && separators
             .filter(|run| !run.is_empty())
             .all(|run| matches!(run, "." | "_" | "__") || run.bytes().all(|byte| byte == b'-'))
 }
 
 fn checked_tag(tag: &str) -> Result<String, ReferenceError> {
-    let word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
+    let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
     let mut bytes = tag.bytes();
-    let sound = tag.len() <= TAG_LIMIT
-        && bytes.next().is_some_and(word)
-        && bytes.all(|byte| word(byte) || byte == b'.' || byte == b'-');
-    match sound {
+    let is_valid = tag.len() <= TAG_LIMIT
+        && bytes.next().is_some_and(is_word)
+        && bytes.all(|byte| is_word(byte) || byte == b'.' || byte == b'-');
+    match is_valid {
         true => Ok(tag.to_owned()),
         false => Err(invalid("tag", tag)),
     }
@@ -161,14 +168,6 @@ fn checked_digest(digest: &str) -> Result<String, ReferenceError> {
         true => Ok(digest.to_owned()),
         false => Err(invalid("digest", digest)),
     }
-}
-
-/// Whether this is `sha256:` and 64 lower-case hex digits.
-pub(crate) fn is_digest(digest: &str) -> bool {
-    digest.strip_prefix("sha256:").is_some_and(|hex| {
-        hex.len() == 64
-            && hex.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
-    })
 }
 
 fn invalid(kind: &'static str, part: &str) -> ReferenceError {
@@ -211,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_name_is_refused() {
+    fn invalid_names_are_refused() {
         for name in [
             "",
             ":",

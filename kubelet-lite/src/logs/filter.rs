@@ -1,23 +1,23 @@
-//! Turns log lines into what a reader asked for. Pure: bytes in, bytes out.
+//! Filters a log by stream, time and size. Pure: bytes in, bytes out.
 
 use jiff::Timestamp;
 
 use super::line;
 use super::options::{Options, Stream};
 
-/// Longest unfinished line that is kept for its end: more than any runtime writes at once.
+/// Longest incomplete line that is buffered: more than any runtime writes at once.
 const MAX_LINE: usize = 1 << 20;
 
-/// Fed with pieces of a log file in order, gives the pieces of the answer.
+/// Takes chunks of a log file in order and returns chunks of the response.
 pub struct Filter {
     timestamps: bool,
     since: Option<Timestamp>,
     stream: Stream,
-    /// Bytes that may still be given out.
+    /// Bytes left of `limitBytes`.
     left: Option<u64>,
-    /// The begin of a line whose end has not come yet.
+    /// Start of a line whose end has not been read yet.
     unfinished: Vec<u8>,
-    /// The line before was partial, so that the next one goes on in it.
+    /// The last line was partial, so that the next one continues it.
     in_line: bool,
 }
 
@@ -33,7 +33,7 @@ impl Filter {
         }
     }
 
-    /// The limit is reached: nothing more will come.
+    /// True once `limitBytes` is reached.
     pub fn is_full(&self) -> bool {
         self.left == Some(0)
     }
@@ -63,7 +63,7 @@ impl Filter {
         out
     }
 
-    /// A line that is not in CRI format is passed over.
+    /// A line that is not in CRI format is skipped.
     fn line(&mut self, line: &[u8], out: &mut Vec<u8>) {
         let Some(line) = line::parse(line) else { return };
         if !self.stream.takes(line.stream) {

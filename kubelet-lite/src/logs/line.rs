@@ -6,7 +6,7 @@ use jiff::Timestamp;
 pub struct Line<'a> {
     pub time: &'a str,
     pub stream: &'a str,
-    /// The text goes on in the next line of the same stream.
+    /// The text continues in the next line of the same stream.
     pub partial: bool,
     pub text: &'a [u8],
 }

@@ -1,5 +1,5 @@
-//! Container logs: one line (`line`), what a reader asks for (`options`) and gets (`filter`), the
-//! end of a file (`tail`), and the stream that is served (`stream`).
+//! Container logs: CRI lines (`line`), query options (`options`), filtering (`filter`), the last
+//! lines of a file (`tail`), and the response stream (`stream`).
 
 pub mod filter;
 pub mod line;

@@ -1,4 +1,4 @@
-//! What a reader of a log asks for. Pure.
+//! Query options of a log request. Pure.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -40,7 +40,7 @@ pub struct Invalid {
 }
 
 impl Options {
-    /// From a query's pairs; those of no meaning here are passed over.
+    /// From the pairs of a query; unknown names are ignored.
     pub fn parse<'a>(
         pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
         now: Timestamp,

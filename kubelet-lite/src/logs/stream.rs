@@ -1,4 +1,4 @@
-//! Streams one container's log to a reader, to its end or for as long as the container runs.
+//! Streams a container's log, to its end or, when following, until the container has ended.
 
 use std::io::SeekFrom;
 use std::sync::Arc;
@@ -14,17 +14,17 @@ use super::options::Options;
 use super::tail;
 use crate::runtime::{Container, ContainerState, Runtime};
 
-/// Pieces on their way to the reader: a slow one holds back the file, not memory.
+/// Chunks queued for the reader: a slow reader stops the reading of the file and uses no memory.
 const QUEUE: usize = 4;
-const PIECE: usize = 32 * 1024;
-/// How often a followed file is looked at for more. Only while somebody follows.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+const CHUNK_BYTES: usize = 32 * 1024;
+/// Poll interval of a followed file.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-pub type Pieces = mpsc::Receiver<std::io::Result<Bytes>>;
+pub type Chunks = mpsc::Receiver<std::io::Result<Bytes>>;
 
-/// Begins to stream. The task ends with the log, with the reader, or, when following, once the
-/// container has ended and its last line is out.
-pub fn open(runtime: Arc<dyn Runtime>, container: Container, options: Options) -> Pieces {
+/// Starts to stream. The task ends at the end of the log, when the reader leaves, or, when following,
+/// once the container has ended and its last line has been sent.
+pub fn open(runtime: Arc<dyn Runtime>, container: Container, options: Options) -> Chunks {
     let (sender, receiver) = mpsc::channel(QUEUE);
     tokio::spawn(async move {
         let result = tokio::select! {
@@ -54,8 +54,8 @@ async fn stream(
         let from = usize::try_from(from).unwrap_or(usize::MAX);
         let bytes = text.into_inner();
         send(sender, filter.feed(bytes.get(from..).unwrap_or_default())).await;
-        while options.follow && runs(&*runtime, &container).await && !filter.is_full() {
-            tokio::time::sleep(LOOK_AGAIN * 10).await;
+        while options.follow && is_running(&*runtime, &container).await && !filter.is_full() {
+            tokio::time::sleep(POLL_INTERVAL * 10).await;
         }
         return Ok(());
     }
@@ -67,16 +67,16 @@ async fn stream(
         None => 0,
     };
     file.seek(SeekFrom::Start(from)).await?;
-    let mut piece = vec![0; PIECE];
+    let mut chunk = vec![0; CHUNK_BYTES];
     loop {
-        // Asked before reading: what it wrote until its end is then in the file.
-        let running = options.follow && runs(&*runtime, &container).await;
+        // Checked before reading: all that it wrote until its end is then in the file.
+        let running = options.follow && is_running(&*runtime, &container).await;
         loop {
-            let read = file.read(&mut piece).await?;
+            let read = file.read(&mut chunk).await?;
             if read == 0 {
                 break;
             }
-            send(sender, filter.feed(&piece[..read])).await;
+            send(sender, filter.feed(&chunk[..read])).await;
             if filter.is_full() {
                 return Ok(());
             }
@@ -84,7 +84,7 @@ async fn stream(
         if !running || filter.is_full() {
             return Ok(());
         }
-        tokio::time::sleep(LOOK_AGAIN).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -98,8 +98,8 @@ async fn open_file(
         match File::open(&container.log_path).await {
             Ok(file) => return Ok(Some(file)),
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(error),
-            Err(_) if wait && runs(runtime, container).await => {
-                tokio::time::sleep(LOOK_AGAIN).await;
+            Err(_) if wait && is_running(runtime, container).await => {
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
             Err(_) => return Ok(None),
         }
@@ -112,7 +112,7 @@ async fn send(sender: &mpsc::Sender<std::io::Result<Bytes>>, bytes: Vec<u8>) {
     }
 }
 
-async fn runs(runtime: &dyn Runtime, container: &Container) -> bool {
+async fn is_running(runtime: &dyn Runtime, container: &Container) -> bool {
     let Ok((_, containers)) = runtime.pod(&container.pod_uid).await else { return false };
     let known = containers.iter().find(|known| known.id == container.id);
     known.is_some_and(|known| {

@@ -1,4 +1,4 @@
-//! Finds where the last lines of a file begin, reading it from its end.
+//! Offset of the last lines of a file, found by reading it backwards.
 
 use std::io::SeekFrom;
 

@@ -1,4 +1,4 @@
-//! Facts of the machine: read once at start, from `/proc`, `/sys` and `/etc`.
+//! Capacity, identity and resource pressure of the machine, from `/proc`, `/sys` and `/etc`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::object::Pressure;
 
-/// Pods per node unless told otherwise, as upstream.
+/// Default number of pods per node, as upstream.
 pub const MAX_PODS: u32 = 110;
 
 /// Available memory below which the node reports pressure: upstream's hard eviction threshold.
@@ -16,12 +16,12 @@ const MEMORY_PRESSURE_BYTES: u64 = 100 << 20;
 /// that are a node's own; on a workstation or a CI machine that refuses pods with tens of gigabytes
 /// to spare.
 const DISK_PRESSURE_PERCENT: u64 = 5;
-/// Free disk that is enough for any node of this kind, in bytes.
+/// Free disk, in bytes, above which there is never disk pressure.
 const DISK_PRESSURE_BYTES: u64 = 2 << 30;
-/// Part of the process ids that may be in use, in percent.
+/// Process ids in use above which the node reports pressure, in percent.
 const PID_PRESSURE_PERCENT: u64 = 95;
 
-/// What a node offers to pods.
+/// Resources that a node offers to pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Capacity {
     pub milli_cpu: u64,
@@ -94,8 +94,8 @@ impl Machine {
     }
 }
 
-/// Whether memory, disk or process ids run short, by upstream's default thresholds except for the
-/// disk's. What cannot be measured is not short.
+/// Resource pressure by upstream's default thresholds, except for the disk's. A resource that
+/// cannot be measured is not under pressure.
 pub fn pressure(root: &Path) -> Pressure {
     let available = meminfo(&read("/proc/meminfo"), "MemAvailable");
     let disk = root.ancestors().find_map(|path| nix::sys::statvfs::statvfs(path).ok());
@@ -120,7 +120,7 @@ fn disk_is_short(free: u64, size: u64) -> bool {
     free < DISK_PRESSURE_BYTES && free < size / 100 * DISK_PRESSURE_PERCENT
 }
 
-/// A file that is not there reads as empty: each fact has its own way to be unknown.
+/// A missing file reads as empty.
 fn read(path: &str) -> String {
     fs::read_to_string(path).unwrap_or_default()
 }

@@ -1,6 +1,6 @@
-//! The node's own object: what it is (`machine`), what is written of it (`object`), and the task
-//! that registers it and keeps it alive (`keeper`).
+//! The Node object: facts of the machine (`machine`), its JSON (`object`), and the task that
+//! registers and updates it (`registration`).
 
-pub mod keeper;
 pub mod machine;
 pub mod object;
+pub mod registration;

@@ -26,7 +26,7 @@ pub struct Facts<'a> {
     pub runtime_version: String,
 }
 
-/// What is measured anew for each status.
+/// Resource pressure, measured for each status update.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Pressure {
     pub memory: bool,
@@ -92,6 +92,7 @@ pub fn status(facts: &Facts<'_>, images: &[Image]) -> Value {
         "allocatable": list,
         "daemonEndpoints": {"kubeletEndpoint": {"Port": facts.port}},
         "nodeInfo": info,
+        "features": {"supplementalGroupsPolicy": true},
         "images": image_list(images),
     })
 }
@@ -155,7 +156,7 @@ pub fn conditions(pressure: Pressure, since: &Transitions, now: Time) -> Vec<Val
         .collect()
 }
 
-/// Since when each condition has the status it has, from the Node in the API.
+/// Last transition time of each condition, from the Node in the API.
 #[derive(Clone, Debug, Default)]
 pub struct Transitions(Vec<(String, String, Time)>);
 
@@ -189,7 +190,8 @@ pub fn lease(node_name: &str, node_uid: &str, now_nanos: i64) -> Value {
     })
 }
 
-/// A renewal; it also heals the owner, whose uid changes when the Node is registered anew.
+/// Patch that renews the Lease. It also corrects the owner, whose uid changes when the Node is
+/// registered again.
 pub fn renewal(node_name: &str, node_uid: &str, now_nanos: i64) -> Value {
     json!({
         "metadata": {"ownerReferences": [owner(node_name, node_uid)]},

@@ -1,4 +1,4 @@
-//! What the runtime has of one pod, in the terms in which decisions ask.
+//! Observed state of one pod: its sandboxes and containers in the runtime.
 
 use super::status::PodStatus;
 use super::types::{Container as Spec, Pod, RestartPolicy};
@@ -36,7 +36,7 @@ impl Actual {
         self.containers.iter().rev().find(|container| container.name == name)
     }
 
-    /// The record before the newest: what `lastState` tells and `logs --previous` reads.
+    /// The record before the newest.
     pub fn previous(&self, name: &str) -> Option<&Container> {
         self.containers.iter().rev().filter(|container| container.name == name).nth(1)
     }
@@ -63,12 +63,12 @@ impl Actual {
     }
 }
 
-/// May hold processes: runs, or is in a state that the runtime cannot tell.
+/// True if it may have processes: it runs, or its state is unknown.
 pub fn is_alive(container: &Container) -> bool {
     matches!(container.state, ContainerState::Running | ContainerState::Unknown)
 }
 
-/// Whether it was started from the image that the spec now asks for.
+/// True if the spec has another image now.
 pub fn is_outdated(container: &Container, spec: &Spec) -> bool {
     container.image != spec.image
 }
@@ -77,16 +77,19 @@ pub fn is_sidecar(spec: &Spec) -> bool {
     spec.restart_policy == Some(RestartPolicy::Always)
 }
 
-/// Whether the container is an init container proper, for whose end the others wait. A sidecar is
-/// not: it goes on running.
+/// True for an init container that is not a sidecar: the next containers wait for its end.
 pub fn runs_before_others(pod: &Pod, spec: &Spec) -> bool {
     let is_init = pod.spec.init_containers.iter().any(|init| init.name == spec.name);
     is_init && !is_sidecar(spec)
 }
 
-/// Whether an ended container runs again. Created and never started always does, as upstream.
+/// True if an ended container is restarted. One that was created and never started always is, as
+/// upstream.
 pub fn restarts(pod: &Pod, spec: &Spec, container: &Container) -> bool {
     if container.state == ContainerState::Created || is_outdated(container, spec) {
+        return true;
+    }
+    if spec.restart_policy_rules.iter().any(|rule| rule.exit_codes.contain(container.exit_code)) {
         return true;
     }
     match spec.restart_policy.unwrap_or(pod.spec.restart_policy) {
@@ -96,8 +99,8 @@ pub fn restarts(pod: &Pod, spec: &Spec, container: &Container) -> bool {
     }
 }
 
-/// Whether the pod's own containers have begun in the newest sandbox, which is the end of its
-/// initialisation: init containers are not run again in that sandbox.
+/// True once one of the main containers has been started in the newest sandbox: init containers are
+/// not run again in that sandbox.
 pub fn is_initialised(pod: &Pod, actual: &Actual) -> bool {
     pod.spec.containers.iter().any(|spec| actual.current(&spec.name).is_some())
 }

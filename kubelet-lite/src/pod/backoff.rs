@@ -24,7 +24,7 @@ struct Entry {
 pub struct BackOffs(BTreeMap<String, Entry>);
 
 impl BackOffs {
-    /// When the next attempt after a failure at `failed` (nanoseconds) is due. `None` is at once.
+    /// Time of the next attempt after a failure at `failed` (nanoseconds). `None` means now.
     pub fn due(&self, name: &str, failed: i64) -> Option<i64> {
         let entry = self.0.get(name)?;
         if failed.saturating_sub(entry.updated) > RESET_SECONDS * NANOS_PER_SECOND {

@@ -1,5 +1,5 @@
-//! The configuration of one container: what its spec says, with everything that it refers to
-//! filled in. Makes the files that are bound into it. Blocking.
+//! Runtime configuration of one container: its spec with all references resolved. Writes the files
+//! that are mounted into it. Blocking.
 
 use std::fs;
 use std::io;
@@ -31,14 +31,21 @@ pub struct Input<'a> {
     pub services: &'a [Service],
 }
 
-/// Errors are words for `CreateContainerConfigError`.
+/// Errors become the message of `CreateContainerConfigError`.
 pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, String> {
     let Input { pod, spec, .. } = *input;
     if !spec.volume_devices.is_empty() {
         return Err("volumeDevices are not supported yet".to_owned());
     }
-    let security =
-        security::security(pod, spec, input.image, shared.config.runtime.applies_seccomp())?;
+    if let Some(rule) = spec.restart_policy_rules.iter().find(|rule| rule.action != "Restart") {
+        return Err(format!("restartPolicyRules: action {} is not supported yet", rule.action));
+    }
+    let node = security::Node {
+        applies_seccomp: shared.config.runtime.applies_seccomp(),
+        seccomp_profiles: &shared.layout.seccomp_profiles(),
+        enforces_selinux: Path::new("/sys/fs/selinux/enforce").exists(),
+    };
+    let security = security::security(pod, spec, input.image, node)?;
     let pod_ips = if pod.spec.host_network {
         vec![shared.node_ip.clone()]
     } else {
@@ -74,6 +81,11 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
         log_path: shared.layout.pod_logs(pod).join(Layout::log(&spec.name, input.attempt)),
         tty: spec.tty,
         stdin: spec.stdin,
+        stop_signal: spec
+            .lifecycle
+            .as_ref()
+            .and_then(|lifecycle| lifecycle.stop_signal.clone())
+            .unwrap_or_default(),
         resources: qos::container_resources(pod, spec, memory),
         security,
         env,
@@ -104,9 +116,9 @@ fn own_files(
     let layout = &shared.layout;
     fs::create_dir_all(layout.pod_logs(pod).join(&spec.name))?;
     let taken = |path: &str| mounts.iter().any(|mount| mount.container_path == Path::new(path));
-    let (has_hosts, said_at) =
+    let (has_hosts, message_path) =
         (taken("/etc/hosts"), spec.termination_message_path.as_deref().unwrap_or(TERMINATION_LOG));
-    let has_log = said_at.is_empty() || taken(said_at);
+    let has_log = message_path.is_empty() || taken(message_path);
     if !has_hosts {
         let path = layout.etc_hosts(pod.uid());
         let text = if pod.spec.host_network {
@@ -132,7 +144,11 @@ fn own_files(
         fs::write(&path, "")?;
         // Any user of the container may write it, as upstream.
         fs::set_permissions(&path, fs::Permissions::from_mode(0o666))?;
-        mounts.push(Mount { host_path: path, container_path: said_at.into(), readonly: false });
+        mounts.push(Mount {
+            host_path: path,
+            container_path: message_path.into(),
+            readonly: false,
+        });
     }
     Ok(())
 }

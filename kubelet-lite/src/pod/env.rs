@@ -1,4 +1,4 @@
-//! The environment of a container. Pure: what it refers to is handed in.
+//! Environment variables of a container. Pure: referenced objects are arguments.
 //!
 //! Later entries win and may refer to earlier ones: services, then `envFrom`, then `env`.
 
@@ -12,15 +12,15 @@ use super::types::{Container, EnvSource, KeyRef, Pod};
 /// Keys and values of a ConfigMap or Secret.
 pub type Values = BTreeMap<String, Vec<u8>>;
 
-/// ConfigMaps and Secrets at hand, by name in the pod's namespace. A name that is asked for and not
-/// there does not exist.
+/// ConfigMaps and Secrets that the pod refers to, by name. A missing name does not exist in the
+/// pod's namespace.
 #[derive(Clone, Debug, Default)]
 pub struct References {
     pub config_maps: BTreeMap<String, Values>,
     pub secrets: BTreeMap<String, Values>,
 }
 
-/// Why a container cannot be configured; becomes `CreateContainerConfigError`.
+/// Becomes the message of `CreateContainerConfigError`.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("configmap {0:?} not found")]
@@ -37,7 +37,7 @@ pub enum Error {
     Resource(String),
     #[error("container {0} not found")]
     NoContainer(String),
-    #[error("environment variable {0}: a source of this kind is not supported")]
+    #[error("environment variable {0}: valueFrom.fileKeyRef is not supported yet")]
     Source(String),
     #[error("environment variable {0}: the value is not text")]
     NotText(String),
@@ -117,7 +117,7 @@ fn set_all(variables: &mut Variables, prefix: &str, values: &Values) {
     }
 }
 
-/// `None` when an optional reference leads nowhere: the variable is then not set.
+/// `None` if an optional object or key is missing: the variable is then not set.
 fn from_source(
     pod: &Pod,
     container: &Container,
@@ -273,7 +273,7 @@ mod tests {
             ),
             (
                 json!({"env": [{"name": "X", "valueFrom": {"fileKeyRef": {}}}]}),
-                "environment variable X: a source of this kind is not supported",
+                "environment variable X: valueFrom.fileKeyRef is not supported yet",
             ),
         ];
         for (container, wanted) in cases {

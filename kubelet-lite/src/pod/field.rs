@@ -1,11 +1,11 @@
-//! Fields of a pod that its containers may read: `fieldRef` in env and in downwardAPI files.
+//! Downward API: values of `fieldRef` in environment variables and files.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use super::types::Pod;
 
-/// What a field needs that the pod's spec does not hold.
+/// Facts of the node and the sandbox that fields refer to.
 #[derive(Clone, Copy)]
 pub struct Facts<'a> {
     pub node_name: &'a str,

@@ -1,10 +1,10 @@
-//! What is wanted of one pod: the meeting point of those who learn it (watch, status writes) and
-//! the worker that acts.
+//! Desired state of one pod: written by the watch and by status updates, read by the pod's worker.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
+use super::status::PodStatus;
 use super::types::Pod;
 
 pub struct Handle {
@@ -16,21 +16,22 @@ struct Slot {
     pod: Arc<Pod>,
     gone: bool,
     references_changed: bool,
+    reported: Option<Arc<PodStatus>>,
 }
 
-/// What is wanted right now.
-pub struct Wanted {
+/// Desired state at one point in time.
+pub struct Desired {
     pub pod: Arc<Pod>,
-    /// The API does not have the pod: end it and leave nothing.
+    /// The pod is not in the API: stop it and remove everything of it.
     pub gone: bool,
-    /// What files are made from has changed since the last look: a ConfigMap or Secret that the
-    /// pod refers to, or its labels and annotations.
+    /// The content of volumes has changed since the last call: a ConfigMap or Secret that the pod
+    /// refers to, or its labels and annotations.
     pub references_changed: bool,
 }
 
 impl Handle {
     pub fn new(pod: Arc<Pod>, gone: bool) -> Self {
-        let slot = Slot { pod, gone, references_changed: false };
+        let slot = Slot { pod, gone, references_changed: false, reported: None };
         Self { slot: Mutex::new(slot), wake: Notify::new() }
     }
 
@@ -38,22 +39,22 @@ impl Handle {
         self.slot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes a newer version of the pod; an older one, which may come late from another source, is
-    /// dropped.
-    pub fn offer(&self, pod: Arc<Pod>) {
+    /// Stores a newer version of the pod; an older one, which may arrive late from another source,
+    /// is ignored.
+    pub fn update(&self, pod: Arc<Pod>) {
         let mut slot = self.slot();
         if pod.resource_version() > slot.pod.resource_version() {
-            // Files of downwardAPI volumes show them.
+            // downwardAPI volumes contain them.
             let (old, new) = (&slot.pod.metadata, &pod.metadata);
-            let told_differ = old.labels != new.labels || old.annotations != new.annotations;
-            slot.references_changed |= told_differ;
+            let metadata_changed = old.labels != new.labels || old.annotations != new.annotations;
+            slot.references_changed |= metadata_changed;
             slot.pod = pod;
             drop(slot);
             self.wake();
         }
     }
 
-    pub fn vanish(&self) {
+    pub fn mark_gone(&self) {
         self.slot().gone = true;
         self.wake();
     }
@@ -63,7 +64,7 @@ impl Handle {
         self.wake();
     }
 
-    /// Makes the worker look again. Kept until it does, so that none is lost.
+    /// Wakes the worker. A wake-up while it is busy is kept.
     pub fn wake(&self) {
         self.wake.notify_one();
     }
@@ -76,7 +77,17 @@ impl Handle {
         self.slot().pod.clone()
     }
 
-    /// Nothing new is to be started for this pod.
+    /// Notes a status before it is written: a client may see it before this kubelet has the answer.
+    pub fn set_reported(&self, status: Arc<PodStatus>) {
+        self.slot().reported = Some(status);
+    }
+
+    /// The status that this kubelet reported last, since its start.
+    pub fn reported(&self) -> Option<Arc<PodStatus>> {
+        self.slot().reported.clone()
+    }
+
+    /// True if nothing new may be started for this pod.
     pub fn is_ending(&self) -> bool {
         let slot = self.slot();
         slot.gone || slot.pod.is_deleted()
@@ -86,10 +97,10 @@ impl Handle {
         self.slot().gone
     }
 
-    /// Reads, and takes the note that references changed.
-    pub fn take(&self) -> Wanted {
+    /// Returns the desired state and clears `references_changed`.
+    pub fn take(&self) -> Desired {
         let mut slot = self.slot();
-        Wanted {
+        Desired {
             pod: slot.pod.clone(),
             gone: slot.gone,
             references_changed: std::mem::take(&mut slot.references_changed),

@@ -1,19 +1,24 @@
-//! Pods: what they ask for (`types`), what there is (`actual`), what to do (`plan`), what to tell
-//! (`report`), and the worker that performs it.
+//! Pods: their spec (`types`), their state in the runtime (`actual`), the decision what to do
+//! (`plan`), their status (`report`), and the worker that acts (`worker`).
 
 pub mod actual;
 pub mod backoff;
 mod configure;
+mod container_spec;
 mod credentials;
+pub mod duration;
 pub mod env;
 pub mod expand;
 pub mod field;
 pub mod handle;
 pub mod plan;
 pub mod publish;
+pub mod pull_records;
 pub mod qos;
 pub mod references;
+mod rejection;
 pub mod report;
+mod reporting;
 mod sandbox;
 pub mod security;
 pub mod service_cache;
@@ -25,5 +30,4 @@ mod stop;
 pub mod termination;
 pub mod time;
 pub mod types;
-pub mod words;
 pub mod worker;

@@ -8,16 +8,19 @@
 //!  Erase:   the same, then every record is removed
 //! ```
 //!
-//! The plan is level-triggered: it is made from what the runtime lists, so that a kubelet that
-//! comes back from a crash adopts what still runs, and it may be made again at any moment. It lists
-//! no more than what can be done now; performing it changes the runtime, which is looked at again.
+//! The plan is level-triggered: it is computed from what the runtime lists, so that a kubelet that
+//! restarts adopts what still runs, and it may be computed again at any time. It lists only what can
+//! be done now; then the runtime is read again.
+
+use std::borrow::Cow;
 
 use super::actual::{self, Actual};
 use super::backoff::BackOffs;
+use super::rejection::rejection;
 use super::status::Phase;
 use super::time::{NANOS_PER_SECOND, Time};
 use super::types::{Container as Spec, Pod};
-use crate::probe::state::Verdicts;
+use crate::probe::results::ProbeResults;
 use crate::runtime::{Container, ContainerState, SandboxState};
 
 /// Shortest time between SIGTERM and SIGKILL, also where a delete asks for less; as upstream.
@@ -30,7 +33,7 @@ pub enum Cause {
     Liveness,
     Startup,
     ImageChanged,
-    /// The runtime cannot tell its state.
+    /// The runtime does not know its state.
     Unknown,
 }
 
@@ -44,12 +47,12 @@ pub enum Action {
     RemoveSandbox { id: String },
 }
 
-/// Where the pod stands once `actions` is empty.
+/// Stage of the pod once `actions` is empty.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Stage {
     #[default]
     Run,
-    /// Winding down; something may run still.
+    /// Terminating; something may still run.
     Stopping,
     /// Nothing runs and nothing will.
     Stopped,
@@ -60,36 +63,36 @@ pub enum Stage {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     pub actions: Vec<Action>,
-    /// When to plan again though nothing changed, nanoseconds.
+    /// Time of the next plan if nothing changes, nanoseconds.
     pub wake: Option<i64>,
     /// Containers that wait for their restart.
     pub crash_loops: Vec<String>,
     pub stage: Stage,
-    /// The pod fails for this reason, whatever its containers say.
+    /// The pod fails for this reason, whatever the state of its containers.
     pub failure: Option<Failure>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     pub reason: &'static str,
-    pub message: &'static str,
+    pub message: Cow<'static, str>,
 }
 
 pub const DEADLINE_EXCEEDED: Failure = Failure {
     reason: "DeadlineExceeded",
-    message: "Pod was active on the node longer than the specified deadline",
+    message: Cow::Borrowed("Pod was active on the node longer than the specified deadline"),
 };
 
 #[derive(Clone, Copy)]
 pub struct Input<'a> {
     pub pod: &'a Pod,
-    /// The API does not have the pod any more.
+    /// The pod is not in the API any more.
     pub gone: bool,
-    /// When this kubelet took the pod on.
+    /// `status.startTime`.
     pub start_time: Time,
     pub actual: &'a Actual,
     pub crashes: &'a BackOffs,
-    pub verdicts: &'a Verdicts,
+    pub probe_results: &'a ProbeResults,
     pub now: i64,
 }
 
@@ -109,12 +112,15 @@ pub fn plan(input: Input<'_>) -> Plan {
     if pod.status.is_terminal() || outcome(pod, actual).is_some() {
         return stop(input);
     }
+    if let Some(failure) = rejection(pod).filter(|_| actual.is_empty()) {
+        return Plan { failure: Some(failure), ..stop(input) };
+    }
     let mut plan = run(input);
     wake_at(&mut plan, deadline(input));
     plan
 }
 
-/// How the pod ended, if all its containers have ended for good.
+/// Terminal phase of the pod, if none of its containers will run again.
 ///
 /// A container that never ran has not ended, also when its sandbox died under it.
 pub fn outcome(pod: &Pod, actual: &Actual) -> Option<Phase> {
@@ -181,7 +187,7 @@ fn run(input: Input<'_>) -> Plan {
     plan
 }
 
-/// Brings the init containers on by one step. True once all are through.
+/// Advances the init containers by one step. True once all are done.
 fn run_inits(input: Input<'_>, initialised: bool, plan: &mut Plan) -> bool {
     for spec in &input.pod.spec.init_containers {
         let sidecar = actual::is_sidecar(spec);
@@ -190,7 +196,9 @@ fn run_inits(input: Input<'_>, initialised: bool, plan: &mut Plan) -> bool {
         }
         let current = input.actual.current(&spec.name);
         let through = current.is_some_and(|container| match container.state {
-            ContainerState::Running => sidecar && input.verdicts.is_started(&container.id, spec),
+            ContainerState::Running => {
+                sidecar && input.probe_results.is_started(&container.id, spec)
+            }
             ContainerState::Exited => !sidecar && container.exit_code == 0,
             ContainerState::Created | ContainerState::Unknown => false,
         });
@@ -256,10 +264,10 @@ fn reason_to_stop(input: Input<'_>, spec: &Spec, container: &Container) -> Optio
     if actual::is_outdated(container, spec) {
         return Some(Cause::ImageChanged);
     }
-    if input.verdicts.has_failed_startup(&container.id) {
+    if input.probe_results.has_failed_startup(&container.id) {
         return Some(Cause::Startup);
     }
-    input.verdicts.has_failed_liveness(&container.id).then_some(Cause::Liveness)
+    input.probe_results.has_failed_liveness(&container.id).then_some(Cause::Liveness)
 }
 
 /// Seconds before SIGKILL when the whole pod ends.
@@ -267,7 +275,7 @@ fn grace(pod: &Pod) -> i64 {
     pod.grace_seconds().max(MIN_GRACE_SECONDS)
 }
 
-/// A probe may shorten or lengthen the grace of the container that it condemns.
+/// `terminationGracePeriodSeconds` of the failed probe wins over the pod's.
 fn probe_grace(pod: &Pod, spec: &Spec, cause: Cause) -> i64 {
     let probe = match cause {
         Cause::Liveness => spec.liveness_probe.as_ref(),
@@ -278,8 +286,8 @@ fn probe_grace(pod: &Pod, spec: &Spec, cause: Cause) -> i64 {
     own.map_or_else(|| grace(pod), |seconds| seconds.max(MIN_GRACE_SECONDS))
 }
 
-/// Drops what nobody asks for any more: records beyond the last two of each container, and old
-/// sandboxes once every container has begun in the new one.
+/// Garbage collection: container records beyond the last two, and old sandboxes once every container
+/// has been started in the new one.
 fn tidy(input: Input<'_>, plan: &mut Plan) {
     let Input { pod, actual, .. } = input;
     for spec in pod.spec.all_containers() {

@@ -1,9 +1,9 @@
-//! Every case of the plan as a row.
+//! Table tests of the plan.
 
 use serde_json::{Value, json};
 
 use super::*;
-use crate::probe::state::Kind;
+use crate::probe::results::Kind;
 use crate::runtime::Sandbox;
 
 const S: i64 = NANOS_PER_SECOND;
@@ -80,20 +80,20 @@ fn within(containers: Vec<Container>) -> Actual {
 }
 
 fn plan_at(pod: &Pod, gone: bool, actual: &Actual, now: i64) -> Plan {
-    let (crashes, verdicts) = (BackOffs::default(), Verdicts::default());
+    let (crashes, probe_results) = (BackOffs::default(), ProbeResults::default());
     plan(Input {
         pod,
         gone,
         start_time: Time(0),
         actual,
         crashes: &crashes,
-        verdicts: &verdicts,
+        probe_results: &probe_results,
         now,
     })
 }
 
-/// One word for each action.
-fn words(plan: &Plan) -> Vec<String> {
+/// Short text of each action.
+fn texts(plan: &Plan) -> Vec<String> {
     plan.actions
         .iter()
         .map(|action| match action {
@@ -112,7 +112,7 @@ fn words(plan: &Plan) -> Vec<String> {
 #[track_caller]
 fn check(what: &str, pod: &Pod, actual: &Actual, wanted: &[&str]) -> Plan {
     let plan = plan_at(pod, false, actual, 10 * S);
-    assert_eq!(words(&plan), wanted, "{what}");
+    assert_eq!(texts(&plan), wanted, "{what}");
     plan
 }
 
@@ -159,8 +159,8 @@ fn a_sidecar_starts_first_is_restarted_and_ends_last() {
     check("starts", &pod, &within(vec![]), &["start side/0"]);
     let actual = within(vec![running("side")]);
     check("is waited for", &pod, &actual, &[]);
-    let mut verdicts = Verdicts::default();
-    verdicts.set("side/0", Kind::Startup, true);
+    let mut probe_results = ProbeResults::default();
+    probe_results.set("side/0", Kind::Startup, true);
     let crashes = BackOffs::default();
     let input = Input {
         pod: &pod,
@@ -168,10 +168,10 @@ fn a_sidecar_starts_first_is_restarted_and_ends_last() {
         start_time: Time(0),
         actual: &actual,
         crashes: &crashes,
-        verdicts: &verdicts,
+        probe_results: &probe_results,
         now: 0,
     };
-    assert_eq!(words(&plan(input)), ["start c/0"]);
+    assert_eq!(texts(&plan(input)), ["start c/0"]);
     check(
         "restarted beside",
         &pod,
@@ -183,6 +183,31 @@ fn a_sidecar_starts_first_is_restarted_and_ends_last() {
     assert_eq!(plan.stage, Stage::Stopping);
     let both = within(vec![running("side"), running("c")]);
     check("outlives the others", &deleted(pod, 5), &both, &["stop c/0 5s PodEnds"]);
+}
+
+#[test]
+fn restart_rules_are_exceptions_from_the_policy() {
+    for (operator, code, wanted) in [
+        ("In", 42, "start c/1"),
+        ("In", 1, "stop s0"),
+        ("NotIn", 1, "start c/1"),
+        ("NotIn", 42, "stop s0"),
+    ] {
+        let rule =
+            json!({"action": "Restart", "exitCodes": {"operator": operator, "values": [42]}});
+        let spec = json!({"restartPolicy": "Never", "containers": [
+            {"name": "c", "image": "i", "restartPolicy": "Never", "restartPolicyRules": [rule]}]});
+        let actual = within(vec![exited("c", code)]);
+        check(&format!("{operator} {code}"), &pod(spec), &actual, &[wanted]);
+    }
+}
+
+#[test]
+fn a_rejected_pod_starts_nothing() {
+    let pod = pod(json!({"os": {"name": "windows"}}));
+    let plan = check("rejected", &pod, &Actual::default(), &[]);
+    assert_eq!(plan.failure.map(|failure| failure.reason), Some("PodOSNotSupported"));
+    assert_eq!(plan.stage, Stage::Stopped);
 }
 
 #[test]
@@ -209,7 +234,7 @@ fn a_crash_loop_waits_for_its_delay() {
     let actual = within(vec![exited("c", 1)]);
     let mut crashes = BackOffs::default();
     crashes.advance("c", S);
-    let verdicts = Verdicts::default();
+    let probe_results = ProbeResults::default();
     let at = |now| {
         plan(Input {
             pod: &pod,
@@ -217,14 +242,14 @@ fn a_crash_loop_waits_for_its_delay() {
             start_time: Time(0),
             actual: &actual,
             crashes: &crashes,
-            verdicts: &verdicts,
+            probe_results: &probe_results,
             now,
         })
     };
     let waits = at(12 * S);
     assert_eq!((waits.actions.len(), waits.wake), (0, Some(13 * S)));
     assert_eq!(waits.crash_loops, ["c"]);
-    assert_eq!(words(&at(13 * S)), ["start c/1"]);
+    assert_eq!(texts(&at(13 * S)), ["start c/1"]);
 }
 
 #[test]
@@ -280,7 +305,7 @@ fn a_pod_that_is_gone_leaves_nothing() {
     let pod = pod(json!({}));
     let gone = |actual: &Actual| {
         let plan = plan_at(&pod, true, actual, 0);
-        (words(&plan), plan.stage)
+        (texts(&plan), plan.stage)
     };
     let words_of = |list: &[&str]| list.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
     let up = within(vec![running("c")]);
@@ -300,7 +325,7 @@ fn a_deadline_counts_from_the_start_of_the_pod() {
     let before = plan_at(&pod, false, &up, 19 * S);
     assert_eq!((before.actions.len(), before.wake, before.failure), (0, Some(20 * S), None));
     let after = plan_at(&pod, false, &up, 20 * S);
-    assert_eq!(words(&after), ["stop c/0 30s PodEnds"]);
+    assert_eq!(texts(&after), ["stop c/0 30s PodEnds"]);
     assert_eq!(after.failure, Some(DEADLINE_EXCEEDED));
 }
 
@@ -318,18 +343,18 @@ fn containers_are_stopped_for_their_own_reasons() {
     let pod = pod(json!({"containers": [{"name": "c", "image": "i", "livenessProbe": probe}]}));
     let actual = within(vec![running("c")]);
     let crashes = BackOffs::default();
-    let mut verdicts = Verdicts::default();
-    verdicts.set("c/0", Kind::Liveness, false);
+    let mut probe_results = ProbeResults::default();
+    probe_results.set("c/0", Kind::Liveness, false);
     let input = Input {
         pod: &pod,
         gone: false,
         start_time: Time(0),
         actual: &actual,
         crashes: &crashes,
-        verdicts: &verdicts,
+        probe_results: &probe_results,
         now: 0,
     };
-    assert_eq!(words(&plan(input)), ["stop c/0 4s Liveness"]);
+    assert_eq!(texts(&plan(input)), ["stop c/0 4s Liveness"]);
     let mut other = running("c");
     other.image = "old".into();
     check("another image", &pod, &within(vec![other]), &["stop c/0 30s ImageChanged"]);

@@ -1,10 +1,10 @@
-//! When a status is written, and as what patch. Pure.
+//! Status updates: whether one is due, and its patch. Pure.
 
 use serde_json::{Map, Value, json};
 
 use super::status::{Address, Condition, PodStatus};
 
-/// Whether the API lacks anything of `want`. Conditions that are not in `want` are others'.
+/// True if the API's status differs from `want`. Conditions that are not in `want` have other owners.
 pub fn differs(have: &PodStatus, want: &PodStatus) -> bool {
     let conditions_differ =
         want.conditions.iter().any(|condition| have.condition(&condition.kind) != Some(condition));
@@ -38,7 +38,7 @@ pub fn patch(uid: &str, have: &PodStatus, want: &PodStatus) -> Value {
     json!({"metadata": {"uid": uid}, "status": status})
 }
 
-/// Items are merged by type, so that a text that is gone has to be taken away by name.
+/// Items are merged by type, so that a removed field has to be set to null.
 fn condition_patch(have: Option<&Condition>, want: &Condition) -> Value {
     let mut fields = json!(want);
     if let Some(have) = have {

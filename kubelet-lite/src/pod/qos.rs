@@ -13,7 +13,7 @@ const MIN_CPU_QUOTA: i64 = 1_000;
 const MIN_CPU_SHARES: i64 = 2;
 const MAX_CPU_SHARES: i64 = 262_144;
 
-/// What a container of a Guaranteed pod gets: the kernel ends anything else first.
+/// Score of containers of Guaranteed pods: the kernel kills any others first.
 const GUARANTEED_OOM_SCORE: i32 = -997;
 const BEST_EFFORT_OOM_SCORE: i32 = 1000;
 
@@ -30,83 +30,131 @@ fn request(container: &Container, name: &str) -> Option<Quantity> {
     quantity(&container.resources.requests, name).or_else(|| limit(container, name))
 }
 
+/// True if the CPU or the memory of the pod or of one of its containers is limited.
+pub fn has_limits(pod: &Pod) -> bool {
+    let spec = &pod.spec;
+    let mut containers = spec.init_containers.iter().chain(&spec.containers);
+    ["cpu", "memory"].iter().any(|name| pod_limit(pod, name).is_some())
+        || containers.any(|one| limit(one, "cpu").or_else(|| limit(one, "memory")).is_some())
+}
+
+/// Limit of the pod as a whole, if its spec has one.
+fn pod_limit(pod: &Pod, name: &str) -> Option<Quantity> {
+    quantity(&pod.spec.resources.as_ref()?.limits, name).filter(|limit| !limit.is_zero())
+}
+
+/// Request of the pod as a whole, in thousandths of a CPU or in bytes. As upstream, a missing one is
+/// the sum over the containers, or the pod's limit if they request nothing.
+fn pod_request(pod: &Pod, name: &str) -> Option<i64> {
+    let own = quantity(&pod.spec.resources.as_ref()?.requests, name);
+    let sum = || total(pod, &|container| Some(amount(name, request(container, name)))).unwrap_or(0);
+    match (own, pod_limit(pod, name)) {
+        (Some(own), _) => Some(amount(name, Some(own))),
+        (None, Some(limit)) => {
+            Some(sum()).filter(|sum| *sum > 0).or(Some(amount(name, Some(limit))))
+        }
+        (None, None) => None,
+    }
+}
+
+fn amount(name: &str, quantity: Option<Quantity>) -> i64 {
+    quantity.map_or(0, |quantity| match name {
+        "cpu" => quantity.milli_value(),
+        _ => quantity.value(),
+    })
+}
+
+/// The sum over containers that run together; `None` if one of them has no value. Init containers run
+/// alone, so the largest of them is enough.
+fn total(pod: &Pod, read: &dyn Fn(&Container) -> Option<i64>) -> Option<i64> {
+    let mut sum: i64 = 0;
+    for container in &pod.spec.containers {
+        sum = sum.saturating_add(read(container)?);
+    }
+    let (mut sidecars, mut peak): (i64, i64) = (0, 0);
+    for container in &pod.spec.init_containers {
+        let value = read(container)?;
+        if super::actual::is_sidecar(container) {
+            sidecars = sidecars.saturating_add(value);
+            peak = peak.max(sidecars);
+        } else {
+            peak = peak.max(sidecars.saturating_add(value));
+        }
+    }
+    Some(sum.saturating_add(sidecars).max(peak))
+}
+
 /// `Guaranteed` if every container has cpu and memory limits and requests no less; `BestEffort` if
-/// none asks for anything; `Burstable` otherwise. Init containers count.
+/// none has requests or limits; `Burstable` otherwise. Init containers count. Resources of the pod as
+/// a whole take the place of its containers'.
 pub fn class(pod: &Pod) -> &'static str {
     let names = ["cpu", "memory"];
-    let mut containers = pod.spec.all_containers().peekable();
-    if containers.peek().is_none() {
-        return "BestEffort";
-    }
     let (mut guaranteed, mut best_effort) = (true, true);
-    for container in containers {
+    let mut count = |request: i64, limit: i64| {
+        best_effort &= request == 0 && limit == 0;
+        guaranteed &= limit > 0 && request == limit;
+    };
+    let is_set = |list: &BTreeMap<String, String>| !list.is_empty();
+    if pod.spec.resources.as_ref().is_some_and(|own| is_set(&own.limits) || is_set(&own.requests)) {
         for name in names {
-            let asked = request(container, name).filter(|request| !request.is_zero());
-            let limit = limit(container, name);
-            best_effort &= asked.is_none() && limit.is_none();
-            guaranteed &= match (asked, limit) {
-                (Some(asked), Some(limit)) => {
-                    (asked.milli_value(), asked.value()) == (limit.milli_value(), limit.value())
-                }
-                _ => false,
-            };
+            count(pod_request(pod, name).unwrap_or(0), amount(name, pod_limit(pod, name)));
+        }
+    } else {
+        for container in pod.spec.all_containers() {
+            for name in names {
+                count(amount(name, request(container, name)), amount(name, limit(container, name)));
+            }
         }
     }
     match (guaranteed, best_effort) {
-        (true, _) => "Guaranteed",
-        (false, true) => "BestEffort",
+        (_, true) => "BestEffort",
+        (true, false) => "Guaranteed",
         (false, false) => "Burstable",
     }
 }
 
-/// cgroup settings of one container. `memory_capacity` (bytes of the machine) scales the OOM score.
+/// cgroup settings of one container. Without a limit of its own it has the pod's. `memory_capacity`
+/// (bytes of the machine) scales the OOM score.
 pub fn container_resources(pod: &Pod, container: &Container, memory_capacity: i64) -> Resources {
     let cpu_request = request(container, "cpu").map_or(0, |cpu| cpu.milli_value());
-    let cpu_limit = limit(container, "cpu").map(|cpu| cpu.milli_value());
+    let limit = |name| limit(container, name).or_else(|| pod_limit(pod, name));
+    let cpu_limit = limit("cpu").map(|cpu| cpu.milli_value());
     Resources {
         cpu_shares: Some(cpu_shares(cpu_request)),
         cpu_quota: cpu_limit.map(cpu_quota),
         cpu_period: cpu_limit.and(u64::try_from(CPU_PERIOD).ok()),
-        memory_limit_bytes: limit(container, "memory").map(|memory| memory.value()),
+        memory_limit_bytes: limit("memory").map(|memory| memory.value()),
         pids_limit: None,
         oom_score_adj: Some(oom_score(pod, container, memory_capacity)),
     }
 }
 
-/// The pod's own cgroup: what its containers together may use. A limit is set only where every
-/// container has one; init containers run alone, so the largest of them is enough.
+/// Settings of the pod's cgroup: its own resources, or else the sum over its containers, with a limit
+/// only if every container has one. The overhead of its runtime class comes on top.
 pub fn pod_resources(pod: &Pod) -> Resources {
-    let total = |read: &dyn Fn(&Container) -> Option<i64>, floor: i64| -> Option<i64> {
-        let mut sum: i64 = 0;
-        for container in &pod.spec.containers {
-            sum = sum.saturating_add(read(container)?);
-        }
-        let (mut sidecars, mut peak): (i64, i64) = (0, 0);
-        for container in &pod.spec.init_containers {
-            let value = read(container)?;
-            if super::actual::is_sidecar(container) {
-                sidecars = sidecars.saturating_add(value);
-                peak = peak.max(sidecars);
-            } else {
-                peak = peak.max(sidecars.saturating_add(value));
-            }
-        }
-        Some(sum.saturating_add(sidecars).max(peak).max(floor))
+    let limits = |name: &str| {
+        let of_containers = || {
+            total(pod, &|container| limit(container, name).map(|limit| amount(name, Some(limit))))
+                .map(|limit| limit.max(1))
+        };
+        let own = pod_limit(pod, name).map(|limit| amount(name, Some(limit)));
+        own.or_else(of_containers).map(|limit| limit.saturating_add(overhead(pod, name)))
     };
-    let cpu_limit = total(&|container| limit(container, "cpu").map(|cpu| cpu.milli_value()), 1);
-    let cpu_request =
-        total(&|container| Some(request(container, "cpu").map_or(0, |cpu| cpu.milli_value())), 0);
+    let cpu_request = pod_request(pod, "cpu")
+        .or_else(|| total(pod, &|container| Some(amount("cpu", request(container, "cpu")))));
+    let cpu_limit = limits("cpu");
     Resources {
-        cpu_shares: Some(cpu_shares(cpu_request.unwrap_or(0))),
+        cpu_shares: Some(cpu_shares(cpu_request.unwrap_or(0).saturating_add(overhead(pod, "cpu")))),
         cpu_quota: cpu_limit.map(cpu_quota),
         cpu_period: cpu_limit.and(u64::try_from(CPU_PERIOD).ok()),
-        memory_limit_bytes: total(
-            &|container| limit(container, "memory").map(|memory| memory.value()),
-            1,
-        ),
+        memory_limit_bytes: limits("memory"),
         pids_limit: None,
         oom_score_adj: None,
     }
+}
+
+fn overhead(pod: &Pod, name: &str) -> i64 {
+    amount(name, quantity(&pod.spec.overhead, name))
 }
 
 fn cpu_shares(milli_cpu: i64) -> u64 {
@@ -118,15 +166,23 @@ fn cpu_quota(milli_cpu: i64) -> i64 {
     (milli_cpu.saturating_mul(CPU_PERIOD) / 1000).max(MIN_CPU_QUOTA)
 }
 
-/// A burstable container is the likelier to be killed the less memory it has asked for.
+/// The smaller the memory request of a burstable container, the sooner it is killed.
 fn oom_score(pod: &Pod, container: &Container, memory_capacity: i64) -> i32 {
+    if pod.spec.priority_class_name.as_deref() == Some("system-node-critical") {
+        return GUARANTEED_OOM_SCORE;
+    }
     match class(pod) {
         "Guaranteed" => return GUARANTEED_OOM_SCORE,
         "BestEffort" => return BEST_EFFORT_OOM_SCORE,
         _ => {}
     }
-    let asked = request(container, "memory").map_or(0, |memory| memory.value());
-    let score = 1000 - 1000 * i128::from(asked) / i128::from(memory_capacity.max(1));
+    let own = |container: &Container| amount("memory", request(container, "memory"));
+    // A part of the pod's request that no container has claimed counts for each of them alike.
+    let count = i64::try_from(pod.spec.all_containers().count()).unwrap_or(1).max(1);
+    let claimed: i64 = pod.spec.all_containers().map(own).fold(0, i64::saturating_add);
+    let spare = pod_request(pod, "memory").map_or(0, |whole| (whole - claimed).max(0) / count);
+    let requested = own(container).saturating_add(spare);
+    let score = 1000 - 1000 * i128::from(requested) / i128::from(memory_capacity.max(1));
     let score = i32::try_from(score).unwrap_or(0);
     // Always above a guaranteed container and below a best-effort one.
     score.clamp(1000 + GUARANTEED_OOM_SCORE, BEST_EFFORT_OOM_SCORE - 1)
@@ -213,6 +269,44 @@ mod tests {
         assert_eq!((b.cpu_shares, b.cpu_quota, b.memory_limit_bytes), (Some(5), Some(1_000), None));
         let all = pod_resources(&pod);
         assert_eq!((all.cpu_quota, all.memory_limit_bytes), (Some(25_500), None));
+    }
+
+    #[test]
+    fn resources_of_the_pod_take_precedence() {
+        let pod = |resources: serde_json::Value| -> Pod {
+            let containers = json!([
+                {"name": "a", "resources": {"requests": {"memory": "1Gi"}, "limits": {"cpu": "100m"}}},
+                {"name": "b"}
+            ]);
+            serde_json::from_value(
+                json!({"spec": {"resources": resources, "containers": containers}}),
+            )
+            .expect("a pod")
+        };
+        let limited = pod(
+            json!({"limits": {"cpu": "1", "memory": "2Gi"}, "requests": {"cpu": "1", "memory": "2Gi"}}),
+        );
+        assert_eq!(class(&limited), "Guaranteed");
+        let all = pod_resources(&limited);
+        assert_eq!(
+            (all.cpu_shares, all.cpu_quota, all.memory_limit_bytes),
+            (Some(1024), Some(100_000), Some(2 << 30))
+        );
+        let [a, b] =
+            [0, 1].map(|i| container_resources(&limited, &limited.spec.containers[i], 8 << 30));
+        assert_eq!((a.cpu_quota, a.memory_limit_bytes), (Some(10_000), Some(2 << 30)));
+        assert_eq!((b.cpu_quota, b.memory_limit_bytes), (Some(100_000), Some(2 << 30)));
+
+        // Requests that are left out are the containers' or, without any, the limit.
+        let burstable = pod(json!({"limits": {"memory": "4Gi"}}));
+        assert_eq!(class(&burstable), "Burstable");
+        assert_eq!(pod_request(&burstable, "memory"), Some(1 << 30));
+        // Half of the pod's request that no container has claimed counts for each.
+        let spare = pod(json!({"requests": {"memory": "3Gi"}}));
+        let score = |i: usize| {
+            container_resources(&spare, &spare.spec.containers[i], 8 << 30).oom_score_adj
+        };
+        assert_eq!((score(0), score(1)), (Some(750), Some(875)));
     }
 
     #[test]

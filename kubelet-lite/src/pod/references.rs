@@ -18,7 +18,7 @@ use super::env::{self, Values};
 use super::handle::Handle;
 use super::types::Pod;
 
-/// How long a pod waits for the first answer, as long as upstream's kubelet does.
+/// Timeout of the first read of an object, as upstream.
 const FIRST_ANSWER: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,7 +28,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    fn word(self) -> &'static str {
+    fn as_str(self) -> &'static str {
         match self {
             Self::ConfigMap => "configmap",
             Self::Secret => "secret",
@@ -37,11 +37,11 @@ impl Kind {
 }
 
 /// Kind and name, in the pod's namespace.
-pub type Wanted = BTreeSet<(Kind, String)>;
+pub type Objects = BTreeSet<(Kind, String)>;
 
-/// Everything that the pod's volumes and variables refer to.
-pub fn wanted(pod: &Pod) -> Wanted {
-    let mut wanted = Wanted::new();
+/// The objects that the pod's volumes, variables and pull secrets refer to.
+pub fn referenced_by(pod: &Pod) -> Objects {
+    let mut wanted = Objects::new();
     let mut add = |kind: Kind, name: &str| {
         if !name.is_empty() {
             wanted.insert((kind, name.to_owned()));
@@ -70,7 +70,7 @@ pub fn wanted(pod: &Pod) -> Wanted {
 }
 
 type Key = (Kind, String, String);
-/// Nothing yet, or what is there, which may be nothing.
+/// `None` before the first read; then the values, or `None` for a missing object.
 type State = Option<Option<Arc<Values>>>;
 
 /// One watched object.
@@ -80,32 +80,38 @@ pub struct Reference {
     _watch: DropGuard,
 }
 
-pub struct References {
+pub struct ReferenceCache {
     client: Client,
     known: Mutex<BTreeMap<Key, Weak<Reference>>>,
 }
 
-/// The objects of one pod; watches end with the last pod that holds them.
+/// Subscriptions of one pod; a watch ends with its last subscriber.
 #[derive(Default)]
-pub struct Held(BTreeMap<(Kind, String), Arc<Reference>>);
+pub struct Subscriptions(BTreeMap<(Kind, String), Arc<Reference>>);
 
 #[derive(Debug, thiserror::Error)]
-#[error("failed to sync {} cache: timed out waiting for the condition", .kind.word())]
+#[error("failed to sync {} cache: timed out waiting for the condition", .kind.as_str())]
 pub struct NotSynced {
     kind: Kind,
 }
 
-impl References {
+impl ReferenceCache {
     pub fn new(client: Client) -> Self {
         Self { client, known: Mutex::default() }
     }
 
-    /// Watches what is `wanted` and not held yet for a pod of `namespace`.
-    pub fn hold(&self, held: &mut Held, namespace: &str, wanted: Wanted, user: &Arc<Handle>) {
+    /// Subscribes a pod of `namespace` to the objects that it has no subscription for yet.
+    pub fn subscribe(
+        &self,
+        subscriptions: &mut Subscriptions,
+        namespace: &str,
+        wanted: Objects,
+        user: &Arc<Handle>,
+    ) {
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         known.retain(|_, reference| reference.strong_count() > 0);
         for (kind, name) in wanted {
-            if held.0.contains_key(&(kind, name.clone())) {
+            if subscriptions.0.contains_key(&(kind, name.clone())) {
                 continue;
             }
             let key = (kind, namespace.to_owned(), name.clone());
@@ -118,7 +124,7 @@ impl References {
             users.retain(|user| user.strong_count() > 0);
             users.push(Arc::downgrade(user));
             drop(users);
-            held.0.insert((kind, name), reference);
+            subscriptions.0.insert((kind, name), reference);
         }
     }
 
@@ -194,8 +200,8 @@ fn spawn<K: Send + 'static>(
     });
 }
 
-impl Held {
-    /// The current values, once each object has been read or found missing.
+impl Subscriptions {
+    /// The current values. Waits until each object has been read or found missing.
     pub async fn values(&self) -> Result<env::References, NotSynced> {
         let mut values = env::References::default();
         for ((kind, name), reference) in &self.0 {

@@ -1,4 +1,4 @@
-//! Writes a pod's status from what the runtime has of it. Pure; words and rules are upstream's.
+//! Computes a pod's status from its state in the runtime. Pure; texts and rules are upstream's.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use super::status::{
 };
 use super::time::Time;
 use super::types::{Container as Spec, Pod};
-use crate::probe::state::Verdicts;
+use crate::probe::results::ProbeResults;
 use crate::runtime::{Container, ContainerState};
 
-/// Why a container has not begun, in a status' words.
+/// `state.waiting` of a container that could not be started.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Obstacle {
+pub struct WaitingReason {
     pub reason: &'static str,
     pub message: String,
 }
@@ -24,10 +24,10 @@ pub struct Input<'a> {
     pub pod: &'a Pod,
     pub actual: &'a Actual,
     pub plan: &'a Plan,
-    pub verdicts: &'a Verdicts,
+    pub probe_results: &'a ProbeResults,
     /// Containers that could not be started at the last try, by name.
-    pub obstacles: &'a BTreeMap<String, Obstacle>,
-    /// What containers said as they ended, by container id.
+    pub waiting_reasons: &'a BTreeMap<String, WaitingReason>,
+    /// Termination messages by container id.
     pub messages: &'a BTreeMap<String, String>,
     pub start_time: Time,
     pub node_ip: &'a str,
@@ -57,11 +57,11 @@ pub fn report(input: Input<'_>) -> PodStatus {
     };
     let phase = phase(input, &status);
     status.phase = Some(phase);
-    if let Some(failure) = input.plan.failure {
+    if let Some(failure) = &input.plan.failure {
         status.reason = Some(failure.reason.to_owned());
-        status.message = Some(failure.message.to_owned());
+        status.message = Some(failure.message.clone().into_owned());
     } else if old.phase == Some(phase) || old.is_terminal() {
-        // A reason that somebody gave (Evicted, DeadlineExceeded) stays with its phase.
+        // A reason from elsewhere (Evicted, DeadlineExceeded) stays with its phase.
         (status.reason, status.message) = (old.reason.clone(), old.message.clone());
     }
     set_addresses(input, &mut status);
@@ -70,12 +70,15 @@ pub fn report(input: Input<'_>) -> PodStatus {
 }
 
 fn set_addresses(input: Input<'_>, status: &mut PodStatus) {
-    let sandbox = input.actual.ready_sandbox();
-    let ips: Vec<Address> = match sandbox {
-        Some(_) if input.pod.spec.host_network => status.host_ips.clone(),
-        Some(sandbox) => sandbox.ips.iter().map(|ip| Address { ip: ip.clone() }).collect(),
+    let Input { pod, actual, .. } = input;
+    let written = &pod.status.pod_ips;
+    let ips: Vec<Address> = match actual.newest_sandbox() {
         // An ended pod keeps the address it had, as upstream.
-        None => input.pod.status.pod_ips.clone(),
+        _ if actual.ready_sandbox().is_none() && !written.is_empty() => written.clone(),
+        Some(_) if pod.spec.host_network => status.host_ips.clone(),
+        // Ended or not: a short pod may end before its address is written.
+        Some(sandbox) => sandbox.ips.iter().map(|ip| Address { ip: ip.clone() }).collect(),
+        None => vec![],
     };
     status.pod_ip = ips.first().map(|address| address.ip.clone());
     status.pod_ips = ips;
@@ -110,21 +113,21 @@ fn container_status(input: Input<'_>, spec: &Spec) -> ContainerStatus {
         .any(|init| init.name == spec.name && !actual::is_sidecar(init));
     match container.state {
         ContainerState::Running => {
-            let started = input.verdicts.is_started(&container.id, spec);
+            let started = input.probe_results.is_started(&container.id, spec);
             status.started = Some(started);
             status.ready = started && !regular_init && is_ready(input, spec, container);
             let started_at = Some(Time::from_nanos(container.started_at));
             status.state = State { running: Some(Running { started_at }), ..State::default() };
         }
-        ContainerState::Created => status.state = obstacle(input, spec),
+        ContainerState::Created => status.state = waiting_reason(input, spec),
         ContainerState::Exited | ContainerState::Unknown => {
             let ended = terminated(input, container);
             status.ready = regular_init && ended.exit_code == 0;
-            let waits = input.obstacles.contains_key(&spec.name)
+            let waits = input.waiting_reasons.contains_key(&spec.name)
                 || input.plan.crash_loops.contains(&spec.name);
             if waits && input.plan.stage == Stage::Run {
                 status.last_state = State::terminated(ended);
-                status.state = obstacle_or_crash_loop(input, spec);
+                status.state = waiting_or_crash_loop(input, spec);
             } else {
                 status.state = State::terminated(ended);
             }
@@ -133,13 +136,12 @@ fn container_status(input: Input<'_>, spec: &Spec) -> ContainerStatus {
     status
 }
 
-/// Readiness of a sidecar or container that runs; a pod that ends is still as ready as its probe
-/// says, as upstream.
+/// Readiness of a running container. Probes decide in a terminating pod too, as upstream.
 fn is_ready(input: Input<'_>, spec: &Spec, container: &Container) -> bool {
-    input.verdicts.is_ready(&container.id, spec)
+    input.probe_results.is_ready(&container.id, spec)
 }
 
-/// State of a container that the runtime has no record of.
+/// State of a container without a record in the runtime.
 fn absent(
     input: Input<'_>,
     spec: &Spec,
@@ -150,10 +152,10 @@ fn absent(
         || input.pod.status.is_terminal();
     let Some(written) = written.filter(|written| !written.container_id.is_empty()) else {
         return if ended && input.plan.stage != Stage::Run && input.pod.is_deleted() {
-            // Never begun and never will.
+            // It has not been started and never will be.
             not_located(input.now, "")
         } else {
-            obstacle(input, spec)
+            waiting_reason(input, spec)
         };
     };
     status.container_id.clone_from(&written.container_id);
@@ -161,7 +163,7 @@ fn absent(
     if let Some(terminated) = &written.state.terminated {
         if !ended {
             status.last_state = State::terminated((**terminated).clone());
-            return obstacle(input, spec);
+            return waiting_reason(input, spec);
         }
         status.ready = written.ready;
         return written.state.clone();
@@ -173,7 +175,7 @@ fn absent(
     if written.state.running.is_none() {
         status.last_state.clone_from(&written.last_state);
     }
-    obstacle(input, spec)
+    waiting_reason(input, spec)
 }
 
 fn not_located(_now: Time, container_id: &str) -> State {
@@ -186,21 +188,21 @@ fn not_located(_now: Time, container_id: &str) -> State {
     })
 }
 
-fn obstacle(input: Input<'_>, spec: &Spec) -> State {
-    if let Some(obstacle) = input.obstacles.get(&spec.name) {
-        return State::waiting(obstacle.reason, &obstacle.message);
+fn waiting_reason(input: Input<'_>, spec: &Spec) -> State {
+    if let Some(waiting_reason) = input.waiting_reasons.get(&spec.name) {
+        return State::waiting(waiting_reason.reason, &waiting_reason.message);
     }
     let has_init = !input.pod.spec.init_containers.is_empty();
     let reason = if has_init { "PodInitializing" } else { "ContainerCreating" };
     State::waiting(reason, "")
 }
 
-fn obstacle_or_crash_loop(input: Input<'_>, spec: &Spec) -> State {
+fn waiting_or_crash_loop(input: Input<'_>, spec: &Spec) -> State {
     if !input.plan.crash_loops.contains(&spec.name) {
-        return obstacle(input, spec);
+        return waiting_reason(input, spec);
     }
     let pod = input.pod;
-    let delay = crate::pod::words::duration((input.back_off_seconds)(&spec.name));
+    let delay = crate::pod::duration::format((input.back_off_seconds)(&spec.name));
     let message = format!(
         "back-off {delay} restarting failed container={} pod={}_{}({})",
         spec.name,
@@ -247,8 +249,7 @@ fn phase(input: Input<'_>, status: &PodStatus) -> Phase {
     begun(status)
 }
 
-/// A deleted pod has to end in a terminal phase, so that nobody waits for it: as upstream, failed
-/// unless every container ended well.
+/// Terminal phase of a deleted pod, as upstream: Failed unless every container exited with 0.
 fn ended_by_delete(status: &PodStatus) -> Phase {
     let good = status
         .container_statuses
@@ -257,7 +258,7 @@ fn ended_by_delete(status: &PodStatus) -> Phase {
     if good && !status.container_statuses.is_empty() { Phase::Succeeded } else { Phase::Failed }
 }
 
-/// Running once every container has begun; one that waits for a restart has.
+/// Running once every container has been started; one that waits for a restart has been.
 fn begun(status: &PodStatus) -> Phase {
     let begun = status.container_statuses.iter().all(|container| {
         container.state.waiting.is_none() || container.last_state.terminated.is_some()
@@ -272,27 +273,27 @@ fn set_conditions(input: Input<'_>, status: &mut PodStatus) {
     let has_sandbox = sandbox.is_some_and(|box_| pod.spec.host_network || !box_.ips.is_empty());
     let containers = containers_ready(pod, status, phase);
     let ready = match &containers {
-        Verdict { good: true, .. } => readiness_gates(pod),
+        ConditionState { good: true, .. } => readiness_gates(pod),
         bad => bad.clone(),
     };
-    let verdicts = [
-        ("PodReadyToStartContainers", Verdict::plain(has_sandbox)),
+    let conditions = [
+        ("PodReadyToStartContainers", ConditionState::plain(has_sandbox)),
         ("Initialized", initialised(pod, status, phase)),
         ("Ready", ready),
         ("ContainersReady", containers),
     ];
     status.conditions =
-        verdicts.into_iter().map(|(kind, verdict)| condition(input, kind, verdict)).collect();
+        conditions.into_iter().map(|(kind, state)| condition(input, kind, state)).collect();
 }
 
 #[derive(Clone)]
-struct Verdict {
+struct ConditionState {
     good: bool,
     reason: &'static str,
     message: String,
 }
 
-impl Verdict {
+impl ConditionState {
     fn plain(good: bool) -> Self {
         Self { good, reason: "", message: String::new() }
     }
@@ -302,8 +303,8 @@ impl Verdict {
     }
 }
 
-fn condition(input: Input<'_>, kind: &str, verdict: Verdict) -> Condition {
-    let status = if verdict.good { "True" } else { "False" };
+fn condition(input: Input<'_>, kind: &str, state: ConditionState) -> Condition {
+    let status = if state.good { "True" } else { "False" };
     let old = input.pod.status.condition(kind).filter(|old| old.status == status);
     let text = |text: String| Some(text).filter(|text| !text.is_empty());
     Condition {
@@ -311,15 +312,15 @@ fn condition(input: Input<'_>, kind: &str, verdict: Verdict) -> Condition {
         status: status.to_owned(),
         observed_generation: input.pod.metadata.generation,
         last_transition_time: old.and_then(|old| old.last_transition_time).or(Some(input.now)),
-        reason: text(verdict.reason.to_owned()),
-        message: text(verdict.message),
+        reason: text(state.reason.to_owned()),
+        message: text(state.message),
     }
 }
 
-fn containers_ready(pod: &Pod, status: &PodStatus, phase: Phase) -> Verdict {
+fn containers_ready(pod: &Pod, status: &PodStatus, phase: Phase) -> ConditionState {
     match phase {
-        Phase::Succeeded => return Verdict::reason(false, "PodCompleted"),
-        Phase::Failed => return Verdict::reason(false, "PodFailed"),
+        Phase::Succeeded => return ConditionState::reason(false, "PodCompleted"),
+        Phase::Failed => return ConditionState::reason(false, "PodFailed"),
         Phase::Pending | Phase::Running | Phase::Unknown => {}
     }
     let sidecars = pod.spec.init_containers.iter().zip(&status.init_container_statuses);
@@ -330,13 +331,13 @@ fn containers_ready(pod: &Pod, status: &PodStatus, phase: Phase) -> Verdict {
         .map(|container| container.name.as_str())
         .collect();
     if unready.is_empty() {
-        return Verdict::plain(true);
+        return ConditionState::plain(true);
     }
     let message = format!("containers with unready status: [{}]", unready.join(" "));
-    Verdict { good: false, reason: "ContainersNotReady", message }
+    ConditionState { good: false, reason: "ContainersNotReady", message }
 }
 
-fn readiness_gates(pod: &Pod) -> Verdict {
+fn readiness_gates(pod: &Pod) -> ConditionState {
     let bad: Vec<String> = pod
         .spec
         .readiness_gates
@@ -356,14 +357,14 @@ fn readiness_gates(pod: &Pod) -> Verdict {
         })
         .collect();
     let reason = if bad.is_empty() { "" } else { "ReadinessGatesNotReady" };
-    Verdict { good: bad.is_empty(), reason, message: bad.join(", ") }
+    ConditionState { good: bad.is_empty(), reason, message: bad.join(", ") }
 }
 
-fn initialised(pod: &Pod, status: &PodStatus, phase: Phase) -> Verdict {
+fn initialised(pod: &Pod, status: &PodStatus, phase: Phase) -> ConditionState {
     if phase == Phase::Succeeded {
-        return Verdict::reason(true, "PodCompleted");
+        return ConditionState::reason(true, "PodCompleted");
     }
-    // Once a container of the pod has begun, initialisation is over.
+    // Once a main container has been started, initialisation is over.
     let begun = status
         .container_statuses
         .iter()
@@ -381,10 +382,10 @@ fn initialised(pod: &Pod, status: &PodStatus, phase: Phase) -> Verdict {
         .map(|(spec, _)| spec.name.as_str())
         .collect();
     if waiting.is_empty() {
-        return Verdict::plain(true);
+        return ConditionState::plain(true);
     }
     let message = format!("containers with incomplete status: [{}]", waiting.join(" "));
-    Verdict { good: false, reason: "ContainersNotInitialized", message }
+    ConditionState { good: false, reason: "ContainersNotInitialized", message }
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Statuses of pods in each state.
+//! Table tests of pod statuses.
 
 use serde_json::{Value, json};
 
@@ -13,8 +13,8 @@ const NOW: Time = Time(100);
 struct World {
     pod: Pod,
     actual: Actual,
-    verdicts: Verdicts,
-    obstacles: BTreeMap<String, Obstacle>,
+    probe_results: ProbeResults,
+    waiting_reasons: BTreeMap<String, WaitingReason>,
     crashes: BackOffs,
 }
 
@@ -34,8 +34,8 @@ fn world(spec: Value, status: Value, containers: Vec<Container>) -> World {
     World {
         pod: serde_json::from_value(pod).expect("a pod"),
         actual: Actual::new(vec![sandbox], containers),
-        verdicts: Verdicts::default(),
-        obstacles: BTreeMap::new(),
+        probe_results: ProbeResults::default(),
+        waiting_reasons: BTreeMap::new(),
         crashes: BackOffs::default(),
     }
 }
@@ -70,15 +70,15 @@ impl World {
             start_time: Time(1),
             actual: &self.actual,
             crashes: &self.crashes,
-            verdicts: &self.verdicts,
+            probe_results: &self.probe_results,
             now,
         });
         let status = report(Input {
             pod: &self.pod,
             actual: &self.actual,
             plan: &plan,
-            verdicts: &self.verdicts,
-            obstacles: &self.obstacles,
+            probe_results: &self.probe_results,
+            waiting_reasons: &self.waiting_reasons,
             messages: &BTreeMap::new(),
             start_time: Time(1),
             node_ip: "192.0.2.1",
@@ -143,8 +143,8 @@ fn a_pod_that_has_not_begun_waits() {
         (&ready["reason"], &ready["message"]),
         (&json!("ContainersNotReady"), &json!("containers with unready status: [c]"))
     );
-    let obstacle = Obstacle { reason: "ErrImagePull", message: "no".into() };
-    world.obstacles.insert("c".into(), obstacle);
+    let waiting_reason = WaitingReason { reason: "ErrImagePull", message: "no".into() };
+    world.waiting_reasons.insert("c".into(), waiting_reason);
     let waiting = &world.report()["containerStatuses"][0]["state"]["waiting"];
     assert_eq!(*waiting, json!({"reason": "ErrImagePull", "message": "no"}));
 }
@@ -192,7 +192,7 @@ fn readiness_follows_probes_and_gates() {
     let status = world.report();
     assert_eq!(status["phase"], "Running");
     assert_eq!(condition(&status, "ContainersReady")["status"], "False");
-    world.verdicts.set("c0", crate::probe::state::Kind::Readiness, true);
+    world.probe_results.set("c0", crate::probe::results::Kind::Readiness, true);
     let status = world.report();
     assert_eq!(condition(&status, "ContainersReady")["status"], "True");
     assert_eq!(condition(&status, "Ready")["reason"], "ReadinessGatesNotReady");
@@ -236,6 +236,20 @@ fn an_ended_pod_keeps_its_address_and_its_reason() {
     );
     assert_eq!(condition(&status, "Ready")["reason"], "PodFailed");
     assert_eq!(condition(&status, "PodReadyToStartContainers")["status"], "False");
+}
+
+#[test]
+fn a_pod_that_ends_before_its_address_is_written_has_one() {
+    for (host_network, expected) in [(false, "10.0.0.2"), (true, "192.0.2.1")] {
+        let mut spec = one();
+        spec["restartPolicy"] = json!("Never");
+        spec["hostNetwork"] = json!(host_network);
+        let ended = container("c", 0, ContainerState::Exited, 0);
+        let mut world = world(spec, json!({}), vec![ended]);
+        world.actual.sandboxes[0].state = SandboxState::NotReady;
+        let status = world.report();
+        assert_eq!((&status["phase"], &status["podIP"]), (&json!("Succeeded"), &json!(expected)));
+    }
 }
 
 #[test]

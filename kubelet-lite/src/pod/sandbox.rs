@@ -1,24 +1,27 @@
-//! Making a pod's sandbox: what it is asked to be, its volumes and directories first.
+//! Creation of a pod's sandbox, after its directories and volumes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use client::EventType::Warning;
+use client::EventType::{Normal, Warning};
 
+use super::actual;
 use super::env;
 use super::qos;
 use super::time::NANOS_PER_SECOND;
 use super::types::{Pod, PodDnsConfig};
 use super::worker::Worker;
 use super::{references, shared::Shared};
-use crate::runtime::{DnsConfig, SandboxConfig};
+use crate::runtime::{DnsConfig, HostPort, SandboxConfig};
 use crate::volume::payload::Context;
 use crate::volume::setup;
 
 /// Pauses after a failed sandbox or volume: doubled from the first to the last.
 const RETRY_SECONDS: (i64, i64) = (1, 16);
-/// Longest hostname that Linux takes.
+/// Longest label of a DNS name.
 const MAX_HOSTNAME: usize = 63;
+/// Longest hostname that Linux takes.
+const MAX_FQDN: usize = 64;
 
 impl Worker {
     pub(super) async fn create_sandbox(&mut self, pod: &Arc<Pod>, attempt: u32) -> bool {
@@ -35,6 +38,15 @@ impl Worker {
         };
         match self.shared.config.runtime.run_pod_sandbox(config).await {
             Ok(_) => {
+                if attempt > 0 {
+                    let message = "Pod sandbox changed, it was killed and re-created.";
+                    self.shared.event(pod, Normal, "SandboxChanged", message);
+                }
+                if !self.shared.config.runtime.enforces_limits() && qos::has_limits(pod) {
+                    let message = "The pod's limits are not enforced: the node runs without root and has no \
+                                   cgroup to set them in.";
+                    self.shared.event(pod, Warning, "LimitsNotEnforced", message);
+                }
                 self.sandbox_failures = 0;
                 true
             }
@@ -68,12 +80,12 @@ impl Worker {
         Ok(())
     }
 
-    /// ConfigMaps and Secrets of the pod, watched from now on.
+    /// ConfigMaps and Secrets of the pod. Starts to watch them.
     pub(super) async fn references(&mut self, pod: &Pod) -> Result<env::References, String> {
-        let wanted = references::wanted(pod);
+        let wanted = references::referenced_by(pod);
         let shared = self.shared.clone();
-        shared.references.hold(&mut self.held, pod.namespace(), wanted, &self.handle);
-        self.held.values().await.map_err(|error| error.to_string())
+        shared.references.subscribe(&mut self.subscriptions, pod.namespace(), wanted, &self.handle);
+        self.subscriptions.values().await.map_err(|error| error.to_string())
     }
 
     pub(super) async fn set_up_volumes(
@@ -94,7 +106,7 @@ impl Worker {
         tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| Err(error.to_string()))
     }
 
-    /// Brings files up to date, and lets containers that waited for an object try again.
+    /// Updates the files of volumes, and retries containers that waited for an object.
     pub(super) async fn use_new_references(&mut self, pod: &Arc<Pod>) {
         self.retry_at.clear();
         if !self.volumes_ready || self.handle.is_ending() {
@@ -109,7 +121,7 @@ impl Worker {
         }
     }
 
-    /// Frees what deleted pods must not hold any more: their volumes.
+    /// Removes the volumes of a deleted pod.
     pub(super) async fn unmount(&mut self, pod: &Pod) {
         if self.shared.config.runtime.pretends() {
             return;
@@ -122,7 +134,7 @@ impl Worker {
         }
     }
 
-    /// Removes the last files of a pod that is gone: volumes and logs.
+    /// Removes volumes and logs of a pod that is gone.
     pub(super) async fn clean_up(&mut self, pod: &Pod) {
         self.unmount(pod).await;
         if self.shared.config.runtime.pretends() {
@@ -142,8 +154,11 @@ fn stamp(now: i64) -> String {
     time.trim_end_matches('Z').replace(['-', ':', 'T'], "_")
 }
 
-/// The name of the host inside the pod, and its domain if it has one.
+/// Hostname inside the pod, without a domain.
 pub fn hostname(pod: &Pod) -> &str {
+    if let Some(name) = pod.spec.hostname_override.as_deref().filter(|name| !name.is_empty()) {
+        return name;
+    }
     let name = pod.spec.hostname.as_deref().filter(|name| !name.is_empty()).unwrap_or(pod.name());
     let cut = name.get(..MAX_HOSTNAME).unwrap_or(name);
     cut.trim_end_matches(['-', '.'])
@@ -157,11 +172,20 @@ fn sandbox_config(shared: &Shared, pod: &Pod, attempt: u32) -> Result<SandboxCon
     if spec.host_users == Some(false) && !shared.config.runtime.pretends() {
         return Err("hostUsers: false (a user namespace) is not supported yet".to_owned());
     }
+    if !spec.resource_claims.is_empty() && !shared.config.runtime.pretends() {
+        return Err("resourceClaims (dynamic resource allocation) are not supported yet".to_owned());
+    }
     let mut hostname = hostname(pod).to_owned();
     if spec.set_hostname_as_fqdn == Some(true) {
         let domain = shared.config.cluster_dns.as_ref().map_or("cluster.local", |dns| &dns.domain);
         if let Some(subdomain) = spec.subdomain.as_deref().filter(|name| !name.is_empty()) {
             hostname = format!("{hostname}.{subdomain}.{}.svc.{domain}", pod.namespace());
+            if hostname.len() > MAX_FQDN {
+                return Err(format!(
+                    "setHostnameAsFQDN: {hostname} is too long ({MAX_FQDN} characters is the max, {} characters requested)",
+                    hostname.len()
+                ));
+            }
         }
     }
     let sysctls = spec.security_context.iter().flat_map(|context| &context.sysctls);
@@ -181,7 +205,29 @@ fn sandbox_config(shared: &Shared, pod: &Pod, attempt: u32) -> Result<SandboxCon
         sysctls: sysctls.map(|sysctl| (sysctl.name.clone(), sysctl.value.clone())).collect(),
         log_directory: shared.layout.pod_logs(pod),
         resources: qos::pod_resources(pod),
+        host_ports: match shared.config.runtime.pretends() {
+            true => Vec::new(),
+            false => host_ports(pod)?,
+        },
     })
+}
+
+/// The host ports of containers and sidecars. On the host's network a container has its ports anyway.
+fn host_ports(pod: &Pod) -> Result<Vec<HostPort>, String> {
+    let spec = &pod.spec;
+    if spec.host_network {
+        return Ok(Vec::new());
+    }
+    let sidecars = spec.init_containers.iter().filter(|container| actual::is_sidecar(container));
+    sidecars
+        .chain(&spec.containers)
+        .flat_map(|container| &container.ports)
+        .filter(|port| port.host_port != 0)
+        .map(|port| {
+            HostPort::parse(&port.host_ip, port.host_port, port.container_port, &port.protocol)
+                .map_err(|error| error.to_string())
+        })
+        .collect()
 }
 
 /// The pod's resolver by its dnsPolicy, then what its dnsConfig adds. Empty keeps the host's.
@@ -253,6 +299,33 @@ fn host_dns(resolv_conf: &str) -> DnsConfig {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn host_ports_are_those_of_containers_and_sidecars() {
+        let ports = |spec: serde_json::Value| {
+            let pod: Pod =
+                serde_json::from_value(serde_json::json!({"spec": spec})).expect("a pod");
+            let found = host_ports(&pod)?;
+            Ok::<_, String>(found.iter().map(ToString::to_string).collect::<Vec<_>>())
+        };
+        let mut spec = serde_json::json!({
+            "initContainers": [
+                {"name": "i", "ports": [{"containerPort": 1, "hostPort": 1}]},
+                {"name": "s", "restartPolicy": "Always",
+                 "ports": [{"containerPort": 2, "hostPort": 2, "protocol": "UDP"}]},
+            ],
+            "containers": [{"name": "c", "ports": [
+                {"containerPort": 3},
+                {"containerPort": 4, "hostPort": 5, "hostIP": "192.0.2.1", "protocol": "TCP"},
+            ]}],
+        });
+        assert_eq!(ports(spec.clone()).expect("ports"), ["2/udp", "192.0.2.1:5/tcp"]);
+        spec["hostNetwork"] = true.into();
+        assert!(ports(spec.clone()).expect("ports").is_empty());
+        spec["hostNetwork"] = false.into();
+        spec["containers"][0]["ports"][1]["hostIP"] = "::1".into();
+        assert!(ports(spec).expect_err("no IPv6").starts_with("hostIP \"::1\""));
+    }
 
     #[test]
     fn resolvers_are_merged_without_repeats() {

@@ -1,27 +1,36 @@
-//! A container's security settings: its own over its pod's. Pure.
+//! Security settings of a container, merged from its own and its pod's `securityContext`. Pure.
 //!
-//! What the runtime could not enforce is refused: a container that asks for protection must not run
-//! without it.
+//! A setting that the runtime cannot enforce is an error: the container must not run without it.
+
+use std::path::{Component, Path};
 
 use super::types::{Container as Spec, Pod, PodSecurityContext, Profile, SecurityContext};
-use crate::runtime::{Image, Security};
+use crate::runtime::{Image, SeccompProfile, Security};
 
-/// Errors are words for `CreateContainerConfigError`.
-pub fn security(
-    pod: &Pod,
-    spec: &Spec,
-    image: &Image,
-    applies_seccomp: bool,
-) -> Result<Security, String> {
+/// Security features that the node can enforce.
+#[derive(Clone, Copy)]
+pub struct Node<'a> {
+    pub applies_seccomp: bool,
+    /// Directory of `Localhost` profiles.
+    pub seccomp_profiles: &'a Path,
+    pub enforces_selinux: bool,
+}
+
+/// Errors become the message of `CreateContainerConfigError`.
+pub fn security(pod: &Pod, spec: &Spec, image: &Image, node: Node<'_>) -> Result<Security, String> {
     let (none, no_pod) = (SecurityContext::default(), PodSecurityContext::default());
     let own = spec.security_context.as_deref().unwrap_or(&none);
     let of_pod = pod.spec.security_context.as_deref().unwrap_or(&no_pod);
-    let seccomp = own.seccomp_profile.as_ref().or(of_pod.seccomp_profile.as_ref());
-    if let Some(profile) = asked(seccomp).filter(|_| !applies_seccomp) {
+    let profile = own.seccomp_profile.as_ref().or(of_pod.seccomp_profile.as_ref());
+    if let Some(profile) = requested(profile).filter(|_| !node.applies_seccomp) {
         return Err(format!("seccomp profile {profile} cannot be applied by this runtime"));
     }
+    let seccomp = seccomp(profile, node.seccomp_profiles)?;
+    if node.enforces_selinux && (own.se_linux_options.or(of_pod.se_linux_options)).is_some() {
+        return Err("seLinuxOptions are not supported yet, and this node has SELinux".to_owned());
+    }
     let app_armor = own.app_armor_profile.as_ref().or(of_pod.app_armor_profile.as_ref());
-    if let Some(profile) = asked(app_armor) {
+    if let Some(profile) = requested(app_armor) {
         return Err(format!("AppArmor profile {profile} cannot be applied by this runtime"));
     }
     if let Some(kind) = own.proc_mount.as_deref().filter(|kind| *kind != "Default") {
@@ -41,14 +50,40 @@ pub fn security(
         run_as_group: own.run_as_group.or(of_pod.run_as_group),
         run_as_non_root,
         supplemental_groups,
+        strict_groups: match of_pod.supplemental_groups_policy.as_deref() {
+            None | Some("Merge") => false,
+            Some("Strict") => true,
+            Some(policy) => return Err(format!("unknown supplementalGroupsPolicy {policy:?}")),
+        },
         readonly_rootfs: own.read_only_root_filesystem.unwrap_or(false),
         no_new_privs: own.allow_privilege_escalation == Some(false),
         add_capabilities: capabilities.add,
         drop_capabilities: capabilities.drop,
+        seccomp,
     })
 }
 
-fn asked(profile: Option<&Profile>) -> Option<&str> {
+/// A `Localhost` profile is a path below `directory`.
+fn seccomp(profile: Option<&Profile>, directory: &Path) -> Result<SeccompProfile, String> {
+    let Some(profile) = profile else { return Ok(SeccompProfile::Unconfined) };
+    match profile.kind.as_str() {
+        "" | "Unconfined" => Ok(SeccompProfile::Unconfined),
+        "RuntimeDefault" => Ok(SeccompProfile::RuntimeDefault),
+        "Localhost" => {
+            let path = Path::new(profile.localhost_profile.as_deref().unwrap_or_default());
+            let is_plain = path.components().all(|part| matches!(part, Component::Normal(_)));
+            if path.as_os_str().is_empty() || !is_plain {
+                return Err(format!(
+                    "seccompProfile.localhostProfile {path:?} must be a relative path without '..'"
+                ));
+            }
+            Ok(SeccompProfile::Localhost(directory.join(path)))
+        }
+        other => Err(format!("unknown seccompProfile.type {other:?}")),
+    }
+}
+
+fn requested(profile: Option<&Profile>) -> Option<&str> {
     profile.map(|profile| profile.kind.as_str()).filter(|kind| !matches!(*kind, "" | "Unconfined"))
 }
 
@@ -87,20 +122,27 @@ mod tests {
             let pod: Pod = serde_json::from_value(json!({"spec": {
                 "securityContext": of_pod, "containers": [{"name": "c", "securityContext": own}]}}))
             .expect("a pod");
-            security(&pod, &pod.spec.containers[0], image, false)
+            let node = Node {
+                applies_seccomp: false,
+                seccomp_profiles: Path::new("/seccomp"),
+                enforces_selinux: true,
+            };
+            security(&pod, &pod.spec.containers[0], image, node)
         };
         let got = check(
-            json!({"runAsUser": 5, "runAsGroup": 6, "fsGroup": 7}),
+            json!({"runAsUser": 5, "runAsGroup": 6, "fsGroup": 7, "supplementalGroupsPolicy": "Strict"}),
             json!({"runAsUser": 8, "allowPrivilegeEscalation": false}),
             &root,
         )
         .expect("allowed");
         assert_eq!((got.run_as_user, got.run_as_group), (Some(8), Some(6)));
         assert_eq!((got.supplemental_groups, got.no_new_privs), (vec![7], true));
+        assert!(got.strict_groups);
         let refused = [
             (json!({"seccompProfile": {"type": "RuntimeDefault"}}), &root, "seccomp profile"),
             (json!({"appArmorProfile": {"type": "Localhost"}}), &root, "AppArmor profile"),
             (json!({"procMount": "Unmasked"}), &root, "procMount"),
+            (json!({"seLinuxOptions": {"level": "s0"}}), &root, "seLinuxOptions"),
             (json!({"runAsNonRoot": true}), &root, "will run as root"),
             (json!({"runAsNonRoot": true}), &image(None, Some("web")), "non-numeric user (web)"),
             (json!({"runAsNonRoot": true, "runAsUser": 0}), &root, "breaks non-root policy"),
@@ -111,5 +153,20 @@ mod tests {
         }
         assert!(check(json!({"seccompProfile": {"type": "Unconfined"}}), json!({}), &root).is_ok());
         assert!(check(json!({"runAsNonRoot": true}), json!({}), &image(Some(9), None)).is_ok());
+    }
+
+    #[test]
+    fn localhost_profiles_are_below_their_directory() {
+        let profile = |kind: &str, path: Option<&str>| {
+            let profile =
+                Profile { kind: kind.to_owned(), localhost_profile: path.map(str::to_owned) };
+            seccomp(Some(&profile), Path::new("/seccomp"))
+        };
+        assert_eq!(profile("RuntimeDefault", None), Ok(SeccompProfile::RuntimeDefault));
+        let audit = SeccompProfile::Localhost("/seccomp/profiles/audit.json".into());
+        assert_eq!(profile("Localhost", Some("profiles/audit.json")), Ok(audit));
+        for bad in [None, Some("../x"), Some("/etc/x")] {
+            assert!(profile("Localhost", bad).is_err(), "{bad:?}");
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Services of the cluster, for the variables that containers find them by.
+//! Cache of the cluster's Services, for the service environment variables.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -12,13 +12,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::services::{Service, ServicePort};
 
-/// How long the first container waits for the first list.
+/// Timeout of the first list.
 const FIRST_LIST: Duration = Duration::from_secs(5);
 
-/// Nothing before the first list is complete.
+/// `None` until the first list is complete.
 type List = Option<Arc<Vec<Service>>>;
 
-/// Nothing is watched until the first container asks: a hollow node never does.
+/// The watch starts with the first call of `list`: hollow nodes never need it.
 pub struct ServiceCache {
     client: Client,
     cancel: CancellationToken,

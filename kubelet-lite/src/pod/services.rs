@@ -1,4 +1,4 @@
-//! Variables that tell a container where services are, as upstream's kubelet sets them.
+//! Service environment variables (`WEB_SERVICE_HOST` …), as upstream sets them.
 
 /// A service with a cluster IP, with what its variables need.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,10 +1,11 @@
-//! What all workers of one kubelet have in common.
+//! State shared by the pod workers of one kubelet.
 
 use client::{EventRecorder, EventType};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::{Client, Resource};
 
-use super::references::References;
+use super::pull_records::PullRecords;
+use super::references::ReferenceCache;
 use super::service_cache::ServiceCache;
 use super::types::Pod;
 use crate::config::KubeletConfig;
@@ -15,7 +16,8 @@ pub struct Shared {
     pub client: Client,
     pub events: EventRecorder,
     pub layout: Layout,
-    pub references: References,
+    pub references: ReferenceCache,
+    pub pull_records: PullRecords,
     pub services: ServiceCache,
     /// `coracle://`, before container ids.
     pub id_prefix: String,

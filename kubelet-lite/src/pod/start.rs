@@ -8,7 +8,8 @@ use client::EventType::{Normal, Warning};
 
 use super::actual::{self, Actual};
 use super::configure;
-use super::report::Obstacle;
+use super::credentials::{self, PullCredentials};
+use super::report::WaitingReason;
 use super::time::NANOS_PER_SECOND;
 use super::types::{Container as Spec, Pod, PullPolicy};
 use super::worker::Worker;
@@ -16,15 +17,15 @@ use crate::layout::Layout;
 use crate::lifecycle;
 use crate::runtime::{ContainerConfig, ContainerState, Error, Image, Sandbox};
 
-/// After a configuration that is not possible (yet): about as often as upstream's worker looks.
+/// Retry interval after a configuration error: about that of upstream's pod worker.
 const RETRY_SECONDS: i64 = 10;
-/// How long a pod shows `ErrImagePull` before `ImagePullBackOff`.
+/// Time that a pod shows `ErrImagePull` before `ImagePullBackOff`.
 const PULL_ERROR_SHOWN_SECONDS: i64 = 2;
 
-/// A start that did not come about.
+/// A failed attempt to start a container.
 struct Refusal {
-    obstacle: Obstacle,
-    /// Event reason and message; `None` if it was told already.
+    waiting_reason: WaitingReason,
+    /// Event reason and message; `None` if the event has been sent already.
     event: Option<(&'static str, String)>,
     retry_seconds: i64,
 }
@@ -32,7 +33,11 @@ struct Refusal {
 impl Refusal {
     fn new(reason: &'static str, message: String) -> Self {
         let event = Some(("Failed", format!("Error: {message}")));
-        Self { obstacle: Obstacle { reason, message }, event, retry_seconds: RETRY_SECONDS }
+        Self {
+            waiting_reason: WaitingReason { reason, message },
+            event,
+            retry_seconds: RETRY_SECONDS,
+        }
     }
 }
 
@@ -49,6 +54,9 @@ impl Worker {
             self.back_off_pull(pod, name);
             return false;
         }
+        if self.post_start_hooks > 0 {
+            return false;
+        }
         let (Some(spec), Some(sandbox)) = (pod.spec.container(name), actual.ready_sandbox()) else {
             return false;
         };
@@ -59,22 +67,22 @@ impl Worker {
                 if is_restart {
                     self.crashes.advance(name, now);
                 }
-                self.obstacles.remove(name);
+                self.waiting_reasons.remove(name);
                 true
             }
             Err(refusal) => {
                 tracing::debug!(
                     pod = pod.key(),
                     container = name,
-                    reason = refusal.obstacle.reason,
-                    message = refusal.obstacle.message,
+                    reason = refusal.waiting_reason.reason,
+                    message = refusal.waiting_reason.message,
                     "container not started"
                 );
                 if let Some((reason, message)) = refusal.event {
                     self.shared.container_event(pod, name, Warning, reason, message);
                 }
-                // A container that exists and did not start waits as a crashed one does.
-                let exists = refusal.obstacle.reason == "RunContainerError";
+                // A container that was created and did not start backs off as a crashed one.
+                let exists = refusal.waiting_reason.reason == "RunContainerError";
                 if exists {
                     self.crashes.advance(name, now);
                 } else {
@@ -82,8 +90,8 @@ impl Worker {
                         self.shared.now().saturating_add(refusal.retry_seconds * NANOS_PER_SECOND);
                     self.retry_at.insert(name.to_owned(), again);
                 }
-                self.obstacles.insert(name.to_owned(), refusal.obstacle);
-                true // The status has to tell of it.
+                self.waiting_reasons.insert(name.to_owned(), refusal.waiting_reason);
+                true // The status has changed.
             }
         }
     }
@@ -106,7 +114,7 @@ impl Worker {
                 ..Default::default()
             }
         } else {
-            // A kubelet that came back has not made the volumes of adopted pods.
+            // After a restart of the kubelet, volumes of adopted pods are not known to be ready.
             self.prepare(pod)
                 .await
                 .map_err(|message| Refusal::new("CreateContainerConfigError", message))?;
@@ -124,12 +132,16 @@ impl Worker {
             self.failed_starts.insert(id, error.to_string());
             return Err(Refusal::new("RunContainerError", error.to_string()));
         }
-        self.shared.container_event(pod, &spec.name, Normal, "Started", "Container started");
+        let message = match pretends {
+            true => "Container simulated: no process runs, and nothing answers at its address",
+            false => "Container started",
+        };
+        self.shared.container_event(pod, &spec.name, Normal, "Started", message);
         self.post_start(pod, spec, id);
         Ok(())
     }
 
-    /// Runs the hook beside the container. One that fails ends the container, as upstream.
+    /// Runs the hook beside the container. If it fails, the container is killed, as upstream.
     fn post_start(&mut self, pod: &Arc<Pod>, spec: &Spec, id: String) {
         let Some(hooks) = spec.lifecycle.as_ref().filter(|hooks| hooks.post_start.is_some()) else {
             return;
@@ -137,6 +149,7 @@ impl Worker {
         let (shared, handle, pod) = (self.shared.clone(), self.handle.clone(), pod.clone());
         let (hook, name) = (hooks.post_start.clone().unwrap_or_default(), spec.name.clone());
         let grace = pod.grace_seconds().max(super::plan::MIN_GRACE_SECONDS);
+        self.post_start_hooks += 1;
         self.tasks.spawn(async move {
             if let Err(reason) = lifecycle::run(&shared, &pod, &name, &id, &hook).await {
                 let message = format!("PostStartHook failed: {reason}");
@@ -160,8 +173,14 @@ impl Worker {
             .image_status(&spec.image)
             .await
             .map_err(|error| image_refusal(&spec.image, &error))?;
-        match (policy, present) {
-            (PullPolicy::Never | PullPolicy::IfNotPresent, Some(image)) => {
+        let credentials = self.pull_credentials(pod, &spec.image).await;
+        let is_present = present.is_some();
+        let usable = present.filter(|image| {
+            policy != PullPolicy::Always
+                && self.shared.pull_records.allow(&spec.image, &image.id, &credentials)
+        });
+        match (policy, usable) {
+            (_, Some(image)) => {
                 let message = format!(
                     "Container image \"{}\" already present on machine and can be accessed by the pod",
                     spec.image
@@ -170,10 +189,12 @@ impl Worker {
                 Ok(image)
             }
             (PullPolicy::Never, None) => {
-                let message = format!(
-                    "Container image \"{}\" is not present with pull policy of Never",
-                    spec.image
-                );
+                let fault = match is_present {
+                    true => "is present, but not for this pod's credentials,",
+                    false => "is not present",
+                };
+                let message =
+                    format!("Container image \"{}\" {fault} with pull policy of Never", spec.image);
                 self.shared.container_event(
                     pod,
                     &spec.name,
@@ -183,26 +204,37 @@ impl Worker {
                 );
                 Err(Refusal::new("ErrImageNeverPull", message))
             }
-            (PullPolicy::Always, _) | (PullPolicy::IfNotPresent, None) => {
-                self.pull(pod, spec).await
+            (PullPolicy::Always | PullPolicy::IfNotPresent, None) => {
+                self.pull(pod, spec, credentials).await
             }
         }
     }
 
-    async fn pull(&mut self, pod: &Arc<Pod>, spec: &Spec) -> Result<Image, Refusal> {
+    async fn pull(
+        &mut self,
+        pod: &Arc<Pod>,
+        spec: &Spec,
+        credentials: Vec<PullCredentials>,
+    ) -> Result<Image, Refusal> {
         let message = format!("Pulling image \"{}\"", spec.image);
         self.shared.container_event(pod, &spec.name, Normal, "Pulling", message);
         let begun = Instant::now();
-        let auth = self.pull_auth(pod, &spec.image).await;
-        let runtime = self.shared.config.runtime.clone();
         let handle = self.handle.clone();
-        let pull = runtime.pull_image(&spec.image, auth);
+        // A task of its own: if the pod is deleted, the pull still ends with its record.
+        let pull = tokio::spawn(credentials::pull_and_record(
+            self.shared.clone(),
+            pod.namespace().to_owned(),
+            spec.image.clone(),
+            credentials,
+        ));
         let pulled = tokio::select! {
-            pulled = pull => pulled,
+            pulled = pull => pulled.unwrap_or_else(|error| {
+                Err(Error::ImagePull { image: spec.image.clone(), reason: error.to_string() })
+            }),
             () = ending(&handle) => {
-                let message = "the pod was deleted while its image was pulled".to_owned();
-                let obstacle = Obstacle { reason: "ErrImagePull", message };
-                return Err(Refusal { obstacle, event: None, retry_seconds: RETRY_SECONDS });
+                let message = "the pod was deleted during the image pull".to_owned();
+                let waiting_reason = WaitingReason { reason: "ErrImagePull", message };
+                return Err(Refusal { waiting_reason, event: None, retry_seconds: RETRY_SECONDS });
             }
         };
         match pulled {
@@ -229,30 +261,32 @@ impl Worker {
 
     /// While a failed pull waits, `ErrImagePull` becomes `ImagePullBackOff`.
     fn back_off_pull(&mut self, pod: &Pod, name: &str) {
-        let (Some(obstacle), Some(again)) = (self.obstacles.get(name), self.retry_at.get(name))
+        let (Some(waiting_reason), Some(again)) =
+            (self.waiting_reasons.get(name), self.retry_at.get(name))
         else {
             return;
         };
         let delay = self.pulls.delay_seconds(name);
         let shown_until =
             again.saturating_sub((delay - PULL_ERROR_SHOWN_SECONDS) * NANOS_PER_SECOND);
-        if obstacle.reason != "ErrImagePull" || self.shared.now() < shown_until {
+        if waiting_reason.reason != "ErrImagePull" || self.shared.now() < shown_until {
             return;
         }
         let image = pod.spec.container(name).map_or("", |spec| spec.image.as_str());
         let back_off = format!("Back-off pulling image \"{image}\"");
-        let message = format!("{back_off}: ErrImagePull: {}", obstacle.message);
+        let message = format!("{back_off}: ErrImagePull: {}", waiting_reason.message);
         self.shared.container_event(pod, name, Normal, "BackOff", back_off);
         self.shared.container_event(pod, name, Warning, "Failed", "Error: ImagePullBackOff");
-        self.obstacles.insert(name.to_owned(), Obstacle { reason: "ImagePullBackOff", message });
-        self.handle.wake(); // The status has to tell of it.
+        self.waiting_reasons
+            .insert(name.to_owned(), WaitingReason { reason: "ImagePullBackOff", message });
+        self.handle.wake(); // The status has changed.
     }
 
-    /// When a shown `ErrImagePull` turns into a back-off.
+    /// Time at which a shown `ErrImagePull` becomes `ImagePullBackOff`.
     pub(super) fn next_pull_turn(&self) -> Option<i64> {
-        self.obstacles
+        self.waiting_reasons
             .iter()
-            .filter(|(_, obstacle)| obstacle.reason == "ErrImagePull")
+            .filter(|(_, waiting_reason)| waiting_reason.reason == "ErrImagePull")
             .filter_map(|(name, _)| {
                 let delay = self.pulls.delay_seconds(name) - PULL_ERROR_SHOWN_SECONDS;
                 Some(self.retry_at.get(name)?.saturating_sub(delay * NANOS_PER_SECOND))
@@ -314,12 +348,12 @@ impl Worker {
     }
 }
 
-/// Returns once nothing is to be started any more for the pod.
+/// Returns once the pod is being deleted.
 async fn ending(handle: &super::handle::Handle) {
     while !handle.is_ending() {
         handle.woken().await;
     }
-    handle.wake(); // The worker's own loop wants to know too.
+    handle.wake(); // The worker's loop needs this wake-up too.
 }
 
 fn image_refusal(image: &str, error: &Error) -> Refusal {
@@ -331,7 +365,7 @@ fn image_refusal(image: &str, error: &Error) -> Refusal {
             );
             let event = Some(("InspectFailed", message.clone()));
             Refusal {
-                obstacle: Obstacle { reason: "InvalidImageName", message },
+                waiting_reason: WaitingReason { reason: "InvalidImageName", message },
                 event,
                 retry_seconds: RETRY_SECONDS,
             }
@@ -339,7 +373,7 @@ fn image_refusal(image: &str, error: &Error) -> Refusal {
         _ => {
             let event = Some(("Failed", "Error: ErrImagePull".to_owned()));
             Refusal {
-                obstacle: Obstacle { reason: "ErrImagePull", message },
+                waiting_reason: WaitingReason { reason: "ErrImagePull", message },
                 event,
                 retry_seconds: RETRY_SECONDS,
             }

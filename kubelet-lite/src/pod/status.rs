@@ -57,7 +57,7 @@ impl PodStatus {
         self.conditions.iter().find(|condition| condition.kind == kind)
     }
 
-    /// The last word on a container, init or not.
+    /// Status of a container, init or not.
     pub fn container(&self, name: &str) -> Option<&ContainerStatus> {
         self.init_container_statuses
             .iter()
@@ -115,7 +115,7 @@ pub struct ContainerStatus {
     pub started: Option<bool>,
 }
 
-/// At most one is set; none means that nothing is known.
+/// At most one is set; none if the state is unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct State {

@@ -1,4 +1,4 @@
-//! Ending containers: in a task each, so that a shorter grace can overtake a longer one.
+//! Stopping containers: in a task each, so that a later stop can shorten the grace period.
 
 use std::time::{Duration, Instant};
 
@@ -9,11 +9,11 @@ use super::types::Pod;
 use super::worker::{Done, Worker};
 use crate::lifecycle;
 
-/// After a stop that failed.
+/// Pause after a failed stop.
 const RETRY: Duration = Duration::from_secs(1);
 
 impl Worker {
-    /// Starts to stop a container, unless that is under way with no more grace than this.
+    /// Starts to stop a container, unless a stop with no longer grace period is in progress.
     pub(super) fn stop_container(
         &mut self,
         pod: &std::sync::Arc<Pod>,
@@ -49,7 +49,7 @@ impl Worker {
         let (pod, id, name) = (pod.clone(), id.to_owned(), name.to_owned());
         self.tasks.spawn(async move {
             let begun = Instant::now();
-            // Only the first stop runs the hook; one that overtakes it cuts it short.
+            // Only the first stop runs the hook.
             if before.is_none() {
                 let hook = pod.spec.container(&name).and_then(|spec| spec.lifecycle.as_ref());
                 if let Some(hook) = hook.and_then(|hooks| hooks.pre_stop.as_ref()) {

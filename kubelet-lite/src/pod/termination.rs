@@ -1,4 +1,4 @@
-//! What a container said as it ended: its termination message file, or the end of its log.
+//! Termination message of a container: from its file, or from the end of its log.
 
 use std::path::Path;
 
@@ -11,12 +11,12 @@ use crate::runtime::Container;
 
 /// Exit code of a container that could not be started, as upstream's runtimes give it.
 pub const START_ERROR_CODE: i32 = 128;
-/// As upstream: of the file, and of the log that stands in for it.
+/// Limits of the file and of the log, as upstream.
 const MAX_MESSAGE: u64 = 4096;
 const MAX_LOG_BYTES: u64 = 2048;
 const MAX_LOG_LINES: usize = 80;
 
-/// Empty if it said nothing. What cannot be read was not said.
+/// Empty if there is none or if it cannot be read.
 pub async fn message(layout: &Layout, pod: &Pod, container: &Container) -> String {
     let file = layout.termination_log(pod.uid(), &container.name, container.attempt);
     let message = read_end(&file, MAX_MESSAGE, true).await;

@@ -1,4 +1,4 @@
-//! Seconds since the epoch, written as Kubernetes writes times.
+//! Times in seconds, as Kubernetes API objects hold them.
 //!
 //! Runtime times are nanoseconds; an API object never holds more than seconds, and status is
 //! compared before it is written, so the cut to seconds is made once, here.
@@ -53,7 +53,7 @@ impl<'de> Deserialize<'de> for Time {
     }
 }
 
-/// Where decisions read the time, in nanoseconds since the epoch; tests give their own.
+/// Clock in nanoseconds since the epoch; tests inject their own.
 pub type Clock = std::sync::Arc<dyn Fn() -> i64 + Send + Sync>;
 
 pub fn system_clock() -> Clock {

@@ -1,8 +1,8 @@
-//! The pod as the kubelet reads it: just the fields that it acts upon.
+//! The pod as the kubelet reads it: only the fields that it uses.
 //!
-//! A typed k8s-openapi Pod takes 24 KB; this one takes a tenth, which is what lets one process
-//! hold thousands of hollow pods. Rare and bulky parts are boxed. Fields that the kubelet cannot
-//! honour are here too where they change what a container is, so that they can be refused.
+//! A typed k8s-openapi Pod takes 24 KB; this one takes a tenth, so that one process can hold
+//! thousands of hollow pods. Rare and large parts are boxed. Fields that the kubelet does not
+//! support are here too, so that they can be refused.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,6 +13,12 @@ use serde::de::{self, IgnoredAny};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
+pub use super::container_spec::{
+    Container, ContainerPort, EnvFrom, EnvSource, EnvVar, ExecAction, ExitCodes, FieldRef,
+    GrpcAction, Handler, HttpGetAction, HttpHeader, KeyRef, Lifecycle, OptionalReference, Port,
+    Probe, PullPolicy, ResourceFieldRef, ResourceRequirements, RestartRule, SleepAction,
+    TcpSocketAction, VolumeMount,
+};
 use super::status::PodStatus;
 use crate::volume::spec::Volume;
 
@@ -28,7 +34,7 @@ pub struct Pod {
 
 impl<'de> Deserialize<'de> for Pod {
     /// An explicit null means an absent field, as upstream's decoder takes it. `managedFields` are
-    /// dropped: nobody here reads them, and they can be larger than the rest.
+    /// dropped: they are not used here and can be larger than the rest.
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         #[derive(Default, Deserialize)]
         #[serde(default)]
@@ -93,8 +99,7 @@ impl Pod {
         self.metadata.deletion_timestamp.is_some()
     }
 
-    /// Seconds a container gets between SIGTERM and SIGKILL: what the delete asked for, or else
-    /// what the pod's spec says.
+    /// Seconds between SIGTERM and SIGKILL: from the delete request, or else from the pod's spec.
     pub fn grace_seconds(&self) -> i64 {
         self.metadata
             .deletion_grace_period_seconds
@@ -132,6 +137,7 @@ pub struct PodSpec {
     pub host_users: Option<bool>,
     pub share_process_namespace: bool,
     pub hostname: Option<String>,
+    pub hostname_override: Option<String>,
     pub subdomain: Option<String>,
     #[serde(rename = "setHostnameAsFQDN")]
     pub set_hostname_as_fqdn: Option<bool>,
@@ -147,6 +153,13 @@ pub struct PodSpec {
     pub containers: Vec<Container>,
     pub readiness_gates: Vec<ReadinessGate>,
     pub runtime_class_name: Option<String>,
+    pub priority_class_name: Option<String>,
+    pub os: Option<PodOs>,
+    pub resource_claims: Vec<IgnoredAny>,
+    /// Resources of the pod as a whole.
+    pub resources: Option<Box<ResourceRequirements>>,
+    /// What the pod's runtime class needs beside its containers.
+    pub overhead: BTreeMap<String, String>,
 }
 
 impl PodSpec {
@@ -158,6 +171,12 @@ impl PodSpec {
     pub fn container(&self, name: &str) -> Option<&Container> {
         self.all_containers().find(|container| container.name == name)
     }
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct PodOs {
+    pub name: String,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -189,8 +208,10 @@ pub struct PodSecurityContext {
     pub run_as_group: Option<i64>,
     pub run_as_non_root: Option<bool>,
     pub supplemental_groups: Vec<i64>,
+    pub supplemental_groups_policy: Option<String>,
     pub fs_group: Option<i64>,
     pub sysctls: Vec<Sysctl>,
+    pub se_linux_options: Option<IgnoredAny>,
     pub seccomp_profile: Option<Profile>,
     pub app_armor_profile: Option<Profile>,
 }
@@ -202,11 +223,13 @@ pub struct Sysctl {
     pub value: String,
 }
 
+/// A seccomp or AppArmor profile.
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 pub struct Profile {
     #[serde(rename = "type")]
     pub kind: String,
+    pub localhost_profile: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -219,6 +242,7 @@ pub struct SecurityContext {
     pub read_only_root_filesystem: Option<bool>,
     pub allow_privilege_escalation: Option<bool>,
     pub capabilities: Option<Capabilities>,
+    pub se_linux_options: Option<IgnoredAny>,
     pub seccomp_profile: Option<Profile>,
     pub app_armor_profile: Option<Profile>,
     pub proc_mount: Option<String>,
@@ -243,247 +267,9 @@ pub struct ReadinessGate {
     pub condition_type: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-pub enum PullPolicy {
-    Always,
-    IfNotPresent,
-    Never,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Container {
-    pub name: String,
-    pub image: String,
-    pub image_pull_policy: Option<PullPolicy>,
-    pub command: Vec<String>,
-    pub args: Vec<String>,
-    pub working_dir: String,
-    pub env: Vec<EnvVar>,
-    pub env_from: Vec<EnvFrom>,
-    pub ports: Vec<ContainerPort>,
-    pub resources: ResourceRequirements,
-    pub volume_mounts: Vec<VolumeMount>,
-    pub volume_devices: Vec<IgnoredAny>,
-    pub liveness_probe: Option<Box<Probe>>,
-    pub readiness_probe: Option<Box<Probe>>,
-    pub startup_probe: Option<Box<Probe>>,
-    pub lifecycle: Option<Box<Lifecycle>>,
-    pub termination_message_path: Option<String>,
-    pub termination_message_policy: Option<String>,
-    pub security_context: Option<Box<SecurityContext>>,
-    pub stdin: bool,
-    pub tty: bool,
-    pub restart_policy: Option<RestartPolicy>,
-}
-
-impl Container {
-    /// Upstream's default: `Always` for `:latest` or no tag, otherwise `IfNotPresent`. The
-    /// apiserver writes it into the pod; this covers a pod stored without.
-    pub fn pull_policy(&self) -> PullPolicy {
-        self.image_pull_policy.unwrap_or_else(|| match image_tag(&self.image) {
-            None | Some("latest") => PullPolicy::Always,
-            Some(_) => PullPolicy::IfNotPresent,
-        })
-    }
-}
-
-/// The tag of a reference; a digest counts as one.
-fn image_tag(image: &str) -> Option<&str> {
-    if let Some((_, digest)) = image.split_once('@') {
-        return Some(digest);
-    }
-    let last = image.rsplit('/').next().unwrap_or(image);
-    last.split_once(':').map(|(_, tag)| tag)
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct EnvVar {
-    pub name: String,
-    pub value: String,
-    pub value_from: Option<Box<EnvSource>>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct EnvSource {
-    pub field_ref: Option<FieldRef>,
-    pub resource_field_ref: Option<ResourceFieldRef>,
-    pub config_map_key_ref: Option<KeyRef>,
-    pub secret_key_ref: Option<KeyRef>,
-    pub file_key_ref: Option<IgnoredAny>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct FieldRef {
-    pub field_path: String,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct ResourceFieldRef {
-    pub container_name: String,
-    pub resource: String,
-    pub divisor: Option<String>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct KeyRef {
-    pub name: String,
-    pub key: String,
-    pub optional: Option<bool>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct EnvFrom {
-    pub prefix: String,
-    pub config_map_ref: Option<OptionalReference>,
-    pub secret_ref: Option<OptionalReference>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct OptionalReference {
-    pub name: String,
-    pub optional: Option<bool>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct ContainerPort {
-    pub name: String,
-    pub container_port: i32,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct ResourceRequirements {
-    pub limits: BTreeMap<String, String>,
-    pub requests: BTreeMap<String, String>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct VolumeMount {
-    pub name: String,
-    pub mount_path: String,
-    pub sub_path: String,
-    pub sub_path_expr: String,
-    pub read_only: bool,
-    pub mount_propagation: Option<String>,
-    pub recursive_read_only: Option<String>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Lifecycle {
-    pub post_start: Option<Handler>,
-    pub pre_stop: Option<Handler>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Handler {
-    pub exec: Option<ExecAction>,
-    pub http_get: Option<HttpGetAction>,
-    pub tcp_socket: Option<TcpSocketAction>,
-    pub grpc: Option<GrpcAction>,
-    pub sleep: Option<SleepAction>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct ExecAction {
-    pub command: Vec<String>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct HttpGetAction {
-    pub path: String,
-    pub port: Port,
-    pub host: String,
-    pub scheme: String,
-    pub http_headers: Vec<HttpHeader>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct HttpHeader {
-    pub name: String,
-    pub value: String,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct TcpSocketAction {
-    pub port: Port,
-    pub host: String,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct GrpcAction {
-    pub port: i32,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct SleepAction {
-    pub seconds: i64,
-}
-
-/// A number, or the name of one of the container's ports.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(untagged)]
-pub enum Port {
-    Number(i32),
-    Name(String),
-}
-
-impl Default for Port {
-    fn default() -> Self {
-        Self::Number(0)
-    }
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Probe {
-    #[serde(flatten)]
-    pub handler: Handler,
-    pub initial_delay_seconds: Option<i64>,
-    pub timeout_seconds: Option<i64>,
-    pub period_seconds: Option<i64>,
-    pub success_threshold: Option<u32>,
-    pub failure_threshold: Option<u32>,
-    pub termination_grace_period_seconds: Option<i64>,
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn pull_policy_follows_the_tag_unless_it_is_given() {
-        let cases = [
-            ("nginx", None, PullPolicy::Always),
-            ("nginx:latest", None, PullPolicy::Always),
-            ("host:5000/nginx", None, PullPolicy::Always),
-            ("host:5000/nginx:1.2", None, PullPolicy::IfNotPresent),
-            ("nginx@sha256:00", None, PullPolicy::IfNotPresent),
-            ("nginx:latest", Some(PullPolicy::Never), PullPolicy::Never),
-        ];
-        for (image, image_pull_policy, wanted) in cases {
-            let container =
-                Container { image: image.to_owned(), image_pull_policy, ..Default::default() };
-            assert_eq!(container.pull_policy(), wanted, "{image}");
-        }
-    }
 
     #[test]
     fn reads_what_the_apiserver_serves() {

@@ -1,10 +1,10 @@
-//! The task that brings one pod from what there is to what is wanted.
+//! The task that reconciles one pod.
 //!
-//! One worker per pod uid; nobody else touches that pod in the runtime, its files or its status.
-//! Each round looks at the runtime, plans, tells the API what it sees, performs, and looks again
-//! until there is nothing to do; then it sleeps until something changes or a delay is over. Long
-//! work (stopping a container, writing a status) runs beside the loop, so that a round is short and
-//! a deletion is never waited out.
+//! There is one worker per pod uid; it alone changes that pod in the runtime, its files and its
+//! status. Each round reads the runtime, plans, updates the status and acts, until there is nothing
+//! left to do; then it sleeps until something changes or a delay has passed. Long operations
+//! (stopping a container, writing a status) run in tasks of their own, so that a deletion never
+//! waits for them.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -16,26 +16,26 @@ use tokio_util::sync::CancellationToken;
 
 use super::actual::Actual;
 use super::backoff::BackOffs;
-use super::handle::{Handle, Wanted};
+use super::handle::{Desired, Handle};
 use super::plan::{self, Action, Plan, Stage};
-use super::references::Held;
-use super::report::{self, Obstacle};
+use super::references::Subscriptions;
+use super::report::WaitingReason;
 use super::shared::Shared;
+use super::termination;
 use super::time::{NANOS_PER_SECOND, Time};
 use super::types::Pod;
-use super::{publish, termination};
 use crate::probe::run::Probers;
-use crate::rest::{self, PatchKind};
+use crate::rest;
 use crate::runtime::{ContainerState, SandboxState};
 
-/// Looks without an event, as a safety net.
-const LOOK_AGAIN: Duration = Duration::from_secs(60);
-/// The same for pods that only pretend, which nothing can happen to.
-const LOOK_AGAIN_HOLLOW: Duration = Duration::from_secs(600);
-/// After a failed look at the runtime or a failed write.
+/// Interval of rounds without an event, a safety net.
+const RESYNC_INTERVAL: Duration = Duration::from_secs(60);
+/// The same for hollow pods, which change only by events.
+const HOLLOW_RESYNC_INTERVAL: Duration = Duration::from_secs(600);
+/// Pause after a failed read of the runtime or a failed write.
 const RETRY: Duration = Duration::from_secs(1);
-/// Rounds in a row without a pause, after which a worker yields for `RETRY`: more than any pod
-/// has steps, so that only a runtime that does not do as it says gets there.
+/// Rounds in a row without a pause, after which a worker sleeps for `RETRY`: more than the steps of
+/// any pod, so that only a faulty runtime causes it.
 const MAX_ROUNDS: u32 = 256;
 
 pub struct Worker {
@@ -45,35 +45,38 @@ pub struct Worker {
     pub(super) crashes: BackOffs,
     pub(super) pulls: BackOffs,
     pub(super) sandbox_failures: u32,
-    pub(super) obstacles: BTreeMap<String, Obstacle>,
-    /// When a container, or the sandbox (the empty name), may be tried again.
+    pub(super) waiting_reasons: BTreeMap<String, WaitingReason>,
+    /// Time of the next attempt by container name; the empty name is the sandbox.
     pub(super) retry_at: BTreeMap<String, i64>,
-    /// What ended containers said, by id.
-    messages: BTreeMap<String, String>,
-    /// Containers whose start failed though they exist, with the runtime's words.
+    /// Termination messages by container id.
+    pub(super) messages: BTreeMap<String, String>,
+    /// Containers that were created and failed to start: the runtime's error by container id.
     pub(super) failed_starts: BTreeMap<String, String>,
-    crash_looping: Vec<String>,
-    /// Seconds of grace of the stops under way.
+    pub(super) crash_looping: Vec<String>,
+    pub(super) failure_reported: bool,
+    /// Grace seconds of the stops in progress.
     pub(super) stopping: HashMap<String, i64>,
     pub(super) tasks: JoinSet<Done>,
-    writing: bool,
+    /// postStart hooks that still run. Until then no other container is started, as upstream.
+    pub(super) post_start_hooks: usize,
+    pub(super) writing: bool,
     /// The resource version after our last write, and what was written.
-    last_write: Option<(u64, super::status::PodStatus)>,
+    pub(super) last_write: Option<(u64, Arc<super::status::PodStatus>)>,
     write_failed: bool,
-    pub(super) held: Held,
+    pub(super) subscriptions: Subscriptions,
     pub(super) volumes_ready: bool,
     probers: Probers,
 }
 
-/// What ran beside the loop and is over.
+/// Result of a task that ran beside the loop.
 pub(super) enum Done {
     Stopped { id: String, grace_seconds: i64 },
     Hook,
-    Written { result: Result<u64, kube::Error>, status: Box<super::status::PodStatus> },
+    Written { result: Result<u64, kube::Error>, status: Arc<super::status::PodStatus> },
 }
 
 enum Next {
-    /// Something changed: look again now.
+    /// Something changed: start the next round now.
     Again,
     Sleep(Option<i64>),
     End,
@@ -89,25 +92,26 @@ impl Worker {
             crashes: BackOffs::default(),
             pulls: BackOffs::default(),
             sandbox_failures: 0,
-            obstacles: BTreeMap::new(),
+            waiting_reasons: BTreeMap::new(),
             retry_at: BTreeMap::new(),
             messages: BTreeMap::new(),
             failed_starts: BTreeMap::new(),
             crash_looping: Vec::new(),
+            failure_reported: false,
             stopping: HashMap::new(),
             tasks: JoinSet::new(),
+            post_start_hooks: 0,
             writing: false,
             last_write: None,
             write_failed: false,
-            held: Held::default(),
+            subscriptions: Subscriptions::default(),
             volumes_ready: false,
             probers,
         }
     }
 
-    /// Runs until nothing of the pod is left in the API and the runtime, or until cancelled.
-    /// Cancelling leaves containers as they are: they are adopted, or ended by the runtime's
-    /// shutdown.
+    /// Runs until the pod is gone from the API and the runtime, or until cancelled. Cancelling leaves
+    /// containers running: the next kubelet adopts them, or the runtime's shutdown stops them.
     pub async fn run(mut self: Box<Self>, cancel: CancellationToken) {
         let _ = cancel.run_until_cancelled(self.serve()).await;
     }
@@ -133,14 +137,14 @@ impl Worker {
     async fn sleep(&mut self, until: Option<i64>) {
         let now = self.shared.now();
         let pretends = self.shared.config.runtime.pretends();
-        let look_again = if pretends { LOOK_AGAIN_HOLLOW } else { LOOK_AGAIN };
-        let pause = until.map_or(look_again, |until| {
+        let resync = if pretends { HOLLOW_RESYNC_INTERVAL } else { RESYNC_INTERVAL };
+        let pause = until.map_or(resync, |until| {
             Duration::from_nanos(u64::try_from(until.saturating_sub(now)).unwrap_or(0))
         });
         let handle = self.handle.clone();
         tokio::select! {
             () = handle.woken() => {}
-            () = tokio::time::sleep(pause.min(look_again)) => {}
+            () = tokio::time::sleep(pause.min(resync)) => {}
             Some(done) = self.tasks.join_next() => self.finish(done),
         }
         while let Some(done) = self.tasks.try_join_next() {
@@ -156,13 +160,13 @@ impl Worker {
                     self.stopping.remove(&id);
                 }
             }
-            Ok(Done::Hook) => {}
+            Ok(Done::Hook) => self.post_start_hooks = self.post_start_hooks.saturating_sub(1),
             Ok(Done::Written { result, status }) => {
                 self.writing = false;
                 self.write_failed = false;
                 match result {
-                    Ok(version) => self.last_write = Some((version, *status)),
-                    // Deleted meanwhile; the watch will tell.
+                    Ok(version) => self.last_write = Some((version, status)),
+                    // Deleted meanwhile; the watch reports it.
                     Err(error) if matches!(rest::code(&error), Some(404 | 409)) => {}
                     Err(error) => {
                         let pod = self.handle.pod();
@@ -172,20 +176,21 @@ impl Worker {
                 }
             }
             Err(error) => {
-                tracing::error!(%error, "a task of a pod worker ended early");
+                tracing::error!(%error, "a task of a pod worker panicked");
                 self.stopping.clear();
+                self.post_start_hooks = 0;
                 self.writing = false;
             }
         }
     }
 
     async fn round(&mut self) -> Next {
-        let Wanted { pod, gone, references_changed } = self.handle.take();
-        let actual = match self.look(&pod).await {
+        let Desired { pod, gone, references_changed } = self.handle.take();
+        let actual = match self.observe(&pod).await {
             Ok(actual) => actual,
             Err(error) => {
-                tracing::warn!(pod = pod.key(), %error, "runtime not readable");
-                return Next::Sleep(Some(self.in_a_while(RETRY)));
+                tracing::warn!(pod = pod.key(), %error, "cannot read the pod's state from the runtime");
+                return Next::Sleep(Some(self.after(RETRY)));
             }
         };
         if references_changed {
@@ -197,7 +202,7 @@ impl Worker {
             .start_time
             .get_or_insert_with(|| pod.status.start_time.unwrap_or(Time::from_nanos(now)));
         self.probers.sync(&pod, gone, &actual);
-        let verdicts = self.probers.verdicts();
+        let probe_results = self.probers.probe_results();
         let crashes = &self.crashes;
         let input = plan::Input {
             pod: &pod,
@@ -205,13 +210,15 @@ impl Worker {
             start_time,
             actual: &actual,
             crashes,
-            verdicts: &verdicts,
+            probe_results: &probe_results,
             now,
         };
         let plan = plan::plan(input);
-        self.tell_crash_loops(&pod, &plan);
+        self.report_crash_loops(&pod, &plan);
+        self.report_failure(&pod, &plan);
         let quick = self.shared.config.runtime.pretends() && !plan.actions.is_empty();
-        let told = gone || (!quick && self.publish(&pod, &actual, &plan, &verdicts, start_time));
+        let published =
+            gone || (!quick && self.publish(&pod, &actual, &plan, &probe_results, start_time));
         let progressed = self.perform(&pod, &actual, &plan).await;
         if progressed {
             return Next::Again;
@@ -220,24 +227,24 @@ impl Worker {
             self.clean_up(&pod).await;
             return Next::End;
         }
-        if plan.stage == Stage::Stopped && pod.is_deleted() && told && !gone {
+        if plan.stage == Stage::Stopped && pod.is_deleted() && published && !gone {
             return self.delete(&pod).await;
         }
         Next::Sleep(self.next_wake(&plan))
     }
 
-    fn in_a_while(&self, pause: Duration) -> i64 {
+    fn after(&self, pause: Duration) -> i64 {
         self.shared.now().saturating_add(i64::try_from(pause.as_nanos()).unwrap_or(i64::MAX))
     }
 
     fn next_wake(&self, plan: &Plan) -> Option<i64> {
         let retry = self.retry_at.values().min().copied();
-        let write = self.write_failed.then(|| self.in_a_while(RETRY));
+        let write = self.write_failed.then(|| self.after(RETRY));
         [plan.wake, retry, write, self.next_pull_turn()].into_iter().flatten().min()
     }
 
-    /// What the runtime has, with failed starts told apart from containers about to start.
-    async fn look(&mut self, pod: &Pod) -> Result<Actual, crate::runtime::Error> {
+    /// Reads the pod's state in the runtime. Containers that failed to start are shown as exited.
+    async fn observe(&mut self, pod: &Pod) -> Result<Actual, crate::runtime::Error> {
         let (sandboxes, mut containers) = self.shared.config.runtime.pod(pod.uid()).await?;
         for container in &mut containers {
             let failed = self.failed_starts.get(&container.id);
@@ -264,74 +271,7 @@ impl Worker {
         Ok(Actual::new(sandboxes, containers))
     }
 
-    fn tell_crash_loops(&mut self, pod: &Pod, plan: &Plan) {
-        for name in &plan.crash_loops {
-            if !self.crash_looping.contains(name) {
-                let message = format!(
-                    "Back-off restarting failed container {name} in pod {}_{}({})",
-                    pod.name(),
-                    pod.namespace(),
-                    pod.uid()
-                );
-                self.shared.container_event(pod, name, Warning, "BackOff", message);
-            }
-        }
-        self.crash_looping.clone_from(&plan.crash_loops);
-    }
-
-    /// Starts to write the status if the API has another. True if the API has it already.
-    fn publish(
-        &mut self,
-        pod: &Arc<Pod>,
-        actual: &Actual,
-        plan: &Plan,
-        verdicts: &crate::probe::state::Verdicts,
-        start_time: Time,
-    ) -> bool {
-        let back_off_seconds = |name: &str| self.crashes.delay_seconds(name);
-        let want = report::report(report::Input {
-            pod,
-            actual,
-            plan,
-            verdicts,
-            obstacles: &self.obstacles,
-            messages: &self.messages,
-            start_time,
-            node_ip: &self.shared.node_ip,
-            id_prefix: &self.shared.id_prefix,
-            back_off_seconds: &back_off_seconds,
-            now: Time::from_nanos(self.shared.now()),
-        });
-        if !publish::differs(&pod.status, &want) {
-            return true;
-        }
-        // The API answered with something else than it was told: do not insist.
-        let told = self.last_write.as_ref().is_some_and(|(version, status)| {
-            *version == pod.resource_version() && !publish::differs(status, &want)
-        });
-        if told {
-            return true;
-        }
-        if self.writing {
-            return false; // The end of the write wakes this worker.
-        }
-        self.writing = true;
-        let path = format!("/api/v1/namespaces/{}/pods/{}/status", pod.namespace(), pod.name());
-        let body = publish::patch(pod.uid(), &pod.status, &want);
-        let (client, handle) = (self.shared.client.clone(), self.handle.clone());
-        self.tasks.spawn(async move {
-            let result = rest::patch::<Pod>(&client, &path, PatchKind::Strategic, &body).await;
-            let result = result.map(|pod| {
-                let version = pod.resource_version();
-                handle.offer(Arc::new(pod));
-                version
-            });
-            Done::Written { result, status: Box::new(want) }
-        });
-        false
-    }
-
-    /// Ends the pod in the API. The watch then reports that it is gone.
+    /// Deletes the pod in the API. The watch then reports that it is gone.
     async fn delete(&mut self, pod: &Pod) -> Next {
         let path = format!("/api/v1/namespaces/{}/pods/{}", pod.namespace(), pod.name());
         let options = serde_json::json!({
@@ -344,13 +284,13 @@ impl Worker {
             Err(error) if matches!(rest::code(&error), Some(404 | 409)) => {}
             Err(error) => {
                 tracing::warn!(pod = pod.key(), %error, "pod not deleted");
-                return Next::Sleep(Some(self.in_a_while(RETRY)));
+                return Next::Sleep(Some(self.after(RETRY)));
             }
         }
         Next::Sleep(None)
     }
 
-    /// True if anything was done, so that the runtime has to be looked at again.
+    /// Carries out the plan. True if anything was done, so that the runtime has to be read again.
     async fn perform(&mut self, pod: &Arc<Pod>, actual: &Actual, plan: &Plan) -> bool {
         let mut progressed = false;
         for action in &plan.actions {
@@ -386,13 +326,13 @@ impl Worker {
             };
             progressed |= done;
             if self.handle.is_ending() && plan.stage == Stage::Run {
-                return true; // What is left of the plan is not wanted any more.
+                return true; // The rest of the plan is obsolete.
             }
         }
         progressed
     }
 
-    /// A failure is tried again in a while; the pod's own events tell of it.
+    /// Logs a failure, sends an event and schedules a retry.
     fn succeeded(
         &mut self,
         pod: &Pod,

@@ -1,5 +1,8 @@
-//! Probes: what they find (`state`), one look (`act`), and the tasks that keep looking (`run`).
+//! Container probes: one attempt (`handler`, `http`, `grpc`), thresholds and results (`results`), and
+//! the periodic tasks (`run`).
 
-pub mod act;
+mod grpc;
+pub mod handler;
+pub mod http;
+pub mod results;
 pub mod run;
-pub mod state;

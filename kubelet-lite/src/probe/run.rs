@@ -1,4 +1,4 @@
-//! The tasks that probe the containers of one pod: one for each probe of each running container.
+//! Probe tasks of one pod: one for each probe of each running container.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -7,8 +7,8 @@ use std::time::Duration;
 use client::EventType::Warning;
 use tokio::task::JoinHandle;
 
-use super::act::{self, Outcome, Target};
-use super::state::{Kind, Streak, Verdicts};
+use super::handler::{self, Outcome, Target};
+use super::results::{Kind, ProbeResults, Streak};
 use crate::pod::actual::Actual;
 use crate::pod::handle::Handle;
 use crate::pod::shared::Shared;
@@ -23,11 +23,11 @@ const DEFAULT_TIMEOUT_SECONDS: i64 = 1;
 pub struct Probers {
     shared: Arc<Shared>,
     handle: Arc<Handle>,
-    verdicts: Arc<Mutex<Verdicts>>,
+    probe_results: Arc<Mutex<ProbeResults>>,
     tasks: BTreeMap<(String, Kind), Task>,
 }
 
-/// Ends with its owner.
+/// Aborted on drop.
 struct Task(JoinHandle<()>);
 
 impl Drop for Task {
@@ -38,28 +38,28 @@ impl Drop for Task {
 
 impl Probers {
     pub fn new(shared: Arc<Shared>, handle: Arc<Handle>) -> Self {
-        Self { shared, handle, verdicts: Arc::default(), tasks: BTreeMap::new() }
+        Self { shared, handle, probe_results: Arc::default(), tasks: BTreeMap::new() }
     }
 
-    pub fn verdicts(&self) -> Verdicts {
-        self.verdicts.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub fn probe_results(&self) -> ProbeResults {
+        self.probe_results.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Starts the probes of containers that run, and ends all others. Liveness and readiness begin
-    /// once the container counts as started; a pod that ends is probed for readiness alone.
+    /// Starts the probes of running containers and stops all others. Liveness and readiness probes
+    /// start once the container counts as started; a terminating pod has readiness probes only.
     pub fn sync(&mut self, pod: &Arc<Pod>, gone: bool, actual: &Actual) {
         let probed = |spec: &&Container| Kind::ALL.iter().any(|kind| kind.of(spec).is_some());
         if self.tasks.is_empty() && (gone || !pod.spec.all_containers().any(|spec| probed(&spec))) {
             return;
         }
         let mut wanted = Vec::new();
-        let verdicts = self.verdicts();
+        let probe_results = self.probe_results();
         for spec in pod.spec.all_containers().filter(|_| !gone) {
             let Some(container) = actual.current(&spec.name) else { continue };
             if container.state != ContainerState::Running {
                 continue;
             }
-            let started = verdicts.is_started(&container.id, spec);
+            let started = probe_results.is_started(&container.id, spec);
             for kind in Kind::ALL {
                 let due = match kind {
                     Kind::Startup => !started && !pod.is_deleted(),
@@ -76,7 +76,7 @@ impl Probers {
         };
         self.tasks.retain(|(id, kind), _| is_wanted(id, *kind));
         let running = |id: &str| actual.running().any(|container| container.id == id);
-        self.verdicts.lock().unwrap_or_else(PoisonError::into_inner).retain(running);
+        self.probe_results.lock().unwrap_or_else(PoisonError::into_inner).retain(running);
         let ip = if pod.spec.host_network {
             Some(self.shared.node_ip.clone())
         } else {
@@ -91,7 +91,7 @@ impl Probers {
             let prober = Prober {
                 shared: self.shared.clone(),
                 handle: self.handle.clone(),
-                verdicts: self.verdicts.clone(),
+                probe_results: self.probe_results.clone(),
                 name: spec.name.clone(),
                 target,
                 kind,
@@ -106,7 +106,7 @@ impl Probers {
 struct Prober {
     shared: Arc<Shared>,
     handle: Arc<Handle>,
-    verdicts: Arc<Mutex<Verdicts>>,
+    probe_results: Arc<Mutex<ProbeResults>>,
     name: String,
     target: Target,
     kind: Kind,
@@ -119,7 +119,7 @@ fn seconds(given: Option<i64>, default: i64) -> Duration {
 }
 
 impl Prober {
-    /// Looks until it is aborted, or until the handler turns out not to be possible here.
+    /// Probes until it is aborted. An attempt that could not be made does not count.
     async fn run(self) {
         let delay = seconds(self.probe.initial_delay_seconds, 0);
         let age = self.shared.now().saturating_sub(self.started_at);
@@ -134,26 +134,31 @@ impl Prober {
         let mut streak = Streak::new(&self.probe);
         loop {
             ticks.tick().await;
-            let good = match act::act(&self.shared, &self.target, &self.probe.handler, timeout)
-                .await
-            {
+            let kind = self.kind.as_str();
+            let outcome =
+                handler::run(&self.shared, &self.target, &self.probe.handler, timeout).await;
+            let good = match outcome {
                 Outcome::Success => true,
+                Outcome::Warning(reason) => {
+                    self.event("ProbeWarning", format!("{kind} probe warning: {reason}"));
+                    true
+                }
                 Outcome::Failure(reason) => {
-                    self.tell("Unhealthy", format!("{} probe failed: {reason}", self.kind.word()));
+                    self.event("Unhealthy", format!("{kind} probe failed: {reason}"));
                     false
                 }
-                Outcome::Unsupported(reason) => {
-                    self.tell(
-                        "ProbeError",
-                        format!("{} probe errored: {reason}", self.kind.word()),
-                    );
-                    return;
+                Outcome::Error(reason) => {
+                    let message =
+                        format!("{kind} probe errored and resulted in unknown state: {reason}");
+                    self.event("Unhealthy", message);
+                    continue;
                 }
             };
             if let Some(good) = streak.count(good) {
-                let mut verdicts = self.verdicts.lock().unwrap_or_else(PoisonError::into_inner);
-                let changed = verdicts.set(&self.target.container_id, self.kind, good);
-                drop(verdicts);
+                let mut probe_results =
+                    self.probe_results.lock().unwrap_or_else(PoisonError::into_inner);
+                let changed = probe_results.set(&self.target.container_id, self.kind, good);
+                drop(probe_results);
                 if changed {
                     self.handle.wake();
                 }
@@ -161,7 +166,7 @@ impl Prober {
         }
     }
 
-    fn tell(&self, reason: &str, message: String) {
+    fn event(&self, reason: &str, message: String) {
         let pod = self.handle.pod();
         self.shared.container_event(&pod, &self.name, Warning, reason, message);
     }

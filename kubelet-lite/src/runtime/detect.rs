@@ -1,4 +1,4 @@
-//! Which runtime a node gets, and one line that says so.
+//! Selection of a node's runtime from the `--runtime` flag and the machine's features.
 
 use super::RuntimeKind;
 
@@ -6,11 +6,11 @@ use super::RuntimeKind;
 pub struct Choice {
     /// Never `Auto` and never `Cri`.
     pub kind: RuntimeKind,
-    /// What was picked and why, for the log.
+    /// The choice and its reason, for the log.
     pub line: String,
 }
 
-/// Something that the machine must offer, in a few words, and what is in the way.
+/// A feature that the machine must have: its name, and a check that fails with the reason.
 pub type Check<'a> = (&'a str, &'a dyn Fn() -> Result<(), String>);
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -23,11 +23,11 @@ pub enum Error {
     CriNotAvailable,
 }
 
-/// Picks. The first check that fails decides against containers: `Auto` then falls back to hollow
-/// pods, `Containers` is an error.
-pub fn choose(asked: RuntimeKind, checks: &[Check<'_>]) -> Result<Choice, Error> {
+/// Selects the runtime. The first check that fails rules out containers: `Auto` then falls back to
+/// hollow pods, `Containers` is an error.
+pub fn choose(requested: RuntimeKind, checks: &[Check<'_>]) -> Result<Choice, Error> {
     let failed = || checks.iter().find_map(|(name, check)| Some((*name, check().err()?)));
-    match asked {
+    match requested {
         RuntimeKind::Auto => Ok(match failed() {
             None => {
                 let names: Vec<&str> = checks.iter().map(|(name, _)| *name).collect();
@@ -43,19 +43,19 @@ pub fn choose(asked: RuntimeKind, checks: &[Check<'_>]) -> Result<Choice, Error>
             }
         }),
         RuntimeKind::Containers => match failed() {
-            None => Ok(given(asked)),
+            None => Ok(given(requested)),
             Some((check, reason)) => Err(Error::Impossible { check: check.to_owned(), reason }),
         },
         RuntimeKind::Cri => Err(Error::CriNotAvailable),
-        RuntimeKind::Hollow | RuntimeKind::None => Ok(given(asked)),
+        RuntimeKind::Hollow | RuntimeKind::None => Ok(given(requested)),
     }
 }
 
 fn given(kind: RuntimeKind) -> Choice {
-    Choice { kind, line: format!("runtime: {kind} (as asked for)") }
+    Choice { kind, line: format!("runtime: {kind} (as requested)") }
 }
 
-/// Whether the kernel can lay file systems over each other.
+/// Fails with a reason if the kernel does not support overlayfs.
 pub fn overlayfs() -> Result<(), String> {
     let known = std::fs::read_to_string("/proc/filesystems")
         .map_err(|error| format!("/proc/filesystems: {error}"))?;
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn auto_falls_back_and_says_why() {
+    fn auto_falls_back_and_logs_the_reason() {
         let yes = || Ok(());
         let no = || Err("permission denied".to_owned());
         let good: [Check<'_>; 2] = [("namespaces", &yes), ("overlayfs", &yes)];

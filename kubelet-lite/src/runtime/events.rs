@@ -1,4 +1,4 @@
-//! Tells subscribers which pods to look at again.
+//! Change events of pods, sent to all subscribers.
 
 use std::sync::Mutex;
 
@@ -6,8 +6,8 @@ use tokio::sync::mpsc;
 
 use super::RuntimeEvent;
 
-/// Events that wait for one subscriber. A subscriber that falls behind misses the rest: events
-/// carry no state, and every kubelet lists everything now and then.
+/// Most events queued for one subscriber. A slow one misses the rest: events carry no state, and the
+/// kubelet lists all pods periodically.
 const QUEUE: usize = 1024;
 
 #[derive(Debug, Default)]
@@ -20,7 +20,7 @@ impl Events {
         receiver
     }
 
-    /// Never waits. Subscribers that have gone are forgotten.
+    /// Reports a change in a pod. Never blocks. Closed subscriptions are removed.
     pub fn changed(&self, pod_uid: &str) {
         self.lock().retain(|subscriber| {
             let event = RuntimeEvent { pod_uid: pod_uid.to_owned() };

@@ -1,9 +1,10 @@
-//! Pods that only pretend: a few hundred bytes each, no process, no file, no interface.
+//! The `hollow` runtime: simulated pods of a few hundred bytes each, without process, file or
+//! interface.
 //!
 //! For clusters of thousands of pods on one machine, and for machines that cannot run containers.
-//! Everything starts at once, every image is present, nothing fails. Addresses are taken from the
-//! node's pod range and are unique, though nobody answers there. State is in memory only: pods of
-//! an earlier process have ended, and are started again with a higher restart count.
+//! Containers start at once, every image is present, nothing fails. Addresses are taken from the
+//! node's pod range and are unique, though no process answers there. State is in memory only: after a
+//! restart of the kubelet all pods are started again with a higher restart count.
 //!
 //! Init containers end at once, probes succeed.
 //!
@@ -53,7 +54,7 @@ struct Pod {
     created_at: i64,
     address: Option<u32>,
     containers: Vec<Entry>,
-    /// Seconds that containers run and the code they end with.
+    /// Seconds that containers run, and their exit code.
     ends: Option<(u64, i32)>,
 }
 
@@ -70,7 +71,7 @@ struct Entry {
     signal: i32,
 }
 
-/// Hands out the addresses of one range, the lowest that is free first.
+/// Allocator for the addresses of one range, the lowest free one first.
 struct Addresses {
     base: u32,
     size: u32,
@@ -94,7 +95,7 @@ impl Addresses {
 }
 
 impl Hollow {
-    /// Pods get addresses of `network/prefix`, except its first two (network, gateway) and last.
+    /// Pods get addresses of `network/prefix`, except its first two (network, gateway) and its last.
     pub fn new(network: Ipv4Addr, prefix: u8) -> Self {
         Self::with_clock(network, prefix, system_clock())
     }
@@ -117,7 +118,7 @@ impl Shared {
         self.pods.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Ends a container that still runs. Says whether there was one.
+    /// Ends a running container. False if it does not run.
     fn end(&self, id: &str, exit_code: i32, signal: i32) -> bool {
         let now = (self.clock)();
         let mut pods = self.pods();
@@ -135,7 +136,7 @@ fn sandbox_id(uid: &str, attempt: u32) -> String {
     format!("{uid}_{attempt}")
 }
 
-/// Container names hold no underscore, so that the parts can be told apart again.
+/// Container names have no underscore, so the id can be split again.
 fn container_id(uid: &str, name: &str, attempt: u32) -> String {
     format!("{uid}_{name}_{attempt}")
 }
@@ -212,7 +213,7 @@ impl Runtime for Hollow {
         true
     }
 
-    /// Nothing runs, so no profile is missing.
+    /// Nothing runs, so nothing is left unconfined.
     fn applies_seccomp(&self) -> bool {
         true
     }
@@ -322,7 +323,7 @@ impl Runtime for Hollow {
         Ok(())
     }
 
-    /// Takes no time: a pretended process ends as soon as it is asked to, by SIGTERM.
+    /// Takes no time: a simulated process exits at once on SIGTERM.
     async fn stop_container(&self, id: &str, _timeout_seconds: i64) -> Result<(), Error> {
         self.shared.end(id, 143, 15);
         Ok(())
@@ -397,7 +398,7 @@ impl Runtime for Hollow {
     }
 }
 
-/// The task ends on its own: it holds the runtime weakly and sleeps once.
+/// The task ends on its own: it has a weak reference to the runtime and sleeps once.
 fn end_later(shared: Weak<Shared>, uid: String, id: String, seconds: u64, code: i32) {
     tokio::spawn(async move {
         tokio::time::sleep(Duration::from_secs(seconds)).await;

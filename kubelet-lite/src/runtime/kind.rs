@@ -1,4 +1,4 @@
-//! Which runtime to use, as `--runtime` names it.
+//! Values of the `--runtime` flag.
 
 use std::fmt;
 use std::str::FromStr;

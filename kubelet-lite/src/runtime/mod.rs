@@ -1,7 +1,7 @@
-//! The one door to containers, shaped like CRI v1.
+//! The container runtime interface of the kubelet, modelled on CRI v1.
 //!
-//! Backends: `containers` (libcontainer in a per-pod shim), `hollow` (pods that only pretend). A
-//! CRI socket is a third that fits the same trait. Times are nanoseconds since the epoch, as in CRI.
+//! Implementations: `containers` (libcontainer in a shim per pod) and `hollow` (simulated pods). A CRI
+//! socket would fit the same trait. Times are nanoseconds since the epoch, as in CRI.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -16,8 +16,9 @@ pub mod hollow;
 pub mod kind;
 
 pub use kind::RuntimeKind;
+pub use network::HostPort;
 
-/// What a pod sandbox is asked to be.
+/// Configuration of a pod sandbox.
 #[derive(Clone, Debug, Default)]
 pub struct SandboxConfig {
     pub name: String,
@@ -31,15 +32,17 @@ pub struct SandboxConfig {
     pub host_network: bool,
     pub host_pid: bool,
     pub host_ipc: bool,
-    /// Containers see each other's processes.
+    /// True if the pod's containers share one PID namespace.
     pub share_process_namespace: bool,
-    /// Lines for resolv.conf; empty keeps the host's.
+    /// Content of resolv.conf; the host's file is used if it is empty.
     pub dns: DnsConfig,
     pub sysctls: BTreeMap<String, String>,
-    /// Where this pod's containers write their logs, one directory each.
+    /// Directory of the containers' logs, with one subdirectory each.
     pub log_directory: PathBuf,
     /// Limits of the pod's own cgroup: the sum over its containers, where every one has a limit.
     pub resources: Resources,
+    /// Ports of the node that are forwarded to the pod.
+    pub host_ports: Vec<HostPort>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -94,20 +97,34 @@ pub struct Security {
     pub run_as_group: Option<i64>,
     pub run_as_non_root: bool,
     pub supplemental_groups: Vec<i64>,
+    /// `supplementalGroupsPolicy: Strict`: groups of the image's `/etc/group` are not added.
+    pub strict_groups: bool,
     pub readonly_rootfs: bool,
     pub no_new_privs: bool,
     pub add_capabilities: Vec<String>,
     pub drop_capabilities: Vec<String>,
+    /// Not applied to privileged containers, as in upstream.
+    pub seccomp: SeccompProfile,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum SeccompProfile {
+    #[default]
+    Unconfined,
+    /// The runtime's own profile, the same as containerd's.
+    RuntimeDefault,
+    /// A JSON profile in the format of OCI or Docker; an absolute path on the node.
+    Localhost(PathBuf),
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct ContainerConfig {
     pub name: String,
-    /// An init container: its pod waits for its end. What only pretends to run it ends it at once.
+    /// True for an init container, which the hollow runtime ends at once.
     pub is_init: bool,
     /// Counts starts of this container in its pod, from 0 (the restart count).
     pub attempt: u32,
-    /// Image reference as the pod names it; it is present already. `Container::image` gives back
+    /// Image reference as in the pod's spec; the image is present already. `Container::image` returns
     /// exactly this text: a container whose image differs from its pod's is replaced.
     pub image: String,
     /// Replaces the image's entrypoint when not empty.
@@ -121,7 +138,10 @@ pub struct ContainerConfig {
     /// CRI-format log file, inside the sandbox's log directory.
     pub log_path: PathBuf,
     pub tty: bool,
+    /// Standard input stays open without data; otherwise it is empty.
     pub stdin: bool,
+    /// Replaces the image's stop signal when not empty.
+    pub stop_signal: String,
     pub resources: Resources,
     pub security: Security,
 }
@@ -149,7 +169,7 @@ pub struct Container {
     pub started_at: i64,
     pub finished_at: i64,
     pub exit_code: i32,
-    /// Signal that ended it, 0 for none.
+    /// Signal that killed it, 0 for none.
     pub signal: i32,
     /// `Completed`, `Error`, `OOMKilled`, `ContainerCannotRun`, …; empty while it runs.
     pub reason: String,
@@ -169,7 +189,7 @@ pub struct Image {
     pub username: Option<String>,
 }
 
-/// What a command in a container printed and how it ended.
+/// Output and exit code of a command in a container.
 #[derive(Clone, Debug, Default)]
 pub struct ExecOutput {
     pub exit_code: i32,
@@ -177,13 +197,13 @@ pub struct ExecOutput {
     pub stderr: Vec<u8>,
 }
 
-/// Something changed in a pod: look again.
+/// A change in a pod. Carries no state: the receiver reads the pod anew.
 #[derive(Clone, Debug)]
 pub struct RuntimeEvent {
     pub pod_uid: String,
 }
 
-/// A refused or failed runtime operation, in words for a pod's status and events.
+/// A failed runtime operation. The text is shown in the pod's status and events.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("image {image:?} is not present")]
@@ -191,6 +211,9 @@ pub enum Error {
     /// Becomes `ErrImagePull`, then `ImagePullBackOff`.
     #[error("failed to pull image {image:?}: {reason}")]
     ImagePull { image: String, reason: String },
+    /// The same, where the registry may answer otherwise to other credentials.
+    #[error("failed to pull image {image:?}: {reason}")]
+    ImageAccess { image: String, reason: String },
     /// Becomes `InvalidImageName`.
     #[error("invalid image name {image:?}: {reason}")]
     InvalidImageName { image: String, reason: String },
@@ -204,10 +227,17 @@ pub enum Error {
 }
 
 /// Credentials for a registry.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct PullAuth {
     pub username: String,
     pub password: String,
+}
+
+impl std::fmt::Debug for PullAuth {
+    /// Passwords are never printed.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("PullAuth").field("username", &self.username).finish_non_exhaustive()
+    }
 }
 
 #[async_trait]
@@ -218,10 +248,10 @@ pub trait Runtime: Send + Sync + 'static {
     /// Creates and starts the sandbox: cgroup, namespaces, network, pause process.
     async fn run_pod_sandbox(&self, config: SandboxConfig) -> Result<Sandbox, Error>;
 
-    /// Kills what runs in it and gives its address back. Idempotent.
+    /// Kills its processes and releases its address. Idempotent.
     async fn stop_pod_sandbox(&self, id: &str) -> Result<(), Error>;
 
-    /// Removes it with its containers and their logs' bookkeeping. Idempotent.
+    /// Removes it with its containers. Idempotent.
     async fn remove_pod_sandbox(&self, id: &str) -> Result<(), Error>;
 
     async fn list_pod_sandboxes(&self) -> Result<Vec<Sandbox>, Error>;
@@ -243,8 +273,8 @@ pub trait Runtime: Send + Sync + 'static {
     /// Containers of every pod, or of one sandbox.
     async fn list_containers(&self, sandbox_id: Option<&str>) -> Result<Vec<Container>, Error>;
 
-    /// Everything of one pod, by its uid. Asked far more often than the lists: a runtime with many
-    /// pods should answer without going through all of them.
+    /// Sandboxes and containers of one pod, by its uid. Called far more often than the lists: a
+    /// runtime with many pods should not go through all of them.
     async fn pod(&self, uid: &str) -> Result<(Vec<Sandbox>, Vec<Container>), Error> {
         let mut sandboxes = self.list_pod_sandboxes().await?;
         sandboxes.retain(|sandbox| sandbox.uid == uid);
@@ -255,7 +285,7 @@ pub trait Runtime: Send + Sync + 'static {
         Ok((sandboxes, containers))
     }
 
-    /// Runs a command in a running container and waits for its end, `timeout` at most.
+    /// Runs a command in a running container and waits for its exit, for `timeout` at most.
     async fn exec_sync(
         &self,
         id: &str,
@@ -266,7 +296,7 @@ pub trait Runtime: Send + Sync + 'static {
         Err(Error::Failed { operation: "exec", reason })
     }
 
-    /// True if nothing really runs: then no volume, environment or log file is made.
+    /// True if pods are only simulated: then no volume, environment or log file is created.
     fn pretends(&self) -> bool {
         false
     }
@@ -276,7 +306,12 @@ pub trait Runtime: Send + Sync + 'static {
         false
     }
 
-    /// A container's log in CRI format, where it is not in the file at `log_path`.
+    /// False if containers run without the limits of their `resources`.
+    fn enforces_limits(&self) -> bool {
+        true
+    }
+
+    /// A container's log in CRI format, if it is not in the file at `log_path`.
     fn log(&self, _container: &Container) -> Option<Bytes> {
         None
     }
@@ -289,9 +324,9 @@ pub trait Runtime: Send + Sync + 'static {
 
     async fn remove_image(&self, image: &str) -> Result<(), Error>;
 
-    /// Changes from now on. Several may subscribe.
+    /// Subscribes to changes from now on.
     fn subscribe(&self) -> mpsc::Receiver<RuntimeEvent>;
 
-    /// Ends every pod and gives back what the runtime holds (mounts, interfaces, cgroups).
+    /// Removes every pod and releases the runtime's resources (mounts, interfaces, cgroups).
     async fn shutdown(&self) -> Result<(), Error>;
 }

@@ -11,6 +11,7 @@ use crate::layout::Layout;
 use crate::logs::options::Options;
 use crate::logs::stream;
 use crate::pod::actual::Actual;
+use crate::pod::status::PodStatus;
 use crate::runtime::Container;
 
 type Refusal = (StatusCode, String);
@@ -23,9 +24,12 @@ pub(super) async fn logs(
     let pairs = query.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let options = Options::parse(pairs, jiff::Timestamp::now())
         .map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()))?;
-    let (node, found) = nodes.find(&namespace, &pod).ok_or_else(|| {
+    let (node, handle) = nodes.find(&namespace, &pod).ok_or_else(|| {
         (StatusCode::NOT_FOUND, format!("pod \"{namespace}/{pod}\" does not exist on this node"))
     })?;
+    let found = handle.pod();
+    let reported = handle.reported();
+    let status = reported.as_deref().unwrap_or(&found.status);
     if found.spec.container(&container).is_none() {
         let message = format!("container \"{container}\" not found in pod \"{pod}_{namespace}\"");
         return Err((StatusCode::NOT_FOUND, message));
@@ -36,12 +40,12 @@ pub(super) async fn logs(
         .await
         .map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
     let actual = Actual::new(sandboxes, containers);
-    let record = choose(&actual, &container, options.previous).ok_or_else(|| {
+    let record = choose(status, &actual, &container, options.previous).ok_or_else(|| {
         let message = if options.previous {
             format!("previous terminated container \"{container}\" in pod \"{pod}\" not found")
         } else {
             let waiting =
-                found.status.container(&container).and_then(|status| status.state.waiting.as_ref());
+                status.container(&container).and_then(|status| status.state.waiting.as_ref());
             let reason = waiting.map_or("ContainerCreating", |waiting| waiting.reason.as_str());
             format!("container \"{container}\" in pod \"{pod}\" is waiting to start: {reason}")
         };
@@ -52,11 +56,67 @@ pub(super) async fn logs(
         let log = Layout::log(&record.name, record.attempt);
         record.log_path = node.layout.pod_logs(&found).join(log);
     }
-    let pieces = stream::open(node.runtime.clone(), record, options);
-    let body = Body::from_stream(ReceiverStream::new(pieces));
+    let chunks = stream::open(node.runtime.clone(), record, options);
+    let body = Body::from_stream(ReceiverStream::new(chunks));
     Ok(([(header::CONTENT_TYPE, "text/plain")], body).into_response())
 }
 
-fn choose<'a>(actual: &'a Actual, container: &str, previous: bool) -> Option<&'a Container> {
-    if previous { actual.previous(container) } else { actual.newest(container) }
+/// The record whose log is read. The previous one is that of `lastState`, as upstream: during back-off
+/// it is the newest.
+fn choose<'a>(
+    status: &PodStatus,
+    actual: &'a Actual,
+    container: &str,
+    previous: bool,
+) -> Option<&'a Container> {
+    if !previous {
+        return actual.newest(container);
+    }
+    let ended = status.container(container)?.last_state.terminated.as_ref()?;
+    let (_, id) = ended.container_id.split_once("://")?;
+    actual.containers.iter().find(|record| record.id == id)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::runtime::ContainerState;
+
+    fn record(attempt: u32) -> Container {
+        Container {
+            id: format!("c{attempt}"),
+            sandbox_id: "s".into(),
+            pod_uid: "u".into(),
+            name: "c".into(),
+            attempt,
+            image: "i".into(),
+            image_ref: String::new(),
+            state: ContainerState::Exited,
+            created_at: 0,
+            started_at: 0,
+            finished_at: 0,
+            exit_code: 1,
+            signal: 0,
+            reason: String::new(),
+            message: String::new(),
+            log_path: std::path::PathBuf::new(),
+        }
+    }
+
+    #[test]
+    fn previous_is_the_container_of_last_state() {
+        let actual = Actual::new(vec![], vec![record(3), record(4)]);
+        let chosen = |last_state: serde_json::Value, previous| {
+            let status = json!({"containerStatuses": [{"name": "c", "lastState": last_state}]});
+            let status: PodStatus = serde_json::from_value(status).expect("a status");
+            choose(&status, &actual, "c", previous).map(|record| record.attempt)
+        };
+        let ended = |id: &str| json!({"terminated": {"exitCode": 1, "containerID": id}});
+        assert_eq!(chosen(ended("coracle://c4"), true), Some(4), "in back-off");
+        assert_eq!(chosen(ended("coracle://c3"), true), Some(3), "while the next one runs");
+        assert_eq!(chosen(json!({}), true), None, "before the first end");
+        assert_eq!(chosen(ended("coracle://c4"), false), Some(4));
+    }
 }

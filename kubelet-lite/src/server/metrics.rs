@@ -1,4 +1,4 @@
-//! `/metrics`: a few numbers in Prometheus' text format, under upstream's names.
+//! `/metrics`: pod and container counts in Prometheus' text format, under upstream's names.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -21,7 +21,7 @@ pub(super) async fn metrics(State(nodes): State<Nodes>) -> Result<Answer, (Statu
         let list = node.runtime.list_pod_sandboxes().await.map_err(fault)?;
         sandboxes += list.iter().filter(|sandbox| sandbox.state == SandboxState::Ready).count();
         for container in node.runtime.list_containers(None).await.map_err(fault)? {
-            *containers.entry(word(container.state)).or_default() += 1;
+            *containers.entry(state_label(container.state)).or_default() += 1;
         }
     }
     let mut text = format!(
@@ -38,7 +38,7 @@ pub(super) async fn metrics(State(nodes): State<Nodes>) -> Result<Answer, (Statu
     Ok(([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text))
 }
 
-fn word(state: ContainerState) -> &'static str {
+fn state_label(state: ContainerState) -> &'static str {
     match state {
         ContainerState::Created => "created",
         ContainerState::Running => "running",

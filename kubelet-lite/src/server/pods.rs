@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::Nodes;
 use crate::rest;
 
-/// Asks the API: the kubelet itself keeps just what it needs of a pod.
+/// Read from the API: the kubelet keeps only the fields of a pod that it uses.
 pub(super) async fn list(State(nodes): State<Nodes>) -> Result<Json<Value>, (StatusCode, String)> {
     let mut items = Vec::new();
     for node in nodes.iter() {

@@ -1,4 +1,4 @@
-//! Paths of the kubelet's API, as upstream's.
+//! Routes of the kubelet's API, as upstream's.
 
 use std::sync::Arc;
 
@@ -9,9 +9,9 @@ use axum::routing::{any, get};
 
 use super::{logs, metrics, pods};
 use crate::kubelet::NodeHandle;
-use crate::pod::types::Pod;
+use crate::pod::handle::Handle;
 
-/// The nodes that one server speaks for.
+/// The nodes that one server serves.
 #[derive(Clone)]
 pub struct Nodes(Arc<[NodeHandle]>);
 
@@ -25,7 +25,7 @@ impl Nodes {
     }
 
     /// The pod of that name, and its node.
-    pub fn find(&self, namespace: &str, name: &str) -> Option<(&NodeHandle, Arc<Pod>)> {
+    pub fn find(&self, namespace: &str, name: &str) -> Option<(&NodeHandle, Arc<Handle>)> {
         self.iter().find_map(|node| Some((node, node.pods.find(namespace, name)?)))
     }
 }

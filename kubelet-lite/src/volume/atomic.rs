@@ -1,4 +1,4 @@
-//! Writes a set of files so that a reader sees all of the old or all of the new.
+//! Atomic update of a set of files: a reader sees all of the old ones or all of the new ones.
 //!
 //! ```text
 //! <dir>/..2026_01_02_03_04_05.7/a      the files, in a directory of their own
@@ -16,35 +16,55 @@ use std::path::{Component, Path, PathBuf};
 
 const DATA: &str = "..data";
 const NEW_DATA: &str = "..data_tmp";
-/// Tries to find a directory name that is not taken.
+/// Attempts to find an unused directory name.
 const MAX_NAMES: u32 = 1000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     pub content: Vec<u8>,
     pub mode: u32,
+    /// Owner; root if `None`.
+    pub user: Option<u32>,
 }
 
 /// Files by relative path.
 pub type Payload = BTreeMap<String, Entry>;
 
-/// Owners of the files, where the pod has an `fsGroup`.
+/// The pod's `fsGroup`: the group of files and directories, which it may read.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Group(pub Option<u32>);
+
+impl Group {
+    /// Upstream's mask for read-only volumes: a `defaultMode` of 0400 becomes 0440.
+    fn file_mode(self, mode: u32) -> u32 {
+        if self.0.is_some() { mode | 0o440 } else { mode }
+    }
+
+    /// New files in it belong to the group too.
+    fn own_directory(self, path: &Path) -> io::Result<()> {
+        let Some(gid) = self.0 else {
+            // The umask must not narrow what pods of any user have to read.
+            return fs::set_permissions(path, Permissions::from_mode(0o755));
+        };
+        std::os::unix::fs::chown(path, None, Some(gid))?;
+        fs::set_permissions(path, Permissions::from_mode(0o2755))
+    }
+}
 
 /// Makes `dir` hold exactly `payload`. Writes nothing if it does already. True if it wrote.
 ///
 /// `stamp` names the new directory; it need not be unique. After a crash at any point the next
-/// call heals: readers have the old set until the rename.
+/// call repairs the volume: readers see the old set until the rename.
 pub fn write(dir: &Path, payload: &Payload, group: Group, stamp: &str) -> io::Result<bool> {
     for path in payload.keys() {
         check_path(path)?;
     }
     let old = fs::read_link(dir.join(DATA)).ok();
-    if old.as_ref().is_some_and(|old| holds(&dir.join(old), payload)) {
+    if old.as_ref().is_some_and(|old| holds(&dir.join(old), payload, group)) {
         link_all(dir, payload)?;
         return Ok(false);
     }
+    group.own_directory(dir)?;
     let fresh = make_directory(dir, stamp)?;
     write_files(&dir.join(&fresh), payload, group)?;
     let next = dir.join(NEW_DATA);
@@ -55,11 +75,11 @@ pub fn write(dir: &Path, payload: &Payload, group: Group, stamp: &str) -> io::Re
     symlink(&fresh, &next)?;
     fs::rename(&next, dir.join(DATA))?;
     link_all(dir, payload)?;
-    remove_strangers(dir, payload, &fresh)?;
+    remove_stale(dir, payload, &fresh)?;
     Ok(true)
 }
 
-/// No way out of the volume, and no clash with the names of this layout.
+/// Refuses paths out of the volume, and names that this layout uses itself.
 fn check_path(path: &str) -> io::Result<()> {
     let mut components = Path::new(path).components().peekable();
     let starts_dotted = path.starts_with("..");
@@ -73,12 +93,12 @@ fn check_path(path: &str) -> io::Result<()> {
     Err(io::Error::new(io::ErrorKind::InvalidInput, reason))
 }
 
-fn holds(dir: &Path, payload: &Payload) -> bool {
+fn holds(dir: &Path, payload: &Payload, group: Group) -> bool {
     let same = payload.iter().all(|(path, entry)| {
         let file = dir.join(path);
         fs::read(&file).is_ok_and(|content| content == entry.content)
             && fs::metadata(&file)
-                .is_ok_and(|meta| meta.permissions().mode() & 0o7777 == entry.mode)
+                .is_ok_and(|meta| meta.permissions().mode() & 0o7777 == group.file_mode(entry.mode))
     });
     same && files_below(dir).is_ok_and(|files| files.len() == payload.len())
 }
@@ -111,19 +131,23 @@ fn make_directory(dir: &Path, stamp: &str) -> io::Result<PathBuf> {
 }
 
 fn write_files(dir: &Path, payload: &Payload, group: Group) -> io::Result<()> {
-    // The umask must not narrow what pods of any user have to read.
-    fs::set_permissions(dir, Permissions::from_mode(0o755))?;
+    group.own_directory(dir)?;
     for (path, entry) in payload {
         let file = dir.join(path);
-        if let Some(parent) = file.parent().filter(|parent| *parent != dir) {
-            DirBuilder::new().recursive(true).mode(0o755).create(parent)?;
+        let mut parent = dir.to_path_buf();
+        for name in Path::new(path).parent().into_iter().flat_map(Path::components) {
+            parent.push(name);
+            if !parent.exists() {
+                fs::create_dir(&parent)?;
+                group.own_directory(&parent)?;
+            }
         }
         let mut open = File::create(&file)?;
         open.write_all(&entry.content)?;
-        open.set_permissions(Permissions::from_mode(entry.mode))?;
-        if let Some(gid) = group.0 {
-            std::os::unix::fs::fchown(&open, None, Some(gid))?;
+        if entry.user.is_some() || group.0.is_some() {
+            std::os::unix::fs::fchown(&open, entry.user, group.0)?;
         }
+        open.set_permissions(Permissions::from_mode(group.file_mode(entry.mode)))?;
     }
     Ok(())
 }
@@ -148,7 +172,7 @@ fn first_part(path: &str) -> &str {
     path.split('/').next().unwrap_or(path)
 }
 
-fn remove_strangers(dir: &Path, payload: &Payload, fresh: &Path) -> io::Result<()> {
+fn remove_stale(dir: &Path, payload: &Payload, fresh: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         let name = entry.file_name();
@@ -173,7 +197,8 @@ mod tests {
     use super::*;
 
     fn payload(files: &[(&str, &str)]) -> Payload {
-        let entry = |text: &str| Entry { content: text.as_bytes().to_vec(), mode: 0o640 };
+        let entry =
+            |text: &str| Entry { content: text.as_bytes().to_vec(), mode: 0o640, user: None };
         files.iter().map(|(path, text)| ((*path).to_owned(), entry(text))).collect()
     }
 
@@ -212,6 +237,24 @@ mod tests {
         );
         assert_eq!(read(path), [("a".into(), "3".into()), ("b".into(), "4".into())]);
         assert!(!path.join(before).exists(), "the old set is gone");
+    }
+
+    #[test]
+    fn files_are_readable_for_the_group() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let path = dir.path();
+        let secret = Entry { content: b"1".to_vec(), mode: 0o400, user: None };
+        let payload = Payload::from([("a/b".to_owned(), secret)]);
+        // A group of this process, so that the test needs no root.
+        let gid = nix::unistd::getgid().as_raw();
+        for (group, file, directory) in [(None, 0o400, 0o755), (Some(gid), 0o440, 0o2755)] {
+            assert!(write(path, &payload, Group(group), "t").expect("written"), "{group:?}");
+            let mode = |name: &str| {
+                fs::metadata(path.join(name)).expect("there").permissions().mode() & 0o7777
+            };
+            assert_eq!((mode("a/b"), mode("a"), mode("")), (file, directory, directory));
+            assert!(!write(path, &payload, Group(group), "t").expect("read"), "nothing changed");
+        }
     }
 
     #[test]

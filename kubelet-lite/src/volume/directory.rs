@@ -1,4 +1,4 @@
-//! emptyDir and hostPath.
+//! emptyDir and hostPath volumes.
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
@@ -9,24 +9,29 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
 use super::spec::{EmptyDir, HostPath};
 
-/// Makes the directory of an emptyDir, once. `Memory` is a tmpfs where this process may mount, and
-/// an ordinary directory otherwise. True if the medium asked for is the one it got.
+/// Creates the directory of an emptyDir, once. `Memory` is a tmpfs where this process may mount, and
+/// an ordinary directory otherwise. True if it has the medium of the spec.
 pub fn empty_dir(
     path: &Path,
     source: &EmptyDir,
     size: Option<i64>,
     group: Option<u32>,
 ) -> io::Result<bool> {
+    if !matches!(source.medium.as_str(), "" | "Memory") {
+        let reason = format!("emptyDir: medium {:?} is not supported yet", source.medium);
+        return Err(io::Error::new(io::ErrorKind::Unsupported, reason));
+    }
     let mut fresh = !path.exists();
     DirBuilder::new().recursive(true).mode(0o755).create(path)?;
     let mut honoured = true;
     if source.medium == "Memory" && !is_mount_point(path)? {
         honoured = mount_tmpfs(path, size)?;
-        // What is mounted now hides the directory whose mode was set.
+        // The new mount hides the directory whose mode was set.
         fresh |= honoured;
     }
     if fresh {
-        let mode = if group.is_some() { 0o2777 } else { 0o777 };
+        let mode = source.mode.unwrap_or(0o777);
+        let mode = if group.is_some() { mode | 0o2770 } else { mode };
         if let Some(gid) = group {
             std::os::unix::fs::chown(path, None, Some(gid))?;
         }
@@ -45,7 +50,7 @@ fn mount_tmpfs(path: &Path, size: Option<i64>) -> io::Result<bool> {
     }
 }
 
-/// Whether something is mounted at `path`: it lies on another device than its parent.
+/// True if `path` is a mount point: it is on another device than its parent.
 fn is_mount_point(path: &Path) -> io::Result<bool> {
     use std::os::unix::fs::MetadataExt;
     let Some(parent) = path.parent() else { return Ok(true) };
@@ -71,42 +76,44 @@ pub fn unmount_below(volumes: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Checks a hostPath by its type, and makes what `…OrCreate` asks for. Messages are upstream's.
+/// Checks a hostPath by its type. A missing one is created for `…OrCreate`, and as a directory if no
+/// type is given, which upstream leaves to the container runtime. Messages begin with upstream's.
 pub fn host_path(source: &HostPath) -> Result<(), String> {
     let path = Path::new(&source.path);
-    let kind = source.kind.as_deref().unwrap_or_default();
-    let fault =
-        |what: &str| Err(format!("hostPath type check failed: {} is not {what}", source.path));
-    let found = fs::metadata(path).map(|meta| meta.file_type());
-    match kind {
-        "" => Ok(()),
-        "DirectoryOrCreate" => match found {
-            Ok(found) if found.is_dir() => Ok(()),
-            Ok(_) => fault("a directory"),
-            Err(_) => DirBuilder::new()
-                .recursive(true)
-                .mode(0o755)
-                .create(path)
-                .map_err(|error| format!("hostPath {}: {error}", source.path)),
-        },
-        "FileOrCreate" => match found {
-            Ok(found) if found.is_file() => Ok(()),
-            Ok(_) => fault("a file"),
-            Err(_) => fs::File::create_new(path)
-                .and_then(|file| file.set_permissions(Permissions::from_mode(0o644)))
-                .map_err(|error| format!("hostPath {}: {error}", source.path)),
-        },
-        "Directory" if found.as_ref().is_ok_and(fs::FileType::is_dir) => Ok(()),
-        "Directory" => fault("a directory"),
-        "File" if found.as_ref().is_ok_and(fs::FileType::is_file) => Ok(()),
-        "File" => fault("a file"),
-        "Socket" if found.as_ref().is_ok_and(FileTypeExt::is_socket) => Ok(()),
-        "Socket" => fault("a socket file"),
-        "CharDevice" if found.as_ref().is_ok_and(FileTypeExt::is_char_device) => Ok(()),
-        "CharDevice" => fault("a character device"),
-        "BlockDevice" if found.as_ref().is_ok_and(FileTypeExt::is_block_device) => Ok(()),
-        "BlockDevice" => fault("a block device"),
-        other => Err(format!("hostPath {}: unknown type {other:?}", source.path)),
+    if path.components().any(|part| part == std::path::Component::ParentDir) {
+        return Err(format!("invalid HostPath `{}`: must not contain '..'", source.path));
+    }
+    let found = match fs::metadata(path) {
+        Ok(meta) => Some(meta.file_type()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+        Err(error) => return Err(format!("hostPath {}: {error}", source.path)),
+    };
+    let created = |result: io::Result<()>| {
+        result.map_err(|error| format!("hostPath {}: cannot create it: {error}", source.path))
+    };
+    let (fits, what): (fn(&fs::FileType) -> bool, _) = match source.kind.as_deref().unwrap_or("") {
+        "" if found.is_some() => return Ok(()),
+        "" | "DirectoryOrCreate" if found.is_none() => {
+            return created(DirBuilder::new().recursive(true).mode(0o755).create(path));
+        }
+        "FileOrCreate" if found.is_none() => {
+            let file = fs::File::create_new(path);
+            return created(file.and_then(|f| f.set_permissions(Permissions::from_mode(0o644))));
+        }
+        "Directory" | "DirectoryOrCreate" => (fs::FileType::is_dir, "a directory"),
+        "File" | "FileOrCreate" => (fs::FileType::is_file, "a file"),
+        "Socket" => (FileTypeExt::is_socket, "a socket file"),
+        "CharDevice" => (FileTypeExt::is_char_device, "a character device"),
+        "BlockDevice" => (FileTypeExt::is_block_device, "a block device"),
+        other => return Err(format!("hostPath {}: {other} is an invalid type", source.path)),
+    };
+    match found {
+        Some(found) if fits(&found) => Ok(()),
+        Some(_) => Err(format!("hostPath type check failed: {} is not {what}", source.path)),
+        None => Err(format!(
+            "hostPath type check failed: {} is not {what}: it does not exist",
+            source.path
+        )),
     }
 }
 
@@ -120,24 +127,40 @@ mod tests {
         let at = |name: &str| dir.path().join(name).display().to_string();
         let check =
             |path: String, kind: &str| host_path(&HostPath { path, kind: Some(kind.to_owned()) });
-        assert_eq!(check(at("none"), ""), Ok(()));
-        assert!(
-            check(at("none"), "Directory")
-                .is_err_and(|text| text.ends_with("none is not a directory"))
-        );
+        let mode = |name: &str| {
+            fs::metadata(dir.path().join(name)).expect("there").permissions().mode() & 0o777
+        };
+        assert_eq!(check(at("d/unset"), ""), Ok(()));
         assert_eq!(check(at("d/e"), "DirectoryOrCreate"), Ok(()));
-        assert_eq!(check(at("d/e"), "Directory"), Ok(()));
         assert_eq!(check(at("f"), "FileOrCreate"), Ok(()));
-        assert_eq!(check(at("f"), "File"), Ok(()));
-        assert!(check(at("f"), "Socket").is_err() && check(at("f"), "DirectoryOrCreate").is_err());
+        assert_eq!((mode("d/unset"), mode("d/e"), mode("f")), (0o755, 0o755, 0o644));
+        for (name, kind) in [("d/e", "Directory"), ("f", "File"), ("f", ""), ("d/e", "")] {
+            assert_eq!(check(at(name), kind), Ok(()), "{name} {kind}");
+        }
+        for (name, kind, wanted) in [
+            ("none", "Directory", "is not a directory: it does not exist"),
+            ("none", "File", "is not a file: it does not exist"),
+            ("f", "DirectoryOrCreate", "is not a directory"),
+            ("d", "FileOrCreate", "is not a file"),
+            ("f", "Socket", "is not a socket file"),
+            ("f", "BlockDevice", "is not a block device"),
+            ("f", "Weather", "Weather is an invalid type"),
+            ("f/below", "", "Not a directory (os error 20)"),
+            ("no/parent", "FileOrCreate", "No such file or directory (os error 2)"),
+            ("../x", "", "must not contain '..'"),
+        ] {
+            let error = check(at(name), kind).expect_err("refused");
+            assert!(error.contains(&at(name)) && error.ends_with(wanted), "{name} {kind}: {error}");
+        }
         assert_eq!(check("/dev/null".into(), "CharDevice"), Ok(()));
-        assert!(check(at("f"), "Weather").is_err());
     }
 
     #[test]
     fn an_empty_dir_is_open_to_all_and_kept() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("kubernetes.io~empty-dir/cache");
+        let huge = EmptyDir { medium: "HugePages".into(), ..EmptyDir::default() };
+        assert!(empty_dir(&path, &huge, None, None).is_err() && !path.exists());
         assert!(empty_dir(&path, &EmptyDir::default(), None, None).expect("made"));
         assert_eq!(fs::metadata(&path).expect("there").permissions().mode() & 0o7777, 0o777);
         fs::write(path.join("x"), "1").expect("written");
@@ -149,7 +172,7 @@ mod tests {
     fn memory_is_mounted_where_allowed_and_unmounted() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("kubernetes.io~empty-dir/shm");
-        let memory = EmptyDir { medium: "Memory".into(), size_limit: None };
+        let memory = EmptyDir { medium: "Memory".into(), ..EmptyDir::default() };
         let mounted = empty_dir(&path, &memory, Some(1 << 20), None).expect("made");
         assert_eq!(is_mount_point(&path).expect("there"), mounted);
         unmount_below(dir.path()).expect("unmounted");

@@ -1,5 +1,6 @@
-//! Volumes: what pods name (`spec`), files made from objects (`payload`), their atomic writing
-//! (`atomic`), directories and host paths (`directory`), and the whole of a pod (`setup`, `bind`).
+//! Volumes: their spec (`spec`), files from API objects (`payload`) and their atomic update
+//! (`atomic`), emptyDir and hostPath (`directory`), setup and teardown of a pod's volumes (`setup`),
+//! and container mounts (`bind`).
 
 pub mod atomic;
 pub mod bind;

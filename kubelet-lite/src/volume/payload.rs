@@ -37,32 +37,49 @@ pub struct Context<'a> {
     pub allocatable: &'a BTreeMap<String, String>,
 }
 
+/// Mode and owner of files that have none of their own.
+#[derive(Clone, Copy)]
+struct Defaults {
+    mode: u32,
+    user: Option<u32>,
+}
+
+impl Defaults {
+    fn new(mode: Option<u32>, user: Option<u32>) -> Self {
+        Self { mode: mode.unwrap_or(DEFAULT_FILE_MODE), user }
+    }
+
+    fn entry(self, content: Vec<u8>, mode: Option<u32>, user: Option<u32>) -> Entry {
+        Entry { content, mode: mode.unwrap_or(self.mode), user: user.or(self.user) }
+    }
+}
+
 /// The files of a volume; `None` if the volume is not of this kind.
 pub fn payload(context: &Context<'_>, volume: &Volume) -> Result<Option<Payload>, Error> {
     let mut payload = Payload::new();
     if let Some(source) = &volume.config_map {
-        let mode = source.default_mode.unwrap_or(DEFAULT_FILE_MODE);
-        add_config_map(context, source, mode, &mut payload)?;
+        let defaults = Defaults::new(source.default_mode, source.default_user);
+        add_config_map(context, source, defaults, &mut payload)?;
     } else if let Some(source) = &volume.secret {
-        let mode = source.default_mode.unwrap_or(DEFAULT_FILE_MODE);
-        add_secret(context, source, mode, &mut payload)?;
+        let defaults = Defaults::new(source.default_mode, source.default_user);
+        add_secret(context, source, defaults, &mut payload)?;
     } else if let Some(source) = &volume.downward_api {
-        let mode = source.default_mode.unwrap_or(DEFAULT_FILE_MODE);
-        add_downward_api(context, source, mode, &mut payload)?;
+        let defaults = Defaults::new(source.default_mode, source.default_user);
+        add_downward_api(context, source, defaults, &mut payload)?;
     } else if let Some(projected) = &volume.projected {
-        let mode = projected.default_mode.unwrap_or(DEFAULT_FILE_MODE);
+        let defaults = Defaults::new(projected.default_mode, projected.default_user);
         for source in &projected.sources {
             if let Some(name) = source.other.keys().next() {
                 return Err(Error::Source(name.clone()));
             }
             if let Some(source) = &source.config_map {
-                add_config_map(context, source, mode, &mut payload)?;
+                add_config_map(context, source, defaults, &mut payload)?;
             }
             if let Some(source) = &source.secret {
-                add_secret(context, source, mode, &mut payload)?;
+                add_secret(context, source, defaults, &mut payload)?;
             }
             if let Some(source) = &source.downward_api {
-                add_downward_api(context, source, mode, &mut payload)?;
+                add_downward_api(context, source, defaults, &mut payload)?;
             }
         }
     } else {
@@ -74,13 +91,13 @@ pub fn payload(context: &Context<'_>, volume: &Volume) -> Result<Option<Payload>
 fn add_config_map(
     context: &Context<'_>,
     source: &ConfigMapSource,
-    mode: u32,
+    defaults: Defaults,
     payload: &mut Payload,
 ) -> Result<(), Error> {
     let optional = source.optional == Some(true);
     match context.references.config_maps.get(&source.name) {
         Some(values) => {
-            add_values(values, &source.items, mode, optional, payload, Error::NoConfigKey)
+            add_values(values, &source.items, defaults, optional, payload, Error::NoConfigKey)
         }
         None if optional => Ok(()),
         None => Err(Error::NoConfigMap(source.name.clone())),
@@ -90,13 +107,13 @@ fn add_config_map(
 fn add_secret(
     context: &Context<'_>,
     source: &SecretSource,
-    mode: u32,
+    defaults: Defaults,
     payload: &mut Payload,
 ) -> Result<(), Error> {
     let optional = source.optional == Some(true);
     match context.references.secrets.get(&source.secret_name) {
         Some(values) => {
-            add_values(values, &source.items, mode, optional, payload, Error::NoSecretKey)
+            add_values(values, &source.items, defaults, optional, payload, Error::NoSecretKey)
         }
         None if optional => Ok(()),
         None => Err(Error::NoSecret(source.secret_name.clone())),
@@ -107,7 +124,7 @@ fn add_secret(
 fn add_values(
     values: &Values,
     items: &[KeyToPath],
-    mode: u32,
+    defaults: Defaults,
     optional: bool,
     payload: &mut Payload,
     missing: fn(String) -> Error,
@@ -115,7 +132,7 @@ fn add_values(
     if items.is_empty() {
         let all = values
             .iter()
-            .map(|(key, content)| (key.clone(), Entry { content: content.clone(), mode }));
+            .map(|(key, content)| (key.clone(), defaults.entry(content.clone(), None, None)));
         payload.extend(all);
         return Ok(());
     }
@@ -126,8 +143,8 @@ fn add_values(
             }
             return Err(missing(item.key.clone()));
         };
-        let mode = item.mode.unwrap_or(mode);
-        payload.insert(item.path.clone(), Entry { content: content.clone(), mode });
+        let entry = defaults.entry(content.clone(), item.mode, item.user);
+        payload.insert(item.path.clone(), entry);
     }
     Ok(())
 }
@@ -135,7 +152,7 @@ fn add_values(
 fn add_downward_api(
     context: &Context<'_>,
     source: &DownwardApiSource,
-    mode: u32,
+    defaults: Defaults,
     payload: &mut Payload,
 ) -> Result<(), Error> {
     for file in &source.items {
@@ -154,8 +171,8 @@ fn add_downward_api(
         } else {
             continue;
         };
-        let mode = file.mode.unwrap_or(mode);
-        payload.insert(file.path.clone(), Entry { content: content.into_bytes(), mode });
+        let entry = defaults.entry(content.into_bytes(), file.mode, file.user);
+        payload.insert(file.path.clone(), entry);
     }
     Ok(())
 }
@@ -219,6 +236,13 @@ mod tests {
         for (volume, wanted) in cases {
             assert_eq!(files(volume.clone()), Ok(wanted), "{volume}");
         }
+    }
+
+    #[test]
+    fn a_files_own_user_wins() {
+        let defaults = Defaults::new(None, Some(5));
+        assert_eq!(defaults.entry(vec![], None, None).user, Some(5));
+        assert_eq!(defaults.entry(vec![], None, Some(6)).user, Some(6));
     }
 
     #[test]

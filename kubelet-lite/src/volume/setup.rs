@@ -1,5 +1,4 @@
-//! All volumes of a pod: made before its sandbox, brought up to date when objects change, removed
-//! after it. Blocking: called on a thread for that.
+//! Setup, update and teardown of a pod's volumes. Blocking.
 
 use std::fs;
 use std::io;
@@ -12,6 +11,8 @@ use super::directory;
 use super::payload::{Context, payload};
 use super::spec::Volume;
 use crate::layout::Layout;
+use crate::pod::qos;
+use crate::user_namespace::Ids;
 
 /// Becomes the event `FailedMount`.
 #[derive(Debug, thiserror::Error)]
@@ -21,7 +22,7 @@ pub struct Error {
     pub reason: String,
 }
 
-/// Makes every volume of the pod. Idempotent; files that are as they should be are not touched.
+/// Creates or updates every volume of the pod. Idempotent; unchanged files are not touched.
 pub fn set_up(layout: &Layout, context: &Context<'_>, stamp: &str) -> Result<(), Error> {
     for volume in &context.pod.spec.volumes {
         set_up_one(layout, context, volume, stamp)
@@ -45,6 +46,11 @@ fn set_up_one(
     }
     let group = pod.spec.security_context.as_ref().and_then(|security| security.fs_group);
     let group = group.and_then(|group| u32::try_from(group).ok());
+    if let Some(group) = group.filter(|group| !Ids::groups().contains(*group)) {
+        return Err(format!(
+            "fsGroup {group} is not available without root and ids in /etc/subgid"
+        ));
+    }
     let path = layout.volume(pod.uid(), volume);
     if let Some(files) = payload(context, volume).map_err(|error| error.to_string())? {
         fs::create_dir_all(&path).map_err(|error| error.to_string())?;
@@ -53,8 +59,11 @@ fn set_up_one(
     }
     // A volume without any source is an emptyDir, as upstream's defaulting has it.
     let source = volume.empty_dir.clone().unwrap_or_default();
-    let size = source.size_limit.as_deref().and_then(|text| Quantity::parse(text).ok());
-    let made = directory::empty_dir(&path, &source, size.map(|size| size.value()), group);
+    let limit = source.size_limit.as_deref().and_then(|text| Quantity::parse(text).ok());
+    // As upstream, a tmpfs is no larger than the pod's memory.
+    let sizes = [limit.map(|limit| limit.value()), qos::pod_resources(pod).memory_limit_bytes];
+    let size = sizes.into_iter().flatten().filter(|size| *size > 0).min();
+    let made = directory::empty_dir(&path, &source, size, group);
     let honoured = made.map_err(|error| error.to_string())?;
     if !honoured {
         tracing::info!(
@@ -66,14 +75,14 @@ fn set_up_one(
     Ok(())
 }
 
-/// Unmounts and removes everything of a pod's directory. Idempotent.
+/// Unmounts the volumes of a pod and removes its directory. Idempotent.
 pub fn tear_down(layout: &Layout, uid: &str) -> io::Result<()> {
     directory::unmount_below(&layout.volumes(uid))?;
     remove(&layout.pod(uid))
 }
 
-/// Unmounts the volumes of every pod of a node whose containers have all ended. What lies on disk
-/// stays for the next start.
+/// Unmounts the volumes of all pods of a node whose containers have all ended. Files on disk are
+/// kept for the next start.
 pub fn unmount_all(layout: &Layout) -> io::Result<()> {
     let pods = match fs::read_dir(layout.pods()) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),

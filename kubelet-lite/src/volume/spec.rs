@@ -1,5 +1,4 @@
-//! Volumes as a pod names them. A source that this kubelet cannot mount is kept by name, so that
-//! it is refused and not ignored.
+//! Volumes of a pod's spec. Names of unsupported sources are kept, so that they can be refused.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +27,7 @@ pub struct Volume {
 }
 
 impl Volume {
-    /// Upstream's plug-in name, which is the directory that its volumes lie in.
+    /// Upstream's plug-in name, which is also the name of the directory of its volumes.
     pub fn plugin(&self) -> &'static str {
         if self.config_map.is_some() {
             "kubernetes.io~configmap"
@@ -49,6 +48,7 @@ impl Volume {
 pub struct EmptyDir {
     pub medium: String,
     pub size_limit: Option<String>,
+    pub mode: Option<u32>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -65,6 +65,7 @@ pub struct KeyToPath {
     pub key: String,
     pub path: String,
     pub mode: Option<u32>,
+    pub user: Option<u32>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -73,6 +74,7 @@ pub struct ConfigMapSource {
     pub name: String,
     pub items: Vec<KeyToPath>,
     pub default_mode: Option<u32>,
+    pub default_user: Option<u32>,
     pub optional: Option<bool>,
 }
 
@@ -84,6 +86,7 @@ pub struct SecretSource {
     pub secret_name: String,
     pub items: Vec<KeyToPath>,
     pub default_mode: Option<u32>,
+    pub default_user: Option<u32>,
     pub optional: Option<bool>,
 }
 
@@ -92,6 +95,7 @@ pub struct SecretSource {
 pub struct DownwardApiSource {
     pub items: Vec<DownwardApiFile>,
     pub default_mode: Option<u32>,
+    pub default_user: Option<u32>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -101,6 +105,7 @@ pub struct DownwardApiFile {
     pub field_ref: Option<FieldRef>,
     pub resource_field_ref: Option<ResourceFieldRef>,
     pub mode: Option<u32>,
+    pub user: Option<u32>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -108,6 +113,7 @@ pub struct DownwardApiFile {
 pub struct ProjectedSource {
     pub sources: Vec<Projection>,
     pub default_mode: Option<u32>,
+    pub default_user: Option<u32>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -1,4 +1,4 @@
-//! A control plane and one kubelet, which can go and come back.
+//! Test cluster: a control plane and one kubelet, which can be restarted.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// Far more than anything here takes; only a failure waits for it.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Far longer than any step takes; only a failure waits for it.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct Cluster {
     pub admin: Client,
@@ -50,7 +50,7 @@ impl Cluster {
         Self::with_tls(runtime, None).await
     }
 
-    /// With what the apiserver shows to kubelets.
+    /// With the apiserver's client configuration for kubelets.
     pub async fn with_tls(
         runtime: Arc<dyn Runtime>,
         kubelet_client_tls: Option<certs::LiveClient>,
@@ -116,7 +116,7 @@ impl Cluster {
         deleted.unwrap_or_else(|error| panic!("{path}: {error}"));
     }
 
-    /// Creates a pod of the node; `spec` needs no more than what the test is about.
+    /// Creates a pod on the node; `spec` may leave out its containers.
     pub async fn pod(&self, name: &str, annotations: Value, mut spec: Value) -> Value {
         spec["nodeName"] = "n1".into();
         if spec["containers"].is_null() {
@@ -127,9 +127,9 @@ impl Cluster {
         self.create("/api/v1/namespaces/default/pods", &pod).await
     }
 
-    /// Waits until `holds` says so of the object, which is null while it is not there.
+    /// Waits until `holds` is true of the object, which is null while it does not exist.
     pub async fn until(&self, path: &str, what: &str, holds: impl Fn(&Value) -> bool) -> Value {
-        let deadline = tokio::time::Instant::now() + PATIENCE;
+        let deadline = tokio::time::Instant::now() + TIMEOUT;
         loop {
             let value = self.get(path).await.unwrap_or(Value::Null);
             if holds(&value) {
@@ -144,7 +144,7 @@ impl Cluster {
         self.until(&pod_path(name), what, holds).await
     }
 
-    /// Waits for an event about a pod; its message.
+    /// Waits for an event about a pod. Returns its message.
     pub async fn until_event(&self, pod: &str, reason: &str) -> String {
         let matching = |list: &Value| {
             let items = list["items"].as_array().cloned().unwrap_or_default();
@@ -159,7 +159,7 @@ impl Cluster {
     }
 
     pub async fn until_runtime_is_empty(&self) {
-        let deadline = tokio::time::Instant::now() + PATIENCE;
+        let deadline = tokio::time::Instant::now() + TIMEOUT;
         while !self.runtime.list_pod_sandboxes().await.expect("a list").is_empty() {
             assert!(tokio::time::Instant::now() < deadline, "the runtime holds something still");
             tokio::time::sleep(Duration::from_millis(5)).await;

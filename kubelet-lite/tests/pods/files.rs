@@ -1,4 +1,4 @@
-//! Volumes, environment and images, against a runtime that records what it is asked for.
+//! Volumes, environment and images, with a runtime that records configurations.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Pods from creation to end.
+//! Pod lifecycle with hollow containers.
 
 use serde_json::{Value, json};
 
@@ -26,7 +26,8 @@ async fn a_pod_runs_and_is_deleted_in_full() {
     for kind in ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady"] {
         assert_eq!(condition(&pod, kind)["status"], "True", "{kind}");
     }
-    assert_eq!(cluster.until_event("web", "Started").await, "Container started");
+    let started = cluster.until_event("web", "Started").await;
+    assert!(started.starts_with("Container simulated"), "{started}");
 
     cluster.delete(&pod_path("web"), json!({})).await;
     cluster.until_pod("web", "gone", Value::is_null).await;
@@ -115,6 +116,20 @@ async fn a_deadline_fails_the_pod() {
     assert_eq!(pod["status"]["reason"], "DeadlineExceeded");
     let message = "Pod was active on the node longer than the specified deadline";
     assert_eq!(pod["status"]["message"], message);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pod_that_would_change_the_node_fails_before_it_starts() {
+    let cluster = Cluster::hollow().await;
+    let _kubelet = cluster.kubelet().await;
+    let sysctls = json!([{"name": "vm.swappiness", "value": "1"}]);
+    cluster.pod("unsafe", json!({}), json!({"securityContext": {"sysctls": sysctls}})).await;
+    let pod = cluster.until_pod("unsafe", "failed", phase("Failed")).await;
+    assert_eq!(pod["status"]["reason"], "SysctlForbidden");
+    let message = "Pod was rejected: forbidden sysctl: \"vm.swappiness\" not allowlisted";
+    assert_eq!(pod["status"]["message"], message);
+    assert_eq!(cluster.until_event("unsafe", "SysctlForbidden").await, message);
+    assert!(cluster.runtime.list_pod_sandboxes().await.expect("a list").is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,4 +1,4 @@
-//! Logs through the server's routes.
+//! Logs and other routes of the kubelet's server.
 
 use std::fs::File;
 use std::io::Write;
@@ -58,6 +58,26 @@ async fn the_server_serves_logs_pods_and_health() {
     let pods: serde_json::Value = serde_json::from_str(&pods).expect("a list");
     assert_eq!(pods["items"][0]["metadata"]["name"], "web");
     assert!(ask(&nodes, "/metrics").await.1.contains("kubelet_running_pods 1\n"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_previous_log_is_that_of_last_state() {
+    let cluster = Cluster::hollow().await;
+    let kubelet = cluster.kubelet().await;
+    // Runs for two seconds, so that the two runs differ in their timestamps.
+    let ends = json!({"coracle.dev/hollow-run-seconds": "2", "coracle.dev/hollow-exit-code": "1"});
+    cluster.pod("loop", ends, json!({})).await;
+    let waits = |pod: &serde_json::Value| {
+        let container = &pod["status"]["containerStatuses"][0];
+        container["restartCount"] == 1 && container["state"]["waiting"].is_object()
+    };
+    let pod = cluster.until_pod("loop", "in back-off", waits).await;
+    let ended = &pod["status"]["containerStatuses"][0]["lastState"]["terminated"];
+    let nodes = Nodes::new(vec![kubelet.node.clone()]);
+    let path = "/containerLogs/default/loop/c?previous=true&timestamps=true";
+    let (status, text) = ask(&nodes, path).await;
+    let started_at = ended["startedAt"].as_str().expect("a time");
+    assert_eq!((status, text), (StatusCode::OK, format!("{started_at} hollow container c\n")));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,7 +1,8 @@
-//! The kubelet against the real apiserver over the store in memory, as one process.
+//! Tests of the kubelet with the real apiserver over an in-memory store, in one process.
 
 mod cluster;
 mod files;
+mod images;
 mod lifecycle;
 mod logs;
 mod node;

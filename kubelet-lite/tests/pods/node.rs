@@ -27,6 +27,7 @@ async fn a_node_is_registered_with_all_that_upstreams_kubelet_tells() {
     assert_eq!(status["capacity"]["pods"], "110");
     assert_eq!(status["nodeInfo"]["kubeletVersion"], "v1.35.0+coracle");
     assert_eq!(status["daemonEndpoints"]["kubeletEndpoint"]["Port"], 10250);
+    assert_eq!(status["features"], json!({"supplementalGroupsPolicy": true}));
     assert_eq!(status["addresses"][0], json!({"type": "InternalIP", "address": "127.0.0.1"}));
     let lease = cluster.get(LEASE).await.expect("a lease");
     assert_eq!(lease["spec"]["leaseDurationSeconds"], 40);

@@ -60,6 +60,24 @@ async fn pods_run_for_real() {
     let said = args(json!(["write", "/dev/termination-log", "bye"]));
     cluster.pod("said", json!({}), once(said)).await;
 
+    // A user of the volumes' group writes below a new subPath and reads a file of mode 0400.
+    let mount = |name: &str, path: &str, sub: &str| json!({"name": name, "mountPath": path, "subPath": sub});
+    let mut writer = args(json!(["write", "/scratch/x", "1"]));
+    writer["volumeMounts"] = json!([mount("scratch", "/scratch", "a/b")]);
+    let mut reader = args(json!(["cat", "/m/k"]));
+    reader["name"] = "reader".into();
+    reader["volumeMounts"] = json!([mount("m", "/m", "")]);
+    let group = json!({
+        "restartPolicy": "Never",
+        "securityContext": {"runAsUser": 1001, "runAsGroup": 1001, "fsGroup": 2000},
+        "containers": [writer, reader],
+        "volumes": [
+            {"name": "scratch", "emptyDir": {}},
+            {"name": "m", "configMap": {"name": "m", "defaultMode": 256}}
+        ]
+    });
+    cluster.pod("group", json!({}), group).await;
+
     let mut greedy = args(json!(["allocate", "200"]));
     greedy["resources"] = json!({"limits": {"memory": "32Mi"}});
     cluster.pod("greedy", json!({}), once(greedy)).await;
@@ -86,6 +104,7 @@ async fn pods_run_for_real() {
     let body = axum::body::to_bytes(response.into_body(), 4096).await.expect("a body");
     assert_eq!(String::from_utf8_lossy(&body).trim_end(), "from the map");
 
+    cluster.until_pod("group", "succeeded", ended("Succeeded")).await;
     let said = cluster.until_pod("said", "succeeded", ended("Succeeded")).await;
     assert_eq!(container(&said)["state"]["terminated"]["message"], "bye");
     let greedy = cluster.until_pod("greedy", "failed", ended("Failed")).await;
@@ -104,10 +123,10 @@ async fn pods_run_for_real() {
     let after = cluster.get(&path).await.expect("there");
     assert_eq!(container(&after)["containerID"], container(&web)["containerID"]);
 
-    for pod in ["web", "cat", "said", "greedy"] {
+    for pod in ["web", "cat", "said", "greedy", "group"] {
         cluster.delete(&pod_path(pod), json!({})).await;
     }
-    for pod in ["web", "cat", "said", "greedy"] {
+    for pod in ["web", "cat", "said", "greedy", "group"] {
         cluster.until_pod(pod, "gone", Value::is_null).await;
     }
     cluster.until_runtime_is_empty().await;

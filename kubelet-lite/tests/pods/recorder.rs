@@ -1,6 +1,6 @@
-//! A runtime that keeps what it was asked for and writes no process: hollow pods that want files.
+//! Test runtime that records container configurations and runs no processes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Mutex;
 
@@ -15,12 +15,14 @@ use tokio::sync::mpsc;
 pub struct Recorder {
     hollow: Hollow,
     configs: Mutex<BTreeMap<String, ContainerConfig>>,
+    /// Images called `private…` that were pulled with the password `right`.
+    pulled: Mutex<BTreeSet<String>>,
 }
 
 impl Recorder {
     pub fn new() -> Self {
         let hollow = Hollow::new(Ipv4Addr::new(10, 78, 0, 0), 16);
-        Self { hollow, configs: Mutex::default() }
+        Self { hollow, configs: Mutex::default(), pulled: Mutex::default() }
     }
 
     fn record(&self, config: &ContainerConfig) {
@@ -83,11 +85,23 @@ impl Runtime for Recorder {
     }
 
     async fn image_status(&self, image: &str) -> Result<Option<Image>, Error> {
-        if image.starts_with("missing") { Ok(None) } else { self.hollow.image_status(image).await }
+        let is_pulled = self.pulled.lock().expect("not poisoned").contains(image);
+        match image.starts_with("missing") || image.starts_with("private") && !is_pulled {
+            true => Ok(None),
+            false => self.hollow.image_status(image).await,
+        }
     }
 
-    async fn pull_image(&self, image: &str, _: Option<PullAuth>) -> Result<Image, Error> {
-        Err(Error::ImagePull { image: image.to_owned(), reason: "no route to registry".to_owned() })
+    async fn pull_image(&self, image: &str, auth: Option<PullAuth>) -> Result<Image, Error> {
+        let image = image.to_owned();
+        if !image.starts_with("private") {
+            return Err(Error::ImagePull { image, reason: "no route to registry".to_owned() });
+        }
+        if auth.is_none_or(|auth| auth.password != "right") {
+            return Err(Error::ImageAccess { image, reason: "access denied".to_owned() });
+        }
+        self.pulled.lock().expect("not poisoned").insert(image.clone());
+        self.hollow.pull_image(&image, None).await
     }
 
     async fn list_images(&self) -> Result<Vec<Image>, Error> {

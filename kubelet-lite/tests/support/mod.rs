@@ -1,5 +1,5 @@
-//! A runtime in a folder of its own, on a network of its own.
-#![allow(dead_code)] // Each test program uses its part.
+//! Test fixture: a runtime with its own directory and network.
+#![allow(dead_code)] // Each test program uses a part of it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use kubelet_lite::runtime::{
     Container, ContainerConfig, ContainerState, Runtime, Sandbox, SandboxConfig,
 };
 
-/// Longer than anything here takes on a loaded machine.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout of every wait; long enough for a loaded machine.
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 pub const HELLO: &str = "coracle/hello:1";
 
 static CLUSTERS: AtomicU32 = AtomicU32::new(0);
@@ -20,7 +20,7 @@ static CLUSTERS: AtomicU32 = AtomicU32::new(0);
 pub struct Node {
     pub runtime: Slot,
     pub config: ContainersConfig,
-    folder: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 /// A runtime, or none between a crash and the next start.
@@ -39,29 +39,29 @@ impl Node {
         Self::start_in("runtime").await
     }
 
-    /// With this name for the runtime's folder.
+    /// With this name for the runtime's directory.
     pub async fn start_in(name: &str) -> Self {
         if let Err(reason) = kubelet_lite::containers::check() {
             panic!("this test runs real containers and cannot here: {reason}");
         }
-        let folder = tempfile::tempdir().expect("a temporary directory");
+        let directory = tempfile::tempdir().expect("a temporary directory");
         // Documentation ranges (198.18.0.0/15), one /24 for each runtime of each test process.
         let number = CLUSTERS.fetch_add(1, Ordering::Relaxed);
         let octet = (std::process::id() * 16 + number) % 512;
         let cidr = format!("198.{}.{}.0/24", 18 + octet / 256, octet % 256);
         let cidr = cidr.parse().expect("a network");
         let config = ContainersConfig::new(
-            folder.path().join(name),
+            directory.path().join(name),
             format!("test-{}-{number}", std::process::id()),
             cidr,
             cidr,
             shim_program(),
         );
         let runtime = Slot(Some(Containers::open(config.clone()).await.expect("a runtime")));
-        Self { runtime, config, folder }
+        Self { runtime, config, directory }
     }
 
-    /// Forgets the runtime as a kill would: its connections close, nothing else is done.
+    /// Drops the runtime as a kill would: its connections close, nothing is cleaned up.
     pub async fn crash(&mut self) {
         self.runtime = Slot(None);
     }
@@ -72,7 +72,7 @@ impl Node {
     }
 
     pub fn path(&self) -> &Path {
-        self.folder.path()
+        self.directory.path()
     }
 
     pub fn names(&self) -> network::Names {
@@ -132,7 +132,7 @@ impl Node {
         text_of(&ended.log_path)
     }
 
-    /// Ends everything and sees that nothing stayed.
+    /// Shuts the runtime down and asserts that nothing is left.
     pub async fn finish(self) {
         self.runtime.shutdown().await.expect("a shutdown");
         self.assert_clean().await;
@@ -142,22 +142,22 @@ impl Node {
         let left = network::leftovers(&self.names()).await.expect("a listing");
         assert!(left.is_empty(), "{left:?}");
         let mounts = std::fs::read_to_string("/proc/self/mountinfo").expect("the mount table");
-        let folder = self.path().to_str().expect("text");
-        assert!(!mounts.contains(folder), "something is mounted below {folder}");
+        let directory = self.path().to_str().expect("text");
+        assert!(!mounts.contains(directory), "something is mounted below {directory}");
         let group = self.names().cgroup();
         for hierarchy in std::fs::read_dir("/sys/fs/cgroup").expect("cgroups").flatten() {
             let path = hierarchy.path().join(&group);
             assert!(!path.exists(), "{} is there", path.display());
         }
         eventually("no process of ours is left", || async {
-            processes_with(folder).is_empty().then_some(())
+            processes_with(directory).is_empty().then_some(())
         })
         .await;
     }
 }
 
-/// A test that fails ends its pods too. The runtime at hand belongs to a scheduler that may be on
-/// its way out, so another is opened over the same folder.
+/// A failed test removes its pods too. Its tokio runtime may be shutting down, so another `Containers`
+/// is opened over the same directory.
 impl Drop for Node {
     fn drop(&mut self) {
         if !std::thread::panicking() {
@@ -192,7 +192,7 @@ pub fn processes_with(needle: &str) -> Vec<i32> {
         .collect()
 }
 
-/// The texts of a CRI log, without times.
+/// The text of a CRI log, without times.
 pub fn text_of(log: &Path) -> String {
     let log = std::fs::read_to_string(log).unwrap_or_default();
     let mut text = String::new();
@@ -211,7 +211,7 @@ pub async fn eventually<T, F: Future<Output = Option<T>>>(
     what: &str,
     mut look: impl FnMut() -> F,
 ) -> T {
-    let deadline = tokio::time::Instant::now() + PATIENCE;
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
     loop {
         if let Some(value) = look().await {
             return value;
@@ -221,7 +221,7 @@ pub async fn eventually<T, F: Future<Output = Option<T>>>(
     }
 }
 
-/// What a GET of the address answers.
+/// Response of a GET request to the address.
 pub async fn get(address: &str) -> std::io::Result<String> {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let mut stream = tokio::net::TcpStream::connect(address).await?;

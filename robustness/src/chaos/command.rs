@@ -1,4 +1,4 @@
-//! `robustness chaos`: its arguments, and from them to an exit code.
+//! `robustness chaos`: arguments and exit codes.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -33,10 +33,10 @@ Ctrl-C ends the faults, and what there is is judged; once more ends at once.
 Exit code: 0 all is fine, 1 something was violated or failed, 2 wrong usage, or it
 cannot run here.";
 
-/// Nothing was judged.
+/// Exit code if no history was checked.
 const UNABLE: u8 = 2;
 
-/// How the report is written.
+/// Format of the report.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Format {
     #[default]
@@ -47,12 +47,12 @@ pub enum Format {
 #[derive(Args, Clone, Debug)]
 #[command(about = ABOUT, long_about = ABOUT, after_help = faults_and_examples())]
 pub struct Arguments {
-    /// Decides traffic and faults; drawn if it is not given. Time is not decided by it, so a run
-    /// resembles another of the same seed and is not the same.
+    /// Seed of traffic and faults; random by default. Timing does not depend on it, so two runs of one
+    /// seed are similar and not identical.
     #[arg(long)]
     pub seed: Option<u64>,
 
-    /// How long faults go on (90s, 10m, 2h). Each fault comes at least once, whatever is said here.
+    /// Duration of the faults (90s, 10m, 2h). Each fault is injected at least once.
     #[arg(long, default_value = "0s", value_parser = duration)]
     pub duration: Duration,
 
@@ -60,24 +60,24 @@ pub struct Arguments {
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(3..=7))]
     pub members: u8,
 
-    /// Faults to choose from, with commas between them; all if it is not given.
+    /// Faults to inject, separated by commas; all by default.
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     pub faults: Vec<Kind>,
 
-    /// Requests a second that all clients make together, about.
+    /// Approximate number of requests per second of all clients together.
     #[arg(long, default_value_t = 200, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub rate: u32,
 
-    /// Where history, report and logs are kept. Else they are kept only if something is wrong.
+    /// Directory for history, report and logs. By default they are kept only after a violation.
     #[arg(long, value_name = "DIR")]
     pub keep: Option<PathBuf>,
 
-    /// The coracle binary; the one beside this program if it is not given.
+    /// The coracle binary; by default the one beside this program.
     #[arg(long, value_name = "FILE")]
     pub binary: Option<PathBuf>,
 
-    /// Have members acknowledge before the disk has it. A run with losses of power must then be
-    /// found guilty: this proves the judges, not the store.
+    /// Run members without fsync. A run with power losses must then report violations: this tests the
+    /// checkers, not the store.
     #[arg(long)]
     pub unsafe_no_fsync: bool,
 
@@ -91,7 +91,7 @@ impl Arguments {
     }
 }
 
-/// Runs chaos, prints its report, and says how it went. Call it while the process has one thread.
+/// Runs the chaos test and prints its report. Must be called while the process has one thread.
 pub fn run(arguments: &Arguments) -> ExitCode {
     run_any(arguments).unwrap_or_else(|error| {
         eprintln!("robustness: {error:#}");

@@ -1,4 +1,4 @@
-//! One run, from founding to report.
+//! A chaos run, from bootstrap to report.
 //!
 //! ```text
 //!  found ─► clients and watchers ─► fault, recovery, fault, recovery, … ─► clients stop
@@ -19,18 +19,18 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::clients::{Fleet, Shared};
-use super::cluster::{Binary, Cluster, ClusterError, Founding};
+use super::cluster::{Binary, Cluster, ClusterError, ClusterSettings};
 use super::command::Arguments;
-use super::faults::{Plan, World};
+use super::faults::{Environment, Plan};
 use super::report::{self, Agreement, Fault, Report};
-use super::{ending, outages, sandbox};
+use super::{final_checks, outages, sandbox};
 use crate::check::{self, check};
 use crate::history::Recorder;
 
-/// Between two faults, in milliseconds.
-const CALM: std::ops::Range<u64> = 300..1500;
+/// Pause between two faults, in milliseconds.
+const FAULT_PAUSE: std::ops::Range<u64> = 300..1500;
 
-/// Runs as `arguments` say. Call it while the process has one thread.
+/// Runs a chaos test. Must be called while the process has one thread.
 pub fn execute(arguments: &Arguments) -> anyhow::Result<Report> {
     let binary = Binary::find(arguments.binary.as_deref())?;
     sandbox::enter()?;
@@ -48,10 +48,10 @@ pub fn execute(arguments: &Arguments) -> anyhow::Result<Report> {
     Ok(report)
 }
 
-/// Where a run leaves its history and logs.
+/// Directory of a run's history and logs.
 struct Kept {
     directory: PathBuf,
-    /// Whether it goes if all was fine.
+    /// True if it is removed after a successful run.
     temporary: bool,
 }
 
@@ -69,7 +69,7 @@ impl Kept {
 
     fn close(self, fine: bool) {
         if fine && self.temporary {
-            // What cannot be removed from a temporary directory is the system's to remove.
+            // The system cleans up temporary directories.
             let _ = std::fs::remove_dir_all(&self.directory);
         }
     }
@@ -81,7 +81,7 @@ async fn chaos(arguments: &Arguments, binary: Binary, kept: &Path) -> anyhow::Re
     let directory = tempfile::Builder::new().prefix("chaos-run-").tempdir();
     let directory = directory.context("cannot make a temporary directory")?;
     let members = usize::from(arguments.members);
-    let founding = Founding { members, binary, fsync: !arguments.unsafe_no_fsync };
+    let founding = ClusterSettings { members, binary, fsync: !arguments.unsafe_no_fsync };
     let cluster = Cluster::create(directory.path(), &kept.join("logs"), founding)?;
     let history = kept.join("history.jsonl");
     let began = Instant::now();
@@ -90,18 +90,18 @@ async fn chaos(arguments: &Arguments, binary: Binary, kept: &Path) -> anyhow::Re
     let urls = cluster.members.iter().map(|member| member.client_url()).collect();
     let shared = Arc::new(Shared::new(seed, recorder, Arc::clone(&cluster.pki), urls));
     let rng = StdRng::seed_from_u64(seed);
-    let mut world = World { cluster, shared, rng, failovers: Vec::new() };
+    let mut env = Environment { cluster, shared, rng, failovers: Vec::new() };
     let mut run = Run { arguments, began, faults: Vec::new() };
-    let outcome = run.perform(&mut world).await;
+    let outcome = run.perform(&mut env).await;
     let (agreement, failure) = match outcome {
         Ok(agreement) => (Some(agreement), None),
         Err(error) => (None, Some(error.to_string())),
     };
     if failure.is_some() {
-        keep_disks(&world.cluster, kept);
+        keep_disks(&env.cluster, kept);
     }
     let seconds = began.elapsed().as_secs();
-    let World { cluster, shared, failovers, .. } = world;
+    let Environment { cluster, shared, failovers, .. } = env;
     let logs = cluster.logs();
     drop(cluster);
     tracing::info!("judging the history");
@@ -130,25 +130,25 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    async fn perform(&mut self, world: &mut World) -> Result<Agreement, ClusterError> {
-        world.cluster.recover().await?;
+    async fn perform(&mut self, env: &mut Environment) -> Result<Agreement, ClusterError> {
+        env.cluster.recover().await?;
         tracing::info!("the cluster is founded");
-        let mut fleet = Fleet::start(&world.shared, self.arguments.rate);
+        let mut fleet = Fleet::start(&env.shared, self.arguments.rate);
         let interrupted = interrupts();
-        let struck = self.strike(world, &interrupted).await;
-        // Whatever happened, what clients have under way is waited for: the history ends whole.
+        let struck = self.inject(env, &interrupted).await;
+        // Waits for the clients' last requests, so that the history is complete.
         fleet.stop_clients().await;
         let ended = match struck {
-            Ok(()) => self.end(world, &fleet).await,
+            Ok(()) => self.end(env, &fleet).await,
             Err(error) => Err(error),
         };
         fleet.stop_watchers().await;
         ended
     }
 
-    async fn strike(
+    async fn inject(
         &mut self,
-        world: &mut World,
+        env: &mut Environment,
         interrupted: &CancellationToken,
     ) -> Result<(), ClusterError> {
         let mut plan = Plan::new(self.arguments.kinds());
@@ -158,17 +158,17 @@ impl Run<'_> {
         };
         let mut faults = Vec::new();
         while !over(&plan)
-            && let Some(kind) = plan.next(&mut world.rng)
+            && let Some(kind) = plan.next(&mut env.rng)
         {
-            world.hold(CALM).await;
+            env.hold(FAULT_PAUSE).await;
             let began = Instant::now();
-            world.shared.recorder.fault(format!("{kind} begins"));
+            env.shared.recorder.fault(format!("{kind} begins"));
             tracing::info!("{kind}");
-            let what = kind.strike(world).await?;
-            world.shared.recorder.fault(what.clone());
+            let what = kind.inject(env).await?;
+            env.shared.recorder.fault(what.clone());
             let struck = Instant::now();
-            world.cluster.recover().await?;
-            world.shared.recorder.fault("all members are whole");
+            env.cluster.recover().await?;
+            env.shared.recorder.fault("all members are whole");
             tracing::info!("{what}; whole after {:.1?}", struck.elapsed());
             faults.push(Fault {
                 kind,
@@ -182,13 +182,13 @@ impl Run<'_> {
         Ok(())
     }
 
-    async fn end(&self, world: &mut World, fleet: &Fleet) -> Result<Agreement, ClusterError> {
-        world.cluster.recover().await?;
-        ending::end(&world.cluster, &world.shared, fleet).await
+    async fn end(&self, env: &mut Environment, fleet: &Fleet) -> Result<Agreement, ClusterError> {
+        env.cluster.recover().await?;
+        final_checks::end(&env.cluster, &env.shared, fleet).await
     }
 }
 
-/// Cancelled by the first Ctrl-C; the second ends the process, and members with it.
+/// Cancelled by the first Ctrl-C; the second ends the process and all members.
 fn interrupts() -> CancellationToken {
     let interrupted = CancellationToken::new();
     let first = interrupted.clone();
@@ -204,7 +204,7 @@ fn interrupts() -> CancellationToken {
     interrupted
 }
 
-/// Copies the members' directories, for whoever looks for the reason.
+/// Copies the members' directories for debugging.
 fn keep_disks(cluster: &Cluster, kept: &Path) {
     for member in &cluster.members {
         let to = kept.join(format!("m{}.data", member.slot));

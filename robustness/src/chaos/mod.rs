@@ -1,4 +1,4 @@
-//! Chaos: real members, real faults, recorded clients.
+//! Chaos tests: real processes under faults, with recorded clients.
 //!
 //! | room | what it does |
 //! |---|---|
@@ -14,9 +14,9 @@ pub mod clients;
 pub mod cluster;
 mod command;
 pub mod disk;
-mod ending;
 pub mod execute;
 pub mod faults;
+mod final_checks;
 pub mod network;
 mod outages;
 pub mod report;

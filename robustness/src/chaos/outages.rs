@@ -1,4 +1,4 @@
-//! Times without acknowledged writes, as clients saw them.
+//! Outages: periods without acknowledged writes, as seen by the clients.
 
 use std::collections::HashSet;
 
@@ -6,21 +6,21 @@ use serde::Serialize;
 
 use crate::history::{Line, Outcome, Request, What};
 
-/// Clients that write all the time see no gap as long as this while all is well.
+/// Shorter gaps between writes are normal.
 const SHORTEST_MS: u64 = 500;
 const NANOSECONDS_PER_MS: u64 = 1_000_000;
 
-/// A time in which no write was acknowledged to anyone.
+/// A period without any acknowledged write.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Outage {
     /// Since the history began.
     pub at_ms: u64,
     pub length_ms: u64,
-    /// What was done to the cluster in it, or else last before it.
+    /// The faults during it, or the last one before it.
     pub faults: Vec<String>,
 }
 
-/// The outages of a history, up to the last write that was asked for.
+/// The outages of a history, up to the last write request.
 pub fn outages(lines: &[Line]) -> Vec<Outage> {
     let mut writes = HashSet::new();
     let mut outages = Vec::new();

@@ -1,4 +1,4 @@
-//! What a run comes to, for people and for programs.
+//! The report of a run, as text and JSON.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,17 +12,17 @@ use super::outages::Outage;
 use crate::check::Verdict;
 use crate::history::{Line, Outcome, Request, What};
 
-/// Outages that are told one by one.
+/// Number of outages that are listed.
 const OUTAGES_TOLD: usize = 10;
 
-/// Requests by how they ended.
+/// Requests by outcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Operations {
     pub done: u64,
     pub refused: u64,
-    /// Whether they were done, nobody was told.
+    /// Outcome unknown.
     pub unknown: u64,
-    /// All of them, by what was asked.
+    /// All requests, by kind.
     pub by_kind: BTreeMap<&'static str, u64>,
 }
 
@@ -34,15 +34,15 @@ pub struct Fault {
     /// Since the run began.
     pub at_ms: u64,
     pub took_ms: u64,
-    /// From its end until all members were whole again.
+    /// From its end until all members had recovered.
     pub recovery_ms: u64,
 }
 
-/// How all members ended.
+/// Final state of all members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Agreement {
     pub revision: i64,
-    /// The hash of all keys at that revision, the same on all members.
+    /// The hash of all keys at that revision, equal on all members.
     pub hash: u32,
     pub keys: usize,
 }
@@ -57,9 +57,9 @@ pub struct Report {
     pub outages: Vec<Outage>,
     pub failovers: Vec<Failover>,
     pub failover_goal_ms: u64,
-    /// `None`: it did not come to that.
+    /// `None` if the run failed before.
     pub agreement: Option<Agreement>,
-    /// What went wrong besides the history: members that did not recover or misbehaved.
+    /// Failures other than history violations: members that did not recover or misbehaved.
     pub failure: Option<String>,
     pub verdict: Verdict,
     pub history: PathBuf,
@@ -72,7 +72,7 @@ impl Report {
     }
 }
 
-/// The goal: writes flow again within two election timeouts of a leader's death.
+/// The goal: writes succeed again within two election timeouts after a leader was killed.
 pub fn failover_goal_ms() -> u64 {
     u64::try_from(2 * ELECTION_TIMEOUT.as_millis()).unwrap_or(u64::MAX)
 }

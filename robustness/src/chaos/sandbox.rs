@@ -1,10 +1,10 @@
 //! The run's own namespaces.
 //!
-//! Before it has a second thread, the process leaves the machine's network and mounts for its own,
-//! and as an ordinary user its user namespace too, in which it is root. Everything that a run makes
-//! (interfaces, routes, file systems) then lives and dies with its processes: there is nothing to
-//! clean up, whether the run ends, panics or is killed. Members die with the thread that started
-//! them (see [`Member`](super::cluster::Member)), which is the main one.
+//! While it has one thread, the process enters new network and mount namespaces, and as an ordinary
+//! user also a user namespace in which it is root. Everything that a run creates (interfaces,
+//! routes, file systems) then disappears with its processes: there is nothing to clean up, whether
+//! the run ends, panics or is killed. Members die with the thread that started them (see
+//! [`Member`](super::cluster::Member)), which is the main one.
 //!
 //! Rejected: named namespaces (`ip netns`) stay behind after a kill; a fault proxy on loopback
 //! needs no privilege, but sees connections and not packets, and what it does to a half-open
@@ -29,7 +29,8 @@ pub enum SandboxError {
     Mounts(#[source] nix::Error),
 }
 
-/// Enters them. Call it while the process has one thread; whatever it starts later is inside.
+/// Enters the namespaces. Must be called while the process has one thread; its children inherit
+/// them.
 pub fn enter() -> Result<(), SandboxError> {
     let flags = CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWNS;
     let (user, group) = (geteuid(), getegid());

@@ -1,5 +1,5 @@
-//! Histories of a store that does right, in which one answer is then changed: each change is found,
-//! and by its name.
+//! Tests of the checkers: one answer of a correct history is changed, and must be reported with the
+//! right kind.
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -12,16 +12,16 @@ use super::*;
 use crate::history::*;
 
 const SEEDS: u64 = 30;
-/// Of the seeds, how many must have what a change needs.
+/// Minimum number of seeds in which the change applies.
 const LEAST_CHANGED: usize = 10;
 
 pub(super) struct Row {
     pub(super) name: &'static str,
-    /// Changes the history; whether there was something to change.
+    /// Changes the history. Returns false if the change does not apply.
     pub(super) change: fn(&mut Vec<Line>, &mut StdRng) -> bool,
-    /// One of these is named.
+    /// One of these must be reported.
     pub(super) kinds: &'static [Kind],
-    /// Whether the search finds it, too.
+    /// True if the search finds it, too.
     pub(super) searched: bool,
 }
 
@@ -54,7 +54,7 @@ pub(super) fn find(row: &Row) {
     assert!(changed >= LEAST_CHANGED, "{} changed {changed} histories", row.name);
 }
 
-/// Picks one of the lines for which `with` can do its change, and does it.
+/// Changes a random line to which `with` applies.
 pub(super) fn one(
     lines: &mut [Line],
     random: &mut StdRng,

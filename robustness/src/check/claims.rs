@@ -1,4 +1,5 @@
-//! Who made a revision, where that is beyond doubt, and who says so wrongly.
+//! Assignment of revisions to operations where that is certain, and detection of contradictory
+//! answers.
 
 use super::evidence::{Evidence, Seen};
 use super::facts::Facts;
@@ -7,8 +8,9 @@ use super::verdict::{Kind, Violation};
 use crate::history::*;
 
 impl Evidence<'_> {
-    /// Finds the maker of each revision: who wrote what shows at it, else who was answered with it.
-    pub(super) fn fix(&mut self, facts: &Facts<'_>) -> Vec<Violation> {
+    /// Finds the operation of each revision: the writer of a value seen at it, otherwise the one
+    /// that was answered with it.
+    pub(super) fn assign(&mut self, facts: &Facts<'_>) -> Vec<Violation> {
         let mut violations = Vec::new();
         for revision in 2..self.revisions.len() {
             let claims = std::mem::take(&mut self.revisions[revision].claims);
@@ -17,19 +19,19 @@ impl Evidence<'_> {
                     self.shown[*claim].is_none_or(|(shown, _)| shown == revision as i64)
                 });
             violations
-                .extend(elsewhere.iter().map(|claim| self.misplaced(facts, *claim, revision)));
+                .extend(elsewhere.iter().map(|claim| self.wrong_revision(facts, *claim, revision)));
             let seen = &self.revisions[revision];
             let writer = seen.puts.iter().find_map(|shown| shown.writer);
-            let fits = |claim: &&usize| may_show(facts.operations[**claim].request, seen);
+            let fits = |claim: &&usize| may_explain(facts.operations[**claim].request, seen);
             let maker = writer.or_else(|| here.iter().find(fits).copied());
             let rivals = here.into_iter().filter(|claim| Some(*claim) != maker);
-            violations.extend(rivals.map(|claim| self.outdone(facts, claim, maker, revision)));
+            violations.extend(rivals.map(|claim| self.conflict(facts, claim, maker, revision)));
             self.fixed[revision] = maker;
         }
         violations
     }
 
-    fn misplaced(&self, facts: &Facts<'_>, claim: usize, revision: usize) -> Violation {
+    fn wrong_revision(&self, facts: &Facts<'_>, claim: usize, revision: usize) -> Violation {
         let operation = &facts.operations[claim];
         let (shown, line) = self.shown[claim].expect("shown elsewhere");
         let text = format!(
@@ -39,8 +41,8 @@ impl Evidence<'_> {
         Violation::new(Kind::WrongRevision, operation.lines().chain([line]), text)
     }
 
-    /// What to say of `claim`, whose revision belongs to another.
-    fn outdone(
+    /// The violation of `claim`, whose revision belongs to another operation.
+    fn conflict(
         &self,
         facts: &Facts<'_>,
         claim: usize,
@@ -55,7 +57,7 @@ impl Evidence<'_> {
         let seen = &self.revisions[revision];
         let put = seen.puts.iter().map(|shown| shown.line);
         let shown = put.chain(seen.deletes.iter().map(|(_, line)| *line)).min();
-        if shown.is_some() && !self.is_witnessed(claim) {
+        if shown.is_some() && !self.is_seen_elsewhere(claim) {
             let text = format!(
                 "operation {} was acknowledged at revision {revision}, which {other} made, and \
                  shows nowhere",
@@ -72,8 +74,8 @@ impl Evidence<'_> {
     }
 }
 
-/// Whether `request` can have deleted what was seen to be deleted.
-fn may_show(request: &Request, seen: &Seen<'_>) -> bool {
+/// True if `request` can explain the observed deletions.
+fn may_explain(request: &Request, seen: &Seen<'_>) -> bool {
     seen.deletes.iter().all(|(key, _)| match request {
         Request::Delete(delete) => deletes(delete, key),
         Request::Txn(txn) => txn.success.iter().chain(&txn.failure).any(|op| match op {

@@ -5,15 +5,15 @@ use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
 
-use super::judge::check;
 use super::options::Options;
+use super::run::check;
 use super::verdict::Verdict;
 use crate::history::{FileError, read};
 
-/// What was asked for is wrong, or cannot be read.
+/// Exit code for wrong usage or an unreadable file.
 const UNREADABLE: u8 = 2;
 
-/// What `robustness check` is told.
+/// Arguments of `robustness check`.
 #[derive(Args)]
 pub struct Arguments {
     /// The history: one JSON object a line
@@ -32,10 +32,10 @@ enum Output {
     Json,
 }
 
-/// Judges a file and prints the verdict. Exit codes: 0 fine, 1 violated, 2 unreadable.
+/// Checks a file and prints the verdict. Exit codes: 0 no violation, 1 violations, 2 unreadable.
 pub fn run(arguments: &Arguments) -> ExitCode {
     let options = Options { lease_times: !arguments.ignore_lease_times, ..Options::default() };
-    match judge_file(&arguments.file, &options) {
+    match check_file(&arguments.file, &options) {
         Ok(verdict) => {
             println!("{}", printed(&verdict, arguments.output));
             if verdict.is_fine() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
@@ -47,7 +47,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     }
 }
 
-fn judge_file(path: &Path, options: &Options) -> Result<Verdict, FileError> {
+fn check_file(path: &Path, options: &Options) -> Result<Verdict, FileError> {
     Ok(check(&read(path)?, options))
 }
 

@@ -1,17 +1,17 @@
-//! What compactions were asked for and are known to be done, and what was answered of them.
+//! Checks compactions, and reads of compacted and future revisions.
 
 use super::facts::{Answer, Facts, Operation};
 use super::revisions::is_linearizable;
 use super::verdict::{Kind, Violation};
 use crate::history::*;
 
-/// Compacted revisions, by when they were asked for and by when they were known.
+/// Compacted revisions, by request and by acknowledgement.
 pub(super) struct Compactions {
-    /// Line of the invocation and the greatest revision asked for up to there; both grow.
+    /// Line of the invocation and the greatest revision requested up to there; both increase.
     asked: Vec<(usize, i64)>,
-    /// All that were asked for, by line.
+    /// All requested compactions, by line.
     each: Vec<(usize, i64)>,
-    /// Line and the greatest revision known to be compacted from there on; both grow.
+    /// Line and the greatest revision known to be compacted from there on; both increase.
     known: Vec<(usize, i64)>,
 }
 
@@ -50,12 +50,12 @@ impl Compactions {
         Self { asked: growing(each.clone()), each, known: growing(known) }
     }
 
-    /// Whether `revision` may have been compacted before line `line`.
+    /// True if `revision` may have been compacted before line `line`.
     pub(super) fn may_reach(&self, revision: i64, line: usize) -> bool {
         last_before(&self.asked, line).is_some_and(|asked| asked >= revision)
     }
 
-    /// Whether someone asked for exactly this compaction before line `line`.
+    /// True if exactly this compaction was requested before line `line`.
     pub(super) fn asked_for(&self, revision: i64, line: usize) -> bool {
         let before = self.each.iter().take_while(|(asked, _)| *asked < line);
         before.into_iter().any(|(_, asked)| *asked == revision)
@@ -66,8 +66,8 @@ impl Compactions {
         last_before(&self.known, line)
     }
 
-    /// Judges reads by revision, compactions, and their refusals.
-    pub(super) fn judge(&self, facts: &Facts<'_>) -> Vec<Violation> {
+    /// Checks reads by revision, compactions, and their refusals.
+    pub(super) fn check(&self, facts: &Facts<'_>) -> Vec<Violation> {
         let mut violations = Vec::new();
         for operation in &facts.operations {
             let found = match operation.answer {
@@ -136,7 +136,7 @@ impl Compactions {
         };
         (!self.may_reach(needed, told)).then(|| {
             let text = format!(
-                "was refused as compacted, but nobody had asked to compact {needed} or above"
+                "was refused as compacted, but no compaction of {needed} or above was requested"
             );
             (Kind::UnaskedCompaction, text)
         })
@@ -186,7 +186,7 @@ fn as_range(op: &Op) -> Option<&Range> {
     }
 }
 
-/// The revisions of the ranges that were read, by the branch that the answer says was taken.
+/// The revisions of the ranges in the branch that was executed.
 fn executed<'a>(request: &'a Request, body: &Body) -> impl Iterator<Item = i64> + 'a {
     let (single, ops) = match (request, body) {
         (Request::Range(range), _) => (Some(range), None),
@@ -198,7 +198,7 @@ fn executed<'a>(request: &'a Request, body: &Body) -> impl Iterator<Item = i64> 
     single.into_iter().chain(ops).map(|range| range.revision)
 }
 
-/// Keeps what is greater than all before it, in the order of lines.
+/// Keeps the pairs whose revision is greater than all before, in the order of lines.
 fn growing(mut pairs: Vec<(usize, i64)>) -> Vec<(usize, i64)> {
     pairs.sort_unstable();
     let mut greatest = i64::MIN;

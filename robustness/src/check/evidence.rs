@@ -1,7 +1,7 @@
-//! What a history shows of each revision, wherever it shows it.
+//! Everything that a history shows of each revision.
 //!
-//! Values are unique, so a key-value tells which request put it; a write whose outcome nobody was
-//! told is known to be done once its value shows.
+//! Values are unique, so a key-value identifies the request that put it. A write of unknown outcome
+//! is known to be done once its value is seen.
 
 use std::collections::HashMap;
 
@@ -9,14 +9,14 @@ use super::facts::{Answer, Facts, changed};
 use super::verdict::{Kind, Violation};
 use crate::history::*;
 
-/// What was seen of one revision.
+/// Observations of one revision.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Seen<'a> {
-    /// Operations that were answered with this revision and say that they changed something.
+    /// Operations whose answers have this revision and say that they changed something.
     pub claims: Vec<usize>,
-    /// Key-values with this revision, each once, and who put them.
+    /// Distinct key-values with this revision, and their writers.
     pub puts: Vec<Shown<'a>>,
-    /// Keys that were deleted, each once, and where that was shown.
+    /// Distinct deleted keys, and the line that showed it.
     pub deletes: Vec<(&'a str, usize)>,
 }
 
@@ -36,12 +36,12 @@ impl Seen<'_> {
 pub(super) struct Evidence<'a> {
     /// By revision.
     pub revisions: Vec<Seen<'a>>,
-    /// By revision: the operation that must have made it.
+    /// By revision: the operation that certainly made it.
     pub fixed: Vec<Option<usize>>,
     writers: HashMap<&'a str, Writer<'a>>,
-    /// By operation: the revision at which a value of its shows, and where.
+    /// By operation: the revision at which one of its values was seen, and the line.
     pub shown: Vec<Option<(i64, usize)>>,
-    /// By operation: whether anything but its own answer shows a value that it put.
+    /// By operation: true if anything other than its own answer shows its value.
     witnessed: Vec<bool>,
 }
 
@@ -65,17 +65,17 @@ impl<'a> Evidence<'a> {
         evidence.note_writers(facts, &mut violations);
         evidence.note_answers(facts, &mut violations);
         evidence.note_events(facts, &mut violations);
-        violations.extend(evidence.fix(facts));
+        violations.extend(evidence.assign(facts));
         (evidence, violations)
     }
 
-    /// Who put `value`.
+    /// The operation that put `value`.
     pub(super) fn writer(&self, value: &str) -> Option<usize> {
         self.writers.get(value).map(|writer| writer.operation)
     }
 
-    /// Whether anyone but its writer was ever shown what `operation` put.
-    pub(super) fn is_witnessed(&self, operation: usize) -> bool {
+    /// True if any answer other than its own shows a value of `operation`.
+    pub(super) fn is_seen_elsewhere(&self, operation: usize) -> bool {
         self.witnessed[operation]
     }
 
@@ -134,7 +134,7 @@ impl<'a> Evidence<'a> {
         by: Option<usize>,
         violations: &mut Vec<Violation>,
     ) {
-        // Where the revision is impossible, whoever shows it is found to be wrong.
+        // An impossible revision is reported where it is shown.
         let revision = usize::try_from(kv.mod_revision).unwrap_or(usize::MAX);
         let Some(seen) = self.revisions.get_mut(revision) else { return };
         if let Some(shown) = seen.puts.iter().find(|shown| shown.kv == kv) {
@@ -148,7 +148,7 @@ impl<'a> Evidence<'a> {
         seen.puts.push(Shown { kv, writer, line });
         let Some(writer) = writer else {
             let text =
-                format!("{:?} is shown at key {:?}, where nobody wrote it", kv.value, kv.key);
+                format!("{:?} is shown at key {:?}, where it was never written", kv.value, kv.key);
             return violations.push(Violation::new(Kind::UnwrittenValue, [line], text));
         };
         self.witnessed[writer] |= by != Some(writer);

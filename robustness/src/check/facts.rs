@@ -1,11 +1,11 @@
-//! A history taken apart: operations and watches, and which revisions had been seen when.
+//! Parsed form of a history: operations, watches, and when each revision was first seen.
 
 use std::collections::HashMap;
 
 use super::verdict::{Kind, Violation};
 use crate::history::*;
 
-/// How a request ended, as far as anyone knows.
+/// Known outcome of a request.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Answer<'a> {
     Done(&'a Response),
@@ -21,7 +21,7 @@ pub(super) struct Operation<'a> {
     pub invoked: usize,
     pub returned: Option<usize>,
     pub answer: Answer<'a>,
-    /// The last revision that anyone had seen when this was invoked.
+    /// The greatest revision seen by any client before the invocation.
     pub low: i64,
 }
 
@@ -46,7 +46,7 @@ impl Operation<'_> {
     }
 }
 
-/// A watch, and what came on it.
+/// A watch with its answers.
 #[derive(Clone, Debug)]
 pub(super) struct Watch<'a> {
     pub number: u64,
@@ -59,19 +59,19 @@ pub(super) struct Watch<'a> {
     pub answers: Vec<(usize, &'a WatchAnswer)>,
 }
 
-/// A history taken apart.
+/// A parsed history.
 pub(super) struct Facts<'a> {
     pub lines: &'a [Line],
     pub operations: Vec<Operation<'a>>,
     pub watches: Vec<Watch<'a>>,
-    /// The last revision that was seen.
+    /// The greatest revision seen.
     pub last_revision: i64,
     /// By revision: the first line that showed it or a later one.
     seen: Vec<usize>,
 }
 
 impl<'a> Facts<'a> {
-    /// Takes `lines` apart, and tells what is wrong with them as such.
+    /// Parses `lines`. Also returns violations of the history's format.
     pub(super) fn of(lines: &'a [Line]) -> (Self, Vec<Violation>) {
         let mut reader = Reader::new(lines);
         for (index, line) in lines.iter().enumerate() {
@@ -92,7 +92,7 @@ impl<'a> Facts<'a> {
     }
 }
 
-/// Whether `request` may change keys.
+/// True if `request` may change keys.
 pub(super) fn may_write(request: &Request) -> bool {
     match request {
         Request::Put(_) | Request::Delete(_) | Request::LeaseRevoke { .. } => true,
@@ -111,7 +111,7 @@ fn op_writes(op: &Op) -> bool {
     }
 }
 
-/// Whether an answer says that keys were changed.
+/// True if the answer says that keys were changed.
 pub(super) fn changed(body: &Body) -> bool {
     match body {
         Body::Put { .. } => true,
@@ -125,7 +125,7 @@ pub(super) fn changed(body: &Body) -> bool {
     }
 }
 
-/// Whether `body` is the kind of answer that `request` gets.
+/// True if `body` is the right kind of answer to `request`.
 fn answers(request: &Request, body: &Body) -> bool {
     match request {
         Request::Range(_) => matches!(body, Body::Range { .. }),
@@ -144,7 +144,7 @@ struct Reader<'a> {
     watches: Vec<Watch<'a>>,
     operation_by_number: HashMap<u64, usize>,
     watch_by_number: HashMap<u64, usize>,
-    /// No history of this many requests can reach a later revision.
+    /// Upper bound of revisions, by the number of requests.
     greatest_possible: i64,
     last_revision: i64,
     seen: Vec<usize>,
@@ -153,7 +153,7 @@ struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     fn new(lines: &[Line]) -> Self {
-        // A lease ends at most once for each grant, and that is a revision, too.
+        // Each granted lease can expire once, which makes a revision too.
         let makes_revisions = |line: &&Line| match &line.what {
             What::Invoke { request, .. } => {
                 may_write(request) || matches!(request, Request::LeaseGrant { .. })
@@ -269,11 +269,11 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Notes that `revision` was seen. Whether that is possible at all.
+    /// Records that `revision` was seen. Returns false if it is impossible.
     fn see(&mut self, line: usize, revision: i64) -> bool {
         if revision < 1 || revision > self.greatest_possible {
             let text = format!(
-                "revision {revision} was answered, but what was asked makes {} at most",
+                "revision {revision} was answered, but the requests make {} at most",
                 self.greatest_possible
             );
             self.violations.push(Violation::new(Kind::ImpossibleRevision, [line], text));

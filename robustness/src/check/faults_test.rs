@@ -1,14 +1,14 @@
-//! Histories of a store that does one thing wrong and goes on as if it were right: each is found,
-//! and by its name.
+//! Tests of the checkers with histories of a store that has one bug: each must be reported with the
+//! right kind.
 
 use super::testing::{Fault, Shape, history};
 use super::*;
 
 const SEEDS: u64 = 200;
-/// Of the seeds, how many with an occasion for the fault are looked at.
+/// Number of checked seeds in which the fault occurs.
 const OCCASIONS: usize = 12;
 const REQUESTS: usize = 100;
-/// When the fault comes: early enough for others to see what came of it.
+/// Number of requests before the fault: early enough for later requests to show its effect.
 const BEFORE_FAULT: usize = 40;
 
 fn shape(fault: Fault) -> Shape {
@@ -38,7 +38,7 @@ fn every_fault_is_found() {
             let right = history(seed, Shape { fault: None, ..shape(fault) });
             let lines = history(seed, shape(fault));
             if lines == right {
-                continue; // There was no occasion.
+                continue; // The fault did not occur.
             }
             if found == OCCASIONS {
                 break;

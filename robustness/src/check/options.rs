@@ -1,13 +1,12 @@
-//! What to judge.
+//! Options of the checkers.
 
-/// Operations that a history may have to be searched, too.
+/// Greatest number of operations for the search.
 const SEARCHED_OPERATIONS: usize = 200;
 
-/// How a history is judged.
+/// Options of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Whether a lease may run out only when its time has passed. Not for histories whose members'
-    /// clocks were tampered with.
+    /// Report leases that expire before their TTL. Not for histories with manipulated clocks.
     pub lease_times: bool,
     /// Histories with more operations than this are not searched; 0 searches none.
     pub searched_operations: usize,

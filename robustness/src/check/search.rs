@@ -1,10 +1,10 @@
-//! The judge by search: is there an order of the operations, in agreement with real time, in which
-//! the model gives every answer?
+//! Linearizability search: looks for an order of the operations that agrees with real time and in
+//! which the model gives every answer.
 //!
-//! After Wing and Gong, with Lowe's memory of what was tried: depth first over the operations that
-//! may come next, never twice from the same set of operations and the same state. It takes no
-//! revision, event or value for granted, except that revisions never fall: where the state has
-//! passed one that an operation was answered with, that operation has no place any more.
+//! The algorithm is Wing and Gong's with Lowe's memoization: depth first over the possible next
+//! operations, never twice from the same set of operations and the same state. It does not rely on
+//! revisions, events or values, except that revisions never decrease: an operation whose revision
+//! the state has passed cannot be placed any more.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -14,11 +14,11 @@ use super::model::Model;
 use super::verdict::{Kind, Search, Violation};
 use crate::history::*;
 
-/// Steps of one search: operations tried in a state. A history that takes more stays undecided.
+/// Limit on steps of one search. A history that takes more stays undecided.
 const STEPS: usize = 50_000;
 
 /// Searches for an order.
-pub(super) fn judge(facts: &Facts<'_>) -> (Search, Option<Violation>) {
+pub(super) fn check(facts: &Facts<'_>) -> (Search, Option<Violation>) {
     let mut searcher = Searcher::new(facts);
     let outcome = searcher.run();
     let violation = (outcome == Search::Violation).then(|| {
@@ -34,20 +34,20 @@ pub(super) fn judge(facts: &Facts<'_>) -> (Search, Option<Violation>) {
     (outcome, violation)
 }
 
-/// What may take a place in the order.
+/// An element of the order.
 #[derive(Clone, Copy)]
 enum What {
     Operation(usize),
-    /// A lease runs out: nobody asks for it, and it need not happen.
+    /// The expiry of a lease, which is optional.
     Expiry(i64),
 }
 
 struct Entry {
     what: What,
-    /// It comes after everything that returned before this line, and before all that was invoked
-    /// after `before`.
+    /// It must come after everything that returned before this line, and before everything that was
+    /// invoked after `before`.
     after: usize,
-    /// `None`: it may come at any time later, or never.
+    /// `None` if it may come at any later time, or never.
     before: Option<usize>,
 }
 
@@ -71,19 +71,19 @@ struct Searcher<'a> {
     facts: &'a Facts<'a>,
     /// In the order of `after`.
     entries: Vec<Entry>,
-    /// Revisions that answers carry, and the entries answered; sorted.
+    /// Revisions in answers, with their entries; sorted.
     answered: Vec<(i64, usize)>,
     kept: HashSet<i64>,
-    /// Leases that an answer says are not there: they may have run out without a trace.
+    /// Leases that an answer reports as missing: they may have expired unobserved.
     missing: HashSet<i64>,
     granted: HashSet<i64>,
     steps: usize,
-    /// The answered operations that could come next where the search got furthest.
+    /// The next answered operations at the deepest point of the search.
     stuck: Vec<usize>,
     furthest: usize,
 }
 
-/// A place on the way: what was placed, the state, and the entries to try from there.
+/// A node of the search: the placed entries, the state, and the entries to try next.
 struct Place {
     placed: Placed,
     count: usize,
@@ -124,7 +124,7 @@ impl<'a> Searcher<'a> {
         self.note_missing(operation);
         let reads = matches!(operation.request, Request::Range(_) | Request::LeaseKeepAlive { .. });
         match operation.answer {
-            // Nothing came of it.
+            // It had no effect.
             Answer::Refused(Refusal::NotServed { .. }) => return,
             Answer::Unknown if reads => return,
             Answer::Done(_) | Answer::Refused(_) | Answer::Unknown => {}
@@ -219,12 +219,12 @@ impl<'a> Searcher<'a> {
         Search::Violation
     }
 
-    /// What may come next; `None` if all that was answered has its place.
+    /// The next node; `None` if all answered operations are placed.
     fn place(&mut self, placed: Placed, count: usize, model: Model) -> Option<Place> {
         let open = || self.entries.iter().enumerate().filter(|(index, _)| !placed.has(*index));
         let first_return = open().filter_map(|(_, entry)| entry.before).min()?;
         let next = open().take_while(|(_, entry)| entry.after < first_return);
-        // Those that must come before those that may.
+        // Mandatory entries before optional ones.
         let (must, may): (Vec<_>, Vec<_>) = next.partition(|(_, entry)| entry.before.is_some());
         if count >= self.furthest {
             self.furthest = count;
@@ -234,8 +234,8 @@ impl<'a> Searcher<'a> {
             });
             self.stuck = stuck.collect();
         }
-        // What is answered right from here and changes nothing can just as well come first: then
-        // nothing else has to be tried.
+        // An operation with a correct answer and no effect can always come first, so nothing else
+        // needs to be tried.
         let harmless = must
             .iter()
             .map(|(index, _)| *index)
@@ -247,7 +247,7 @@ impl<'a> Searcher<'a> {
         Some(Place { placed, count, model, untried: untried.into_iter() })
     }
 
-    /// Whether the answer says that nothing was changed.
+    /// True if the answer says that nothing was changed.
     fn changes_nothing(&self, entry: usize) -> bool {
         let What::Operation(index) = self.entries[entry].what else { return false };
         let operation = &self.facts.operations[index];
@@ -266,13 +266,13 @@ impl<'a> Searcher<'a> {
         }
     }
 
-    /// Whether an operation without a place was answered with a revision that is over.
+    /// True if an unplaced operation was answered with a revision that the state has passed.
     fn is_past_someone(&self, placed: &Placed, model: &Model) -> bool {
         let first = self.answered.iter().find(|(_, entry)| !placed.has(*entry));
         first.is_some_and(|(revision, _)| *revision < model.keys.revision)
     }
 
-    /// The state after `entry`, if it can come after `model`.
+    /// The state after `entry`, if it can follow `model`.
     fn step(&self, entry: usize, model: &Model) -> Option<Model> {
         let index = match self.entries[entry].what {
             What::Operation(index) => index,
@@ -287,7 +287,7 @@ impl<'a> Searcher<'a> {
         match (operation.answer, outcome) {
             (Answer::Refused(told), Err(refusal)) => (*told == refusal).then(|| model.clone()),
             (Answer::Refused(_), Ok(_)) | (Answer::Done(_) | Answer::Unknown, Err(_)) => None,
-            // What changes nothing need not be placed.
+            // Operations without effect need not be placed.
             (Answer::Unknown, Ok((next, _))) => (next != *model).then_some(next),
             (Answer::Done(response), Ok((next, evaluated))) => {
                 let Response { revision, body } = response;
@@ -301,7 +301,7 @@ impl<'a> Searcher<'a> {
     }
 }
 
-/// The request, with the id and TTL that the store chose where it grants a lease.
+/// The request; for a lease grant with the id and TTL that the store chose.
 fn granted<'a>(operation: &Operation<'a>) -> Cow<'a, Request> {
     match (operation.request, operation.answer) {
         (
@@ -312,8 +312,8 @@ fn granted<'a>(operation: &Operation<'a>) -> Cow<'a, Request> {
     }
 }
 
-/// Whether the revision of an answer is that of the state after it. Leases' own answers carry that
-/// of the member asked when they leave.
+/// True if the answer's revision is that of the state after the request. Answers about leases have
+/// the current revision of the called member.
 fn is_exact(request: &Request) -> bool {
     match request {
         Request::Range(_)
@@ -327,7 +327,7 @@ fn is_exact(request: &Request) -> bool {
     }
 }
 
-/// Whether an answer is the expected one. How much of a lease is left is not known here.
+/// True if the answer is the expected one. Remaining TTLs are not compared.
 fn alike(expected: &Body, answered: &Body) -> bool {
     match (expected, answered) {
         (Body::LeaseKeepAlive { id, ttl }, Body::LeaseKeepAlive { id: got, ttl: left }) => {

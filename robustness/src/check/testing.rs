@@ -1,5 +1,5 @@
-//! Histories of a store that does everything right: random requests run through the model one after
-//! another, and told as overlapping ones, some of them without an answer.
+//! Generator of correct histories for tests: random requests are applied to the model in sequence,
+//! and recorded as overlapping ones, some without an answer.
 
 mod faults;
 mod requests;
@@ -16,39 +16,39 @@ use crate::history::*;
 const KEYS: [&str; 5] = ["a", "b", "b/1", "c", "d"];
 const SECOND: u64 = 1_000_000_000;
 
-/// What a random history has.
+/// Parameters of a random history.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shape {
     pub requests: usize,
     pub clients: usize,
-    /// Of a hundred requests, how many are never answered.
+    /// Percentage of requests without an answer.
     pub unanswered: u32,
-    /// Watches at a time; the first of them watches everything.
+    /// Number of concurrent watches; the first one watches all keys.
     pub watches: usize,
     pub leases: bool,
     pub compactions: bool,
-    /// What the store does wrong, after so many requests.
+    /// The fault of the store, and the number of requests before it.
     pub fault: Option<(usize, Fault)>,
 }
 
-/// What a store can do wrong, once.
+/// Faults that a store can have, once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fault {
-    /// Acknowledges a put, and forgets it.
+    /// Acknowledges a put without applying it.
     LosesPut,
-    /// Acknowledges a deletion, and forgets it.
+    /// Acknowledges a deletion without applying it.
     LosesDeletion,
-    /// Puts twice.
+    /// Applies a put twice.
     PutsTwice,
     /// Answers a linearizable read from an older state.
     ReadsOldState,
-    /// Takes a revision for nothing.
+    /// Skips a revision.
     SkipsRevision,
-    /// Says that it did not serve a put, and does it.
+    /// Refuses a put and applies it.
     RefusesAndPuts,
-    /// Ends a lease before its time.
+    /// Ends a lease before its TTL.
     ExpiresEarly,
-    /// Forgets to delete the keys of a lease that is revoked.
+    /// Does not delete the keys of a revoked lease.
     KeepsKeysOfLease,
 }
 
@@ -66,35 +66,35 @@ impl Default for Shape {
     }
 }
 
-/// Makes the history of a seed.
+/// Generates the history of a seed.
 pub(super) fn history(seed: u64, shape: Shape) -> Vec<Line> {
-    let mut world = World::new(seed, shape);
-    world.run();
-    world.lines
+    let mut generator = Generator::new(seed, shape);
+    generator.run();
+    generator.lines
 }
 
-struct World {
+struct Generator {
     random: StdRng,
     shape: Shape,
     lines: Vec<Line>,
     now: u64,
-    /// Every state there was; the last is the current one.
+    /// All states; the last one is the current one.
     models: Vec<Model>,
     compacted: i64,
     changes: BTreeMap<i64, Vec<Change>>,
     kept: HashSet<i64>,
-    /// By client.
-    flights: Vec<Option<Flight>>,
-    /// Requests whose clients have given up, and which are done still.
-    late: Vec<Request>,
+    /// The current request of each client.
+    in_flight: Vec<Option<InFlight>>,
+    /// Abandoned requests that are still to be applied.
+    abandoned: Vec<Request>,
     leases: Vec<Lease>,
-    watches: Vec<Watching>,
+    watches: Vec<OpenWatch>,
     operations: u64,
     values: u64,
     opened: u64,
 }
 
-struct Flight {
+struct InFlight {
     op: u64,
     request: Request,
     outcome: Option<Outcome>,
@@ -106,7 +106,7 @@ struct Lease {
     deadline: Option<u64>,
 }
 
-struct Watching {
+struct OpenWatch {
     number: u64,
     key: String,
     end: Option<String>,
@@ -114,7 +114,7 @@ struct Watching {
     next: i64,
 }
 
-impl World {
+impl Generator {
     fn new(seed: u64, shape: Shape) -> Self {
         Self {
             random: StdRng::seed_from_u64(seed),
@@ -125,8 +125,8 @@ impl World {
             compacted: -1,
             changes: BTreeMap::new(),
             kept: (1..=2 * shape.requests as i64 + 2).collect(),
-            flights: (0..shape.clients).map(|_| None).collect(),
-            late: Vec::new(),
+            in_flight: (0..shape.clients).map(|_| None).collect(),
+            abandoned: Vec::new(),
             leases: Vec::new(),
             watches: Vec::new(),
             operations: 0,
@@ -144,14 +144,14 @@ impl World {
             self.now += self.random.random_range(0..SECOND / 10);
             match self.random.random_range(0..100) {
                 0..70 => self.client(),
-                70..75 => self.late(),
+                70..75 => self.abandoned(),
                 75..80 => self.expire(),
                 _ => self.watch(),
             }
         }
-        for client in 0..self.flights.len() {
-            while self.flights[client].is_some() {
-                self.go_on(client);
+        for client in 0..self.in_flight.len() {
+            while self.in_flight[client].is_some() {
+                self.advance(client);
             }
         }
         for index in 0..self.watches.len() {
@@ -189,27 +189,27 @@ impl World {
     }
 
     fn client(&mut self) {
-        let client = self.random.random_range(0..self.flights.len());
-        if self.flights[client].is_some() {
-            return self.go_on(client);
+        let client = self.random.random_range(0..self.in_flight.len());
+        if self.in_flight[client].is_some() {
+            return self.advance(client);
         }
         self.operations += 1;
         let (op, request) = (self.operations, self.request());
         let member = "m1".to_owned();
         let invoke = What::Invoke { op, client: client as u64, member, request: request.clone() };
         self.record(invoke);
-        self.flights[client] = Some(Flight { op, request, outcome: None });
+        self.in_flight[client] = Some(InFlight { op, request, outcome: None });
     }
 
-    fn go_on(&mut self, client: usize) {
-        let mut flight = self.flights[client].take().expect("someone asked");
+    fn advance(&mut self, client: usize) {
+        let mut flight = self.in_flight[client].take().expect("someone asked");
         if let Some(outcome) = flight.outcome.take() {
             return self.record(What::Return { op: flight.op, outcome });
         }
         if self.chance(self.shape.unanswered) {
             match self.random.random_range(0..3) {
                 0 => _ = self.perform(&flight.request),
-                1 => self.late.push(flight.request),
+                1 => self.abandoned.push(flight.request),
                 _ => {}
             }
             if self.chance(50) {
@@ -219,11 +219,11 @@ impl World {
             return;
         }
         flight.outcome = Some(self.perform(&flight.request));
-        self.flights[client] = Some(flight);
+        self.in_flight[client] = Some(flight);
     }
 
-    fn late(&mut self) {
-        if let Some(request) = self.late.pop() {
+    fn abandoned(&mut self) {
+        if let Some(request) = self.abandoned.pop() {
             self.perform(&request);
         }
     }
@@ -231,15 +231,15 @@ impl World {
     fn perform(&mut self, request: &Request) -> Outcome {
         if let Some((after, fault)) = self.shape.fault
             && self.operations as usize > after
-            && let Some(outcome) = self.do_wrong(fault, request)
+            && let Some(outcome) = self.respond_wrongly(fault, request)
         {
             self.shape.fault = None;
             return outcome;
         }
-        self.do_right(request)
+        self.respond(request)
     }
 
-    fn do_right(&mut self, request: &Request) -> Outcome {
+    fn respond(&mut self, request: &Request) -> Outcome {
         let model = match request {
             Request::Range(range) if range.serializable => {
                 let lag = self.random.random_range(0..self.models.len().min(6));
@@ -260,18 +260,18 @@ impl World {
             }
             Request::LeaseGrant { id, .. } => {
                 self.renew(*id);
-                self.take_over(next, evaluated.changes);
+                self.apply_changes(next, evaluated.changes);
             }
             Request::Compact { revision } => {
                 self.compacted = *revision;
-                self.take_over(next, evaluated.changes);
+                self.apply_changes(next, evaluated.changes);
             }
-            _ => self.take_over(next, evaluated.changes),
+            _ => self.apply_changes(next, evaluated.changes),
         }
         Outcome::Done(Response { revision, body: evaluated.body })
     }
 
-    fn take_over(&mut self, next: Model, changes: Vec<Change>) {
+    fn apply_changes(&mut self, next: Model, changes: Vec<Change>) {
         if !changes.is_empty() {
             self.changes.insert(next.keys.revision, changes);
         }
@@ -294,6 +294,6 @@ impl World {
         let Some(id) = due.map(|lease| lease.id) else { return };
         let next = self.model().expire(id, &self.kept);
         let changes = self.model().keys.without_lease(id).1;
-        self.take_over(next, changes);
+        self.apply_changes(next, changes);
     }
 }

@@ -1,60 +1,60 @@
-//! What the judges found.
+//! The result of a check: violations and statistics.
 
 use std::fmt;
 
 use serde::Serialize;
 
-/// How many violations are told in full; a broken history can have as many as lines.
+/// Greatest number of listed violations: a broken history can have one per line.
 pub(super) const VIOLATIONS_TOLD: usize = 100;
 
-/// What can be wrong with a history. `Display` gives the stable name.
+/// Kinds of violations. `Display` gives the stable name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
-    /// The history itself is wrong: whoever recorded it has to be looked at.
+    /// The history itself is invalid, which is a fault of its recorder.
     MalformedHistory,
-    /// A revision that so few requests cannot have reached.
+    /// A revision that is too great for the number of requests.
     ImpossibleRevision,
-    /// An acknowledged write that the store does not have.
+    /// An acknowledged write that is missing in the store.
     LostWrite,
-    /// One write that was done at two revisions.
+    /// One write that was applied at two revisions.
     DuplicatedWrite,
-    /// A write that was refused, and was done.
+    /// A refused write that was applied.
     RefusedButDone,
-    /// A value that nobody wrote, or not to that key.
+    /// A value that was never written to that key.
     UnwrittenValue,
-    /// A write that shows at another revision than it was acknowledged at.
+    /// A write that appears at another revision than acknowledged.
     WrongRevision,
-    /// Two acknowledged writes that stand at the same revision.
+    /// Two writes acknowledged at the same revision.
     RevisionClaimedTwice,
-    /// A revision that nothing made.
+    /// A missing revision.
     RevisionGap,
-    /// A change that no request and no expiry explains.
+    /// A change that neither a request nor an expiry explains.
     UnexplainedChange,
-    /// A write that took a revision which had been seen before it was asked for.
+    /// A write at a revision that had been seen before it was requested.
     WriteOutOfOrder,
-    /// A linearizable answer from before what had been answered already.
+    /// A linearizable answer that is older than an earlier answer.
     StaleRead,
     /// A read that does not show the keys of its revision.
     WrongRead,
-    /// A write whose answer does not tell what it did.
+    /// A write with a wrong answer.
     WrongAnswer,
-    /// A write whose answer tells of another value before it.
+    /// A write with a wrong previous value in its answer.
     WrongPrevKv,
     /// A refusal without its reason.
     WrongRefusal,
-    /// A compaction that nobody asked for, or beyond what was asked.
+    /// A compaction that was not requested, or beyond the requested revision.
     UnaskedCompaction,
     /// A revision was read after it was compacted.
     ReadBelowCompaction,
-    /// A lease ran out before its time.
+    /// A lease expired before its TTL.
     EarlyExpiry,
-    /// A lease that was answered, used or kept alive after it ended.
+    /// A lease that was used or kept alive after its end.
     LeaseAfterEnd,
-    /// A lease that nobody granted.
+    /// A lease that was never granted.
     UnknownLease,
-    /// Which unanswered writes were done was not found within the bound: what else the judge by
-    /// revisions says may come from a wrong guess.
+    /// The search for the applied unanswered writes reached its limit: other violations may come
+    /// from a wrong guess.
     GivenUp,
     /// No order of the requests explains their answers.
     NotLinearizable,
@@ -66,23 +66,25 @@ pub enum Kind {
     WatchDuplicate,
     /// Events of one revision that came in more than one answer.
     WatchSplitRevision,
-    /// An event that never came, although later ones did.
+    /// A missing event, although later ones arrived.
     WatchMissedEvent,
     /// An event of a change that never happened.
     WatchInventedEvent,
-    /// An event that shows another key-value than was written.
+    /// An event with a wrong key-value.
     WatchWrongEvent,
-    /// An event with another value before it than there was, with none, or with one not asked for.
+    /// An event with a wrong, missing or unrequested previous value.
     WatchWrongPrevKv,
-    /// An event from before the revision that was asked for.
+    /// An event from before the requested revision.
     WatchBeforeStart,
-    /// Progress was told before the events up to it.
+    /// Progress was reported before all events up to it.
     WatchProgressOvertook,
-    /// A watch that goes on with another left out events, or repeated some.
+    /// Progress to a revision before the watch's start, or below an earlier answer.
+    WatchProgressWentBack,
+    /// A resumed watch skipped or repeated events.
     WatchNotResumed,
-    /// An answer on a watch that was not there yet, or had ended.
+    /// An answer before the creation or after the end of a watch.
     WatchMisplacedAnswer,
-    /// A watch was ended by a compaction that did not concern it.
+    /// A watch was ended by a compaction that did not affect it.
     WatchWronglyCompacted,
 }
 
@@ -92,11 +94,11 @@ impl fmt::Display for Kind {
     }
 }
 
-/// One thing that is wrong.
+/// One violation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Violation {
     pub kind: Kind,
-    /// Numbers of the lines concerned, from 1 as in a file, in order.
+    /// Numbers of the relevant lines, from 1 as in a file, in order.
     pub lines: Vec<usize>,
     pub text: String,
 }
@@ -130,33 +132,33 @@ impl fmt::Display for Violation {
     }
 }
 
-/// How the search for an order ended.
+/// Result of the linearizability search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Search {
-    /// There is an order.
+    /// A valid order exists.
     Ok,
-    /// There is none.
+    /// No valid order exists.
     Violation,
-    /// The bound was reached before either was known.
+    /// The limit was reached before either was known.
     Undecided,
-    /// The history has more operations than are searched.
+    /// The history has too many operations.
     NotTried,
 }
 
-/// What all judges say of a history.
+/// The combined result of all checkers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Verdict {
-    /// Empty: the history is fine. At most a named number; `omitted` counts the others.
+    /// Empty if the history is correct. Limited in number; `omitted` counts the others.
     pub violations: Vec<Violation>,
     pub omitted: usize,
     pub operations: usize,
-    /// Operations whose outcome nobody was told.
+    /// Operations with unknown outcome.
     pub unknown: usize,
     pub watches: usize,
-    /// Events that came on watches.
+    /// Number of watch events.
     pub events: usize,
-    /// The last revision that was seen.
+    /// The greatest revision seen.
     pub revision: i64,
     pub search: Search,
 }
@@ -166,7 +168,7 @@ impl Verdict {
         self.violations.is_empty()
     }
 
-    /// Whether a violation of `kind` was found.
+    /// True if a violation of `kind` was found.
     pub fn names(&self, kind: Kind) -> bool {
         self.violations.iter().any(|violation| violation.kind == kind)
     }
@@ -185,7 +187,7 @@ impl Verdict {
     }
 }
 
-/// For people: the figures, then a table of what is wrong.
+/// The text form: statistics, then a table of violations.
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let search = match self.search {
@@ -254,12 +256,12 @@ mod tests {
     }
 
     #[test]
-    fn people_see_figures_and_a_table() {
+    fn the_text_output_has_figures_and_a_table() {
         let mut verdict = verdict();
         assert!(verdict.to_string().ends_with("verdict     fine"));
         verdict.add([
             Violation::new(Kind::LostWrite, [11, 3], "operation 1 is lost"),
-            Violation::new(Kind::WatchDuplicate, [4], "watch 1 was told twice"),
+            Violation::new(Kind::WatchDuplicate, [4], "watch 1 received it twice"),
         ]);
         let expected = "\
 operations  3 (1 unanswered)
@@ -270,12 +272,12 @@ verdict     violated (2)
 
 KIND             LINES  WHAT
 lost-write       4,12   operation 1 is lost
-watch-duplicate  5      watch 1 was told twice";
+watch-duplicate  5      watch 1 received it twice";
         assert_eq!(verdict.to_string(), expected);
     }
 
     #[test]
-    fn no_more_is_told_than_people_read() {
+    fn the_list_of_violations_is_bounded() {
         let mut verdict = verdict();
         let one = |line| Violation::new(Kind::WrongRead, [line], "wrong");
         verdict.add((0..VIOLATIONS_TOLD + 5).map(one));

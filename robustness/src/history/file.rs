@@ -1,4 +1,4 @@
-//! Histories on disk: one JSON object a line.
+//! Files of histories, with one JSON object per line.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, BufWriter, Write};
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::Line;
 
-/// Why a history could not be read or written.
+/// Errors of reading or writing a history.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
     #[error("cannot open {}: {source}; check that it exists and may be used", path.display())]
@@ -22,7 +22,7 @@ pub enum FileError {
     Write { path: PathBuf, line: usize, source: std::io::Error },
 }
 
-/// Reads a history. Empty lines are passed over.
+/// Reads a history. Empty lines are skipped.
 pub fn read(path: impl AsRef<Path>) -> Result<Vec<Line>, FileError> {
     let path = path.as_ref();
     let open = |source| FileError::Open { path: path.to_owned(), source };
@@ -50,7 +50,7 @@ pub fn read(path: impl AsRef<Path>) -> Result<Vec<Line>, FileError> {
     Ok(lines)
 }
 
-/// Writes a history, in the place of a file that is there.
+/// Writes a history, replacing an existing file.
 pub fn write(path: impl AsRef<Path>, lines: &[Line]) -> Result<(), FileError> {
     let mut writer = Writer::create(path)?;
     lines.iter().try_for_each(|line| writer.line(line))?;

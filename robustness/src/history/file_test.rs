@@ -1,3 +1,5 @@
+//! Tests of history files and of the examples in the README.
+
 use proptest::collection::vec;
 use proptest::prelude::*;
 

@@ -1,22 +1,22 @@
-//! The lines of a history.
+//! Lines of a history: requests, answers, watches and faults.
 
 use serde::{Deserialize, Serialize};
 
 /// One line of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Line {
-    /// Nanoseconds since the history began. For people: the order of lines is what counts.
+    /// Nanoseconds since the history began. Informative: only the order of lines counts.
     pub at: u64,
     #[serde(flatten)]
     pub what: What,
 }
 
-/// What happened.
+/// The event of a line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum What {
-    /// A client sent a request to a member. Each request has a number of its own. A client has one
-    /// request under way at a time.
+    /// A client sent a request to a member. Requests have unique numbers. A client has one request
+    /// in progress at a time.
     Invoke {
         op: u64,
         client: u64,
@@ -28,8 +28,8 @@ pub enum What {
         op: u64,
         outcome: Outcome,
     },
-    /// A watch was asked for. Each has a number of its own. When it breaks, whoever watched may go
-    /// on with another, which says whose events it continues.
+    /// A watch was requested. Watches have unique numbers. After a disconnect, another watch may
+    /// resume it and names it in `continues`.
     WatchOpened {
         watch: u64,
         client: u64,
@@ -50,7 +50,7 @@ pub enum What {
         watch: u64,
         reason: String,
     },
-    /// Something was done to the cluster.
+    /// A fault was injected.
     Fault {
         text: String,
     },
@@ -140,14 +140,14 @@ pub enum Op {
     Delete(Delete),
 }
 
-/// How a request ended.
+/// End of a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
     Done(Response),
     /// The store refused it for a reason of its own, and it changed nothing.
     Refused(Refusal),
-    /// It may have been done, or be done still.
+    /// It may have been applied, or may still be.
     Unknown(String),
 }
 
@@ -215,11 +215,11 @@ pub struct KeyValue {
     pub lease: i64,
 }
 
-/// What came on a watch.
+/// An answer on a watch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "answer", rename_all = "snake_case")]
 pub enum WatchAnswer {
-    /// The watch is there; the revision at which the member says so.
+    /// The watch was created, at this revision of the member.
     Created {
         revision: i64,
     },
@@ -232,7 +232,7 @@ pub enum WatchAnswer {
     Progress {
         revision: i64,
     },
-    /// The events asked for are gone; the watch has ended.
+    /// The requested events are compacted; the watch has ended.
     Compacted {
         compact_revision: i64,
     },
@@ -244,7 +244,7 @@ pub enum WatchAnswer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     pub delete: bool,
-    /// Of a deletion: the key and `mod_revision` alone.
+    /// A deletion has only the key and `mod_revision`.
     pub kv: KeyValue,
     pub prev_kv: Option<KeyValue>,
 }

@@ -1,4 +1,4 @@
-//! What clients did and saw, as lines that anyone can judge.
+//! Histories: recorded requests and answers of clients, in an open format.
 //!
 //! A history is a sequence of [`Line`]s in the order in which they happened, as one observer saw
 //! them: a request's invocation stands before its return, and two requests overlapped if neither's

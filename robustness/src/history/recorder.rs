@@ -1,8 +1,8 @@
-//! Records what clients of a test do and see.
+//! Recorder of the requests and answers of test clients.
 //!
-//! Ordering: a line is stamped and takes its place under one lock, so the order of lines agrees
-//! with their times. Whoever records an invocation does so before sending the request, and a return
-//! after the answer came: then whatever stands in order here was in that order in truth.
+//! Ordering: a line gets its timestamp and position under one lock, so the order of lines agrees
+//! with their times. Invocations must be recorded before the request is sent, and returns after the
+//! answer arrived: then the order of lines is a real-time order.
 
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard};
@@ -10,7 +10,7 @@ use std::sync::{Mutex, MutexGuard};
 use super::file::{FileError, Writer};
 use super::{Line, Outcome, Request, WatchAnswer, What};
 
-/// What a watch asks for; see [`What::WatchOpened`].
+/// Parameters of a watch; see [`What::WatchOpened`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WatchStart {
     pub key: String,
@@ -43,7 +43,7 @@ impl Recorder {
         Self { clock: Box::new(clock), inner: Mutex::default() }
     }
 
-    /// Writes each line to a file, too, when it is recorded.
+    /// Also writes each line to a file when it is recorded.
     pub fn with_file(
         clock: impl Fn() -> u64 + Send + Sync + 'static,
         path: impl AsRef<Path>,
@@ -67,7 +67,7 @@ impl Recorder {
         self.record(What::Return { op, outcome });
     }
 
-    /// Records a watch that is about to be asked for, and returns its number.
+    /// Records a watch that is about to be requested, and returns its number.
     pub fn watch_opened(&self, client: u64, member: impl Into<String>, start: WatchStart) -> u64 {
         let WatchStart { key, end, start_revision, prev_kv, continues } = start;
         let member = member.into();
@@ -98,7 +98,7 @@ impl Recorder {
         self.record(What::WatchClosed { watch, reason: reason.into() });
     }
 
-    /// Records what was done to the cluster.
+    /// Records a fault.
     pub fn fault(&self, text: impl Into<String>) {
         self.record(What::Fault { text: text.into() });
     }
@@ -127,7 +127,7 @@ impl Inner {
     fn push(&mut self, clock: &dyn Fn() -> u64, what: What) {
         let line = Line { at: clock(), what };
         if let Some(file) = &mut self.file
-            // Flushed at once: a test that dies leaves all that it saw.
+            // Flushed at once, so that a crashed test leaves a complete history.
             && let Err(failure) = file.line(&line).and_then(|()| file.flush())
         {
             self.file = None;

@@ -1,4 +1,4 @@
-//! Any line, for property tests.
+//! Property test strategies for history lines.
 
 use proptest::collection::vec;
 use proptest::option;

@@ -9,15 +9,15 @@ use clap::Args;
 use serde::Serialize;
 use store::simulation::Bug;
 
-use super::fleet::{self, Orders, Report};
-use super::world::{self, Outcome};
+use super::run::{self, Outcome};
+use super::runner::{self, Batch, Report};
 use crate::history;
 
 /// Whole clusters in one thread each, from seeds
 ///
-/// Every seed is a cluster of three or five members, its clients, disks, clocks and network, and a
-/// storm of faults. The same seed does the same, always. A seed that fails is printed with the
-/// command that replays it.
+/// Every seed is a cluster of three or five members, its clients, disks, clocks and network, and
+/// random faults. The same seed always does the same. A seed that fails is printed with the command
+/// that replays it.
 #[derive(Args, Clone, Debug)]
 pub struct Arguments {
     /// How many seeds to run; without it and without --hours, 100
@@ -29,7 +29,7 @@ pub struct Arguments {
     /// The first seed
     #[arg(long, value_name = "N", default_value_t = 1)]
     start: u64,
-    /// Run this seed alone, in this process, and tell what happens
+    /// Run this seed alone, in this process, with a log
     #[arg(long, value_name = "N", conflicts_with_all = ["seeds", "hours"])]
     seed: Option<u64>,
     /// Members of each cluster; without it the seed decides between 3 and 5
@@ -41,7 +41,7 @@ pub struct Arguments {
     /// Run every seed twice, and fail where the two runs differ
     #[arg(long)]
     twice: bool,
-    /// Plant a deliberate bug that the simulation has to find; `list` names them
+    /// Enable a deliberate bug that the simulation has to find; `list` names them
     #[arg(long, value_name = "NAME")]
     bug: Option<String>,
     /// Stop at the first seed that fails
@@ -58,10 +58,10 @@ pub struct Arguments {
     alone: bool,
 }
 
-/// What could not even be run.
+/// Exit code if nothing could be run.
 const UNABLE: u8 = 2;
 
-/// Runs what is asked for. Exit code 1 where something was found, 2 where nothing could be run.
+/// Runs the command. Exit code 1 if a violation was found, 2 if nothing could be run.
 pub fn run(arguments: &Arguments) -> ExitCode {
     run_any(arguments).unwrap_or_else(|error| {
         eprintln!("robustness: {error:#}");
@@ -111,12 +111,12 @@ fn run_one(seed: u64, arguments: &Arguments) -> anyhow::Result<ExitCode> {
             .init();
     }
     let directory = temporary_directory()?;
-    // A thread that has asked for no chance yet: what it draws comes from the seed alone.
+    // A new thread, which has drawn no random numbers yet: they all come from the seed.
     let path = directory.path().to_owned();
     let running = std::thread::Builder::new()
         .name("simulation".into())
         .stack_size(64 << 20)
-        .spawn(move || world::run(seed, members, bug, &path))
+        .spawn(move || run::run(seed, members, bug, &path))
         .context("cannot start the thread of the simulation")?;
     let (outcome, lines) = match running.join() {
         Ok(outcome) => outcome?,
@@ -134,7 +134,7 @@ fn run_one(seed: u64, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     Ok(if found { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// In memory where there is a file system in memory.
+/// In memory, if there is such a file system.
 fn temporary_directory() -> anyhow::Result<tempfile::TempDir> {
     tempfile::tempdir_in("/dev/shm")
         .or_else(|_| tempfile::tempdir())
@@ -153,7 +153,7 @@ fn run_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let time = arguments.hours.map(|hours| Duration::try_from_secs_f64(hours * 3600.0));
     let time = time.transpose().context("--hours: not a time")?;
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let orders = Orders {
+    let batch = Batch {
         arguments: passed_on.clone(),
         first_seed: arguments.start,
         seeds: arguments.seeds.or(if time.is_none() { Some(100) } else { None }),
@@ -162,7 +162,7 @@ fn run_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         twice: arguments.twice,
         until_failure: arguments.until_failure,
     };
-    let report = fleet::run(&orders, tell_progress)?;
+    let report = runner::run(&batch, tell_progress)?;
     if arguments.output.is_some() {
         println!("{}", serde_json::to_string(&Summary::of(&report))?);
     } else {
@@ -171,7 +171,7 @@ fn run_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     Ok(if report.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Runs between two lines of progress.
+/// Number of runs between two progress lines.
 const PROGRESS: u64 = 100;
 
 fn tell_progress(report: &Report) {
@@ -227,7 +227,7 @@ fn tell_many(report: &Report, passed_on: &[String]) {
 struct Summary<'r> {
     runs: u64,
     took_seconds: f64,
-    totals: &'r world::Statistics,
+    totals: &'r run::Statistics,
     failures: &'r [Outcome],
 }
 

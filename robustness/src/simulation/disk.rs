@@ -1,11 +1,9 @@
-//! A disk that forgets what was not synced.
+//! Simulated disk, which loses unsynced data in a power loss.
 //!
-//! Files are real, in a directory of the run's own, and hold what the process has written, synced
-//! or not: that is the system's cache, and outlives a process that is killed. Beside them stands
-//! what a machine that loses power would find again. A power loss puts that in place of the files,
-//! with any part of what was written since: each sector of 512 bytes is kept or not, growth is kept
-//! or not, and so are names that were made, changed or removed in a directory since that was last
-//! synced.
+//! Files are real, in the run's own directory, and hold everything that was written, synced or not:
+//! they stand for the page cache, which survives a killed process. The synced content is kept
+//! separately. A power loss restores it, with a random part of later writes: each sector of 512
+//! bytes is kept or not, and so is growth, and so are unsynced changes of directories.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -16,62 +14,62 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use store::{Disk, DiskFile};
 
-use super::chance::Chance;
+use super::random::Random;
 
-/// What a disk writes whole or not at all.
+/// Size of atomic writes.
 const SECTOR: usize = 512;
 
-/// A member's disk. Clones share it. It outlives the processes that use it.
+/// A member's disk. Clones share it. It survives the processes that use it.
 #[derive(Clone, Debug)]
 pub struct SimulatedDisk(Arc<Mutex<State>>);
 
 #[derive(Debug)]
 struct State {
-    chance: Chance,
-    /// What is on stable storage of each file that has a name in the cache.
+    random: Random,
+    /// Synced content of each file.
     durable: BTreeMap<PathBuf, Vec<u8>>,
-    /// Changes of directories that are not synced, in order.
+    /// Unsynced changes of directories, in order.
     names: Vec<NameChange>,
-    /// Files of which a sync has failed, with what the cache held then: by the system's word that
-    /// is clean, and no later sync writes it.
+    /// Files whose sync has failed, with their cached content at that time: the kernel marks these
+    /// pages clean, and no later sync writes them.
     failed: BTreeMap<PathBuf, Vec<u8>>,
     faults: Faults,
-    /// Set when a fault has stopped the machine, or the process.
+    /// Set when a fault has stopped the machine or the process.
     down: Option<Down>,
-    /// Changes made so far.
+    /// Number of changes so far.
     changes: u64,
 }
 
-/// What has ended at a write.
+/// Part of the system that a fault stopped during a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Down {
-    /// What was written and not synced goes with it.
+    /// The machine: unsynced data may be lost.
     Power,
-    /// What was written stays in the cache.
+    /// The process: written data stays in the cache.
     Process,
 }
 
-/// What is wrong with the disk.
+/// Faults of the disk.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Faults {
-    /// What ends at the change with this number from now.
+    /// Stops the machine or process at the change with this number from now.
     pub ends_after: Option<(Down, u64)>,
-    /// The next sync fails, and takes with it what it should have written.
+    /// The next sync fails and loses its data.
     pub sync_fails: bool,
-    /// Nothing that takes space succeeds.
+    /// The disk is full.
     pub full: bool,
 }
 
 #[derive(Debug)]
 enum NameChange {
     Created(PathBuf),
-    /// With what the replaced file held on stable storage.
+    /// With the synced content of the replaced file.
     Renamed {
         from: PathBuf,
         to: PathBuf,
         replaced: Option<Vec<u8>>,
     },
-    /// With what the file held on stable storage.
+    /// With the synced content of the removed file.
     Removed {
         path: PathBuf,
         held: Vec<u8>,
@@ -97,9 +95,9 @@ fn no_space() -> io::Error {
 }
 
 impl SimulatedDisk {
-    pub fn new(chance: Chance) -> Self {
+    pub fn new(random: Random) -> Self {
         Self(Arc::new(Mutex::new(State {
-            chance,
+            random,
             durable: BTreeMap::new(),
             names: Vec::new(),
             failed: BTreeMap::new(),
@@ -113,7 +111,7 @@ impl SimulatedDisk {
         self.0.lock().expect("no code panics while it holds the disk")
     }
 
-    /// Has faults from now on.
+    /// Sets the faults.
     pub fn set_faults(&self, faults: Faults) {
         self.lock().faults = faults;
     }
@@ -122,25 +120,25 @@ impl SimulatedDisk {
         self.lock().faults
     }
 
-    /// What has ended by a fault of [`Faults::ends_after`].
+    /// What was stopped by [`Faults::ends_after`].
     pub fn down(&self) -> Option<Down> {
         self.lock().down
     }
 
-    /// The process has ended, and another may use the disk.
+    /// Lets a new process use the disk.
     pub fn release(&self) {
         let mut state = self.lock();
         state.down = None;
         state.faults.ends_after = None;
     }
 
-    /// Changes made so far.
+    /// Number of changes so far.
     pub fn changes(&self) -> u64 {
         self.lock().changes
     }
 
-    /// The power goes, and comes back: files hold what a disk would have kept. No process may use
-    /// the disk meanwhile.
+    /// Simulates a power loss and the restart: files contain what a real disk may have kept. No
+    /// process may use the disk.
     pub fn lose_power(&self) -> io::Result<()> {
         let mut state = self.lock();
         state.failed.clear();
@@ -156,7 +154,7 @@ impl SimulatedDisk {
 }
 
 impl State {
-    /// One more change. Fails when the power goes with it.
+    /// Counts a change. Fails if the machine or process is to stop at it.
     fn change(&mut self) -> io::Result<()> {
         if self.down.is_some() {
             return Err(is_over());
@@ -179,8 +177,7 @@ impl State {
     fn sync(&mut self, path: &Path) -> io::Result<()> {
         self.change()?;
         if std::mem::take(&mut self.faults.sync_fails) {
-            // The system forgets that the pages were dirty. What the disk holds of them is anyone's
-            // guess.
+            // The kernel marks the pages clean. The disk holds a random part of them.
             let kept = self.torn(path)?;
             self.durable.insert(path.to_owned(), kept);
             self.failed.insert(path.to_owned(), std::fs::read(path)?);
@@ -200,14 +197,14 @@ impl State {
         Ok(())
     }
 
-    /// Takes back some of the changes of names that are not synced: usually the last ones, as a
-    /// journal would, sometimes any.
+    /// Reverts some unsynced changes of directories: usually the last ones, as with a journal,
+    /// sometimes any.
     fn undo_names(&mut self) -> io::Result<()> {
         let changes = std::mem::take(&mut self.names);
-        let in_order = self.chance.happens(0.7);
-        let kept = self.chance.within(0..changes.len() as u64 + 1);
+        let in_order = self.random.happens(0.7);
+        let kept = self.random.within(0..changes.len() as u64 + 1);
         for (at, change) in changes.into_iter().enumerate().rev() {
-            let keeps = if in_order { (at as u64) < kept } else { self.chance.happens(0.5) };
+            let keeps = if in_order { (at as u64) < kept } else { self.random.happens(0.5) };
             if keeps {
                 continue;
             }
@@ -238,7 +235,7 @@ impl State {
         Ok(())
     }
 
-    /// Gives the file what the disk kept of it.
+    /// Replaces the file's content by what the disk has kept.
     fn tear(&mut self, path: &Path) -> io::Result<()> {
         if !path.exists() {
             self.durable.remove(path);
@@ -250,16 +247,16 @@ impl State {
         Ok(())
     }
 
-    /// What a disk might hold of the file: what was synced, and some of what was not.
+    /// Possible content of the file on disk: the synced data and a random part of the rest.
     fn torn(&mut self, path: &Path) -> io::Result<Vec<u8>> {
         let cached = std::fs::read(path)?;
         let mut kept = self.durable.get(path).cloned().unwrap_or_default();
         if kept == cached {
             return Ok(kept);
         }
-        let share = *self.chance.pick(&[0.0, 0.5, 0.9, 1.0]).expect("there are some");
-        let in_order = self.chance.happens(0.3);
-        if cached.len() > kept.len() && self.chance.happens(share) {
+        let share = *self.random.pick(&[0.0, 0.5, 0.9, 1.0]).expect("there are some");
+        let in_order = self.random.happens(0.3);
+        if cached.len() > kept.len() && self.random.happens(share) {
             kept.resize(cached.len(), 0);
         }
         for start in (0..kept.len().min(cached.len())).step_by(SECTOR) {
@@ -267,7 +264,7 @@ impl State {
             if kept[start..end] == cached[start..end] {
                 continue;
             }
-            if self.chance.happens(share) {
+            if self.random.happens(share) {
                 kept[start..end].copy_from_slice(&cached[start..end]);
             } else if in_order {
                 break;
@@ -319,8 +316,8 @@ impl Disk for SimulatedDisk {
 
     fn settle(&self, path: &Path) -> io::Result<()> {
         let mut state = self.lock();
-        // A file that no sync has failed for is synced by this; one that a sync has failed for is
-        // clean by the system's word, and is read anew from the disk.
+        // This syncs the file, unless an earlier sync has failed: then its pages are clean, and are
+        // read again from disk.
         if state.failed.remove(path).is_some() {
             let durable = state.durable.get(path).cloned().unwrap_or_default();
             return std::fs::write(path, durable);
@@ -371,8 +368,8 @@ impl DiskFile for SimulatedFile {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let mut state = self.disk.lock();
         if let Err(error) = state.change() {
-            // It ends in the middle of the write.
-            let half = state.chance.within(0..bytes.len() as u64 + 1) as usize;
+            // It stops in the middle of the write.
+            let half = state.random.within(0..bytes.len() as u64 + 1) as usize;
             self.file.write_all_at(&bytes[..half], offset)?;
             return Err(error);
         }

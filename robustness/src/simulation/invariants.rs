@@ -1,4 +1,4 @@
-//! What must hold of all members together, at every moment.
+//! Safety invariants over all members, checked after every step.
 //!
 //! - *one-leader-per-term*: no two members lead in one term.
 //! - *one-vote-per-term*: no member gives two members its vote in one term.
@@ -18,16 +18,16 @@ use store::simulation::{Applied, Facts};
 use super::member::Member;
 use super::votes::Votes;
 
-/// How an invariant was broken.
+/// A violated invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Broken {
+pub struct ViolatedInvariant {
     pub invariant: &'static str,
     pub how: String,
 }
 
-/// What all members have applied, as each told. Clones share it.
+/// Entries that members have applied. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub struct Ledger(Arc<Mutex<Entries>>);
+pub struct AppliedEntries(Arc<Mutex<Entries>>);
 
 #[derive(Debug, Default)]
 struct Entries {
@@ -35,13 +35,13 @@ struct Entries {
     entries: BTreeMap<u64, (u64, u32)>,
     /// By index: revision and state after it.
     states: BTreeMap<u64, (i64, u32)>,
-    broken: Option<Broken>,
+    broken: Option<ViolatedInvariant>,
 }
 
 impl Entries {
     fn breaks(&mut self, invariant: &'static str, how: String) {
-        // The first is the cause of the others.
-        self.broken.get_or_insert(Broken { invariant, how });
+        // Only the first violation is kept: it causes the others.
+        self.broken.get_or_insert(ViolatedInvariant { invariant, how });
     }
 
     fn note(&mut self, news: Applied) {
@@ -76,7 +76,7 @@ impl Entries {
     }
 }
 
-impl Ledger {
+impl AppliedEntries {
     fn lock(&self) -> MutexGuard<'_, Entries> {
         self.0.lock().expect("no code panics while it holds the ledger")
     }
@@ -90,10 +90,10 @@ impl Ledger {
         self.lock().states.last_key_value().map_or(0, |(index, _)| *index)
     }
 
-    /// A number that stands for all that was applied.
+    /// A hash of everything that was applied.
     pub fn digest(&self) -> u64 {
-        let ledger = self.lock();
-        ledger.states.iter().fold(0, |digest: u64, (index, (revision, state))| {
+        let applied = self.lock();
+        applied.states.iter().fold(0, |digest: u64, (index, (revision, state))| {
             let mixed =
                 digest ^ index ^ (*revision as u64).rotate_left(20) ^ u64::from(*state) << 32;
             mixed.wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(17)
@@ -101,34 +101,34 @@ impl Ledger {
     }
 }
 
-/// Looks at members after every step.
+/// Checks the members after every step.
 #[derive(Debug)]
 pub struct Invariants {
-    ledger: Ledger,
+    applied: AppliedEntries,
     votes: Votes,
-    /// Who led in which term.
+    /// Leaders by term.
     leaders: BTreeMap<u64, u64>,
-    /// The last facts of each running member.
+    /// The last state of each running member.
     facts: BTreeMap<String, Facts>,
 }
 
 impl Invariants {
-    pub fn new(ledger: Ledger, votes: Votes) -> Self {
-        Self { ledger, votes, leaders: BTreeMap::new(), facts: BTreeMap::new() }
+    pub fn new(applied: AppliedEntries, votes: Votes) -> Self {
+        Self { applied, votes, leaders: BTreeMap::new(), facts: BTreeMap::new() }
     }
 
-    /// The member's process has ended: what it held in memory is gone.
+    /// Forgets the state of a member whose process has ended.
     pub fn forget(&mut self, name: &str) {
         self.facts.remove(name);
     }
 
-    /// Terms in which someone led.
+    /// Number of terms with a leader.
     pub fn terms(&self) -> usize {
         self.leaders.len()
     }
 
-    /// What is broken, if something is.
-    pub fn look(&mut self, members: &[Member]) -> Result<(), Broken> {
+    /// Returns the first violation.
+    pub fn check(&mut self, members: &[Member]) -> Result<(), ViolatedInvariant> {
         for member in members {
             let Some(store) = member.store() else { continue };
             let facts = store.facts();
@@ -139,29 +139,29 @@ impl Invariants {
             if let Some(before) = before
                 && (before.applied_index > facts.applied_index || before.revision > facts.revision)
             {
-                return Err(Broken {
+                return Err(ViolatedInvariant {
                     invariant: "no-step-back",
                     how: format!("{}: {before:?}, then {facts:?}", member.name),
                 });
             }
             if facts.leads {
-                self.look_at_leader(&store, &facts)?;
+                self.check_leader(&store, &facts)?;
             }
             self.facts.insert(member.name.clone(), facts);
         }
         if let Some(how) = self.votes.broken() {
-            return Err(Broken { invariant: "one-vote-per-term", how });
+            return Err(ViolatedInvariant { invariant: "one-vote-per-term", how });
         }
-        self.ledger.lock().broken.clone().map_or(Ok(()), Err)
+        self.applied.lock().broken.clone().map_or(Ok(()), Err)
     }
 
-    fn look_at_leader(&mut self, store: &Embedded, facts: &Facts) -> Result<(), Broken> {
+    fn check_leader(&mut self, store: &Embedded, facts: &Facts) -> Result<(), ViolatedInvariant> {
         let (term, me) = (facts.term, facts.member_id);
         let known = self.leaders.get(&term).copied();
         if let Some(known) = known {
             if known != me {
                 let how = format!("{known:x} and {me:x} lead in term {term}");
-                return Err(Broken { invariant: "one-leader-per-term", how });
+                return Err(ViolatedInvariant { invariant: "one-leader-per-term", how });
             }
             return Ok(());
         }
@@ -170,9 +170,9 @@ impl Invariants {
         let first = log.first().map_or(u64::MAX, |entry| entry.index);
         let held: BTreeMap<u64, (u64, u32)> =
             log.iter().map(|entry| (entry.index, (entry.term, entry.entry))).collect();
-        let ledger = self.ledger.lock();
-        for (index, entry) in ledger.entries.range(first.min(facts.applied_index + 1)..) {
-            // An entry of a later term is none that this leader had to have.
+        let applied = self.applied.lock();
+        for (index, entry) in applied.entries.range(first.min(facts.applied_index + 1)..) {
+            // A leader need not have entries of later terms.
             if entry.0 > term || (*index <= facts.applied_index && *index < first) {
                 continue;
             }
@@ -181,7 +181,7 @@ impl Invariants {
                     "{me:x} leads in term {term} without entry {index} of term {}, which was applied",
                     entry.0
                 );
-                return Err(Broken { invariant: "committed-never-lost", how });
+                return Err(ViolatedInvariant { invariant: "committed-never-lost", how });
             }
         }
         Ok(())

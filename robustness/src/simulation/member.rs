@@ -1,4 +1,4 @@
-//! One member's place: a machine that runs a process, stops, and starts again.
+//! A simulated machine with a member's process, which can stop and restart.
 
 use std::io;
 use std::path::PathBuf;
@@ -6,15 +6,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use store::simulation::{Facts, Reception, open};
+use store::simulation::{Facts, PeerHandler, open};
 use store::{Config, Embedded, InitialMember, InitialState, TokioClock};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
-use super::chance::Chance;
 use super::disk::SimulatedDisk;
-use super::line::Outlet;
-use super::network::{Here, Job, MILLI, Nanos, Port, Wires};
+use super::network::{Executor, Job, MILLI, Nanos, Port, SimulatedNetwork};
+use super::peer::PeerNetwork;
+use super::random::Random;
 use super::votes::Votes;
 
 pub const HEARTBEAT: Duration = Duration::from_millis(50);
@@ -23,24 +23,24 @@ pub const ELECTION: Duration = Duration::from_millis(250);
 /// Small, so that runs cross segments.
 const SEGMENT_BYTES: usize = 16 << 10;
 
-/// Looks that ready tasks are given in a step in which the member's clock does not move.
-const LOOKS: usize = 4;
+/// Number of polls of ready tasks in a step in which the member's clock does not move.
+const POLLS: usize = 4;
 
-/// How fast the member's clock goes.
+/// The rate of a member's clock.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
-    /// Its milliseconds in a thousand of ours.
+    /// Its milliseconds per simulated second.
     pub permille: u64,
 }
 
-/// What a run sets of its members.
+/// Settings of all members in a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
     pub snapshot_count: u64,
     pub catchup_entries: u64,
 }
 
-/// A place for a member, with what outlives its processes.
+/// A machine, with the state that survives its processes.
 pub struct Member {
     pub name: String,
     pub url: String,
@@ -49,17 +49,17 @@ pub struct Member {
     settings: Settings,
     initial: Vec<InitialMember>,
     state: InitialState,
-    wires: Wires,
+    network: SimulatedNetwork,
     votes: Votes,
     pub pace: Pace,
-    /// What its clock is owed.
+    /// Time below a millisecond that its clock has yet to advance.
     owed: Nanos,
-    /// Until then the process stands still.
+    /// The process is paused until then.
     frozen_until: Nanos,
     process: Option<Process>,
-    /// Whether it was removed from the cluster, so that nobody starts it again.
+    /// True if it was removed from the cluster, so that it is not restarted.
     pub removed: bool,
-    /// Whether it has ever been part of the cluster.
+    /// True if it is an initial member.
     pub founder: bool,
 }
 
@@ -67,23 +67,23 @@ struct Process {
     runtime: Runtime,
     stage: Arc<Mutex<Stage>>,
     alive: Arc<AtomicBool>,
-    /// What its clock missed while it stood still.
+    /// Time that passed during a pause.
     missed: Nanos,
 }
 
-/// How far a process is.
+/// State of a process.
 enum Stage {
     Opening,
     Open(Arc<Embedded>),
-    /// It would not start, and says why.
+    /// It failed to start, with this reason.
     Refused(String),
-    /// It ended of its own accord.
+    /// It ended by itself, with this reason.
     Ended(String),
 }
 
-/// What is to be seen of a process from outside.
+/// Observable state of a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Seen {
+pub enum Status {
     Down,
     Opening,
     Running,
@@ -91,10 +91,10 @@ pub enum Seen {
     Ended(String),
 }
 
-/// What members of a run share.
+/// State shared by the members of a run.
 #[derive(Clone)]
-pub struct Surroundings {
-    pub wires: Wires,
+pub struct Shared {
+    pub network: SimulatedNetwork,
     pub votes: Votes,
     pub seed: u64,
     pub directory: PathBuf,
@@ -111,26 +111,26 @@ pub fn named(name: &str) -> InitialMember {
 }
 
 impl Member {
-    /// A place without a process.
+    /// A machine without a running process.
     pub fn new(
-        around: &Surroundings,
+        shared: &Shared,
         name: &str,
         initial: Vec<InitialMember>,
         state: InitialState,
     ) -> io::Result<Self> {
-        let directory = around.directory.join(name);
+        let directory = shared.directory.join(name);
         std::fs::create_dir_all(&directory)?;
         Ok(Self {
             name: name.to_owned(),
             url: url_of(name),
-            disk: SimulatedDisk::new(Chance::of(around.seed, &format!("disk of {name}"))),
+            disk: SimulatedDisk::new(Random::of(shared.seed, &format!("disk of {name}"))),
             directory,
-            settings: around.settings,
+            settings: shared.settings,
             initial,
             founder: state == InitialState::New,
             state,
-            wires: around.wires.clone(),
-            votes: around.votes.clone(),
+            network: shared.network.clone(),
+            votes: shared.votes.clone(),
             pace: Pace { permille: 1000 },
             owed: 0,
             frozen_until: 0,
@@ -155,13 +155,13 @@ impl Member {
         config.cluster.heartbeat_interval = HEARTBEAT;
         config.cluster.election_timeout = ELECTION;
         config.cluster.max_learners = 2;
-        config.care.snapshot_count = self.settings.snapshot_count;
-        config.care.snapshot_catchup_entries = self.settings.catchup_entries;
+        config.maintenance.snapshot_count = self.settings.snapshot_count;
+        config.maintenance.snapshot_catchup_entries = self.settings.catchup_entries;
         config.write_behind.read_from_entries = u64::MAX;
         config
     }
 
-    /// Starts a process, unless one runs.
+    /// Starts the process, unless it runs.
     pub fn start(&mut self) -> io::Result<()> {
         if self.process.is_some() {
             return Ok(());
@@ -172,17 +172,20 @@ impl Member {
             .build()?;
         let stage = Arc::new(Mutex::new(Stage::Opening));
         let alive = Arc::new(AtomicBool::new(true));
-        let outlet =
-            Outlet { wires: self.wires.clone(), url: self.url.clone(), votes: self.votes.clone() };
-        let (wires, url) = (self.wires.clone(), self.url.clone());
+        let peers = PeerNetwork {
+            network: self.network.clone(),
+            url: self.url.clone(),
+            votes: self.votes.clone(),
+        };
+        let (network, url) = (self.network.clone(), self.url.clone());
         let (told, living) = (Arc::clone(&stage), Arc::clone(&alive));
-        // Its clock is that of the runtime, so it is made within.
+        // The configuration uses the runtime's clock, so it is created within the runtime.
         let config = {
             let _within = runtime.enter();
             self.config()
         };
         runtime.spawn(async move {
-            let store = match open(config, Arc::new(outlet)).await {
+            let store = match open(config, Arc::new(peers)).await {
                 Ok(store) => store,
                 Err(error) => {
                     *lock(&told) = Stage::Refused(error.to_string());
@@ -191,14 +194,14 @@ impl Member {
             };
             *lock(&told) = Stage::Open(Arc::clone(&store));
             let (jobs, mut queue) = mpsc::unbounded_channel::<Job>();
-            wires.plug(&url, Port { jobs, alive: living });
-            let reception = Reception::new(&store);
+            network.register(&url, Port { jobs, alive: living });
+            let handler = PeerHandler::new(&store);
             let mut failed = store.failed();
             loop {
                 tokio::select! {
                     job = queue.recv() => match job {
                         Some(job) => {
-                            let here = Here { store: store.clone(), reception: reception.clone() };
+                            let here = Executor { store: store.clone(), handler: handler.clone() };
                             tokio::spawn(job(here));
                         }
                         None => return,
@@ -215,12 +218,11 @@ impl Member {
         Ok(())
     }
 
-    /// Ends the process as a kill does: nothing is finished, what it has written stays in the
-    /// cache.
+    /// Kills the process. Written data stays in the cache.
     pub fn kill(&mut self) {
         let Some(process) = self.process.take() else { return };
         process.alive.store(false, Ordering::SeqCst);
-        self.wires.unplug(&self.url);
+        self.network.unregister(&self.url);
         *lock(&process.stage) = Stage::Opening;
         drop(process);
         self.disk.release();
@@ -228,13 +230,13 @@ impl Member {
         self.owed = 0;
     }
 
-    /// Ends the process, and what was not synced with it.
+    /// Kills the process and loses unsynced data.
     pub fn lose_power(&mut self) -> io::Result<()> {
         self.kill();
         self.disk.lose_power()
     }
 
-    /// Asks the process to stop in order; it takes its time.
+    /// Starts an orderly shutdown.
     pub fn stop_in_order(&self) {
         let Some(process) = &self.process else { return };
         let stage = Arc::clone(&process.stage);
@@ -245,18 +247,18 @@ impl Member {
         });
     }
 
-    /// Has the process stand still until `until`.
+    /// Pauses the process until `until`.
     pub fn freeze(&mut self, until: Nanos) {
         self.frozen_until = self.frozen_until.max(until);
     }
 
-    pub fn seen(&self) -> Seen {
-        let Some(process) = &self.process else { return Seen::Down };
+    pub fn status(&self) -> Status {
+        let Some(process) = &self.process else { return Status::Down };
         match &*lock(&process.stage) {
-            Stage::Opening => Seen::Opening,
-            Stage::Open(_) => Seen::Running,
-            Stage::Refused(reason) => Seen::Refused(reason.clone()),
-            Stage::Ended(reason) => Seen::Ended(reason.clone()),
+            Stage::Opening => Status::Opening,
+            Stage::Open(_) => Status::Running,
+            Stage::Refused(reason) => Status::Refused(reason.clone()),
+            Stage::Ended(reason) => Status::Ended(reason.clone()),
         }
     }
 
@@ -272,8 +274,8 @@ impl Member {
         Some(self.store()?.facts())
     }
 
-    /// Lets the process do what it has to do in `elapsed` of our time, which ends at `now`. Whether
-    /// it, or its machine, ended meanwhile at a write.
+    /// Runs the process for the simulated time `elapsed`, which ends at `now`. Returns true if a
+    /// fault stopped it during a write.
     pub fn step(&mut self, now: Nanos, elapsed: Nanos) -> bool {
         let Some(process) = &mut self.process else { return false };
         let local = elapsed * self.pace.permille / 1000;
@@ -290,7 +292,7 @@ impl Member {
                 tokio::time::advance(missed).await;
             }
             if whole.is_zero() {
-                for _ in 0..LOOKS {
+                for _ in 0..POLLS {
                     tokio::task::yield_now().await;
                 }
             } else {

@@ -1,43 +1,43 @@
-//! A whole cluster in one thread, from one seed.
+//! Deterministic simulation of a whole cluster in one thread, from one seed.
 //!
 //! ```text
 //!            ┌ member: runtime ┐ ┌ member ┐ ┌ member ┐   each with a clock and a disk of its own
 //!  clients ──┤ the store as it │ │        │ │        │
 //!            │ is in production│ │        │ │        │
 //!            └───────▲─────────┘ └───▲────┘ └───▲────┘
-//!                    └─────── wires ─┴──────────┘        messages due, in order
-//!  faults ──► members, disks, clocks, wires               invariants looked at after every step
+//!                    └─────── network ─┴──────────┘        messages due, in order
+//!  faults ──► members, disks, clocks, network               invariants looked at after every step
 //! ```
 //!
-//! What runs is the product's code: the store with openraft and tokio, over an injected disk and
-//! network. Each member has a tokio runtime of its own whose clock stands still but for the steps
-//! that [`world`] makes, so a crash is the end of that runtime, a slow clock a shorter step, and a
-//! process that stands still no step at all. Chance and time of the process come from the seed
-//! ([`host`]), hence a run repeats to the letter; each run has a process of its own ([`fleet`]).
+//! It runs the product's code: the store with openraft and tokio, over an injected disk and
+//! network. Each member has its own tokio runtime, whose clock only advances by the steps of
+//! [`run`]: so a crash is the end of that runtime, a slow clock a shorter step, and a paused
+//! process no step. Random numbers and clock of the process come from the seed ([`determinism`]),
+//! hence runs are exactly reproducible; each run has its own process ([`runner`]).
 //!
-//! First comes the storm, in which everything goes wrong that the seed asks for; safety is checked
-//! all along ([`invariants`]). Then faults stop, and the cluster must serve within a bound
-//! ([`calm`]). At the end the clients' history is judged ([`crate::check`]).
+//! In the first phase the faults of the seed's [`plan`] are injected; safety is checked after every
+//! step ([`invariants`]). Then the faults end, and the cluster must serve again within a time limit
+//! ([`recovery`]). Finally the clients' history is checked ([`crate::check`]).
 //!
-//! Not simulated: sockets and gRPC (chaos with real processes has them), and the write-behind home,
-//! which is disposable and lives in threads of its own.
+//! Not simulated: sockets and gRPC (covered by the chaos tests), and the write-behind database,
+//! which is disposable and has its own thread.
 
-mod calm;
-mod chance;
 mod clients;
 mod command;
+mod determinism;
 mod disk;
 mod faults;
-mod fleet;
-mod host;
 mod invariants;
-mod line;
 mod member;
 mod network;
-mod storm;
+mod peer;
+mod plan;
+mod random;
+mod recovery;
+mod run;
+mod runner;
 mod votes;
 mod watchers;
-mod world;
 
-pub use chance::Chance;
 pub use command::{Arguments, run};
+pub use random::Random;

@@ -1,10 +1,10 @@
-//! A network that delays, loses, repeats and reorders, and can be cut between any two, one way or
-//! both.
+//! Simulated network with delays, losses, duplicates, reordering, and partitions between any two
+//! members, in one or both directions.
 //!
-//! What travels is a closure that is run where it arrives. Single messages may overtake each other;
-//! those of a stream keep their order, as they do on a connection, and a stream that loses one is
-//! broken: its ends learn that later, each in its own time, or never. Nobody learns from the
-//! network whether a message that was not answered has arrived.
+//! A message is a closure that runs at its destination. Single messages may overtake each other.
+//! Messages of a stream keep their order, as on a connection; losing one breaks the stream, which
+//! its two ends notice later, at different times, or never. An unanswered message may have arrived
+//! or not.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -13,69 +13,69 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use futures::future::BoxFuture;
 use store::Embedded;
-use store::simulation::Reception;
+use store::simulation::PeerHandler;
 use tokio::sync::mpsc;
 
-use super::chance::Chance;
+use super::random::Random;
 
 /// Simulated time, in nanoseconds since the run began.
 pub type Nanos = u64;
 
 pub const MILLI: Nanos = 1_000_000;
 
-/// How long whoever lost a message is left to wait before it is told, at most.
-const LONGEST_LIMBO: Nanos = 4_000 * MILLI;
-/// Messages on a cut stream are tried again after this, if they are not lost.
-const TRIED_AGAIN: Nanos = 150 * MILLI;
+/// Greatest time until a sender notices a lost message.
+const LONGEST_LOSS_DELAY: Nanos = 4_000 * MILLI;
+/// Retransmission interval of messages on a partitioned stream.
+const RETRANSMIT_INTERVAL: Nanos = 150 * MILLI;
 
-/// What a member has to do for someone.
-pub type Job = Box<dyn FnOnce(Here) -> BoxFuture<'static, ()> + Send>;
+/// Work that a message triggers at a member.
+pub type Job = Box<dyn FnOnce(Executor) -> BoxFuture<'static, ()> + Send>;
 
-/// The member that a job has come to.
+/// The member that executes a job.
 #[derive(Clone)]
-pub struct Here {
+pub struct Executor {
     pub store: Arc<Embedded>,
-    pub reception: Reception,
+    pub handler: PeerHandler,
 }
 
-/// Where jobs for a running member go.
+/// The job queue of a running member.
 #[derive(Clone)]
 pub struct Port {
     pub jobs: mpsc::UnboundedSender<Job>,
-    /// Cleared when the member's machine has stopped: then nothing leaves it any more.
+    /// Cleared when the member's machine has stopped: then it sends nothing more.
     pub alive: Arc<AtomicBool>,
 }
 
-/// How a message ended.
+/// Delivery result of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Arrival {
     There,
     Lost,
 }
 
-/// What the network does to messages.
+/// Delays and faults of the network.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Weather {
-    /// Every message takes between a fifth of this and all of it.
+pub struct Conditions {
+    /// Greatest regular delay; the smallest is a fifth of it.
     pub delay: Nanos,
-    /// How often a message takes up to `spike` longer.
+    /// Probability that a message takes up to `spike` longer.
     pub spikes: f64,
     pub spike: Nanos,
-    /// How often a message is lost.
+    /// Probability that a message is lost.
     pub losses: f64,
-    /// How often a question arrives twice, or an append once more, later.
+    /// Probability that a message is delivered again.
     pub repeats: f64,
 }
 
 /// The network. Clones share it.
 #[derive(Clone)]
-pub struct Wires(Arc<Mutex<Inner>>);
+pub struct SimulatedNetwork(Arc<Mutex<Inner>>);
 
 struct Inner {
     now: Nanos,
     sequence: u64,
-    chance: Chance,
-    weather: Weather,
+    random: Random,
+    conditions: Conditions,
     flights: BinaryHeap<Flight>,
     ports: BTreeMap<String, Port>,
     /// From, to.
@@ -88,9 +88,9 @@ struct Flight {
     sequence: u64,
     from: String,
     to: String,
-    /// Stays on its way while the line is cut, instead of being lost.
+    /// Retransmitted during a partition instead of being lost.
     held: bool,
-    lost: bool,
+    message_lost: bool,
     land: Box<dyn FnOnce(Arrival) + Send>,
 }
 
@@ -109,35 +109,35 @@ impl PartialOrd for Flight {
 }
 
 impl Ord for Flight {
-    /// The earliest is the greatest, for the heap.
+    /// Reversed, because the heap returns the greatest first.
     fn cmp(&self, other: &Self) -> Ordering {
         (other.due, other.sequence).cmp(&(self.due, self.sequence))
     }
 }
 
-/// The order of a stream's messages in one direction.
+/// Keeps a stream's messages in order, in one direction.
 #[derive(Clone, Debug, Default)]
-pub struct Lane(Arc<Mutex<LaneState>>);
+pub struct StreamOrder(Arc<Mutex<StreamOrderState>>);
 
 #[derive(Debug, Default)]
-struct LaneState {
+struct StreamOrderState {
     last_due: Nanos,
     broken: bool,
 }
 
-impl Lane {
-    fn lock(&self) -> MutexGuard<'_, LaneState> {
-        self.0.lock().expect("no code panics while it holds the lane")
+impl StreamOrder {
+    fn lock(&self) -> MutexGuard<'_, StreamOrderState> {
+        self.0.lock().expect("no code panics while it holds the order")
     }
 }
 
-impl Wires {
-    pub fn new(chance: Chance) -> Self {
+impl SimulatedNetwork {
+    pub fn new(random: Random) -> Self {
         Self(Arc::new(Mutex::new(Inner {
             now: 0,
             sequence: 0,
-            chance,
-            weather: Weather { delay: MILLI, ..Weather::default() },
+            random,
+            conditions: Conditions { delay: MILLI, ..Conditions::default() },
             flights: BinaryHeap::new(),
             ports: BTreeMap::new(),
             cuts: BTreeSet::new(),
@@ -149,32 +149,32 @@ impl Wires {
         self.0.lock().expect("no code panics while it holds the network")
     }
 
-    pub fn set_weather(&self, weather: Weather) {
-        self.lock().weather = weather;
+    pub fn set_conditions(&self, conditions: Conditions) {
+        self.lock().conditions = conditions;
     }
 
-    /// From now on messages take their time, and no more than that happens to them.
-    pub fn clear_up(&self) {
+    /// Ends all faults; regular delays remain.
+    pub fn end_faults(&self) {
         let mut inner = self.lock();
-        let delay = inner.weather.delay;
-        inner.weather = Weather { delay, ..Weather::default() };
+        let delay = inner.conditions.delay;
+        inner.conditions = Conditions { delay, ..Conditions::default() };
     }
 
-    /// From now on a member answers at `url`.
-    pub fn plug(&self, url: &str, port: Port) {
+    /// Registers a member at `url`.
+    pub fn register(&self, url: &str, port: Port) {
         self.lock().ports.insert(url.to_owned(), port);
     }
 
-    pub fn unplug(&self, url: &str) {
+    pub fn unregister(&self, url: &str) {
         self.lock().ports.remove(url);
     }
 
-    /// Nothing gets from `from` to `to` any more.
+    /// Blocks messages from `from` to `to`.
     pub fn cut(&self, from: &str, to: &str) {
         self.lock().cuts.insert((from.to_owned(), to.to_owned()));
     }
 
-    pub fn mend_all(&self) {
+    pub fn heal_all(&self) {
         self.lock().cuts.clear();
     }
 
@@ -182,12 +182,12 @@ impl Wires {
         self.lock().cuts.len()
     }
 
-    /// Messages delivered so far.
+    /// Number of delivered messages.
     pub fn delivered(&self) -> u64 {
         self.lock().delivered
     }
 
-    /// Runs a job at the member at `to`. Gives it back where there is none.
+    /// Runs a job at the member at `to`. Returns it if there is no such member.
     pub fn run_at(&self, to: &str, job: Job) -> Result<(), Job> {
         let port = self.lock().ports.get(to).cloned();
         match port.filter(|port| port.alive.load(Atomic::SeqCst)) {
@@ -196,7 +196,7 @@ impl Wires {
         }
     }
 
-    /// Whether `to` can be reached from `from`, and nobody is there.
+    /// True if `to` is reachable from `from`, but no member runs there.
     pub fn refuses(&self, from: &str, to: &str) -> bool {
         let inner = self.lock();
         let cut = |from: &str, to: &str| inner.cuts.contains(&(from.to_owned(), to.to_owned()));
@@ -211,27 +211,27 @@ impl Wires {
     /// Sends one message of a stream, after those before it.
     pub fn send_on(
         &self,
-        lane: &Lane,
+        order: &StreamOrder,
         from: &str,
         to: &str,
         land: impl FnOnce(Arrival) + Send + 'static,
     ) {
-        self.lock().launch(from, to, 0, Some(lane), Box::new(land));
+        self.lock().launch(from, to, 0, Some(order), Box::new(land));
     }
 
-    /// Has something happen after a while, to whoever waits at `at`.
+    /// Runs `land` at `at` after a delay.
     pub fn later(&self, at: &str, land: impl FnOnce() + Send + 'static) {
         let mut inner = self.lock();
-        let wait = inner.limbo();
+        let wait = inner.loss_delay();
         inner.launch(at, at, wait, None, Box::new(|_| land()));
     }
 
-    /// Sends the same once more, at some time, if the weather is so.
-    pub fn echo(&self, from: &str, to: &str, land: impl FnOnce() + Send + 'static) {
+    /// Delivers the same message again later, with the configured probability.
+    pub fn duplicate(&self, from: &str, to: &str, land: impl FnOnce() + Send + 'static) {
         let mut inner = self.lock();
-        let repeats = inner.weather.repeats;
-        if inner.chance.happens(repeats) {
-            let wait = inner.limbo();
+        let repeats = inner.conditions.repeats;
+        if inner.random.happens(repeats) {
+            let wait = inner.loss_delay();
             let land = |arrival| {
                 if arrival == Arrival::There {
                     land()
@@ -241,12 +241,12 @@ impl Wires {
         }
     }
 
-    /// How long someone waits who lost a message.
-    pub fn limbo(&self) -> Nanos {
-        self.lock().limbo()
+    /// A random time until a lost message is noticed.
+    pub fn loss_delay(&self) -> Nanos {
+        self.lock().loss_delay()
     }
 
-    /// Lets all land that is due by `now`.
+    /// Delivers all messages that are due by `now`.
     pub fn deliver(&self, now: Nanos) {
         self.lock().now = now;
         loop {
@@ -254,7 +254,7 @@ impl Wires {
                 let mut inner = self.lock();
                 let Some(flight) = inner.take_due() else { return };
                 inner.delivered += 1;
-                let arrival = if flight.lost || inner.is_cut(&flight) {
+                let arrival = if flight.message_lost || inner.is_cut(&flight) {
                     Arrival::Lost
                 } else {
                     Arrival::There
@@ -267,8 +267,8 @@ impl Wires {
 }
 
 impl Inner {
-    fn limbo(&mut self) -> Nanos {
-        self.chance.magnitude(MILLI..LONGEST_LIMBO)
+    fn loss_delay(&mut self) -> Nanos {
+        self.random.magnitude(MILLI..LONGEST_LOSS_DELAY)
     }
 
     fn is_cut(&self, flight: &Flight) -> bool {
@@ -280,33 +280,33 @@ impl Inner {
         from: &str,
         to: &str,
         wait: Nanos,
-        lane: Option<&Lane>,
+        order: Option<&StreamOrder>,
         land: Box<dyn FnOnce(Arrival) + Send>,
     ) {
         let gone = |port: &Port| !port.alive.load(Atomic::SeqCst);
         if self.ports.get(from).is_some_and(gone) {
-            return; // A machine that stands still sends nothing.
+            return; // A stopped machine sends nothing.
         }
-        let weather = self.weather;
-        let delay = weather.delay.max(5);
-        let mut due = self.now + wait + self.chance.within(delay / 5..delay + 1);
-        if self.chance.happens(weather.spikes) {
-            due += self.chance.within(0..weather.spike.max(1));
+        let conditions = self.conditions;
+        let delay = conditions.delay.max(5);
+        let mut due = self.now + wait + self.random.within(delay / 5..delay + 1);
+        if self.random.happens(conditions.spikes) {
+            due += self.random.within(0..conditions.spike.max(1));
         }
-        let mut lost = from != to && self.chance.happens(weather.losses);
+        let mut message_lost = from != to && self.random.happens(conditions.losses);
         let mut held = false;
-        if let Some(lane) = lane {
-            let mut lane = lane.lock();
-            due = due.max(lane.last_due + 1);
-            lane.last_due = due;
-            lane.broken |= lost;
-            lost = lane.broken;
-            held = self.chance.happens(0.5);
+        if let Some(order) = order {
+            let mut order = order.lock();
+            due = due.max(order.last_due + 1);
+            order.last_due = due;
+            order.broken |= message_lost;
+            message_lost = order.broken;
+            held = self.random.happens(0.5);
         }
         self.sequence += 1;
         let sequence = self.sequence;
         let (from, to) = (from.to_owned(), to.to_owned());
-        self.flights.push(Flight { due, sequence, from, to, held, lost, land });
+        self.flights.push(Flight { due, sequence, from, to, held, message_lost, land });
     }
 
     fn take_due(&mut self) -> Option<Flight> {
@@ -315,9 +315,9 @@ impl Inner {
                 return None;
             }
             let mut flight = self.flights.pop()?;
-            if flight.held && !flight.lost && self.is_cut(&flight) {
-                // All of a stream that is held waits alike, so its order stays.
-                flight.due = self.now + TRIED_AGAIN;
+            if flight.held && !flight.message_lost && self.is_cut(&flight) {
+                // All held messages of a stream wait equally long, so their order is kept.
+                flight.due = self.now + RETRANSMIT_INTERVAL;
                 self.flights.push(flight);
                 continue;
             }

@@ -1,4 +1,4 @@
-//! Every vote that is given, by whom and for whom.
+//! Record of all granted votes, to find members that vote twice in a term.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -6,19 +6,19 @@ use std::sync::{Arc, Mutex};
 use store_proto::peer as pb;
 use store_proto::peer::answer::Answer;
 
-/// The votes of a run. Clones share them.
+/// The granted votes of a run. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct Votes(Arc<Mutex<Given>>);
+pub struct Votes(Arc<Mutex<GrantedVotes>>);
 
 #[derive(Debug, Default)]
-struct Given {
-    /// Voter and term, to whom.
+struct GrantedVotes {
+    /// Candidates by voter and term.
     votes: BTreeMap<(String, u64), u64>,
     broken: Option<String>,
 }
 
 impl Votes {
-    /// Notes what `voter` answered to a request for its vote.
+    /// Records the answer of `voter` to a vote request.
     pub fn note(&self, voter: &str, ballot: &pb::Ballot, answer: &pb::Answer) {
         let Some(Answer::Vote(pb::BallotAnswer { granted: true, .. })) = &answer.answer else {
             return;
@@ -35,7 +35,7 @@ impl Votes {
         }
     }
 
-    /// How a member voted twice, if one did.
+    /// The first double vote, if there was one.
     pub fn broken(&self) -> Option<String> {
         self.0.lock().expect("no code panics while it holds the votes").broken.clone()
     }

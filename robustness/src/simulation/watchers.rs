@@ -1,4 +1,4 @@
-//! Watchers: each watches at one member, and goes on at another where it left off.
+//! Simulated watchers: each watches at one member, and resumes at another.
 
 use std::time::Duration;
 
@@ -6,43 +6,49 @@ use futures::future::BoxFuture;
 use store::{KeyRange, Progress, Store, WatchItem, WatchRequest};
 use tokio::sync::mpsc;
 
-use super::chance::Chance;
-use super::clients::Desk;
-use super::network::{Arrival, Here, Job, Lane};
+use super::clients::ClientContext;
+use super::network::{Arrival, Executor, Job, StreamOrder};
+use super::random::Random;
 use crate::history::{WatchAnswer, WatchStart};
 use crate::traffic::{end_of, event};
 
-/// How long a watcher hears nothing before it goes elsewhere.
+/// Range of the time without answers after which a watcher switches members.
 const SHORTEST_SILENCE_MS: u64 = 400;
 const LONGEST_SILENCE_MS: u64 = 4000;
-/// A watcher that has heard so many answers may go elsewhere anyway.
-const RESTLESS: f64 = 0.02;
-/// Pause after a watch that was not to be had.
+/// Probability per answer that a watcher switches without a reason.
+const SWITCH_PROBABILITY: f64 = 0.02;
+/// Pause before the next watch.
 const PAUSE: Duration = Duration::from_millis(30);
 
-/// A watch on which nothing happens is asked this often where it stands.
+/// Interval of progress requests on an idle watch.
 const PROGRESS_PAUSE: Duration = Duration::from_millis(200);
 
-/// What a member tells a watcher.
-enum News {
+/// A message from a member to a watcher.
+enum Message {
     Answer(WatchAnswer),
     Refused,
 }
 
-/// Where a watcher is.
+/// Position of a watcher in the history.
 struct Position {
-    /// The next revision to hear of, 0 before the first.
+    /// The next expected revision, 0 before the first watch.
     next: i64,
     continues: Option<u64>,
 }
 
-/// Watches `range` until the desk closes.
-pub async fn watch_on(desk: Desk, client: u64, range: KeyRange, prev_kv: bool, mut chance: Chance) {
-    // Those from the beginning miss nothing, whatever happens.
-    let next = if chance.happens(0.5) { 1 } else { 0 };
+/// Watches `range` until clients must finish.
+pub async fn watch_on(
+    clients: ClientContext,
+    client: u64,
+    range: KeyRange,
+    prev_kv: bool,
+    mut random: Random,
+) {
+    // Half of them watch from the first revision.
+    let next = if random.happens(0.5) { 1 } else { 0 };
     let mut position = Position { next, continues: None };
-    while !desk.is_closing() {
-        let (name, url) = desk.some_member(&mut chance);
+    while !clients.is_finishing() {
+        let (name, url) = clients.some_member(&mut random);
         let start = WatchStart {
             key: String::from_utf8_lossy(&range.key).into_owned(),
             end: end_of(&range),
@@ -50,20 +56,20 @@ pub async fn watch_on(desk: Desk, client: u64, range: KeyRange, prev_kv: bool, m
             prev_kv,
             continues: position.continues,
         };
-        let watch = desk.recorder.watch_opened(client, name, start);
+        let watch = clients.recorder.watch_opened(client, name, start);
         let request = WatchRequest { range: range.clone(), start_revision: position.next };
-        let mut news = open(&desk, client, &url, request, prev_kv);
+        let mut news = open(&clients, client, &url, request, prev_kv);
         let mut heard = false;
         let reason = loop {
-            let patience = chance.within(SHORTEST_SILENCE_MS..LONGEST_SILENCE_MS);
-            let next = tokio::time::timeout(Duration::from_millis(patience), news.recv()).await;
+            let timeout = random.within(SHORTEST_SILENCE_MS..LONGEST_SILENCE_MS);
+            let next = tokio::time::timeout(Duration::from_millis(timeout), news.recv()).await;
             let answer = match next {
-                Err(_) => break "silent",
+                Err(_) => break "no response",
                 Ok(None) => break "broken",
-                Ok(Some(News::Refused)) => break "refused",
-                Ok(Some(News::Answer(answer))) => answer,
+                Ok(Some(Message::Refused)) => break "refused",
+                Ok(Some(Message::Answer(answer))) => answer,
             };
-            desk.recorder.watch_answered(watch, answer.clone());
+            clients.recorder.watch_answered(watch, answer.clone());
             heard = true;
             match answer {
                 WatchAnswer::Created { revision } => {
@@ -75,17 +81,17 @@ pub async fn watch_on(desk: Desk, client: u64, range: KeyRange, prev_kv: bool, m
                     position.next = position.next.max(revision + 1);
                 }
                 WatchAnswer::Compacted { compact_revision } => {
-                    // What was compacted will not come any more: a new watch, not a continued one.
+                    // Compacted events are lost: this starts a new watch instead of resuming.
                     position = Position { next: compact_revision, continues: None };
                     break "compacted";
                 }
                 WatchAnswer::Canceled { .. } => break "canceled",
             }
-            if chance.happens(RESTLESS) {
+            if random.happens(SWITCH_PROBABILITY) {
                 break "restless";
             }
         };
-        desk.recorder.watch_closed(watch, reason);
+        clients.recorder.watch_closed(watch, reason);
         if heard && reason != "compacted" {
             position.continues = Some(watch);
         }
@@ -93,9 +99,9 @@ pub async fn watch_on(desk: Desk, client: u64, range: KeyRange, prev_kv: bool, m
     }
 }
 
-/// Follows all events of `range` at one member from the first that is there to revision `last`.
+/// Watches all events of `range` at one member, from the oldest available one to revision `last`.
 pub async fn follow_to(
-    desk: &Desk,
+    clients: &ClientContext,
     client: u64,
     (name, url): (&str, &str),
     range: &KeyRange,
@@ -110,18 +116,19 @@ pub async fn follow_to(
             prev_kv: true,
             continues: None,
         };
-        let watch = desk.recorder.watch_opened(client, name, start);
+        let watch = clients.recorder.watch_opened(client, name, start);
         let request = WatchRequest { range: range.clone(), start_revision };
-        let mut news = open(desk, client, url, request, true);
-        let patience = Duration::from_millis(LONGEST_SILENCE_MS);
-        while let Ok(Some(News::Answer(answer))) = tokio::time::timeout(patience, news.recv()).await
+        let mut news = open(clients, client, url, request, true);
+        let timeout = Duration::from_millis(LONGEST_SILENCE_MS);
+        while let Ok(Some(Message::Answer(answer))) =
+            tokio::time::timeout(timeout, news.recv()).await
         {
-            desk.recorder.watch_answered(watch, answer.clone());
+            clients.recorder.watch_answered(watch, answer.clone());
             match answer {
                 WatchAnswer::Events { revision, .. } | WatchAnswer::Progress { revision }
                     if revision >= last =>
                 {
-                    return desk.recorder.watch_closed(watch, "the end");
+                    return clients.recorder.watch_closed(watch, "the end");
                 }
                 WatchAnswer::Compacted { compact_revision } => {
                     start_revision = compact_revision;
@@ -133,38 +140,38 @@ pub async fn follow_to(
                 | WatchAnswer::Canceled { .. } => {}
             }
         }
-        desk.recorder.watch_closed(watch, "again");
+        clients.recorder.watch_closed(watch, "again");
         tokio::time::sleep(PAUSE).await;
     }
 }
 
-/// Opens a watch at the member at `url`. What comes of it comes in order, until it breaks.
+/// Opens a watch at the member at `url`. Messages arrive in order until the stream breaks.
 fn open(
-    desk: &Desk,
+    clients: &ClientContext,
     client: u64,
     url: &str,
     request: WatchRequest,
     prev_kv: bool,
-) -> mpsc::UnboundedReceiver<News> {
+) -> mpsc::UnboundedReceiver<Message> {
     let (sender, news) = mpsc::unbounded_channel();
-    let (back, from) = (Lane::default(), format!("watcher-{client}"));
-    let (wires, member, caller) = (desk.wires.clone(), url.to_owned(), from.clone());
-    let job: Job = Box::new(move |here: Here| -> BoxFuture<'static, ()> {
+    let (back, from) = (StreamOrder::default(), format!("watcher-{client}"));
+    let (network, member, caller) = (clients.network.clone(), url.to_owned(), from.clone());
+    let job: Job = Box::new(move |here: Executor| -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            let tell = |news: News| {
+            let tell = |news: Message| {
                 let sender = sender.clone();
-                wires.send_on(&back, &member, &caller, move |arrival| {
+                network.send_on(&back, &member, &caller, move |arrival| {
                     if arrival == Arrival::There {
-                        // Who does not listen any more misses nothing.
+                        // The watcher may have switched.
                         let _ = sender.send(news);
                     }
                 });
             };
             let Ok(mut watcher) = here.store.watch(request).await else {
-                return tell(News::Refused);
+                return tell(Message::Refused);
             };
             drop(here);
-            tell(News::Answer(WatchAnswer::Created { revision: watcher.created_revision }));
+            tell(Message::Answer(WatchAnswer::Created { revision: watcher.created_revision }));
             loop {
                 let next = tokio::time::timeout(PROGRESS_PAUSE, watcher.items.recv()).await;
                 if sender.is_closed() {
@@ -179,7 +186,7 @@ fn open(
                     }
                 };
                 let ends = matches!(item, WatchItem::Compacted { .. });
-                tell(News::Answer(match item {
+                tell(Message::Answer(match item {
                     WatchItem::Events { revision, events } => WatchAnswer::Events {
                         revision,
                         events: events.iter().map(|one| event(one, prev_kv)).collect(),
@@ -195,10 +202,10 @@ fn open(
             }
         })
     });
-    let (there, to) = (desk.wires.clone(), url.to_owned());
-    desk.wires.send(&from, url, move |arrival| {
+    let (there, to) = (clients.network.clone(), url.to_owned());
+    clients.network.send(&from, url, move |arrival| {
         if arrival == Arrival::There {
-            // A job that nobody takes is dropped, and the watch is broken.
+            // A job without a receiver is dropped, which breaks the watch.
             drop(there.run_at(&to, job));
         }
     });

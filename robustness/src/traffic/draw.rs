@@ -1,13 +1,13 @@
-//! Draws the requests of one client.
+//! Random request generator of a simulated client.
 
 use std::collections::BTreeMap;
 
 use crate::history::{
     Body, Compare, CompareResult, Delete, Op, Outcome, Put, Range, Request, Response, Target, Txn,
 };
-use crate::simulation::Chance;
+use crate::simulation::Random;
 
-/// Which requests a client makes, and how often each.
+/// Relative frequencies of a client's requests.
 #[derive(Clone, Debug)]
 pub struct Profile {
     /// Keys that clients share.
@@ -19,11 +19,11 @@ pub struct Profile {
     pub delete: u32,
     pub delete_range: u32,
     pub txn: u32,
-    /// A guarded update or deletion as kube-apiserver makes them.
+    /// An update or deletion with a `mod_revision` compare, as in kube-apiserver.
     pub guarded: u32,
     pub lease: u32,
     pub compact: u32,
-    /// Of the reads, how many are serializable.
+    /// The share of serializable reads.
     pub serializable: f64,
 }
 
@@ -46,33 +46,33 @@ impl Default for Profile {
     }
 }
 
-/// Draws requests, and learns from the answers what there is to ask about.
+/// The generator. It updates its state from the answers.
 #[derive(Debug)]
-pub struct Drawer {
+pub struct RequestGenerator {
     client: u64,
     profile: Profile,
-    chance: Chance,
+    random: Random,
     values: u64,
-    /// The greatest revision that an answer told.
+    /// The greatest revision in an answer.
     revision: i64,
-    /// What this client last saw of a key: its `mod_revision`, 0 where it was not there.
+    /// The last seen `mod_revision` by key, 0 for a missing key.
     seen: BTreeMap<String, i64>,
     /// Leases of this client's.
     leases: Vec<i64>,
     granted: i64,
 }
 
-/// Leases of one client that it cares for.
+/// Greatest number of leases of one client.
 const MAX_LEASES: usize = 3;
 const MIN_TTL: u64 = 1;
 const MAX_TTL: u64 = 5;
 
-impl Drawer {
-    pub fn new(client: u64, profile: Profile, chance: Chance) -> Self {
+impl RequestGenerator {
+    pub fn new(client: u64, profile: Profile, random: Random) -> Self {
         Self {
             client,
             profile,
-            chance,
+            random,
             values: 0,
             revision: 0,
             seen: BTreeMap::new(),
@@ -96,15 +96,17 @@ impl Drawer {
             profile.lease,
             profile.compact,
         ];
-        match self.chance.weighted(&weights) {
+        match self.random.weighted(&weights) {
             0 => Request::Range(self.get()),
             1 => Request::Range(self.range(0)),
             2 => self.old_range(),
             3 => Request::Put(self.put(0)),
-            4 => Request::Delete(Delete { key: self.key(), end: None, prev_kv: self.coin() }),
+            4 => {
+                Request::Delete(Delete { key: self.key(), end: None, prev_kv: self.random_bool() })
+            }
             5 => {
                 let (key, end) = self.span();
-                Request::Delete(Delete { key, end: Some(end), prev_kv: self.coin() })
+                Request::Delete(Delete { key, end: Some(end), prev_kv: self.random_bool() })
             }
             6 => Request::Txn(self.txn()),
             7 => Request::Txn(self.guarded()),
@@ -113,8 +115,8 @@ impl Drawer {
         }
     }
 
-    /// Takes note of an answer.
-    pub fn learn(&mut self, request: &Request, outcome: &Outcome) {
+    /// Updates the state from an answer.
+    pub fn update(&mut self, request: &Request, outcome: &Outcome) {
         if let (Request::LeaseRevoke { id }, _) = (request, outcome) {
             self.leases.retain(|lease| lease != id);
         }
@@ -145,23 +147,23 @@ impl Drawer {
         }
     }
 
-    fn coin(&mut self) -> bool {
-        self.chance.happens(0.5)
+    fn random_bool(&mut self) -> bool {
+        self.random.happens(0.5)
     }
 
     fn key(&mut self) -> String {
-        let key = self.chance.within(0..self.profile.keys);
+        let key = self.random.within(0..self.profile.keys);
         format!("k{key:02}")
     }
 
     /// Two different keys, in order.
     fn span(&mut self) -> (String, String) {
-        let low = self.chance.within(0..self.profile.keys);
-        let high = self.chance.within(low..self.profile.keys) + 1;
+        let low = self.random.within(0..self.profile.keys);
+        let high = self.random.within(low..self.profile.keys) + 1;
         (format!("k{low:02}"), format!("k{high:02}"))
     }
 
-    /// A value that nobody else puts, ever.
+    /// A unique value.
     fn value(&mut self) -> String {
         self.values += 1;
         format!("c{}v{}", self.client, self.values)
@@ -169,29 +171,30 @@ impl Drawer {
 
     fn get(&mut self) -> Range {
         let key = self.key();
-        let serializable = self.chance.happens(self.profile.serializable);
+        let serializable = self.random.happens(self.profile.serializable);
         Range { key, serializable, ..Range::default() }
     }
 
     fn range(&mut self, revision: i64) -> Range {
-        let (key, end) = if self.coin() { self.span() } else { ("\0".to_owned(), "\0".to_owned()) };
-        let limit = if self.chance.happens(0.3) { self.chance.within(1..4) as i64 } else { 0 };
-        let serializable = self.chance.happens(self.profile.serializable);
+        let (key, end) =
+            if self.random_bool() { self.span() } else { ("\0".to_owned(), "\0".to_owned()) };
+        let limit = if self.random.happens(0.3) { self.random.within(1..4) as i64 } else { 0 };
+        let serializable = self.random.happens(self.profile.serializable);
         Range { key, end: Some(end), revision, limit, serializable }
     }
 
     fn old_range(&mut self) -> Request {
-        let back = self.chance.magnitude(1..60) as i64;
+        let back = self.random.magnitude(1..60) as i64;
         let revision = (self.revision - back).max(0);
         Request::Range(self.range(revision))
     }
 
     fn put(&mut self, lease: i64) -> Put {
-        Put { key: self.key(), value: self.value(), lease, prev_kv: self.coin() }
+        Put { key: self.key(), value: self.value(), lease, prev_kv: self.random_bool() }
     }
 
     fn compact_revision(&mut self) -> i64 {
-        let back = self.chance.magnitude(1..40) as i64;
+        let back = self.random.magnitude(1..40) as i64;
         (self.revision - back + 1).max(1)
     }
 
@@ -203,14 +206,14 @@ impl Drawer {
             CompareResult::Greater,
             CompareResult::Less,
         ];
-        let result = *self.chance.pick(&all).expect("there are some");
-        let target = match self.chance.index(5) {
+        let result = *self.random.pick(&all).expect("there are some");
+        let target = match self.random.index(5) {
             0 => Target::ModRevision(seen),
             1 => Target::CreateRevision(0),
-            2 => Target::Version(self.chance.within(0..4) as i64),
+            2 => Target::Version(self.random.within(0..4) as i64),
             3 => Target::Lease(0),
             _ => {
-                let (client, value) = (self.chance.within(1..4), self.chance.within(1..20));
+                let (client, value) = (self.random.within(1..4), self.random.within(1..20));
                 Target::Value(format!("c{client}v{value}"))
             }
         };
@@ -218,7 +221,7 @@ impl Drawer {
     }
 
     fn txn(&mut self) -> Txn {
-        let compares = (0..self.chance.index(3))
+        let compares = (0..self.random.index(3))
             .map(|_| {
                 let key = self.key();
                 self.compare(key)
@@ -227,20 +230,20 @@ impl Drawer {
         Txn { compares, success: self.ops(), failure: self.ops() }
     }
 
-    /// Operations none of which touches a key that another writes.
+    /// Operations without conflicts between their keys.
     fn ops(&mut self) -> Vec<Op> {
         let mut ops = Vec::new();
         let mut written = Vec::new();
-        for _ in 0..self.chance.index(4) {
+        for _ in 0..self.random.index(4) {
             let key = self.key();
-            if self.chance.happens(0.3) {
+            if self.random.happens(0.3) {
                 ops.push(Op::Range(Range { key, ..Range::default() }));
             } else if !written.contains(&key) {
                 written.push(key.clone());
-                ops.push(if self.chance.happens(0.7) {
-                    Op::Put(Put { key, value: self.value(), prev_kv: self.coin(), lease: 0 })
+                ops.push(if self.random.happens(0.7) {
+                    Op::Put(Put { key, value: self.value(), prev_kv: self.random_bool(), lease: 0 })
                 } else {
-                    Op::Delete(Delete { key, end: None, prev_kv: self.coin() })
+                    Op::Delete(Delete { key, end: None, prev_kv: self.random_bool() })
                 });
             }
         }
@@ -255,7 +258,7 @@ impl Drawer {
             result: CompareResult::Equal,
             target: Target::ModRevision(seen),
         };
-        let write = if seen > 0 && self.chance.happens(0.25) {
+        let write = if seen > 0 && self.random.happens(0.25) {
             Op::Delete(Delete { key: key.clone(), ..Delete::default() })
         } else {
             Op::Put(Put { key: key.clone(), value: self.value(), ..Put::default() })
@@ -265,16 +268,16 @@ impl Drawer {
     }
 
     fn lease(&mut self) -> Request {
-        if self.leases.is_empty() || (self.leases.len() < MAX_LEASES && self.chance.happens(0.3)) {
+        if self.leases.is_empty() || (self.leases.len() < MAX_LEASES && self.random.happens(0.3)) {
             self.granted += 1;
             let id = (self.client as i64) * 1_000_000 + self.granted;
             return Request::LeaseGrant {
                 id,
-                ttl: self.chance.within(MIN_TTL..MAX_TTL + 1) as i64,
+                ttl: self.random.within(MIN_TTL..MAX_TTL + 1) as i64,
             };
         }
-        let id = *self.chance.pick(&self.leases).expect("there are some");
-        match self.chance.weighted(&[5, 8, 1]) {
+        let id = *self.random.pick(&self.leases).expect("there are some");
+        match self.random.weighted(&[5, 8, 1]) {
             0 => Request::Put(self.put(id)),
             1 => Request::LeaseKeepAlive { id },
             _ => Request::LeaseRevoke { id },

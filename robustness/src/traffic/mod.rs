@@ -1,7 +1,7 @@
-//! What clients ask: requests drawn by chance, and how they are put to a store.
+//! Random client traffic of the simulation, and its execution on a store.
 
 mod draw;
 mod perform;
 
-pub use draw::{Drawer, Profile};
+pub use draw::{Profile, RequestGenerator};
 pub use perform::{end_of, event, perform};

@@ -1,4 +1,4 @@
-//! A request of a history, put to a store; and its answer as a history has it.
+//! Executes a history's request on a store, and converts the answer.
 
 use bytes::Bytes;
 use store::{
@@ -9,7 +9,7 @@ use store::{
 
 use crate::history::{self, Body, Op, Outcome, Refusal, Request, Response, Target};
 
-/// Puts the request to the store and waits for its end.
+/// Executes the request and returns its outcome.
 pub async fn perform(store: &dyn Store, request: Request) -> Outcome {
     let done = match request {
         Request::Range(range) => store.range(range_request(range)).await.map(range_response),
@@ -48,8 +48,8 @@ pub async fn perform(store: &dyn Store, request: Request) -> Outcome {
     }
 }
 
-/// Only what the store decided when it came to the request itself is a refusal: any other error may
-/// hide a write that was made or will be.
+/// Only errors from applying the request are refusals: after any other error the write may have
+/// been, or may still be, applied.
 fn refused_or_unknown(error: &Error) -> Outcome {
     match error {
         Error::Compacted { .. } => Outcome::Refused(Refusal::Compacted),
@@ -68,7 +68,7 @@ fn key_range(key: String, end: Option<String>) -> KeyRange {
     KeyRange { key: key.into(), end: end.unwrap_or_default().into() }
 }
 
-/// The end of a range as a history has it.
+/// The end of a range in a history's form.
 pub fn end_of(range: &KeyRange) -> Option<String> {
     (!range.end.is_empty()).then(|| text(&range.end))
 }
@@ -184,7 +184,7 @@ fn txn_body(answer: &TxnResponse) -> Body {
     }
 }
 
-/// An event as a history has it; `prev_kv` is left out where the watch did not ask for it.
+/// Converts an event; `prev_kv` is omitted unless the watch requested it.
 pub fn event(event: &store::Event, prev_kv: bool) -> history::Event {
     history::Event {
         delete: event.event_type == EventType::Delete,

@@ -1,4 +1,4 @@
-//! Which nodes a pod must or would rather run on, compiled once per pod.
+//! Node selector and node affinity of a pod, compiled once per pod.
 
 use std::collections::BTreeSet;
 
@@ -10,19 +10,21 @@ use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct NodeAffinity {
     selector: Vec<(Box<str>, Box<str>)>,
-    /// Any of them must match, if there is such a list.
+    /// The required terms: one of them must match. `None` without requirements.
     required: Option<Vec<Term>>,
     preferred: Vec<(i64, Term)>,
 }
 
-/// A conjunction. `None` is a term that matches no node: an empty one, or one that does not parse.
+/// The conditions of one term, all of which must hold. `None` is a term that matches no node: an
+/// empty one, or one that does not parse.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Term(Option<Conditions>);
 
 #[derive(Clone, Debug, PartialEq)]
 struct Conditions {
     labels: Vec<Requirement>,
-    /// On `metadata.name`, the one field there is: whether the name must be among the names.
+    /// Conditions on `metadata.name`, the only field supported: true if the name must be in the
+    /// set, false if it must not.
     names: Vec<(bool, BTreeSet<String>)>,
 }
 
@@ -52,7 +54,7 @@ impl NodeAffinity {
         !self.preferred.is_empty()
     }
 
-    /// Whether the node is one the pod may run on.
+    /// True if the pod may run on the node.
     pub fn allows(&self, node: &Node) -> bool {
         self.selector.iter().all(|(key, value)| label(node, key) == Some(value))
             && self
@@ -61,15 +63,15 @@ impl NodeAffinity {
                 .is_none_or(|terms| terms.iter().any(|term| term.matches(node)))
     }
 
-    /// Sum of the weights of the preferences that the node meets.
+    /// Sum of the weights of the preferred terms that the node matches.
     pub fn preference(&self, node: &Node) -> i64 {
         let met = self.preferred.iter().filter(|(_, term)| term.matches(node));
         met.map(|(weight, _)| weight).sum()
     }
 
-    /// The only nodes the requirements can hold on, if every term names some. Empty when the names
-    /// of each term contradict each other. Daemon pods are bound to their node this way: looking
-    /// at one node instead of all is what keeps them cheap.
+    /// The only nodes that can meet the requirements, if every term names some. Empty when the
+    /// names of each term contradict each other. Daemon pods are bound to their node this way;
+    /// evaluating one node instead of all keeps them cheap.
     pub fn named_nodes(&self) -> Option<BTreeSet<&str>> {
         let terms = self.required.as_ref().filter(|terms| !terms.is_empty())?;
         let mut all = BTreeSet::new();

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-/// In one string, key, NUL, value, NUL, and so on: a pod has a handful, every placed pod keeps
-/// them, and a map would take ten times the room. The API allows no NUL in either.
+/// Labels in one string: key, NUL, value, NUL, and so on. A pod has few labels and every placed pod
+/// keeps them; a map would take ten times the memory. The API allows NUL in neither keys nor
+/// values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Labels(Box<str>);
 
@@ -39,7 +40,7 @@ mod tests {
         for (key, value) in &map {
             assert_eq!(labels.get(key), Some(&**value));
         }
-        // Values are not taken for keys.
+        // A value is never found as a key.
         assert_eq!((labels.get("1"), labels.get(""), labels.get("b")), (None, None, None));
         assert_eq!(Labels::of(None).get("a"), None);
         assert_eq!(Labels::of(None), Labels::of(Some(&BTreeMap::new())));

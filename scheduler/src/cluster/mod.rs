@@ -1,4 +1,4 @@
-//! What the scheduler knows of nodes and of the pods on them.
+//! The scheduler's in-memory model of the cluster: nodes and the pods on them.
 
 mod affinity;
 mod labels;

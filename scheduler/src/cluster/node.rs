@@ -1,4 +1,4 @@
-//! A node and what is placed on it.
+//! A node with the pods placed on it and their total requests.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::pod::PodInfo;
 use super::ports::HostPort;
 use super::resources::Resources;
 
-/// Dense: an index into the cluster's nodes. Given to another node once its node is gone and no
+/// Index into the cluster's list of nodes. Reused for another node once its node is deleted and no
 /// pod is placed there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct NodeId(pub u32);
@@ -24,8 +24,8 @@ impl NodeId {
 #[derive(Clone, Debug)]
 pub struct NodeInfo {
     pub name: Arc<str>,
-    /// `None` for a node that is not (or no longer) there while pods are assigned to it: nothing
-    /// new is placed on it.
+    /// `None` while pods are assigned to a node that does not exist yet or any more; no new pods
+    /// are placed on it.
     pub node: Option<Arc<Node>>,
     pub allocatable: Resources,
     pub allowed_pods: i64,
@@ -33,8 +33,8 @@ pub struct NodeInfo {
     pub scoring_requested: Resources,
     ports: Vec<HostPort>,
     pods: Vec<Arc<PodInfo>>,
-    /// Those of them with terms about other pods.
-    choosy: Vec<Arc<PodInfo>>,
+    /// The pods among `pods` with affinity or anti-affinity terms.
+    with_affinity: Vec<Arc<PodInfo>>,
 }
 
 impl NodeInfo {
@@ -48,7 +48,7 @@ impl NodeInfo {
             scoring_requested: Resources::default(),
             ports: Vec::new(),
             pods: Vec::new(),
-            choosy: Vec::new(),
+            with_affinity: Vec::new(),
         }
     }
 
@@ -64,9 +64,9 @@ impl NodeInfo {
         &self.pods
     }
 
-    /// The pods with terms about other pods.
-    pub fn choosy(&self) -> &[Arc<PodInfo>] {
-        &self.choosy
+    /// The pods with affinity or anti-affinity terms.
+    pub fn with_affinity(&self) -> &[Arc<PodInfo>] {
+        &self.with_affinity
     }
 
     /// A label of the node.
@@ -79,12 +79,12 @@ impl NodeInfo {
         self.scoring_requested.add(&pod.scoring_requests);
         self.ports.extend(pod.ports.iter().cloned());
         if pod.has_terms() {
-            self.choosy.push(pod.clone());
+            self.with_affinity.push(pod.clone());
         }
         self.pods.push(pod);
     }
 
-    /// Takes the pod back out, with exactly what was added for it.
+    /// Removes the pod and subtracts exactly what was added for it.
     pub fn remove_pod(&mut self, uid: &str) -> Option<Arc<PodInfo>> {
         let index = self.pods.iter().position(|pod| *pod.uid == *uid)?;
         let pod = self.pods.swap_remove(index);
@@ -95,8 +95,8 @@ impl NodeInfo {
                 self.ports.swap_remove(index);
             }
         }
-        if let Some(index) = self.choosy.iter().position(|pod| *pod.uid == *uid) {
-            self.choosy.swap_remove(index);
+        if let Some(index) = self.with_affinity.iter().position(|pod| *pod.uid == *uid) {
+            self.with_affinity.swap_remove(index);
         }
         Some(pod)
     }

@@ -1,4 +1,4 @@
-//! What a pod demands or wishes in regard to other pods.
+//! Pod affinity, pod anti-affinity and topology spread constraints of a pod.
 
 use client::light::Pod;
 use k8s_openapi::api::core::v1::{PodAffinityTerm, WeightedPodAffinityTerm};
@@ -9,23 +9,23 @@ use super::pod::PodInfo;
 use super::spread::SpreadRule;
 use super::state::Cluster;
 
-/// Pod affinity, pod anti-affinity and topology spread constraints, compiled. Few pods have any,
-/// so they are kept apart from the rest of the pod.
+/// Pod affinity, pod anti-affinity and topology spread constraints, compiled. Few pods have any, so
+/// they are stored apart from the rest of the pod.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PeerRules {
-    /// Required: some pod in the same place matches all of these.
+    /// Required: some pod in the same topology domain matches all of these.
     pub affinity: Vec<PeerTerm>,
-    /// Required: no pod in the same place matches any of these.
+    /// Required: no pod in the same topology domain matches any of these.
     pub anti_affinity: Vec<PeerTerm>,
-    /// By weight; that of preferred anti-affinity is negative.
+    /// Preferred terms with their weights; preferred anti-affinity has a negative weight.
     pub preferred: Vec<(i64, PeerTerm)>,
     pub spread: Vec<SpreadRule>,
-    /// Why some of it was not understood. Such a pod is not scheduled.
+    /// Error for rules that could not be parsed. Such a pod is not scheduled.
     pub malformed: Option<Box<str>>,
 }
 
 impl PeerRules {
-    /// `None` without any.
+    /// `None` if the pod has no such rules.
     pub(super) fn of(pod: &Pod, labels: &Labels) -> Option<Box<Self>> {
         let affinity = pod.spec.affinity.as_ref();
         let near = affinity.and_then(|affinity| affinity.pod_affinity.as_ref());
@@ -47,20 +47,21 @@ impl PeerRules {
             compiler.prefer(&away.preferred_during_scheduling_ignored_during_execution, -1);
         }
         for constraint in constraints {
-            let rule = compiler.noting(SpreadRule::of(constraint, labels));
+            let rule = compiler.record_error(SpreadRule::of(constraint, labels));
             compiler.rules.spread.extend(rule);
         }
         Some(Box::new(compiler.rules)).filter(|rules| **rules != Self::default())
     }
 
-    /// Of a pod that has its node: what others still have to mind.
+    /// Keeps only the rules that still affect other pods once this one has its node.
     pub(super) fn of_assigned(mut self: Box<Self>) -> Option<Box<Self>> {
         self.spread = Vec::new();
         self.malformed = None;
         self.has_terms().then_some(self)
     }
 
-    /// Whether there are terms of pod affinity or anti-affinity, which others mind once it is placed.
+    /// True if there are terms of pod affinity or anti-affinity, which affect other pods once this
+    /// one is placed.
     pub fn has_terms(&self) -> bool {
         !self.affinity.is_empty() || !self.anti_affinity.is_empty() || !self.preferred.is_empty()
     }
@@ -86,10 +87,10 @@ impl Compiler<'_> {
     }
 
     fn term(&mut self, term: &PodAffinityTerm) -> Option<PeerTerm> {
-        self.noting(PeerTerm::of(term, self.namespace, self.labels))
+        self.record_error(PeerTerm::of(term, self.namespace, self.labels))
     }
 
-    fn noting<T>(&mut self, compiled: Result<T, impl ToString>) -> Option<T> {
+    fn record_error<T>(&mut self, compiled: Result<T, impl ToString>) -> Option<T> {
         compiled.map_err(|error| self.rules.malformed = Some(error.to_string().into())).ok()
     }
 }
@@ -111,15 +112,15 @@ impl PodInfo {
         self.rules.as_ref().map_or(&[], |rules| &rules.spread)
     }
 
-    /// Whether another pod satisfies the required affinity: it must match every term.
-    pub fn is_near(&self, other: &PodInfo, cluster: &Cluster) -> bool {
+    /// True if `other` satisfies the required affinity: it must match every term.
+    pub fn matches_required_affinity(&self, other: &PodInfo, cluster: &Cluster) -> bool {
         let terms = self.required_affinity();
         !terms.is_empty() && terms.iter().all(|term| term.matches(other, cluster))
     }
 
-    /// Whether the coming or going of `other` can matter for where this pod may run.
-    pub fn minds(&self, other: &PodInfo, cluster: &Cluster) -> bool {
-        self.is_near(other, cluster)
+    /// True if adding or removing `other` can change where this pod may run.
+    pub fn is_affected_by(&self, other: &PodInfo, cluster: &Cluster) -> bool {
+        self.matches_required_affinity(other, cluster)
             || self.required_anti_affinity().iter().any(|term| term.matches(other, cluster))
             || other.required_anti_affinity().iter().any(|term| term.matches(self, cluster))
             || self.spread().iter().any(|rule| rule.strict && rule.counts(self, other))

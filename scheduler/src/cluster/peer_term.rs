@@ -1,4 +1,4 @@
-//! One rule about being near other pods, or away from them.
+//! One term of pod affinity or anti-affinity.
 
 use api::selector::{LabelSelector, LabelSelectorError, Operator, Requirement};
 use k8s_openapi::api::core::v1::PodAffinityTerm;
@@ -8,7 +8,8 @@ use super::labels::Labels;
 use super::pod::PodInfo;
 use super::state::Cluster;
 
-/// Some pods of some namespaces, and the node label whose value makes nodes one place.
+/// Selects pods by namespace and labels. Nodes with the same value of the topology key form one
+/// topology domain.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PeerTerm {
     pub topology_key: Box<str>,
@@ -18,8 +19,8 @@ pub struct PeerTerm {
 }
 
 impl PeerTerm {
-    /// A term of a pod in `namespace` with these labels. Without namespaces and without a selector
-    /// of them it is about the pod's own.
+    /// Compiles a term of a pod in `namespace` with these labels. Without namespaces and namespace
+    /// selector it applies to the pod's own namespace.
     pub(super) fn of(
         term: &PodAffinityTerm,
         namespace: &str,
@@ -40,8 +41,7 @@ impl PeerTerm {
         })
     }
 
-    /// Whether the pod is one of those that the term is about. A namespace that is not known has
-    /// no labels.
+    /// True if the term selects the pod. An unknown namespace counts as one without labels.
     pub fn matches(&self, pod: &PodInfo, cluster: &Cluster) -> bool {
         let namespace = &*pod.key.namespace;
         let here = self.namespaces.iter().any(|name| **name == *namespace)
@@ -50,9 +50,10 @@ impl PeerTerm {
     }
 }
 
-/// The selector, narrowed by the pod's own labels: of each of these keys that the pod has, the
-/// others' value must be in (or not in) the pod's. Upstream's API server writes that into the
-/// selector of a new pod; doing it again here changes nothing then. No selector selects nothing.
+/// The label selector, narrowed by `matchLabelKeys` and `mismatchLabelKeys`: for each of these keys
+/// that the pod has, the value of other pods must be in (or not in) the pod's. Upstream's API
+/// server writes that into the selector of a new pod; applying it again here changes nothing then.
+/// No selector selects no pods.
 pub(super) fn selector(
     selector: Option<&meta::LabelSelector>,
     labels: &Labels,

@@ -1,4 +1,4 @@
-//! A pod as the scheduler sees it: compiled once, shared by queue and cluster.
+//! A pod in the form that scheduling needs: compiled once, shared by queue and cluster.
 
 use std::sync::Arc;
 
@@ -14,25 +14,25 @@ use super::ports::HostPort;
 use super::requests;
 use super::resources::Resources;
 
-/// Everything that decides where a pod may run. Two equal ones are scheduled alike, so a change of
-/// a pod that leaves this equal (its status, say) does not wake it.
+/// Everything that determines where a pod may run. Two equal values are scheduled alike, so an
+/// update that leaves this equal (of the status, for example) does not requeue the pod.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PodInfo {
     pub key: ObjectKey,
     pub uid: Arc<str>,
     pub labels: Labels,
     pub priority: i32,
-    /// `preemptionPolicy: Never`.
+    /// True for `preemptionPolicy: Never`.
     pub never_preempts: bool,
     pub requests: Resources,
     pub scoring_requests: Resources,
     pub ports: Vec<HostPort>,
     pub tolerations: Vec<Toleration>,
     pub affinity: NodeAffinity,
-    /// In regard to other pods.
+    /// Pod affinity, anti-affinity and topology spread constraints.
     pub rules: Option<Box<PeerRules>>,
     pub gates: Vec<String>,
-    /// The node that the pod names itself, if any.
+    /// `spec.nodeName`, if set.
     pub node_name: Option<Box<str>>,
     pub start_time: Option<Time>,
     pub deleting: bool,
@@ -61,8 +61,8 @@ impl PodInfo {
         }
     }
 
-    /// Of a pod that has its node: without what only matters for finding one. There are many of
-    /// these, and each of the lists would be kept for nothing.
+    /// Compiles a pod that already has its node, without the fields that only matter for finding
+    /// one. There are many such pods, so this saves memory.
     pub fn of_assigned(pod: &Pod) -> Self {
         let pod = Self::of(pod);
         Self {
@@ -74,12 +74,12 @@ impl PodInfo {
         }
     }
 
-    /// Whether it has terms about other pods, required or preferred.
+    /// True if the pod has terms of pod affinity or anti-affinity, required or preferred.
     pub fn has_terms(&self) -> bool {
         self.rules.as_ref().is_some_and(|rules| rules.has_terms())
     }
 
-    /// Asks for nothing that is counted.
+    /// True if the pod requests no counted resource.
     pub fn is_best_effort(&self) -> bool {
         self.requests.is_zero()
     }

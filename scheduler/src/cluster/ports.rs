@@ -1,4 +1,4 @@
-//! Ports that pods take on the node itself.
+//! Host ports of pods, and conflicts between them.
 
 use client::light::PodSpec;
 
@@ -12,7 +12,7 @@ pub struct HostPort {
 }
 
 impl HostPort {
-    /// The host ports of a pod. On the host's network every container port is one.
+    /// The host ports of a pod. With `hostNetwork` every container port is one.
     pub fn of(spec: &PodSpec) -> Vec<Self> {
         let sidecars = spec
             .init_containers
@@ -32,7 +32,7 @@ impl HostPort {
             .collect()
     }
 
-    /// Whether both cannot be on one node. The wildcard address meets every address.
+    /// True if both cannot be used on one node. The wildcard address conflicts with every address.
     pub fn conflicts(&self, other: &Self) -> bool {
         self.port == other.port
             && self.protocol == other.protocol

@@ -1,22 +1,22 @@
-//! What a pod asks for.
+//! Resource requests of a pod, summed over its containers.
 
 use client::light::{Container, PodSpec, Requirements};
 
 use super::resources::Resources;
 
-/// Scoring counts a container without requests as if it asked for this much, so that such pods
-/// spread too. Upstream's figures.
+/// Requests that scoring assumes for a container that has none, so that such pods are spread too.
+/// Upstream's values.
 const DEFAULT_MILLI_CPU: i64 = 100;
 const DEFAULT_MEMORY: i64 = 200 * 1024 * 1024;
 
-/// What fitting counts: the larger of what runs together and of what any init container needs
-/// beside the sidecars started before it, plus overhead. Requests of the pod as a whole replace
-/// those of its containers, resource by resource.
+/// Requests used for filtering: the larger of the sum of the containers that run together and of
+/// what any init container needs beside the sidecars started before it, plus overhead. Requests at
+/// pod level replace those of the containers, resource by resource.
 pub fn requested(spec: &PodSpec) -> Resources {
     total(spec, |container| Resources::of(&container.resources.requests))
 }
 
-/// What scoring counts.
+/// Requests used for scoring.
 pub fn requested_for_scoring(spec: &PodSpec) -> Resources {
     total(spec, |container| {
         let mut resources = Resources::of(&container.resources.requests);

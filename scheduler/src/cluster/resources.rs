@@ -1,9 +1,9 @@
-//! Amounts of resources as integers, in the units the scheduler counts in.
+//! Resource amounts as integers, in the scheduler's units.
 
 use api::quantity::Quantity;
 use client::light::ResourceList;
 
-/// Amounts by resource. `pods` is counted apart, because a pod always takes exactly one.
+/// Amounts by resource. `pods` is counted separately, because a pod always takes exactly one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resources {
     pub milli_cpu: i64,
@@ -16,8 +16,8 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// Amounts of a `ResourceList`. What does not parse counts as zero: the API server has
-    /// validated it, and a pod must not block the queue for it.
+    /// Amounts of a `ResourceList`. A quantity that does not parse counts as zero: the API server
+    /// has validated it, and a pod must not block the queue because of it.
     pub fn of(list: &ResourceList) -> Self {
         let mut resources = Self::default();
         for (name, text) in list.iter() {
@@ -55,7 +55,7 @@ impl Resources {
         self.combine(other, i64::saturating_sub);
     }
 
-    /// The larger amount of each resource.
+    /// Raises each resource to the larger of both amounts.
     pub fn raise_to(&mut self, other: &Self) {
         self.combine(other, i64::max);
     }

@@ -1,4 +1,4 @@
-//! One rule about how evenly pods are spread.
+//! One topology spread constraint.
 
 use api::selector::{LabelSelector, Operator};
 use k8s_openapi::api::core::v1::TopologySpreadConstraint;
@@ -9,24 +9,24 @@ use super::node::NodeInfo;
 use super::peer_term::selector;
 use super::pod::PodInfo;
 
-/// A topology spread constraint. What is left unsaid has upstream's default.
+/// A topology spread constraint. Fields that are not set have upstream's defaults.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SpreadRule {
     pub topology_key: Box<str>,
     pub max_skew: i64,
-    /// With fewer places than this the least filled one counts as empty.
+    /// With fewer topology domains than this, the global minimum is taken to be 0.
     pub min_domains: i64,
-    /// `DoNotSchedule`, or else only a matter of score.
+    /// True for `DoNotSchedule`; `ScheduleAnyway` only affects the score.
     pub strict: bool,
-    /// Nodes that the pod's node affinity excludes are not places.
+    /// True if nodes that the pod's node affinity excludes are not counted.
     pub honors_affinity: bool,
-    /// Nodes with taints that the pod does not tolerate are not places.
+    /// True if nodes with taints that the pod does not tolerate are not counted.
     pub honors_taints: bool,
     selector: LabelSelector,
 }
 
 impl SpreadRule {
-    /// An error says, for the user, what cannot be understood.
+    /// An error tells the user which part of the constraint is invalid.
     pub(super) fn of(constraint: &Value, labels: &Labels) -> Result<Self, String> {
         let constraint: TopologySpreadConstraint = serde_json::from_value(constraint.clone())
             .map_err(|error| format!("topologySpreadConstraints: {error}"))?;
@@ -47,14 +47,14 @@ impl SpreadRule {
         })
     }
 
-    /// Whether `other` is one of the pods that the rule of `pod` counts.
+    /// True if the constraint of `pod` counts `other`.
     pub fn counts(&self, pod: &PodInfo, other: &PodInfo) -> bool {
         pod.key.namespace == other.key.namespace
             && self.selector.matches(|key| other.labels.get(key))
     }
 
-    /// How many of the pods on the node the rule of `pod` counts. Pods that are being deleted are
-    /// gone for it, as upstream: their successors should not be sent elsewhere because of them.
+    /// Number of pods on the node that the constraint of `pod` counts. As upstream, pods that are
+    /// being deleted do not count: their replacements should not be sent elsewhere because of them.
     pub fn count_on(&self, pod: &PodInfo, node: &NodeInfo) -> i64 {
         let counted = node.pods().iter().filter(|other| !other.deleting && self.counts(pod, other));
         i64::try_from(counted.count()).unwrap_or(i64::MAX)

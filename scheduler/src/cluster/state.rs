@@ -1,4 +1,4 @@
-//! All nodes and all placed pods.
+//! The cluster's state: all nodes and all placed pods.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -9,19 +9,19 @@ use super::labels::Labels;
 use super::node::{NodeId, NodeInfo};
 use super::pod::PodInfo;
 
-/// Where a pod is placed.
+/// The node on which a pod is placed.
 #[derive(Clone, Debug)]
 pub struct Placed {
     pub node: NodeId,
-    /// Decided here and not yet seen bound.
+    /// True if decided here and not yet observed as bound.
     pub assumed: bool,
 }
 
-/// A pod that was taken out.
+/// A pod that was removed from the state.
 #[derive(Clone, Debug)]
 pub struct Removed {
     pub pod: Arc<PodInfo>,
-    /// The node it was on, if that node is there.
+    /// The node it was on, if that node exists.
     pub node: Option<NodeId>,
 }
 
@@ -30,28 +30,29 @@ pub struct Cluster {
     nodes: Vec<Option<NodeInfo>>,
     free: Vec<NodeId>,
     by_name: HashMap<Arc<str>, NodeId>,
-    /// Nodes that are there, in the order they are tried.
+    /// Existing nodes, in the order in which they are evaluated.
     schedulable: Vec<NodeId>,
     placed: HashMap<Arc<str>, Placed>,
-    /// Nodes with pods that have terms about other pods. Often none: then nobody has to look.
-    choosy: BTreeSet<NodeId>,
+    /// Nodes with pods that have affinity or anti-affinity terms. Often empty, which saves the
+    /// search.
+    with_affinity: BTreeSet<NodeId>,
     namespaces: HashMap<Box<str>, Labels>,
 }
 
 impl Cluster {
-    /// Nodes that pods may be placed on.
+    /// Nodes on which pods may be placed.
     pub fn nodes(&self) -> &[NodeId] {
         &self.schedulable
     }
 
     /// # Panics
-    /// If there is no such node: ids are good for as long as the state is not changed.
+    /// If there is no such node: ids are valid only until the state changes.
     pub fn node(&self, id: NodeId) -> &NodeInfo {
         self.nodes[id.index()].as_ref().expect("an id of a node that is there")
     }
 
-    /// As `node`, of an id that may be stale; `None` too for a node that is not there any more.
-    pub fn find_alive(&self, id: NodeId) -> Option<&NodeInfo> {
+    /// Like `node`, for an id that may be stale; `None` also for a node that no longer exists.
+    pub fn find_existing(&self, id: NodeId) -> Option<&NodeInfo> {
         self.nodes.get(id.index())?.as_ref().filter(|info| info.node.is_some())
     }
 
@@ -63,16 +64,16 @@ impl Cluster {
         self.placed.get(uid)
     }
 
-    /// Nodes, present or not, on which some pod has terms about other pods.
-    pub fn choosy(&self) -> impl Iterator<Item = &NodeInfo> {
-        self.choosy.iter().map(|id| self.node(*id))
+    /// Nodes, existing or not, with a pod that has affinity or anti-affinity terms.
+    pub fn with_affinity(&self) -> impl Iterator<Item = &NodeInfo> {
+        self.with_affinity.iter().map(|id| self.node(*id))
     }
 
     pub fn namespace_label(&self, namespace: &str, key: &str) -> Option<&str> {
         self.namespaces.get(namespace)?.get(key)
     }
 
-    /// Returns whether that changed anything.
+    /// Returns true if that changed anything.
     pub fn set_namespace(&mut self, name: &str, labels: Labels) -> bool {
         let old = self.namespaces.insert(name.into(), labels);
         old.as_ref() != self.namespaces.get(name)
@@ -82,7 +83,7 @@ impl Cluster {
         self.namespaces.remove(name);
     }
 
-    /// Stores the node's present state; returns its id.
+    /// Stores the node's current state; returns its id.
     pub fn set_node(&mut self, node: Arc<Node>) -> NodeId {
         let id = self.find_or_create(node.metadata.name.as_deref().unwrap_or_default());
         let info = self.node_mut(id);
@@ -100,20 +101,20 @@ impl Cluster {
         self.release_if_empty(id);
     }
 
-    /// Places a pod that was decided for but is not bound yet.
+    /// Places a pod on the node that was chosen for it, before it is bound.
     pub fn assume(&mut self, pod: Arc<PodInfo>, node: NodeId) {
         debug_assert!(!self.placed.contains_key(&pod.uid), "{} placed twice", pod.key);
         self.place(pod, node, true);
     }
 
-    /// Takes back an assumption; a pod that was seen bound meanwhile stays.
+    /// Reverts an assumed placement. A pod that was observed as bound meanwhile stays.
     pub fn forget(&mut self, uid: &str) -> Option<Removed> {
         self.placed.get(uid).filter(|placed| placed.assumed)?;
         self.remove_pod(uid)
     }
 
-    /// A pod was seen bound to `node_name`. Confirms an assumption, corrects one that was wrong,
-    /// and places what others bound.
+    /// Records that a pod was observed as bound to `node_name`. Confirms an assumed placement,
+    /// corrects a wrong one, and places pods that others bound.
     pub fn set_pod(&mut self, pod: Arc<PodInfo>, node_name: &str) -> NodeId {
         self.remove_pod(&pod.uid);
         let node = self.find_or_create(node_name);
@@ -125,9 +126,9 @@ impl Cluster {
         let placed = self.placed.remove(uid)?;
         let info = self.node_mut(placed.node);
         let pod = info.remove_pod(uid).expect("a placed pod is on its node");
-        let (exists, choosy) = (info.node.is_some(), !info.choosy().is_empty());
-        if !choosy {
-            self.choosy.remove(&placed.node);
+        let (exists, with_affinity) = (info.node.is_some(), !info.with_affinity().is_empty());
+        if !with_affinity {
+            self.with_affinity.remove(&placed.node);
         }
         self.release_if_empty(placed.node);
         Some(Removed { pod, node: exists.then_some(placed.node) })
@@ -135,7 +136,7 @@ impl Cluster {
 
     fn place(&mut self, pod: Arc<PodInfo>, node: NodeId, assumed: bool) {
         if pod.has_terms() {
-            self.choosy.insert(node);
+            self.with_affinity.insert(node);
         }
         self.placed.insert(pod.uid.clone(), Placed { node, assumed });
         self.node_mut(node).add_pod(pod);

@@ -1,8 +1,8 @@
-//! What can happen in a cluster that may help a pod that fits nowhere.
+//! Cluster events that may make an unschedulable pod schedulable.
 
 use std::ops::BitOr;
 
-/// A set of kinds of events.
+/// A set of event types.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Events(u16);
 
@@ -11,17 +11,18 @@ impl Events {
     pub const NODE_ADDED: Self = Self(1);
     pub const NODE_ALLOCATABLE: Self = Self(1 << 1);
     pub const NODE_LABELS: Self = Self(1 << 2);
-    /// Taints and `unschedulable`.
+    /// Changed taints or `unschedulable`.
     pub const NODE_TAINTS: Self = Self(1 << 3);
-    /// A pod on a node is gone, or asks for less.
-    pub const ROOM_FREED: Self = Self(1 << 4);
-    /// A pod on a node came, went, or changed what others see of it.
+    /// A pod on a node was removed, or requests less.
+    pub const RESOURCES_FREED: Self = Self(1 << 4);
+    /// A pod on a node was added, removed, or changed in a way that affects other pods.
     pub const PODS: Self = Self(1 << 5);
-    /// A node came, went, or has other labels or taints, whatever that means for the node itself.
+    /// A node was added, removed, or has other labels or taints: changes the topology domains, and
+    /// with them what other nodes can take.
     pub const TOPOLOGY: Self = Self(1 << 6);
     /// A namespace has other labels.
     pub const NAMESPACES: Self = Self(1 << 7);
-    /// Everything; of a pod that waits: it is not known what helps it.
+    /// All events. For an unschedulable pod: it is not known which events help.
     pub const ALL: Self = Self(u16::MAX);
 
     pub fn intersects(self, other: Self) -> bool {

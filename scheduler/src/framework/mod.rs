@@ -1,9 +1,9 @@
 //! Upstream's extension points as traits, and the profile that holds the plug-ins of each.
 //!
-//! A plug-in implements the traits of the points it has something to say at. Those that decide are
-//! synchronous and see a [`Cluster`](crate::cluster::Cluster) that does not change meanwhile;
-//! only `PreBind` and `Bind` do IO. Where upstream returns a status with a code, the traits return
-//! what can be said at that point and nothing else.
+//! A plug-in implements the traits of the extension points that it takes part in. Those that decide
+//! are synchronous and see a [`Cluster`](crate::cluster::Cluster) that does not change meanwhile;
+//! only `PreBind` and `Bind` do IO. Where upstream returns a status with a code, each trait returns
+//! only the outcomes that are possible at its point.
 
 mod event;
 mod permit;

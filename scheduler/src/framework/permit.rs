@@ -1,21 +1,21 @@
-//! Pods that Permit plug-ins hold.
+//! Pods held by Permit plug-ins until they are allowed or denied.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::oneshot;
 
-/// The verdict on a held pod: a denial carries the reason.
+/// The decision on a held pod: a denial carries the reason.
 type Verdict = Result<(), String>;
 
 type Holds = HashMap<Arc<str>, Vec<(&'static str, oneshot::Sender<Verdict>)>>;
 
-/// Held pods by uid. A pod may be held by several plug-ins, and is bound when each has let it go.
-/// A plug-in that holds pods keeps a clone of this to let them go with.
+/// Held pods by uid. Several plug-ins may hold one pod; it is bound when each has allowed it. A
+/// plug-in that holds pods keeps a clone of this to allow or deny them.
 #[derive(Clone, Default)]
 pub struct WaitingPods(Arc<Mutex<Holds>>);
 
-/// The binding's end: resolves to the verdict.
+/// The receiver that the binding waits on; resolves to the decision.
 pub struct Waiting(pub(crate) oneshot::Receiver<Verdict>);
 
 impl WaitingPods {
@@ -25,12 +25,13 @@ impl WaitingPods {
         Waiting(receiver)
     }
 
-    /// `plugin` lets the pod go. Returns whether it held it.
+    /// Allows the pod on behalf of `plugin`. Returns true if the plug-in held it.
     pub fn allow(&self, uid: &str, plugin: &str) -> bool {
         self.decide(uid, plugin, Ok(()))
     }
 
-    /// `plugin` sends the pod back to the queue. Returns whether it held it.
+    /// Denies the pod on behalf of `plugin`, which sends it back to the queue. Returns true if the
+    /// plug-in held it.
     pub fn deny(&self, uid: &str, plugin: &str, reason: &str) -> bool {
         self.decide(uid, plugin, Err(reason.to_owned()))
     }
@@ -42,7 +43,7 @@ impl WaitingPods {
         held.map(|(uid, _)| uid.clone()).collect()
     }
 
-    /// The pod is bound, gone, or back in the queue.
+    /// Removes a pod that is bound, deleted, or back in the queue.
     pub(crate) fn forget(&self, uid: &str) {
         self.lock().remove(uid);
     }

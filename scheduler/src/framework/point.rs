@@ -1,4 +1,4 @@
-//! The extension points.
+//! Traits of the extension points.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,12 +12,13 @@ use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
 use crate::diagnosis::Diagnosis;
 
 pub trait Plugin: Send + Sync {
-    /// Upstream's name of it.
+    /// Upstream's name of the plug-in.
     fn name(&self) -> &'static str;
 
-    /// What may help a pod that this plug-in rejected. After an event of a node the pod is tried
-    /// again only if it fits that node now, after `PODS` only if it has to do with the pod that
-    /// changed. `ALL` is for plug-ins that judge by something else, and tries it after every event.
+    /// Events that may make a pod schedulable that this plug-in rejected. After an event of a node
+    /// the pod is retried only if it fits that node now; after `PODS` only if the changed pod
+    /// affects it. `ALL` is for plug-ins that decide by other criteria, and retries the pod after
+    /// every event.
     fn events(&self) -> Events {
         Events::ALL
     }
@@ -25,7 +26,8 @@ pub trait Plugin: Send + Sync {
 
 /// Orders the queue.
 pub trait QueueSort: Plugin {
-    /// The pod with the smallest rank comes first; of equal ones the one that waits longest.
+    /// The pod with the smallest rank comes first; among equal ranks the one that has waited
+    /// longest.
     fn rank(&self, pod: &PodInfo) -> i64;
 }
 
@@ -34,24 +36,24 @@ pub trait PreEnqueue: Plugin {
     fn pre_enqueue(&self, pod: &PodInfo) -> Result<(), Rejection>;
 }
 
-/// Whether a plug-in takes part in the rest of this pod's filtering (or scoring).
+/// Tells if a plug-in takes part in the rest of this pod's filtering (or scoring).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Relevance {
     Relevant,
-    /// It would say yes to every node: it is not asked.
+    /// The plug-in would accept every node, so it is not called.
     Skip,
 }
 
-/// Nodes worth looking at.
+/// Nodes to evaluate.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Nodes {
     All,
     Named(BTreeSet<String>),
 }
 
-/// Looks at the pod once, before any node.
+/// Runs once per pod, before any node is evaluated.
 pub trait PreFilter: Plugin {
-    /// An error rejects the pod whatever the node.
+    /// An error rejects the pod on all nodes.
     fn pre_filter(
         &self,
         state: &mut CycleState,
@@ -60,13 +62,13 @@ pub trait PreFilter: Plugin {
     ) -> Result<(Relevance, Nodes), Rejection>;
 }
 
-/// Says of one node whether it can take the pod. Must judge by that node alone or by what its
-/// PreFilter left in the state, and must not write. With nothing in the state it says yes.
+/// Decides if one node can take the pod. Must depend only on that node and on what the plug-in's
+/// PreFilter left in the state, and must not write. With nothing in the state it accepts the node.
 pub trait Filter: Plugin {
     fn filter(&self, state: &CycleState, pod: &PodInfo, node: &NodeInfo) -> Result<(), Rejection>;
 
-    /// As `filter`, of a node as it would be with other pods on it: `changed` stands for the
-    /// cluster's node of that name. A plug-in whose PreFilter counted pods has to allow for the
+    /// Like `filter`, for a node as it would be with other pods on it: `changed` replaces the
+    /// cluster's node of that name. A plug-in whose PreFilter counted pods has to account for the
     /// difference.
     fn filter_changed(
         &self,
@@ -79,16 +81,16 @@ pub trait Filter: Plugin {
     }
 }
 
-/// What can be done for a pod that fits nowhere.
+/// The outcome of PostFilter for a pod that fits on no node.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PostFilterResult {
-    /// For the user, after the counted reasons.
+    /// Text for the user, shown after the counted reasons.
     pub message: String,
-    /// Evict these (by uid), because the pod then fits this node.
+    /// Pods to evict (by uid), after which the pod fits on this node.
     pub preempt: Option<(NodeId, Vec<std::sync::Arc<str>>)>,
 }
 
-/// Runs when no node passed. The first plug-in that found a remedy ends the round.
+/// Runs when no node passed the filters. The first plug-in that finds pods to evict ends the round.
 pub trait PostFilter: Plugin {
     fn post_filter(
         &self,
@@ -100,7 +102,7 @@ pub trait PostFilter: Plugin {
     ) -> PostFilterResult;
 }
 
-/// Looks at the pod once, before the nodes that passed are scored.
+/// Runs once per pod, before the feasible nodes are scored.
 pub trait PreScore: Plugin {
     fn pre_score(
         &self,
@@ -111,20 +113,20 @@ pub trait PreScore: Plugin {
     ) -> Relevance;
 }
 
-/// Ranks one node.
+/// Scores one node.
 pub trait Score: Plugin {
-    /// Any number if `normalize` brings it into 0..=100, else one of those.
+    /// A score in 0..=100, or any number if `normalize` brings it into that range.
     fn score(&self, state: &CycleState, pod: &PodInfo, node: &NodeInfo) -> i64;
 
     /// Brings the scores of all nodes into 0..=100.
     fn normalize(&self, _scores: &mut [i64]) {}
 }
 
-/// Keeps a plug-in's own books of what is given to the pod.
+/// Tracks resources that a plug-in reserves for the pod.
 pub trait Reserve: Plugin {
     fn reserve(&self, pod: &PodInfo, node: &NodeInfo) -> Result<(), Rejection>;
 
-    /// Undoes it. Must be idempotent: it is called too when `reserve` was not, or failed.
+    /// Reverts `reserve`. Must be idempotent: it is also called when `reserve` was not, or failed.
     fn unreserve(&self, pod: &PodInfo, node_name: &str);
 }
 
@@ -132,11 +134,11 @@ pub trait Reserve: Plugin {
 pub enum Permission {
     Granted,
     Denied(Rejection),
-    /// Hold the pod before binding until somebody allows it, at most so long.
+    /// Holds the pod before binding until it is allowed, at most for this time.
     Wait(Duration),
 }
 
-/// Lets a pod proceed to binding, stops it or holds it.
+/// Allows, denies or delays the binding of a pod.
 pub trait Permit: Plugin {
     fn permit(&self, pod: &PodInfo, node: &NodeInfo) -> Permission;
 }
@@ -163,11 +165,11 @@ pub trait PreBind: Plugin {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bound {
     Bound,
-    /// Not this plug-in's pod: the next one is asked.
+    /// The plug-in does not handle this pod: the next one is called.
     Skipped,
 }
 
-/// Writes the decision down.
+/// Binds the pod to its node.
 pub trait Bind: Plugin {
     fn bind<'a>(
         &'a self,
@@ -176,7 +178,7 @@ pub trait Bind: Plugin {
     ) -> BoxFuture<'a, Result<Bound, BindError>>;
 }
 
-/// Is told of a bound pod.
+/// Runs after a pod is bound.
 pub trait PostBind: Plugin {
     fn post_bind(&self, pod: &PodInfo, node: &str);
 }

@@ -1,4 +1,4 @@
-//! The plug-ins of one scheduler, by extension point.
+//! The plug-ins of one scheduler profile, by extension point.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::plugins;
 
 pub const MAX_SCORE: i64 = 100;
 
-/// In each list the order is the order of asking.
+/// The plug-ins of each point, in the order in which they are called.
 pub struct Profile {
     pub queue_sort: Arc<dyn QueueSort>,
     pub pre_enqueue: Vec<Arc<dyn PreEnqueue>>,
@@ -22,7 +22,7 @@ pub struct Profile {
     pub filter: Vec<Arc<dyn Filter>>,
     pub post_filter: Vec<Arc<dyn PostFilter>>,
     pub pre_score: Vec<Arc<dyn PreScore>>,
-    /// With weights.
+    /// Plug-ins with their weights.
     pub score: Vec<(Arc<dyn Score>, i64)>,
     pub reserve: Vec<Arc<dyn Reserve>>,
     pub permit: Vec<Arc<dyn Permit>>,
@@ -33,8 +33,8 @@ pub struct Profile {
 }
 
 impl Profile {
-    /// Upstream's default plug-ins and weights, as far as they are here. Without a Bind plug-in:
-    /// that one needs a client.
+    /// Upstream's default plug-ins and weights, as far as they are implemented here. Without a Bind
+    /// plug-in, which needs a client.
     pub fn default_plugins() -> Self {
         let affinity = Arc::new(plugins::NodeAffinity);
         let taints = Arc::new(plugins::TaintToleration);
@@ -82,13 +82,13 @@ impl Profile {
         }
     }
 
-    /// Whether the pod may enter the queue.
+    /// Checks if the pod may enter the queue.
     pub fn admits(&self, pod: &PodInfo) -> Result<(), Rejection> {
         self.pre_enqueue.iter().try_for_each(|plugin| plugin.pre_enqueue(pod))
     }
 
-    /// Whether the node would take the pod, asked outside of a cycle: every filter is asked, with
-    /// nothing prepared. Plug-ins that judge by more than the node say yes then.
+    /// True if the node would accept the pod, outside of a scheduling cycle: every filter runs
+    /// without its PreFilter. Plug-ins that depend on more than the node accept it then.
     pub fn fits(&self, pod: &PodInfo, node: &NodeInfo) -> bool {
         let state = CycleState::default();
         node.node.is_some()
@@ -96,8 +96,8 @@ impl Profile {
     }
 }
 
-/// Scales scores so that the largest becomes 100; `reverse` turns the order round. All zero stays
-/// zero, or becomes 100 when reversed.
+/// Scales scores so that the largest becomes 100; `reverse` inverts the order. If all are zero they
+/// stay zero, or become 100 when reversed.
 pub fn normalize(scores: &mut [i64], reverse: bool) {
     let max = scores.iter().copied().max().unwrap_or(0);
     for score in scores {

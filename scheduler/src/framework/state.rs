@@ -1,9 +1,9 @@
-//! What plug-ins remember within one cycle of one pod.
+//! Data that plug-ins pass between the extension points of one scheduling cycle.
 
 use std::any::{Any, TypeId};
 
-/// One value per type. A plug-in writes a type of its own at PreFilter or PreScore and reads it at
-/// Filter or Score. The few entries are searched in order: cheaper than hashing.
+/// Holds one value per type. A plug-in writes a type of its own at PreFilter or PreScore and reads
+/// it at Filter or Score. The few entries are searched linearly, which is cheaper than hashing.
 #[derive(Default)]
 pub struct CycleState(Vec<(TypeId, Box<dyn Any + Send + Sync>)>);
 

@@ -1,7 +1,9 @@
+//! The NodeResourcesBalancedAllocation plug-in.
+
 use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
 use crate::framework::{CycleState, MAX_SCORE, Plugin, PreScore, Relevance, Score};
 
-/// Prefers nodes on which cpu and memory are used to the same degree, so that neither is stranded.
+/// Prefers nodes on which cpu and memory are used to the same degree, so that neither is left over.
 pub struct NodeResourcesBalancedAllocation;
 
 impl Plugin for NodeResourcesBalancedAllocation {
@@ -17,8 +19,8 @@ impl PreScore for NodeResourcesBalancedAllocation {
 }
 
 impl Score for NodeResourcesBalancedAllocation {
-    /// 100 less the standard deviation of both used shares, which for two values is half of their
-    /// difference, in percent.
+    /// 100 minus the standard deviation of both used shares in percent, which for two values is
+    /// half of their difference.
     fn score(&self, _: &CycleState, pod: &PodInfo, node: &NodeInfo) -> i64 {
         let (used, wanted, there) = (&node.requested, &pod.requests, &node.allocatable);
         let share =

@@ -1,3 +1,5 @@
+//! The DefaultBinder plug-in.
+
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::{Binding, ObjectReference};
@@ -27,7 +29,7 @@ impl Bind for DefaultBinder {
 }
 
 impl DefaultBinder {
-    /// The uid goes along: a pod that took the name of the one decided for is not bound.
+    /// Sends the pod's uid, so that a new pod of the same name is not bound instead.
     async fn post(&self, pod: &PodInfo, node: &str) -> Result<Bound, BindError> {
         let binding = Binding {
             metadata: ObjectMeta {
@@ -43,7 +45,7 @@ impl DefaultBinder {
             },
         };
         let pods = Api::<client::light::Pod>::namespaced(self.0.clone(), &pod.key.namespace);
-        // The answer is a Status of success.
+        // The response is a Status of success.
         let _: serde_json::Value = pods
             .create_subresource("binding", &pod.key.name, &PostParams::default(), &binding)
             .await?;

@@ -1,3 +1,5 @@
+//! The DefaultPreemption plug-in.
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -7,10 +9,11 @@ use crate::framework::{CycleState, Plugin, PostFilter, PostFilterResult, Rejecti
 
 /// Makes room for a pod by evicting pods of lower priority.
 ///
-/// Of the nodes that the pod would fit without its lower-priority pods, it takes the one whose
-/// highest victim is lowest, then the one with the smallest sum of priorities, then the fewest
-/// victims. As few as possible go: starting from the most important, each victim that fits beside
-/// the pod is spared. PodDisruptionBudgets are not looked at.
+/// Among the nodes that the pod would fit on without their lower-priority pods, it selects the one
+/// whose highest victim priority is lowest, then the one with the smallest sum of priorities, then
+/// the one with the fewest victims. It evicts as few pods as possible: beginning with the most
+/// important, each candidate that still fits beside the pod is kept. PodDisruptionBudgets are not
+/// considered.
 pub struct DefaultPreemption;
 
 impl Plugin for DefaultPreemption {
@@ -33,7 +36,7 @@ impl PostFilter for DefaultPreemption {
             return PostFilterResult { message, preempt: None };
         }
         let waits = diagnosis.nodes.iter().any(|(id, rejection)| {
-            rejection.resolvable && makes_room_already(pod, cluster.node(*id), fits)
+            rejection.resolvable && is_evicting(pod, cluster.node(*id), fits)
         });
         if waits {
             let message =
@@ -41,7 +44,7 @@ impl PostFilter for DefaultPreemption {
                     .to_owned();
             return PostFilterResult { message, preempt: None };
         }
-        let mut hopeless = Hopeless::default();
+        let mut hopeless = Unresolvable::default();
         let mut best: Option<(Cost, NodeId, Vec<Arc<PodInfo>>)> = None;
         for (id, rejection) in &diagnosis.nodes {
             if !rejection.resolvable {
@@ -70,7 +73,7 @@ impl PostFilter for DefaultPreemption {
     }
 }
 
-/// Smaller is better.
+/// Rank of a candidate node; the smallest wins.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Cost {
     highest_priority: i32,
@@ -82,17 +85,18 @@ impl Cost {
     fn of(victims: &[Arc<PodInfo>]) -> Self {
         Self {
             highest_priority: victims.iter().map(|pod| pod.priority).max().unwrap_or(i32::MIN),
-            // Shifted, as upstream, so that many low ones do not beat few.
+            // Each priority is shifted to be positive, as upstream, so that many low ones do not
+            // win over few.
             sum: victims.iter().map(|pod| i64::from(pod.priority) + i64::from(i32::MAX) + 1).sum(),
             count: victims.len(),
         }
     }
 }
 
-/// Whether lower-priority pods that are being deleted will leave room enough: then nobody else
-/// must go. Asked of the node itself, not of a nomination: it holds across restarts and whoever
-/// deletes them.
-fn makes_room_already(
+/// True if the pod will fit once the lower-priority pods that are already being deleted are gone;
+/// then no further eviction is needed. Derived from the node's pods and not from a nomination, so
+/// it holds across restarts and for any reason of their deletion.
+fn is_evicting(
     pod: &PodInfo,
     node: &NodeInfo,
     fits: &dyn Fn(&NodeInfo) -> Result<(), Rejection>,
@@ -108,7 +112,7 @@ fn makes_room_already(
     fits(&later).is_ok()
 }
 
-/// The pods to evict from the node, or why evicting does not help.
+/// The pods to evict from the node, or the reason why evicting does not help.
 fn victims(
     pod: &PodInfo,
     node: &NodeInfo,
@@ -138,19 +142,19 @@ fn victims(
     Ok(victims)
 }
 
-/// Of equal priority the one that runs longest is the most important; one that has not started is
-/// the least.
+/// Sort key among pods of equal priority: the longest running is the most important, one that has
+/// not started the least.
 fn started(pod: &PodInfo) -> (bool, Option<&k8s_openapi::apimachinery::pkg::apis::meta::v1::Time>) {
     (pod.start_time.is_none(), pod.start_time.as_ref())
 }
 
 #[derive(Default)]
-struct Hopeless {
+struct Unresolvable {
     judged: usize,
     reasons: BTreeMap<String, usize>,
 }
 
-impl Hopeless {
+impl Unresolvable {
     fn count(&mut self, rejection: &Rejection) {
         self.judged += 1;
         for reason in &rejection.reasons {

@@ -1,4 +1,4 @@
-//! The plug-ins, one file or folder each, under upstream's names and with upstream's words.
+//! The built-in plug-ins, one file or folder each, with upstream's names and messages.
 
 mod balanced_allocation;
 mod default_binder;

@@ -1,3 +1,5 @@
+//! The NodeAffinity plug-in.
+
 use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
 use crate::framework::{
     CycleState, Events, Filter, Nodes, Plugin, PreFilter, PreScore, Rejection, Relevance, Score,

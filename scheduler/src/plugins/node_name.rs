@@ -1,7 +1,9 @@
+//! The NodeName plug-in.
+
 use crate::cluster::{NodeInfo, PodInfo};
 use crate::framework::{CycleState, Events, Filter, Plugin, Rejection};
 
-/// A pod that names its node fits that one only.
+/// Restricts a pod with `spec.nodeName` to that node.
 pub struct NodeName;
 
 impl Plugin for NodeName {

@@ -1,9 +1,11 @@
+//! The NodePorts plug-in.
+
 use crate::cluster::{Cluster, NodeInfo, PodInfo};
 use crate::framework::{
     CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance,
 };
 
-/// Host ports are taken once per node.
+/// Rejects nodes on which a host port of the pod is already in use.
 pub struct NodePorts;
 
 impl Plugin for NodePorts {
@@ -12,7 +14,7 @@ impl Plugin for NodePorts {
     }
 
     fn events(&self) -> Events {
-        Events::NODE_ADDED | Events::ROOM_FREED
+        Events::NODE_ADDED | Events::RESOURCES_FREED
     }
 }
 

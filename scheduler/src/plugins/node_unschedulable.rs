@@ -1,3 +1,5 @@
+//! The NodeUnschedulable plug-in.
+
 use k8s_openapi::api::core::v1::Taint;
 
 use super::taint_toleration::tolerated;
@@ -6,7 +8,7 @@ use crate::framework::{CycleState, Events, Filter, Plugin, Rejection};
 
 const TAINT: &str = "node.kubernetes.io/unschedulable";
 
-/// A cordoned node takes only pods that tolerate its being cordoned.
+/// A cordoned node accepts only pods that tolerate the `unschedulable` taint.
 pub struct NodeUnschedulable;
 
 impl Plugin for NodeUnschedulable {

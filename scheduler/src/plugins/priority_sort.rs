@@ -1,7 +1,9 @@
+//! The PrioritySort plug-in.
+
 use crate::cluster::PodInfo;
 use crate::framework::{Plugin, QueueSort};
 
-/// The highest priority first.
+/// Orders the queue by priority, highest first.
 pub struct PrioritySort;
 
 impl Plugin for PrioritySort {

@@ -1,9 +1,11 @@
+//! The NodeResourcesFit plug-in.
+
 use std::borrow::Cow;
 
 use crate::cluster::{NodeInfo, PodInfo, Resources};
 use crate::framework::{CycleState, Events, Filter, MAX_SCORE, Plugin, Rejection, Score};
 
-/// A node must have what the pod asks for; of those that have, the least used is best
+/// Rejects nodes with less free than the pod requests, and prefers the least used of the others
 /// (LeastAllocated over cpu and memory).
 pub struct NodeResourcesFit;
 
@@ -13,7 +15,7 @@ impl Plugin for NodeResourcesFit {
     }
 
     fn events(&self) -> Events {
-        Events::NODE_ADDED | Events::NODE_ALLOCATABLE | Events::ROOM_FREED
+        Events::NODE_ADDED | Events::NODE_ALLOCATABLE | Events::RESOURCES_FREED
     }
 }
 
@@ -32,7 +34,8 @@ impl Filter for NodeResourcesFit {
 #[derive(Default)]
 struct Shortage {
     reasons: Vec<Cow<'static, str>>,
-    /// Some resource is asked for in an amount that the node does not have at all.
+    /// True if the node's total of some resource is smaller than the request, so that preemption
+    /// cannot help.
     hopeless: bool,
 }
 
@@ -75,7 +78,7 @@ impl Shortage {
 }
 
 impl Score for NodeResourcesFit {
-    /// The mean of the free shares of cpu and memory, in percent, with the pod placed.
+    /// The mean of the free shares of cpu and memory in percent, with the pod placed.
     fn score(&self, _: &CycleState, pod: &PodInfo, node: &NodeInfo) -> i64 {
         let (used, wanted, there) =
             (&node.scoring_requested, &pod.scoring_requests, &node.allocatable);

@@ -1,7 +1,9 @@
+//! The SchedulingGates plug-in.
+
 use crate::cluster::PodInfo;
 use crate::framework::{Plugin, PreEnqueue, Rejection};
 
-/// A pod with scheduling gates waits until the last one is taken away.
+/// Keeps a pod out of the queue until its last scheduling gate is removed.
 pub struct SchedulingGates;
 
 impl Plugin for SchedulingGates {

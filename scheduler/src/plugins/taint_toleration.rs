@@ -1,3 +1,5 @@
+//! The TaintToleration plug-in.
+
 use k8s_openapi::api::core::v1::{Taint, Toleration};
 
 use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
@@ -5,11 +7,11 @@ use crate::framework::{
     CycleState, Events, Filter, Plugin, PreScore, Rejection, Relevance, Score, normalize,
 };
 
-/// A node's taints keep away pods that do not tolerate them: `NoSchedule` and `NoExecute`
-/// strictly, `PreferNoSchedule` by score.
+/// Applies taints that the pod does not tolerate: `NoSchedule` and `NoExecute` reject the node,
+/// `PreferNoSchedule` lowers its score.
 pub struct TaintToleration;
 
-/// The pod's tolerations that matter for `PreferNoSchedule`.
+/// The pod's tolerations that apply to `PreferNoSchedule`.
 struct Preferred(Vec<Toleration>);
 
 impl Plugin for TaintToleration {
@@ -27,7 +29,7 @@ impl Filter for TaintToleration {
         if !untolerated(node, pod) {
             return Ok(());
         }
-        // Since 1.35 upstream no longer tells a pod's owner which taints a node has.
+        // Since 1.35 upstream no longer shows the taints of nodes to the owner of a pod.
         Err(Rejection::final_("node(s) had untolerated taint(s)"))
     }
 }
@@ -49,7 +51,7 @@ impl PreScore for TaintToleration {
 }
 
 impl Score for TaintToleration {
-    /// The number of taints that would rather not have the pod.
+    /// Number of `PreferNoSchedule` taints that the pod does not tolerate.
     fn score(&self, state: &CycleState, _: &PodInfo, node: &NodeInfo) -> i64 {
         let tolerations = state.get().map_or(&[][..], |Preferred(tolerations)| tolerations);
         let unwelcome = taints(node)
@@ -67,7 +69,7 @@ fn taints(info: &NodeInfo) -> &[Taint] {
     info.node.as_ref().map_or(&[], |node| &node.spec.taints)
 }
 
-/// Whether the node has a strict taint that the pod does not tolerate.
+/// True if the node has a strict taint that the pod does not tolerate.
 pub(super) fn untolerated(node: &NodeInfo, pod: &PodInfo) -> bool {
     taints(node).iter().any(|taint| {
         matches!(taint.effect.as_str(), "NoSchedule" | "NoExecute")
@@ -75,8 +77,8 @@ pub(super) fn untolerated(node: &NodeInfo, pod: &PodInfo) -> bool {
     })
 }
 
-/// Whether any of the tolerations tolerates the taint. An empty effect, and an empty key with
-/// `Exists`, match every one.
+/// True if any of the tolerations tolerates the taint. An empty effect matches every effect, and an
+/// empty key with `Exists` matches every key and value.
 pub(super) fn tolerated(taint: &Taint, tolerations: &[Toleration]) -> bool {
     tolerations.iter().any(|toleration| {
         let says = |field: &Option<String>, value: &str| {

@@ -1,4 +1,4 @@
-//! Numbers by place: by a node label's key, then by its value.
+//! Counters by topology domain: by the key of a node label, then by its value.
 
 use std::collections::HashMap;
 
@@ -6,12 +6,12 @@ use crate::cluster::NodeInfo;
 
 type Values = HashMap<Box<str>, i64>;
 
-/// There are few keys and up to as many values as nodes. An empty one takes no memory.
+/// There are few keys and up to as many values as nodes. An empty instance allocates nothing.
 #[derive(Debug, Default)]
 pub(super) struct TopologyCounts(Vec<(Box<str>, Values)>);
 
 impl TopologyCounts {
-    /// Adds at the place that the node is in. A node without the label is in none.
+    /// Adds to the count of the node's domain. A node without the label is in none.
     pub fn add(&mut self, node: &NodeInfo, key: &str, amount: i64) {
         let Some(value) = node.label(key) else { return };
         let index = self.0.iter().position(|(known, _)| **known == *key).unwrap_or_else(|| {
@@ -25,12 +25,12 @@ impl TopologyCounts {
         }
     }
 
-    /// The number at the node's place, if it is in one.
+    /// The count of the node's domain; 0 if it is in none.
     pub fn at(&self, node: &NodeInfo, key: &str) -> i64 {
         self.values(key).zip(node.label(key)).map_or(0, |(values, value)| of(values, value))
     }
 
-    /// The sum over all keys at the node's places.
+    /// The sum over all keys for the node's domains.
     pub fn sum_at(&self, node: &NodeInfo) -> i64 {
         self.0
             .iter()

@@ -1,4 +1,4 @@
-//! Pods that wait for a node.
+//! The scheduling queue: pods that wait for a node.
 //!
 //! ```text
 //!  add ──► active ──pop──► in flight ──bound──► gone
@@ -9,9 +9,9 @@
 //!  gated: kept out until the pod changes
 //! ```
 //!
-//! Time is given, never taken. Pods that were unschedulable and wait in backoff are popped early
-//! when nothing else is to be done, as upstream does since 1.33: backing off protects the queue
-//! from pods that keep failing, not an idle scheduler from work.
+//! The caller passes the current time. When no other pod is ready, unschedulable pods are popped
+//! before their backoff ends, as upstream does since 1.33: the backoff protects the queue from pods
+//! that keep failing, and is of no use to an idle scheduler.
 
 mod entry;
 mod pods;

@@ -1,4 +1,4 @@
-//! The queue's lists and their rules.
+//! The queue's lists, and the transitions of pods between them.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -10,29 +10,30 @@ use super::entry::{Entry, Place, Popped};
 use crate::cluster::PodInfo;
 use crate::framework::{Events, Profile};
 
-/// An unschedulable pod is tried again after this long even if nothing happened that is known to
-/// help it. Upstream's safety net.
+/// An unschedulable pod is retried after this time even if no event occurred that is known to help
+/// it. Upstream's value.
 const MAX_UNSCHEDULABLE: Duration = Duration::from_secs(5 * 60);
 
 type Uid = Arc<str>;
 
-/// See the module. Every pod is in `entries`; the ordered maps say who is next.
+/// The scheduling queue; see the module. Every pod is in `entries`; the ordered maps give the
+/// order.
 #[derive(Default)]
 pub struct SchedulingQueue {
     entries: HashMap<Uid, Entry>,
     active: BTreeMap<(i64, u64), Uid>,
     backoff: BTreeMap<(Instant, u64), Uid>,
     unschedulable: BTreeMap<(Instant, u64), Uid>,
-    /// Those of the unschedulable ones that other pods can help: few, while there is an event for
-    /// every pod that is bound.
+    /// The unschedulable pods that events of other pods can help. Kept apart because they are few,
+    /// while there is such an event for every pod that is bound.
     by_pods: BTreeMap<(Instant, u64), Uid>,
     tickets: u64,
 }
 
 impl SchedulingQueue {
-    /// A pod that is there or has changed. A new one, and one whose change matters, is tried at
-    /// once if its plug-ins admit it; an equal one changes nothing. A change of a pod in flight is
-    /// kept for the time when it comes back.
+    /// Adds or updates a pod. A new pod, and one with a relevant change, is ready at once if its
+    /// PreEnqueue plug-ins accept it; an equal one changes nothing. An update of a pod in flight is
+    /// kept until the pod returns to the queue.
     pub fn set(&mut self, pod: Arc<PodInfo>, profile: &Profile, now: Instant) {
         let Some(entry) = self.entries.get_mut(&pod.uid) else {
             let uid = pod.uid.clone();
@@ -58,14 +59,14 @@ impl SchedulingQueue {
         }
     }
 
-    /// The pod is gone, bound, or not ours any more.
+    /// Removes a pod that was deleted, bound, or taken over by another scheduler.
     pub fn remove(&mut self, uid: &str) {
         self.unlist(uid);
         self.entries.remove(uid);
     }
 
-    /// The next pod to schedule. It stays known, in flight, until `unschedulable`, `failed` or
-    /// `remove` is called.
+    /// The next pod to schedule. It stays in the queue as in flight until `unschedulable`, `failed`
+    /// or `remove` is called.
     pub fn pop(&mut self, profile: &Profile, now: Instant) -> Option<Popped> {
         self.flush(profile, now);
         let uid = match self.active.first_key_value() {
@@ -79,8 +80,8 @@ impl SchedulingQueue {
         Some(Popped { pod: entry.pod.clone(), attempts: entry.attempts })
     }
 
-    /// The popped pod fits nowhere now; `waits_for` may help. One that changed since it was popped
-    /// is tried again.
+    /// Returns a popped pod that fits on no node; the events in `waits_for` may help. A pod that
+    /// changed since it was popped is retried.
     pub fn unschedulable(
         &mut self,
         popped: &Popped,
@@ -99,7 +100,7 @@ impl SchedulingQueue {
         self.list(&uid, Place::Unschedulable { since: now });
     }
 
-    /// The popped pod could not be bound; it is tried again after its backoff.
+    /// Returns a popped pod that could not be bound; it is retried after its backoff.
     pub fn failed(&mut self, uid: &Uid, now: Instant) {
         let Some(entry) = self.entries.get_mut(uid) else { return };
         entry.failed_at = now;
@@ -108,9 +109,9 @@ impl SchedulingQueue {
         self.list(uid, Place::Backoff { until });
     }
 
-    /// Something happened. Unschedulable pods that wait for such an event, and that `helps` says
-    /// it has helped, are tried again when their backoff is over. Of those that wait for `ALL` it is
-    /// not known what helps: they are tried whatever happened.
+    /// Handles a cluster event. Unschedulable pods that wait for such an event, and that `helps`
+    /// returns true for, are retried when their backoff is over. Pods that wait for `ALL` are
+    /// retried after every event, since it is not known what helps them.
     pub fn on_event(&mut self, event: Events, profile: &Profile, helps: impl Fn(&PodInfo) -> bool) {
         let waiting = if event == Events::PODS { &self.by_pods } else { &self.unschedulable };
         let helped: Vec<Uid> = waiting
@@ -127,14 +128,14 @@ impl SchedulingQueue {
         }
     }
 
-    /// When something becomes due without anything happening.
+    /// The earliest time at which a pod becomes ready without an event.
     pub fn next_due(&self) -> Option<Instant> {
         let backoff = self.backoff.keys().next().map(|(until, _)| *until);
         let stale = self.unschedulable.keys().next().map(|(since, _)| *since + MAX_UNSCHEDULABLE);
         backoff.into_iter().chain(stale).min()
     }
 
-    /// Pods that are known: waiting, gated or in flight.
+    /// Number of pods in the queue: waiting, gated or in flight.
     pub fn len(&self) -> usize {
         self.entries.len()
     }

@@ -1,4 +1,4 @@
-//! The binding cycle of one pod: wait if held, prepare, bind, tell.
+//! The binding cycle of one pod: wait for Permit, then PreBind, Bind and PostBind.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use super::service::Shared;
 use crate::cluster::PodInfo;
 use crate::framework::{BindError, Bound, Profile, Waiting};
 
-/// Runs in a task of its own, so that the next pod is decided meanwhile: the cluster counts this
-/// one already.
+/// Runs in its own task, so that the next pod can be scheduled meanwhile: the cluster state already
+/// counts this one.
 pub(super) async fn bind(shared: Arc<Shared>, pod: Arc<PodInfo>, node: Arc<str>, holds: Vec<Hold>) {
     match attempt(&shared.profile, &pod, &node, holds).await {
         Ok(()) => {
@@ -55,8 +55,8 @@ async fn wait(hold: Hold) -> Result<(), BindError> {
     Err(BindError::Denied { plugin, reason })
 }
 
-/// The room is free again, and the pod is tried again after its backoff, unless it is gone or
-/// somebody else bound it.
+/// Releases the pod's resources and retries it after its backoff, unless it was deleted or somebody
+/// else bound it.
 async fn failed(shared: &Shared, pod: &Arc<PodInfo>, node: &str, error: BindError) {
     {
         let mut core = shared.core();

@@ -1,4 +1,4 @@
-//! Everything that decisions depend on, behind one mutex.
+//! The scheduler's state behind its mutex: cluster, queue, and the changes that concern both.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::diagnosis::{Diagnosis, FitError};
 use crate::framework::{Events, Permission, PostFilterResult, Profile, Rejection, Waiting};
 use crate::queue::SchedulingQueue;
 
-/// What one step of the loop asks to be performed.
+/// The IO that one step of the loop requires.
 pub(super) enum Step {
     /// Nothing to do before this time (if any) or the next change.
     Idle(Option<Instant>),
@@ -27,11 +27,11 @@ pub(super) enum Step {
         evict: Vec<Arc<PodInfo>>,
         node: Option<Arc<str>>,
     },
-    /// The pod has its node already, by somebody else's hand.
+    /// The pod was bound by somebody else.
     Placed,
 }
 
-/// A plug-in holds the pod before it is bound.
+/// A Permit plug-in that delays the binding of the pod.
 pub(super) struct Hold {
     pub plugin: &'static str,
     pub waiting: Waiting,
@@ -55,7 +55,7 @@ impl Core {
         }
     }
 
-    /// Schedules the next pod, if there is one, and books it.
+    /// Schedules the next pod, if there is one, and reserves its resources.
     pub fn step(&mut self, profile: &Profile, now: Instant) -> Step {
         let Some(popped) = self.queue.pop(profile, now) else {
             return Step::Idle(self.queue.next_due());
@@ -82,8 +82,8 @@ impl Core {
         }
     }
 
-    /// Assumes the pod on the node, then asks Reserve and Permit. What was booked is undone if one
-    /// of them refuses.
+    /// Assumes the pod on the node, then runs the Reserve and Permit plug-ins. All of it is
+    /// reverted if one of them rejects the pod.
     fn reserve(
         &mut self,
         profile: &Profile,
@@ -94,7 +94,7 @@ impl Core {
         self.cluster.assume(pod.clone(), node);
         let info = self.cluster.node(node);
         let name = info.name.clone();
-        match permissions(profile, pod, info, now) {
+        match reserve_and_permit(profile, pod, info, now) {
             Ok(holds) => Ok(Step::Bind { pod: pod.clone(), node: name, holds }),
             Err((waits_for, rejection)) => {
                 self.release(profile, pod, &name);
@@ -106,7 +106,7 @@ impl Core {
         }
     }
 
-    /// Undoes what was booked for a pod that will not be bound; its room is free again.
+    /// Reverts the reservations of a pod that will not be bound, and releases its resources.
     pub fn release(&mut self, profile: &Profile, pod: &PodInfo, node: &str) {
         for plugin in &profile.reserve {
             plugin.unreserve(pod, node);
@@ -116,29 +116,30 @@ impl Core {
             self.pods_changed(profile, &removed.pod);
         }
         if let Some(id) = self.cluster.find(node) {
-            self.room_freed(profile, id);
+            self.resources_freed(profile, id);
         }
     }
 
-    pub fn room_freed(&mut self, profile: &Profile, node: NodeId) {
-        self.on_node_event(Events::ROOM_FREED, profile, node);
+    pub fn resources_freed(&mut self, profile: &Profile, node: NodeId) {
+        self.on_node_event(Events::RESOURCES_FREED, profile, node);
     }
 
-    /// What changed of a node can help those pods that now fit this node. What it means for other
-    /// nodes, because pods are counted by place, is another event.
+    /// Retries the pods that fit on this node after its change. The effect on other nodes, through
+    /// pods that are counted by topology domain, is a separate event.
     pub fn on_node_event(&mut self, event: Events, profile: &Profile, node: NodeId) {
         let info = self.cluster.node(node);
         self.queue.on_event(event, profile, |pod| profile.fits(pod, info));
     }
 
-    /// A pod came, went, or looks otherwise to pods with rules about other pods.
+    /// Retries pods that a changed, new or removed pod may affect through affinity, anti-affinity
+    /// or spread constraints.
     pub fn pods_changed(&mut self, profile: &Profile, changed: &PodInfo) {
         let cluster = &self.cluster;
-        self.queue.on_event(Events::PODS, profile, |pod| pod.minds(changed, cluster));
+        self.queue.on_event(Events::PODS, profile, |pod| pod.is_affected_by(changed, cluster));
     }
 
-    /// Something that pods with such rules may go by changed, and it is not known which of them.
-    pub fn surroundings_changed(&mut self, event: Events, profile: &Profile) {
+    /// Retries pods with such rules after a change of which the affected pods are not known.
+    pub fn retry_all(&mut self, event: Events, profile: &Profile) {
         self.queue.on_event(event, profile, |_| true);
     }
 
@@ -150,8 +151,8 @@ impl Core {
     }
 }
 
-/// Asks every Reserve and Permit plug-in; returns those that hold the pod.
-fn permissions(
+/// Runs every Reserve and Permit plug-in; returns those that hold the pod.
+fn reserve_and_permit(
     profile: &Profile,
     pod: &PodInfo,
     node: &NodeInfo,

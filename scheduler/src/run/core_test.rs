@@ -1,4 +1,4 @@
-//! Changes in, steps out: the loop's decisions without the loop.
+//! Tests of the scheduling core without the loop: changes go in, steps come out.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,7 +63,7 @@ impl World {
         self.pod(Delta::Added(light(pod)));
     }
 
-    /// `bind p`, `refuse p`, `placed` or `idle`.
+    /// Returns `bind p`, `refuse p`, `placed` or `idle`.
     fn step(&mut self) -> String {
         match self.core.step(&self.profile, self.now) {
             Step::Bind { pod, .. } => format!("bind {}", pod.key.name),
@@ -86,7 +86,7 @@ fn a_decided_pod_counts_before_it_is_bound() {
     world.add(pod("b", "1"));
     assert_eq!(world.step(), "bind a");
     assert_eq!(world.step(), "refuse b");
-    // The binding is observed: nothing is counted twice, nothing is freed.
+    // The binding is observed: nothing is counted twice, nothing is released.
     world.pod(Delta::Updated { old: light(pod("a", "1")), new: light(on_node(pod("a", "1"))) });
     assert_eq!(world.step(), "idle");
     world.pod(Delta::Deleted(light(on_node(pod("a", "1")))));
@@ -94,7 +94,7 @@ fn a_decided_pod_counts_before_it_is_bound() {
 }
 
 #[test]
-fn a_failed_binding_frees_its_room() {
+fn a_failed_binding_releases_its_resources() {
     let mut world = World::with_node("1");
     world.add(pod("a", "1"));
     world.add(pod("b", "1"));
@@ -114,7 +114,8 @@ fn a_pod_bound_by_others_or_deleted_meanwhile_is_left_alone() {
     world.pod(Delta::Updated { old: light(pod("a", "1")), new: light(on_node(pod("a", "1"))) });
     world.pod(Delta::Deleted(light(pod("b", "1"))));
     assert_eq!(world.step(), "idle");
-    // Deleted while its binding is under way: the room is free, the failure changes nothing.
+    // Deleted while its binding is under way: its resources are free, and the failure changes
+    // nothing.
     world.add(pod("c", "1"));
     assert_eq!(world.step(), "bind c");
     world.pod(Delta::Deleted(light(pod("c", "1"))));
@@ -124,7 +125,7 @@ fn a_pod_bound_by_others_or_deleted_meanwhile_is_left_alone() {
 }
 
 #[test]
-fn finished_pods_take_no_room() {
+fn finished_pods_use_no_resources() {
     let mut world = World::with_node("1");
     world.add(on_node(pod("a", "1")));
     world.add(pod("b", "1"));
@@ -136,7 +137,7 @@ fn finished_pods_take_no_room() {
 }
 
 #[test]
-fn only_a_node_that_changed_for_the_better_wakes() {
+fn only_a_node_with_more_resources_requeues_pods() {
     let mut world = World::with_node("1");
     world.add(pod("a", "2"));
     assert_eq!(world.step(), "refuse a");
@@ -176,7 +177,7 @@ fn at(mut pod: Value, node: &str) -> Value {
     pod
 }
 
-/// Nodes n and m in zone x, a web pod on n, and one that keeps away from such, refused.
+/// Nodes n and m in zone x, a web pod on n, and a rejected pod with anti-affinity to web pods.
 fn apart() -> World {
     let mut world = World::new(Profile::default_plugins());
     world.node(Delta::Added(light(zone("n", "x"))));
@@ -188,7 +189,7 @@ fn apart() -> World {
 }
 
 #[test]
-fn only_a_pod_in_the_way_wakes_one_that_keeps_away() {
+fn only_deleting_a_conflicting_pod_requeues_one_with_anti_affinity() {
     let web = |app: &str| light(at(labelled(pod("web", "0"), json!({"app": app})), "n"));
     let mut world = apart();
     world.add(at(labelled(pod("db", "0"), json!({"app": "db"})), "n"));
@@ -204,8 +205,8 @@ fn only_a_pod_in_the_way_wakes_one_that_keeps_away() {
 }
 
 #[test]
-fn a_pod_that_goes_away_wakes_on_every_node_of_its_place() {
-    // With n cordoned only m can take the pod, and it is not on m that something changed.
+fn deleting_a_pod_requeues_for_every_node_of_its_domain() {
+    // With n cordoned only m can take the pod, and the change was not on m.
     let mut world = apart();
     let mut cordoned = zone("n", "x");
     cordoned["spec"]["unschedulable"] = true.into();
@@ -219,14 +220,14 @@ fn a_pod_that_goes_away_wakes_on_every_node_of_its_place() {
 }
 
 #[test]
-fn a_change_of_topology_wakes() {
+fn a_topology_change_requeues_pods() {
     let mut world = apart();
     world.node(Delta::Added(light(zone("o", "y"))));
     assert_eq!(world.step(), "bind a");
     let mut world = apart();
     world.node(Delta::Updated { old: light(zone("m", "x")), new: light(zone("m", "y")) });
     assert_eq!(world.step(), "bind a");
-    // The zone that was least filled is gone, so the other one is.
+    // The zone with the fewest pods is gone, so the other one has the minimum.
     let mut world = World::new(Profile::default_plugins());
     world.node(Delta::Added(light(zone("n", "x"))));
     let mut small = zone("m", "y");
@@ -243,7 +244,7 @@ fn a_change_of_topology_wakes() {
 }
 
 #[test]
-fn company_wakes_one_that_wants_some() {
+fn a_matching_pod_requeues_one_with_affinity() {
     let mut world = World::new(Profile::default_plugins());
     world.node(Delta::Added(light(zone("n", "x"))));
     let mut lonesome = lonely("a");
@@ -261,7 +262,7 @@ fn company_wakes_one_that_wants_some() {
 }
 
 #[test]
-fn a_failed_binding_frees_its_place() {
+fn a_failed_binding_leaves_its_topology_domain() {
     let mut world = World::new(Profile::default_plugins());
     world.node(Delta::Added(light(zone("n", "x"))));
     world.add(lonely("a"));
@@ -273,18 +274,18 @@ fn a_failed_binding_frees_its_place() {
 }
 
 #[test]
-fn namespaces_that_change_wake() {
+fn a_namespace_change_requeues_pods() {
     let namespace =
         |labels: Value| light(json!({"metadata": {"name": "default", "labels": labels}}));
     let mut world = World::new(Profile::default_plugins());
     world.node(Delta::Added(light(zone("n", "x"))));
     world.core.namespace_changed(&Delta::Added(namespace(json!({"a": "b"}))), &world.profile);
     world.add(at(labelled(pod("web", "0"), json!({"app": "web"})), "n"));
-    let mut choosy = lonely("a");
-    let term = &mut choosy["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    let mut with_affinity = lonely("a");
+    let term = &mut with_affinity["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
         [0];
     term["namespaceSelector"] = json!({"matchLabels": {"a": "b"}});
-    world.add(choosy);
+    world.add(with_affinity);
     assert_eq!(world.step(), "refuse a");
     let same =
         Delta::Updated { old: namespace(json!({"a": "b"})), new: namespace(json!({"a": "b"})) };
@@ -296,7 +297,7 @@ fn namespaces_that_change_wake() {
 }
 
 #[test]
-fn the_first_node_wakes_what_waits() {
+fn the_first_node_requeues_all_pods() {
     let mut world = World::new(Profile::default_plugins());
     world.add(pod("a", "1"));
     assert_eq!(world.step(), "refuse a");
@@ -305,7 +306,7 @@ fn the_first_node_wakes_what_waits() {
 }
 
 #[test]
-fn pods_of_others_and_leaving_pods_are_not_ours() {
+fn pods_of_other_schedulers_and_terminating_pods_are_ignored() {
     let mut world = World::with_node("1");
     let mut other = pod("a", "1");
     other["spec"]["schedulerName"] = "mine".into();
@@ -316,7 +317,7 @@ fn pods_of_others_and_leaving_pods_are_not_ours() {
     assert_eq!(world.step(), "idle");
 }
 
-/// Refuses, in Reserve or Permit, pods named after the point; holds those named `hold`.
+/// Rejects, in Reserve or Permit, pods named after the extension point; holds those named `hold`.
 struct Picky;
 
 impl Plugin for Picky {
@@ -325,7 +326,7 @@ impl Plugin for Picky {
     }
 
     fn events(&self) -> Events {
-        Events::ROOM_FREED
+        Events::RESOURCES_FREED
     }
 }
 
@@ -351,7 +352,7 @@ impl Permit for Picky {
 }
 
 #[test]
-fn what_reserve_and_permit_refuse_takes_no_room() {
+fn a_pod_refused_by_reserve_or_permit_uses_no_resources() {
     let mut profile = Profile::default_plugins();
     profile.reserve.push(Arc::new(Picky));
     profile.permit.push(Arc::new(Picky));
@@ -371,7 +372,7 @@ fn what_reserve_and_permit_refuse_takes_no_room() {
 }
 
 #[test]
-fn a_held_pod_keeps_its_room_until_it_is_let_go() {
+fn a_waiting_pod_keeps_its_resources_until_it_is_denied() {
     let mut world = World::with_node("1");
     world.profile.permit.push(Arc::new(Picky));
     world.add(pod("hold", "1"));

@@ -1,4 +1,4 @@
-//! From the caches' changes to cluster, queue and events.
+//! Handlers of cache events: update cluster and queue, and derive events for waiting pods.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ impl Core {
             Delta::Added(node) => {
                 let id = self.cluster.set_node(node.clone());
                 self.on_node_event(Events::NODE_ADDED, profile, id);
-                self.surroundings_changed(Events::TOPOLOGY, profile);
+                self.retry_all(Events::TOPOLOGY, profile);
             }
             Delta::Updated { old, new } => {
                 let event = node_event(old, new);
@@ -26,12 +26,12 @@ impl Core {
                     self.on_node_event(event, profile, id);
                 }
                 if event.intersects(Events::NODE_LABELS | Events::NODE_TAINTS) {
-                    self.surroundings_changed(Events::TOPOLOGY, profile);
+                    self.retry_all(Events::TOPOLOGY, profile);
                 }
             }
             Delta::Deleted(node) => {
                 self.cluster.remove_node(node.metadata.name.as_deref().unwrap_or_default());
-                self.surroundings_changed(Events::TOPOLOGY, profile);
+                self.retry_all(Events::TOPOLOGY, profile);
             }
         }
     }
@@ -42,11 +42,11 @@ impl Core {
         if matches!(delta, Delta::Deleted(_)) {
             self.cluster.remove_namespace(name);
         } else if self.cluster.set_namespace(name, Labels::of(meta.labels.as_ref())) {
-            self.surroundings_changed(Events::NAMESPACES, profile);
+            self.retry_all(Events::NAMESPACES, profile);
         }
     }
 
-    /// `scheduler` is the name of ours.
+    /// `scheduler` is the name of this scheduler.
     pub fn pod_changed(
         &mut self,
         delta: &Delta<Pod>,
@@ -69,7 +69,7 @@ impl Core {
         profile.waiting.forget(uid);
         let Some(removed) = self.cluster.remove_pod(uid) else { return };
         if let Some(node) = removed.node {
-            self.room_freed(profile, node);
+            self.resources_freed(profile, node);
         }
         self.pods_changed(profile, &removed.pod);
     }
@@ -88,14 +88,14 @@ impl Core {
         let id = self.cluster.set_pod(pod.clone(), node);
         let elsewhere = before.as_ref().is_some_and(|placed| placed.node != id);
         let assumed = before.as_ref().is_some_and(|placed| placed.assumed);
-        // A pod that was resized, or turned up elsewhere than assumed, may have left room.
+        // A pod that was resized, or is on another node than assumed, may have released resources.
         if let Some(placed) = before
-            && self.cluster.find_alive(placed.node).is_some()
+            && self.cluster.find_existing(placed.node).is_some()
             && (!assumed || elsewhere)
         {
-            self.room_freed(profile, placed.node);
+            self.resources_freed(profile, placed.node);
         }
-        // An assumed pod is told of only now, when it is sure to stay.
+        // Other pods are notified of an assumed pod only now, when its placement is certain.
         let same = |old: &Arc<PodInfo>| {
             old.labels == pod.labels && old.rules == pod.rules && old.deleting == pod.deleting
         };
@@ -110,7 +110,7 @@ impl Core {
     fn pod_pending(&mut self, pod: &Pod, profile: &Profile, scheduler: &str, now: Instant) {
         let uid = pod.metadata.uid.as_deref().unwrap_or_default();
         let ours = pod.spec.scheduler_name.as_deref().unwrap_or("default-scheduler") == scheduler;
-        // One that is being deleted only waits for its finalizers.
+        // A pod that is being deleted only waits for its finalizers.
         if !ours || pod.metadata.deletion_timestamp.is_some() {
             self.queue.remove(uid);
         } else if self.cluster.placed(uid).is_none() {
@@ -119,7 +119,7 @@ impl Core {
     }
 }
 
-/// What of the change may help a pod. Heartbeats and conditions do not.
+/// Events of a node update that may help a pod. Heartbeats and conditions do not.
 fn node_event(old: &Node, new: &Node) -> Events {
     let mut event = Events::NONE;
     if old.status.allocatable != new.status.allocatable {

@@ -1,4 +1,4 @@
-//! The scheduler at work: feeds cluster and queue, performs what is decided.
+//! The running scheduler: feeds cluster and queue from the API, and writes the decisions.
 
 mod bind;
 mod core;

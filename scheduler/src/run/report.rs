@@ -1,4 +1,4 @@
-//! What users see of a decision: events, and the pod's condition.
+//! Reports scheduling results to users: events and the pod's `PodScheduled` condition.
 
 use client::light::Pod;
 use client::{Cache, EventRecorder, EventType};
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::cluster::PodInfo;
 use crate::framework::BindError;
 
-/// The API server cuts event messages here.
+/// Maximum length of an event message, in bytes; the API server truncates there.
 const MAX_MESSAGE: usize = 1024;
 
 pub(super) struct Report {
@@ -85,8 +85,8 @@ impl Report {
         self.recorder.event_about(reference(pod), EventType::Warning, "FailedScheduling", message);
     }
 
-    /// Writes PodScheduled=False, unless the pod says so already. An error is only logged: the
-    /// next attempt writes it again.
+    /// Writes `PodScheduled=False`, unless the pod has that condition already. An error is only
+    /// logged: the next attempt writes it again.
     async fn set_condition(
         &self,
         pod: &PodInfo,
@@ -114,7 +114,7 @@ impl Report {
         if let Some(node) = nominated {
             status["nominatedNodeName"] = node.into();
         }
-        // With the uid, so that a namesake created meanwhile is not told of another's failure.
+        // With the uid, so that a new pod of the same name does not get this condition.
         let patch = Patch::Strategic(json!({"metadata": {"uid": &*pod.uid}, "status": status}));
         let result =
             self.api(pod).patch_status(&pod.key.name, &PatchParams::default(), &patch).await;
@@ -154,7 +154,8 @@ fn reference(pod: &PodInfo) -> ObjectReference {
     }
 }
 
-/// At most `MAX_MESSAGE` bytes, cut between characters, with upstream's three dots.
+/// The message cut to at most `MAX_MESSAGE` bytes, between characters, ending in three dots as
+/// upstream's.
 fn truncate(message: &str) -> std::borrow::Cow<'_, str> {
     if message.len() <= MAX_MESSAGE {
         return message.into();

@@ -1,4 +1,4 @@
-//! The loop.
+//! The scheduler's configuration and main loop.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -19,26 +19,26 @@ use crate::cluster::PodInfo;
 use crate::framework::Profile;
 use crate::plugins::DefaultBinder;
 
-/// Bindings and condition writes under way at a time. Deciding is a hundred times quicker than
-/// writing, so without a bound a burst of pods would become as many tasks.
+/// Maximum number of concurrent bindings and condition writes. Deciding is a hundred times faster
+/// than writing, so without a limit a burst of pods would become as many tasks.
 const MAX_WRITES: usize = 100;
 
-/// Decisions between two looks at the rest of the runtime.
+/// Decisions between two yields to the runtime.
 const BATCH: usize = 32;
 
-/// The pods that can take room on a node or want some.
-const UNFINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed";
+/// Field selector for pods that use or request resources of a node.
+const NOT_TERMINATED: &str = "status.phase!=Succeeded,status.phase!=Failed";
 
 pub struct Config {
     pub connector: Connector,
-    /// Pods with this `schedulerName` are ours.
+    /// Schedules the pods with this `schedulerName`.
     pub scheduler_name: String,
-    /// Share of the nodes to find feasible before the best is taken, in percent; 0 adapts it to
+    /// Share of the nodes to find feasible before the best is chosen, in percent; 0 adapts it to
     /// the size of the cluster, as upstream does.
     pub percentage_of_nodes_to_score: u8,
-    /// Breaks ties between equal nodes.
+    /// Seed of the random choice between equal nodes.
     pub seed: u64,
-    /// The plug-ins. Those to bind with are added if there are none.
+    /// The plug-ins. Without Bind plug-ins the default binder is added.
     pub profile: Profile,
 }
 
@@ -55,11 +55,11 @@ impl Config {
     }
 }
 
-/// What the loop, the caches' handlers and the bindings share.
+/// State shared by the loop, the handlers of the caches and the bindings.
 pub(super) struct Shared {
     core: Mutex<Core>,
     pub profile: Profile,
-    /// The queue may have something to do.
+    /// Signals that the queue may have a pod to schedule.
     pub changed: Notify,
     pub report: Report,
 }
@@ -70,7 +70,7 @@ impl Shared {
         self.core.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the cache still shows this very pod without a node.
+    /// True if the cache still has this pod, with the same uid, without a node.
     pub fn is_pending(&self, pod: &PodInfo) -> bool {
         let current = self.report.pods.get(&pod.key);
         current.is_some_and(|current| {
@@ -79,11 +79,11 @@ impl Shared {
     }
 }
 
-/// Schedules pods as `system:kube-scheduler` until `cancel` is cancelled. Bindings under way are
-/// given up then: whoever schedules next sees from the store which were done.
+/// Schedules pods as `system:kube-scheduler` until `cancel` is cancelled, which aborts the bindings
+/// under way: the next scheduler reads from the API which of them succeeded.
 pub async fn run(config: Config, cancel: CancellationToken) {
     let token = cancel.child_token();
-    // Whichever way this ends, caches and recorder end with it.
+    // Stops caches and recorder however this function ends.
     let _guard = token.clone().drop_guard();
     cancel.run_until_cancelled(schedule(config, token)).await;
 }
@@ -97,7 +97,7 @@ async fn schedule(config: Config, token: CancellationToken) {
     }
     let nodes =
         Cache::<Node>::start(Api::all(client.clone()), cache::Config::default(), token.clone());
-    let unfinished = cache::Config::fields(UNFINISHED);
+    let unfinished = cache::Config::fields(NOT_TERMINATED);
     let pods =
         Cache::<Pod>::start_pruned(Api::all(client.clone()), unfinished, token.clone(), prune);
     let namespaces = Cache::<Namespace>::start_pruned(
@@ -119,7 +119,7 @@ async fn schedule(config: Config, token: CancellationToken) {
         },
     });
     subscribe(&shared, &nodes, &pods, &namespaces, config.scheduler_name);
-    // Deciding before all assigned pods are known would give their room away.
+    // Scheduling before all assigned pods are known would overcommit nodes.
     nodes.synced().await;
     namespaces.synced().await;
     pods.synced().await;
@@ -127,13 +127,13 @@ async fn schedule(config: Config, token: CancellationToken) {
     work(shared).await;
 }
 
-/// Most pods are assigned, and of those only what they take of their node is read, and what other
-/// pods have to mind: labels, and rules about other pods.
+/// Drops the fields of assigned pods that are not used, because most pods are assigned: what
+/// remains is their resources, labels, and rules about other pods.
 fn prune(pod: &mut Pod) {
     pod.metadata.annotations = None;
     pod.metadata.owner_references = None;
     if pod.spec.node_name.is_some() {
-        pod.spec.affinity = pod.spec.affinity.take().and_then(about_pods);
+        pod.spec.affinity = pod.spec.affinity.take().and_then(without_node_affinity);
         pod.spec.tolerations = Vec::new();
         pod.spec.topology_spread_constraints = Vec::new();
         pod.status.conditions = Vec::new();
@@ -142,12 +142,12 @@ fn prune(pod: &mut Pod) {
     }
 }
 
-fn about_pods(mut affinity: Box<Affinity>) -> Option<Box<Affinity>> {
+fn without_node_affinity(mut affinity: Box<Affinity>) -> Option<Box<Affinity>> {
     affinity.node_affinity = None;
     (affinity.pod_affinity.is_some() || affinity.pod_anti_affinity.is_some()).then_some(affinity)
 }
 
-/// Only labels are read.
+/// Keeps only the labels.
 fn prune_namespace(namespace: &mut Namespace) {
     namespace.metadata.annotations = None;
     namespace.metadata.managed_fields = None;
@@ -162,7 +162,8 @@ fn subscribe(
     namespaces: &Cache<Namespace>,
     scheduler: String,
 ) {
-    // The handlers live in the caches and the pods' cache in `shared`: weak, or it would never end.
+    // The caches own the handlers, and `shared` owns the pods' cache: a strong reference would be a
+    // cycle.
     let weak = Arc::downgrade(shared);
     nodes.on_change(move |delta| {
         let Some(shared) = weak.upgrade() else { return };
@@ -183,8 +184,8 @@ fn subscribe(
     });
 }
 
-/// Never returns. Decides as long as there is something to decide and room for the writes, then
-/// sleeps until something changes, becomes due, or is written.
+/// Never returns. Schedules as long as there are pods and free write slots, then sleeps until
+/// something changes, becomes due, or is written.
 async fn work(shared: Arc<Shared>) {
     let mut writes = JoinSet::new();
     loop {
@@ -240,7 +241,7 @@ fn perform(shared: &Arc<Shared>, step: Step, writes: &mut JoinSet<()>) {
     }
 }
 
-/// A panic is a bug, but not a reason to stop scheduling other pods.
+/// Logs a panic, which is a bug, but no reason to stop scheduling other pods.
 fn log_panic(written: Result<(), tokio::task::JoinError>) {
     if let Err(error) = written {
         tracing::error!(%error, "a binding was lost");

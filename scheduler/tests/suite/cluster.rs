@@ -1,4 +1,4 @@
-//! The scheduler against the real apiserver over the store in memory, as one process.
+//! Tests of the scheduler with the real apiserver over the in-memory store, in one process.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::world;
 
-/// Far more than anything here takes; only a failure waits for it.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout far above the time that any test needs; only a failure waits for it.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 struct Cluster {
     admin: Client,
@@ -32,7 +32,7 @@ impl Cluster {
         let server = server.expect("an apiserver");
         let connector = client::connector(server.router());
         let admin = connector(Identity::new("admin", &["system:masters"]));
-        // A controller's work, and pods are refused before it is done.
+        // The service account that a controller would create; without it pods are rejected.
         let accounts = Api::<ServiceAccount>::namespaced(admin.clone(), "default");
         let account = serde_json::from_value(json!({"metadata": {"name": "default"}}));
         let account = account.expect("a service account");
@@ -50,7 +50,7 @@ impl Cluster {
         let nodes = Api::<Node>::all(self.admin.clone());
         let name = node["metadata"]["name"].as_str().expect("a name").to_owned();
         let status = json!({"status": node["status"]});
-        // Admission marks a new node as not ready; the node's controller would take that away.
+        // Admission adds the not-ready taint to a new node; the node controller would remove it.
         let taints = json!({"spec": {"taints": node["spec"]["taints"]}});
         let node = serde_json::from_value(node).expect("a node");
         nodes.create(&PostParams::default(), &node).await.expect("the node is created");
@@ -68,7 +68,7 @@ impl Cluster {
         self.pods().create(&PostParams::default(), &pod).await.expect("the pod is created");
     }
 
-    /// Waits until the pod is as wanted, looking again as often as it is told of it.
+    /// Waits until `what` returns something, checking again at every event of the pod.
     async fn until<T>(&self, pod: &str, what: impl Fn(&Pod) -> Option<T>) -> T {
         let mut last = None;
         let wait = async {
@@ -81,7 +81,7 @@ impl Cluster {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
-        match tokio::time::timeout(PATIENCE, wait).await {
+        match tokio::time::timeout(TIMEOUT, wait).await {
             Ok(found) => found,
             Err(_) => panic!("{pod} is still {last:?}"),
         }
@@ -100,7 +100,7 @@ impl Cluster {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
-        tokio::time::timeout(PATIENCE, wait).await.expect("the event is written")
+        tokio::time::timeout(TIMEOUT, wait).await.expect("the event is written")
     }
 }
 
@@ -152,7 +152,7 @@ async fn bound_through_the_real_api() {
 }
 
 #[tokio::test]
-async fn room_that_is_freed_is_given_to_who_waits() {
+async fn freed_resources_go_to_waiting_pods() {
     let cluster = Cluster::start().await;
     cluster.add_node(world::node("a")).await;
     cluster.add_pod(world::requesting("first", json!({"cpu": "3"}))).await;
@@ -167,7 +167,7 @@ async fn room_that_is_freed_is_given_to_who_waits() {
 }
 
 #[tokio::test]
-async fn gates_hold_a_pod_until_they_are_gone() {
+async fn a_pod_is_scheduled_after_its_gates_are_removed() {
     let cluster = Cluster::start().await;
     cluster.add_node(world::node("a")).await;
     cluster.add_pod(world::pod("gated", json!({"schedulingGates": [{"name": "g"}]}))).await;
@@ -181,7 +181,7 @@ async fn gates_hold_a_pod_until_they_are_gone() {
 }
 
 #[tokio::test]
-async fn pods_that_keep_apart_wait_for_each_other_to_leave() {
+async fn pods_with_anti_affinity_wait_for_each_other() {
     let cluster = Cluster::start().await;
     cluster.add_node(world::zoned("a", "x")).await;
     cluster.add_node(world::zoned("b", "y")).await;
@@ -204,13 +204,13 @@ async fn pods_that_keep_apart_wait_for_each_other_to_leave() {
     let now = DeleteParams::default().grace_period(0);
     cluster.pods().delete("first", &now).await.expect("the pod is deleted");
     assert_eq!(cluster.until("third", node_of).await, first);
-    // Relabelled, the second is none of those that keep apart any more.
+    // The second pod's label changes below, so it no longer matches the fourth's anti-affinity.
     cluster.add_pod(lonely("fourth")).await;
     cluster.until("fourth", |pod| scheduled(pod).filter(|(_, _, message)| message == text)).await;
     let relabel = Patch::Merge(json!({"metadata": {"labels": {"app": "db"}}}));
     let relabelled = cluster.pods().patch("second", &PatchParams::default(), &relabel).await;
     relabelled.expect("the pod is relabelled");
-    // Only its own rule still says that no web pod may be near it.
+    // Only the second pod's own anti-affinity still rejects web pods on its node.
     let text = "0/2 nodes are available: 1 node(s) didn't match pod anti-affinity rules, 1 node(s) \
                 didn't satisfy existing pods anti-affinity rules. preemption: 0/2 nodes are \
                 available: 2 No preemption victims found for incoming pod.";

@@ -1,5 +1,5 @@
-//! An API of nodes, pods and events in memory, to inject failures that a real one has no switch
-//! for. The order of things with the real one is tested elsewhere.
+//! An in-memory API of nodes, pods and events, to inject failures that the real one cannot produce
+//! on demand. Tests of event ordering use the real one.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -30,7 +30,7 @@ struct State {
     watchers: Vec<(&'static str, mpsc::UnboundedSender<Value>)>,
     events: Vec<Value>,
     bindings: Vec<(String, String)>,
-    /// Codes to answer the next bindings with.
+    /// Status codes of the next bindings.
     refusals: Vec<u16>,
 }
 
@@ -58,8 +58,8 @@ impl Fake {
         self.lock().refusals.extend(codes);
     }
 
-    /// Waits until `what` gives something; an hour of the tests' paused clock, which passes at once
-    /// when nothing else is to be done.
+    /// Waits until `what` returns something, for an hour of the tests' paused clock, which passes
+    /// at once when no task can run.
     pub async fn until<T>(&self, what: impl Fn(&Self) -> Option<T>) -> T {
         let found = async {
             loop {
@@ -81,7 +81,7 @@ impl Fake {
         pod["spec"]["nodeName"].as_str().map(str::to_owned)
     }
 
-    /// Reason and message of the condition PodScheduled=False.
+    /// Reason and message of the condition `PodScheduled=False`.
     pub fn refusal_of(&self, pod: &str) -> Option<(String, String)> {
         let state = self.lock();
         let conditions =
@@ -163,13 +163,14 @@ impl State {
         )
     }
 
-    /// Tests put objects before they start the scheduler or after it has listed them, so that
-    /// nothing is between the list and the watch but what a test's own waiting covers.
+    /// Tests create objects before they start the scheduler or after it has listed them, so there
+    /// is never an unseen event between the list and the watch but those that a test waits for.
     fn watch(&mut self, plural: &str) -> Answer {
         let known = ["nodes", "pods", "namespaces"].into_iter().find(|known| *known == plural);
         let plural = known.expect("something that is watched");
         let (sender, receiver) = mpsc::unbounded_channel::<Value>();
-        // What came between: a watch begins with everything, which changes nothing for a cache.
+        // Events since the list: the watch begins with all objects, and a cache ignores those it
+        // has.
         for object in self.objects.get(plural).into_iter().flat_map(BTreeMap::values) {
             let _ = sender.send(json!({"type": "MODIFIED", "object": object}));
         }
@@ -203,7 +204,7 @@ impl State {
         respond(201, json!({"kind": "Status", "status": "Success"}))
     }
 
-    /// Replaces the conditions: each patch of these tests brings all there are.
+    /// Replaces the conditions: every patch in these tests contains all of them.
     fn patch(&mut self, name: &str, patch: Value) -> Answer {
         let mut pod = self.objects["pods"][name].clone();
         for (field, value) in patch["status"].as_object().expect("a status") {

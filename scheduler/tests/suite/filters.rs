@@ -1,10 +1,10 @@
-//! Which nodes a pod may run on: one row per rule.
+//! Tests of the filters: one row per rule.
 
 use serde_json::{Value, json};
 
 use crate::world::*;
 
-/// A node on which `set` changed something.
+/// A node with one field set to `value`.
 fn special(path: &str, value: Value) -> Value {
     let mut special = node("n");
     let (parent, field) = path.rsplit_once('/').expect("a path of two parts or more");
@@ -40,7 +40,7 @@ fn expression(operator: &str, values: Value) -> Value {
     json!({"matchExpressions": [{"key": "size", "operator": operator, "values": values}]})
 }
 
-/// Each row: the node, the pod, and the reason why they do not go together (empty if they do).
+/// Each row: the node, the pod, and the reason for the rejection (empty if the pod fits).
 #[test]
 fn rules() {
     const TAINT: &str = "1 node(s) had untolerated taint(s)";
@@ -103,7 +103,7 @@ fn rules() {
 }
 
 #[test]
-fn a_daemon_pod_is_looked_for_on_its_node_only() {
+fn a_daemon_pod_is_checked_on_its_node_only() {
     let named = |operator: &str, names: Value| {
         requiring(json!({"matchFields": [
             {"key": "metadata.name", "operator": operator, "values": names}]}))

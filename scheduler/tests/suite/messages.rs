@@ -1,4 +1,4 @@
-//! Refusals in upstream's words.
+//! Tests of the rejection messages against upstream's text.
 
 use serde_json::json;
 
@@ -22,7 +22,7 @@ fn reasons_are_counted_and_sorted() {
 }
 
 #[test]
-fn more_than_a_node_has_is_hopeless() {
+fn requests_above_a_nodes_capacity_are_unresolvable() {
     let mut world = World::new([node("a"), node("b")]);
     assert_eq!(
         world.place(requesting("p", json!({"cpu": "64"}))).unwrap_err(),

@@ -1,4 +1,4 @@
-//! Pod affinity and anti-affinity: one row per rule.
+//! Tests of pod affinity and anti-affinity: one row per rule.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use crate::world::*;
 
 const HOST: &str = "kubernetes.io/hostname";
 
-/// Two nodes in zone x, one in zone y, one in none.
+/// Two nodes in zone x, one in zone y, one without a zone.
 fn world() -> World {
     World::new([zoned("a", "x"), zoned("b", "x"), zoned("c", "y"), node("d")])
         .with_namespace("default", &[("team", "blue")])
@@ -27,7 +27,7 @@ fn term(key: &str, app: &str) -> Value {
     json!({"topologyKey": key, "labelSelector": {"matchLabels": {"app": app}}})
 }
 
-/// A term with one field more.
+/// Adds a field to a term.
 fn with(mut term: Value, field: &str, value: Value) -> Value {
     term[field] = value;
     term
@@ -50,7 +50,8 @@ fn away(terms: Value) -> Value {
     labelled(pod("p", requiring("podAntiAffinity", terms)), json!({"app": "p", "version": "2"}))
 }
 
-/// Each row: a pod, and the nodes it may run on, with a web pod on a, and a red one on c.
+/// Each row: a pod, and the nodes it may run on, with a web pod on a and a pod in namespace red on
+/// c.
 #[test]
 fn required_terms() {
     let world =
@@ -68,18 +69,18 @@ fn required_terms() {
         (near(json!([expression("NotIn", json!(["web", "p"]))])), ""),
         (near(json!([expression("Exists", json!([]))])), "a b"),
         (near(json!([{"topologyKey": "zone", "labelSelector": {}}])), "a b"),
-        // No selector selects nothing.
+        // No selector selects no pods.
         (near(json!([{"topologyKey": "zone"}])), ""),
         (away(json!([{"topologyKey": "zone"}])), "a b c d"),
-        // One pod must match all terms; two pods that match one each do not do.
+        // One pod must match all terms; two pods that match one each are not enough.
         (near(json!([term("zone", "web"), term(HOST, "web")])), "a"),
         (near(json!([term("zone", "web"), term("zone", "red")])), ""),
-        // Any term keeps it away. A node without the label is no place at all.
+        // Any matching term excludes the domain. A node without the label is in no domain.
         (away(json!([term("zone", "web")])), "c d"),
         (away(json!([term(HOST, "web")])), "b c d"),
         (away(json!([term("none", "web")])), "a b c d"),
         (near(json!([term("none", "web")])), ""),
-        // Namespaces: the pod's own unless said otherwise.
+        // Namespaces: the pod's own by default.
         (near(json!([term("zone", "red")])), ""),
         (near(json!([with(term("zone", "red"), "namespaces", json!(["red"]))])), "c"),
         (near(json!([with(term("zone", "web"), "namespaces", json!(["red"]))])), ""),
@@ -114,36 +115,36 @@ fn label_keys_narrow_a_selector() {
     };
     let world = world().with(version("old", "1"), "a").with(version("new", "2"), "c");
     let keys = |field: &str, keys: Value| with(term("zone", "web"), field, keys);
-    // The pod is of version 2.
+    // The pod has version 2.
     assert_eq!(world.allowed(near(json!([keys("matchLabelKeys", json!(["version"]))]))), "c");
     assert_eq!(world.allowed(near(json!([keys("mismatchLabelKeys", json!(["version"]))]))), "a b");
     assert_eq!(world.allowed(near(json!([keys("matchLabelKeys", json!(["none"]))]))), "a b c");
 }
 
 #[test]
-fn the_first_of_pods_that_belong_together_may_begin() {
+fn the_first_pod_of_a_group_with_self_affinity_is_scheduled() {
     let together = || near(json!([term("zone", "p")]));
-    // Anywhere where there is a zone, as long as there is no such pod anywhere in one.
+    // Any node with a zone, as long as no such pod is in any zone.
     assert_eq!(world().allowed(together()), "a b c");
     assert_eq!(world().with(app("nowhere", "p"), "d").allowed(together()), "a b c");
     assert_eq!(world().with(app("other", "p"), "c").allowed(together()), "c");
-    // In another namespace it is not such a pod.
+    // A pod in another namespace does not match.
     let stranger = in_namespace(app("stranger", "p"), "red");
     assert_eq!(world().with(stranger, "c").allowed(together()), "a b c");
-    // It has to match every term of its own.
+    // The pod has to match every term of its own.
     let half = near(json!([term("zone", "p"), term("zone", "web")]));
     assert_eq!(world().allowed(half), "");
 }
 
 #[test]
-fn placed_pods_keep_others_away_too() {
+fn anti_affinity_of_existing_pods_applies() {
     let loner = |terms: Value| pod("loner", requiring("podAntiAffinity", terms));
     let world = |terms: Value| world().with(loner(terms), "a");
     let web = || app("p", "web");
     assert_eq!(world(json!([term("zone", "web")])).allowed(web()), "c d");
     assert_eq!(world(json!([term(HOST, "web")])).allowed(web()), "b c d");
     assert_eq!(world(json!([term("zone", "other")])).allowed(web()), "a b c d");
-    // Seen from the namespace of who has the rule.
+    // Namespaces are relative to the pod that has the rule.
     let red = || in_namespace(web(), "red");
     assert_eq!(world(json!([term("zone", "web")])).allowed(red()), "a b c d");
     let selecting = |team: &str| {
@@ -151,14 +152,14 @@ fn placed_pods_keep_others_away_too() {
     };
     assert_eq!(world(json!([selecting("red")])).allowed(red()), "c d");
     assert_eq!(world(json!([selecting("red")])).allowed(web()), "a b c d");
-    // Relabelling the namespace changes that.
+    // Changing the labels of the namespace changes the result.
     let mut changed = world(json!([selecting("red")]));
     changed = changed.with_namespace("red", &[("team", "green")]);
     assert_eq!(changed.allowed(red()), "a b c d");
 }
 
 #[test]
-fn a_pod_that_left_keeps_nobody_away() {
+fn anti_affinity_of_deleted_pods_is_ignored() {
     let loner = pod("loner", requiring("podAntiAffinity", json!([term("zone", "web")])));
     let mut world = world().with(loner, "a");
     assert_eq!(world.allowed(app("p", "web")), "c d");
@@ -193,7 +194,7 @@ fn refusals_in_upstreams_words() {
 }
 
 #[test]
-fn a_rule_that_cannot_be_understood_is_not_left_out() {
+fn an_invalid_rule_rejects_the_pod() {
     let strange = json!([{"topologyKey": "zone", "labelSelector": {"matchExpressions":
         [{"key": "app", "operator": "Like", "values": ["w*"]}]}}]);
     let message = world().place(away(strange)).unwrap_err();
@@ -202,21 +203,21 @@ fn a_rule_that_cannot_be_understood_is_not_left_out() {
 }
 
 #[test]
-fn less_important_pods_make_way_for_a_lonely_one() {
+fn pods_with_lower_priority_are_evicted_for_anti_affinity() {
     let mut lonely = away(json!([term("zone", "web")]));
     lonely["spec"]["priority"] = 10.into();
     let world = || World::new([zoned("a", "x"), zoned("b", "x")]);
-    // Evicting one on the node is not enough while there is another one in the zone.
+    // Evicting the one on the node is not enough while there is another in the zone.
     let both = world().with(app("one", "web"), "a").with(app("two", "web"), "b");
     let refusal = { both }.decide(&info(lonely.clone())).expect_err("it is kept away");
     assert_eq!(refusal.remedy.preempt, None);
-    // Of the pods on the node only the one in its way goes.
+    // Only the conflicting pod on the node is evicted.
     let mut one = world().with(app("one", "web"), "a").with(app("other", "db"), "a");
     let refusal = one.decide(&info(lonely.clone())).expect_err("it is kept away");
     let (node, victims) = refusal.remedy.preempt.expect("somebody makes way");
     assert_eq!(&*one.cluster.node(node).name, "a");
     assert_eq!(victims, ["one".into()]);
-    // So does one that would not have it near.
+    // The same for a placed pod whose own anti-affinity excludes the new pod.
     lonely["spec"].as_object_mut().expect("a spec").remove("affinity");
     let loner = pod("loner", requiring("podAntiAffinity", json!([term("zone", "p")])));
     let refusal = { world().with(loner, "a") }.decide(&info(lonely)).expect_err("not wanted");
@@ -224,7 +225,7 @@ fn less_important_pods_make_way_for_a_lonely_one() {
     assert_eq!(victims, ["loner".into()]);
 }
 
-/// Each row: a pod that is placed on a, the pod, and where it goes.
+/// Each row: a pod placed on a, the pod to schedule, and the node it is placed on.
 #[test]
 fn preferences_of_both_sides_count() {
     let world = || World::new([zoned("a", "x"), zoned("b", "y")]);
@@ -241,19 +242,19 @@ fn preferences_of_both_sides_count() {
         (placed(json!({})), wishing("podAffinity", "none"), "b"),
         (placed(wish("podAffinity")), plain(), "a"),
         (placed(wish("podAntiAffinity")), plain(), "b"),
-        // Who needs company is glad of more, even if that pod does not care.
+        // A placed pod's required affinity also attracts pods without terms of their own.
         (placed(requiring("podAffinity", json!([term("zone", "p")]))), plain(), "a"),
         (placed(requiring("podAffinity", json!([term("zone", "q")]))), plain(), "b"),
     ];
     for (index, (placed, pod, node)) in rows.into_iter().enumerate() {
-        // The load on a makes b the better one where nobody has a wish.
+        // The load on a makes b the better node when no preference applies.
         let mut world = world().with(load(), "a").with(placed, "a");
         assert_eq!(world.place(pod).as_deref(), Ok(node), "row {index}");
     }
 }
 
 #[test]
-fn wishes_against_each_other_are_weighed() {
+fn conflicting_preferences_are_weighed() {
     let term = |app: &str, weight: i32| {
         json!({"weight": weight, "podAffinityTerm": {"topologyKey": "zone",
             "labelSelector": {"matchLabels": {"app": app}}}})

@@ -1,5 +1,5 @@
-//! Rules about other pods, against a second opinion: whatever the rules and the order of pods, a
-//! pod is placed if and only if it may be, and only where it may be.
+//! Property test of affinity and spread rules against a naive implementation: for any rules and
+//! order of pods, a pod is placed if and only if a node is allowed, and only on an allowed node.
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use crate::world::*;
 const KEYS: [&str; 2] = ["zone", "kubernetes.io/hostname"];
 const APPS: [&str; 3] = ["web", "db", "log"];
 
-/// About pods of one app, by zone or by host.
+/// A rule about the pods of one app, by zone or by host.
 #[derive(Clone, Copy, Debug)]
 struct Term {
     key: usize,
@@ -17,7 +17,7 @@ struct Term {
 }
 
 #[derive(Clone, Debug)]
-struct Wish {
+struct PodCase {
     app: usize,
     near: Option<Term>,
     away: Option<Term>,
@@ -29,20 +29,16 @@ fn term() -> impl Strategy<Value = Term> {
     (0..KEYS.len(), 0..APPS.len()).prop_map(|(key, app)| Term { key, app })
 }
 
-fn wish() -> impl Strategy<Value = Wish> {
+fn pod_case() -> impl Strategy<Value = PodCase> {
     let near = prop::option::weighted(0.3, term());
     let away = prop::option::weighted(0.3, term());
     let spread = prop::option::weighted(0.3, (term(), 1..3_i64));
-    (0..APPS.len(), near, away, spread, 0..3).prop_map(|(app, near, away, spread, priority)| Wish {
-        app,
-        near,
-        away,
-        spread,
-        priority,
+    (0..APPS.len(), near, away, spread, 0..3).prop_map(|(app, near, away, spread, priority)| {
+        PodCase { app, near, away, spread, priority }
     })
 }
 
-/// The zones of nodes; some are in none.
+/// The zone of each node; some have none.
 fn zones() -> impl Strategy<Value = Vec<Option<u8>>> {
     prop::collection::vec(prop::option::weighted(0.8, 0..3_u8), 1..6)
 }
@@ -55,38 +51,38 @@ fn nodes(zones: &[Option<u8>]) -> Vec<Value> {
     zones.iter().enumerate().map(build).collect()
 }
 
-fn to_pod(index: usize, wish: &Wish) -> Value {
+fn to_pod(index: usize, pod_case: &PodCase) -> Value {
     let term = |term: Term| {
         json!({"topologyKey": KEYS[term.key],
             "labelSelector": {"matchLabels": {"app": APPS[term.app]}}})
     };
-    let mut spec = json!({"priority": wish.priority});
-    if let Some(near) = wish.near {
+    let mut spec = json!({"priority": pod_case.priority});
+    if let Some(near) = pod_case.near {
         spec["affinity"]["podAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"] =
             json!([term(near)]);
     }
-    if let Some(away) = wish.away {
+    if let Some(away) = pod_case.away {
         spec["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"] =
             json!([term(away)]);
     }
-    if let Some((about, skew)) = wish.spread {
+    if let Some((about, skew)) = pod_case.spread {
         let mut rule = term(about);
         rule["maxSkew"] = skew.into();
         rule["whenUnsatisfiable"] = "DoNotSchedule".into();
         spec["topologySpreadConstraints"] = json!([rule]);
     }
-    labelled(pod(&format!("p{index}"), spec), json!({"app": APPS[wish.app]}))
+    labelled(pod(&format!("p{index}"), spec), json!({"app": APPS[pod_case.app]}))
 }
 
-/// What is placed, and the rules in the plainest form: every pair is looked at each time.
+/// The naive implementation: compares every pair of pods each time.
 struct Oracle {
     zones: Vec<Option<u8>>,
-    /// Number of the pod, its wish, number of its node.
-    placed: Vec<(usize, Wish, usize)>,
+    /// Number of the pod, its rule, number of its node.
+    placed: Vec<(usize, PodCase, usize)>,
 }
 
 impl Oracle {
-    /// The place of a node, as a label's value.
+    /// The topology domain of a node, as a label's value.
     fn place(&self, node: usize, key: usize) -> Option<usize> {
         if KEYS[key] == "zone" { self.zones[node].map(usize::from) } else { Some(node) }
     }
@@ -95,32 +91,32 @@ impl Oracle {
         self.place(a, key).is_some() && self.place(a, key) == self.place(b, key)
     }
 
-    fn allows(&self, wish: &Wish, node: usize) -> bool {
-        let near = wish.near.is_none_or(|near| {
-            let company = |other: &&(usize, Wish, usize)| {
+    fn allows(&self, pod_case: &PodCase, node: usize) -> bool {
+        let near = pod_case.near.is_none_or(|near| {
+            let company = |other: &&(usize, PodCase, usize)| {
                 other.1.app == near.app && self.place(other.2, near.key).is_some()
             };
             let mut there = self.placed.iter().filter(company).peekable();
             match there.peek() {
-                None => near.app == wish.app && self.place(node, near.key).is_some(),
+                None => near.app == pod_case.app && self.place(node, near.key).is_some(),
                 Some(_) => there.any(|other| self.together(other.2, node, near.key)),
             }
         });
-        let away = wish.away.is_none_or(|away| {
-            let bad = |other: &(usize, Wish, usize)| {
+        let away = pod_case.away.is_none_or(|away| {
+            let bad = |other: &(usize, PodCase, usize)| {
                 other.1.app == away.app && self.together(other.2, node, away.key)
             };
             !self.placed.iter().any(bad)
         });
         let welcome = !self.placed.iter().any(|other| {
-            let away = other.1.away.filter(|away| away.app == wish.app);
+            let away = other.1.away.filter(|away| away.app == pod_case.app);
             away.is_some_and(|away| self.together(other.2, node, away.key))
         });
-        near && away && welcome && self.is_even(wish, node)
+        near && away && welcome && self.is_even(pod_case, node)
     }
 
-    fn is_even(&self, wish: &Wish, node: usize) -> bool {
-        let Some((about, skew)) = wish.spread else { return true };
+    fn is_even(&self, pod_case: &PodCase, node: usize) -> bool {
+        let Some((about, skew)) = pod_case.spread else { return true };
         let Some(here) = self.place(node, about.key) else { return false };
         let count = |place: usize| {
             let counted = self.placed.iter().filter(|other| {
@@ -130,30 +126,36 @@ impl Oracle {
         };
         let places = (0..self.zones.len()).filter_map(|node| self.place(node, about.key));
         let least = places.map(count).min().unwrap_or(0);
-        count(here) + i64::from(about.app == wish.app) - least <= skew
+        count(here) + i64::from(about.app == pod_case.app) - least <= skew
     }
 
-    fn allowed(&self, wish: &Wish) -> String {
-        let nodes = (0..self.zones.len()).filter(|node| self.allows(wish, *node));
+    fn allowed(&self, pod_case: &PodCase) -> String {
+        let nodes = (0..self.zones.len()).filter(|node| self.allows(pod_case, *node));
         nodes.map(|node| format!("n{node}")).collect::<Vec<_>>().join(" ")
     }
 }
 
-/// Places pods in turn, some of which leave again; compares all the way.
+/// Schedules pods one after the other, removes some of them, and compares after each step.
 fn play(
     zones: &[Option<u8>],
-    wishes: &[(Wish, prop::sample::Index, bool)],
+    pod_cases: &[(PodCase, prop::sample::Index, bool)],
 ) -> Result<(World, Oracle), TestCaseError> {
     let mut world = World::new(nodes(zones));
     let mut oracle = Oracle { zones: zones.to_vec(), placed: Vec::new() };
-    for (index, (wish, victim, leaves)) in wishes.iter().enumerate() {
-        let allowed = oracle.allowed(wish);
-        prop_assert_eq!(&world.allowed(to_pod(index, wish)), &allowed, "p{} {:?}", index, wish);
-        match world.place(to_pod(index, wish)) {
+    for (index, (pod_case, victim, leaves)) in pod_cases.iter().enumerate() {
+        let allowed = oracle.allowed(pod_case);
+        prop_assert_eq!(
+            &world.allowed(to_pod(index, pod_case)),
+            &allowed,
+            "p{} {:?}",
+            index,
+            pod_case
+        );
+        match world.place(to_pod(index, pod_case)) {
             Ok(node) => {
                 prop_assert!(allowed.split(' ').any(|name| name == node), "{node} of {allowed}");
                 let node = node[1..].parse().expect("a number");
-                oracle.placed.push((index, wish.clone(), node));
+                oracle.placed.push((index, pod_case.clone(), node));
             }
             Err(message) => prop_assert!(allowed.is_empty(), "{allowed} would do: {message}"),
         }
@@ -165,21 +167,21 @@ fn play(
     Ok((world, oracle))
 }
 
-type Wishes = Vec<(Wish, prop::sample::Index, bool)>;
+type PodCases = Vec<(PodCase, prop::sample::Index, bool)>;
 
-fn wishes() -> impl Strategy<Value = Wishes> {
-    prop::collection::vec((wish(), any::<prop::sample::Index>(), any::<bool>()), 1..40)
+fn pod_cases() -> impl Strategy<Value = PodCases> {
+    prop::collection::vec((pod_case(), any::<prop::sample::Index>(), any::<bool>()), 1..40)
 }
 
 proptest! {
     #[test]
-    fn a_required_rule_is_never_broken_nor_overdone(zones in zones(), wishes in wishes()) {
-        play(&zones, &wishes)?;
+    fn required_rules_hold_exactly(zones in zones(), pod_cases in pod_cases()) {
+        play(&zones, &pod_cases)?;
     }
 
     #[test]
-    fn deciding_twice_gives_the_same(zones in zones(), wishes in wishes(), last in wish()) {
-        let (mut world, _) = play(&zones, &wishes)?;
+    fn deciding_twice_gives_the_same(zones in zones(), pod_cases in pod_cases(), last in pod_case()) {
+        let (mut world, _) = play(&zones, &pod_cases)?;
         let pod = info(to_pod(999, &last));
         let start = (world.cursor, world.rng.clone());
         let first = world.decide(&pod).map_err(|refusal| (refusal.error.to_string(), refusal.remedy));
@@ -188,14 +190,14 @@ proptest! {
         prop_assert_eq!(first, second);
     }
 
-    /// With the victims gone, all of them less important, the pod may run on the node named.
+    /// With the victims gone, all of lower priority, the pod may run on the nominated node.
     #[test]
-    fn preemption_minds_the_rules(zones in zones(), wishes in wishes(), last in wish()) {
-        let (mut world, mut oracle) = play(&zones, &wishes)?;
+    fn preemption_respects_the_rules(zones in zones(), pod_cases in pod_cases(), last in pod_case()) {
+        let (mut world, mut oracle) = play(&zones, &pod_cases)?;
         let Err(refusal) = world.decide(&info(to_pod(999, &last))) else { return Ok(()) };
         let Some((node, victims)) = refusal.remedy.preempt else { return Ok(()) };
         let node: usize = world.cluster.node(node).name[1..].parse().expect("a number");
-        let evicted = |other: &(usize, Wish, usize)| {
+        let evicted = |other: &(usize, PodCase, usize)| {
             victims.iter().any(|uid| **uid == *format!("p{}", other.0))
         };
         let victims: Vec<_> = oracle.placed.extract_if(.., |other| evicted(other)).collect();

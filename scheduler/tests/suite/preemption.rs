@@ -1,4 +1,4 @@
-//! Pods that make way for more important ones.
+//! Tests of preemption.
 
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ fn victims(world: &mut World, pod: Value) -> Option<(String, Vec<String>)> {
 }
 
 #[test]
-fn as_few_and_as_unimportant_as_possible() {
+fn preemption_evicts_the_fewest_and_lowest_priority_pods() {
     let mut world = World::new([node("a"), node("b")])
         .with(important("low-1", 1, "1"), "a")
         .with(important("low-2", 2, "2"), "a")
@@ -40,7 +40,7 @@ fn as_few_and_as_unimportant_as_possible() {
 }
 
 #[test]
-fn nobody_makes_way_for_an_equal_or_in_vain() {
+fn preemption_needs_lower_priority_and_must_help() {
     let mut world = World::new([node("a")])
         .with(important("low", 1, "1"), "a")
         .with(important("same", 5, "3"), "a");
@@ -58,7 +58,7 @@ fn nobody_makes_way_for_an_equal_or_in_vain() {
 }
 
 #[test]
-fn a_pod_waits_for_those_that_leave_already() {
+fn no_eviction_while_terminating_pods_free_enough() {
     let mut leaving = important("leaving", 1, "2");
     leaving["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
     let mut world = World::new([node("a")]).with(leaving, "a").with(important("low", 1, "2"), "a");

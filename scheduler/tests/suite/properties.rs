@@ -1,4 +1,4 @@
-//! What holds for every cluster and every order of pods.
+//! Property tests: invariants for every cluster and every order of pods.
 
 use proptest::prelude::*;
 use scheduler::cluster::Resources;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::world::*;
 
 #[derive(Clone, Debug)]
-struct Wish {
+struct PodCase {
     cpu: i64,
     memory: i64,
     port: Option<u16>,
@@ -15,9 +15,9 @@ struct Wish {
     priority: i32,
 }
 
-fn wish() -> impl Strategy<Value = Wish> {
+fn pod_case() -> impl Strategy<Value = PodCase> {
     (0..3000_i64, 0..3000_i64, prop::option::weighted(0.2, 80..83_u16), any::<bool>(), 0..3)
-        .prop_map(|(cpu, memory, port, tolerates, priority)| Wish {
+        .prop_map(|(cpu, memory, port, tolerates, priority)| PodCase {
             cpu,
             memory,
             port,
@@ -26,14 +26,14 @@ fn wish() -> impl Strategy<Value = Wish> {
         })
 }
 
-fn to_pod(index: usize, wish: &Wish) -> Value {
+fn to_pod(index: usize, pod_case: &PodCase) -> Value {
     let mut container = json!({"name": "c", "resources": {"requests":
-        {"cpu": format!("{}m", wish.cpu), "memory": format!("{}Mi", wish.memory)}}});
-    if let Some(port) = wish.port {
+        {"cpu": format!("{}m", pod_case.cpu), "memory": format!("{}Mi", pod_case.memory)}}});
+    if let Some(port) = pod_case.port {
         container["ports"] = json!([{"containerPort": 1, "hostPort": port}]);
     }
-    let mut spec = json!({"containers": [container], "priority": wish.priority});
-    if wish.tolerates {
+    let mut spec = json!({"containers": [container], "priority": pod_case.priority});
+    if pod_case.tolerates {
         spec["tolerations"] = json!([{"operator": "Exists"}]);
     }
     pod(&format!("p{index}"), spec)
@@ -50,7 +50,7 @@ fn nodes(tainted: &[bool]) -> Vec<Value> {
     tainted.iter().enumerate().map(build).collect()
 }
 
-/// No node holds more than it has, and no host port twice.
+/// No node has more requested than it offers, and no host port is used twice.
 fn assert_not_overcommitted(world: &World) {
     for id in world.cluster.nodes() {
         let node = world.cluster.node(*id);
@@ -73,12 +73,12 @@ proptest! {
     #[test]
     fn never_overcommits(
         tainted in prop::collection::vec(any::<bool>(), 1..6),
-        wishes in prop::collection::vec((wish(), any::<prop::sample::Index>(), any::<bool>()), 1..60),
+        pod_cases in prop::collection::vec((pod_case(), any::<prop::sample::Index>(), any::<bool>()), 1..60),
     ) {
         let mut world = World::new(nodes(&tainted));
         let mut placed: Vec<String> = Vec::new();
-        for (index, (wish, victim, leaves)) in wishes.iter().enumerate() {
-            if world.place(to_pod(index, wish)).is_ok() {
+        for (index, (pod_case, victim, leaves)) in pod_cases.iter().enumerate() {
+            if world.place(to_pod(index, pod_case)).is_ok() {
                 placed.push(format!("p{index}"));
             }
             if *leaves && !placed.is_empty() {
@@ -96,16 +96,16 @@ proptest! {
         }
     }
 
-    /// A refused pod is refused again, for the same reasons: deciding leaves no trace.
+    /// A rejected pod is rejected again for the same reasons: a failed cycle changes no state.
     #[test]
     fn deciding_twice_changes_nothing(
         tainted in prop::collection::vec(any::<bool>(), 1..6),
-        wishes in prop::collection::vec(wish(), 1..40),
-        last in wish(),
+        pod_cases in prop::collection::vec(pod_case(), 1..40),
+        last in pod_case(),
     ) {
         let mut world = World::new(nodes(&tainted));
-        for (index, wish) in wishes.iter().enumerate() {
-            let _ = world.place(to_pod(index, wish));
+        for (index, pod_case) in pod_cases.iter().enumerate() {
+            let _ = world.place(to_pod(index, pod_case));
         }
         let pod = info(to_pod(999, &last));
         let start = (world.cursor, world.rng.clone());
@@ -115,16 +115,17 @@ proptest! {
         prop_assert_eq!(first, second);
     }
 
-    /// Evicting what a preemption names makes room for the pod, and only less important pods go.
+    /// Evicting the victims of a preemption makes room for the pod, and all of them have lower
+    /// priority.
     #[test]
-    fn preemption_makes_room(
+    fn preemption_frees_enough_resources(
         tainted in prop::collection::vec(any::<bool>(), 1..4),
-        wishes in prop::collection::vec(wish(), 1..40),
-        last in wish(),
+        pod_cases in prop::collection::vec(pod_case(), 1..40),
+        last in pod_case(),
     ) {
         let mut world = World::new(nodes(&tainted));
-        for (index, wish) in wishes.iter().enumerate() {
-            let _ = world.place(to_pod(index, wish));
+        for (index, pod_case) in pod_cases.iter().enumerate() {
+            let _ = world.place(to_pod(index, pod_case));
         }
         let pod = info(to_pod(999, &last));
         if let Err(refusal) = world.decide(&pod)

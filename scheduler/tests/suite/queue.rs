@@ -1,4 +1,4 @@
-//! The queue's rules. Time is a number here.
+//! Tests of the scheduling queue. Time is a number here.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ impl Fixture {
         self.queue.pop(&self.profile, self.now).map(|popped| popped.pod.key.name.to_string())
     }
 
-    /// Pops the next pod and finds no node for it.
+    /// Pops the next pod and marks it as unschedulable.
     fn refuse(&mut self, waits_for: Events) {
         let popped = self.queue.pop(&self.profile, self.now).expect("a pod");
         self.queue.unschedulable(&popped, waits_for, &self.profile, self.now);
@@ -78,11 +78,11 @@ fn gated_pods_wait_for_their_change() {
 }
 
 #[test]
-fn only_an_event_that_helps_wakes_a_pod() {
+fn only_a_relevant_event_requeues_a_pod() {
     let mut fixture = Fixture::new([plain("p")]);
     fixture.refuse(Events::NODE_LABELS | Events::NODE_ADDED);
     assert_eq!(fixture.pop(), None);
-    fixture.event(Events::ROOM_FREED, true);
+    fixture.event(Events::RESOURCES_FREED, true);
     assert_eq!(fixture.pop(), None, "not what it waits for");
     fixture.event(Events::NODE_LABELS, false);
     assert_eq!(fixture.pop(), None, "it still does not fit");
@@ -91,10 +91,10 @@ fn only_an_event_that_helps_wakes_a_pod() {
 }
 
 #[test]
-fn a_busy_queue_makes_a_failing_pod_back_off() {
+fn a_failing_pod_backs_off_while_others_wait() {
     let mut fixture = Fixture::new([plain("p")]);
-    fixture.refuse(Events::ROOM_FREED);
-    fixture.event(Events::ROOM_FREED, true);
+    fixture.refuse(Events::RESOURCES_FREED);
+    fixture.event(Events::RESOURCES_FREED, true);
     fixture.set(plain("q"));
     assert_eq!(fixture.pop().as_deref(), Some("q"), "p has not waited its second yet");
     fixture.pass(1);

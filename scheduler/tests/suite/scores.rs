@@ -1,4 +1,4 @@
-//! Which of the possible nodes is best.
+//! Tests of the scores: which of the feasible nodes is chosen.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::world::*;
 
 #[test]
-fn the_emptiest_node_wins() {
+fn the_least_allocated_node_is_chosen() {
     let mut world = World::new([node("a"), node("b"), node("c")])
         .with(requesting("x", json!({"cpu": "2", "memory": "4Gi"})), "a")
         .with(requesting("y", json!({"cpu": "1", "memory": "2Gi"})), "c");
@@ -28,7 +28,7 @@ fn pods_without_requests_spread_too() {
 
 #[test]
 fn a_node_used_evenly_is_preferred() {
-    // As free as the other on average, but its cpu would be used up while memory lies idle.
+    // Has as much free as the other on average, but its cpu would be used up while memory is idle.
     let mut world = World::new([node("uneven"), node("even")])
         .with(requesting("x", json!({"cpu": "3", "memory": "1Mi"})), "uneven")
         .with(requesting("y", json!({"cpu": "1500m", "memory": "3Gi"})), "even");
@@ -66,7 +66,7 @@ fn a_large_cluster_is_sampled_in_turn() {
     let p = info(pod("p", json!({})));
     let first = world.decide(&p).expect("a node");
     assert_eq!((first.evaluated, first.feasible), (420, 420));
-    // The next sample begins where the first ended, so three of them have seen every node.
+    // Each sample begins where the last one ended, so three of them cover every node.
     let mut seen = vec![0; 1000];
     for round in 0..50 {
         let name = world.place(pod(&format!("p{round}"), json!({}))).expect("a node");

@@ -1,4 +1,4 @@
-//! The scheduler at work. The clock is paused: what has to wait takes no time.
+//! Tests of the running scheduler on a paused clock, so that waiting takes no time.
 
 use futures::FutureExt;
 use scheduler::{Config, run};
@@ -21,7 +21,7 @@ fn pending(name: &str, cpu: &str) -> Value {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pod_is_bound_and_told_of() {
+async fn a_pod_is_bound_and_reported() {
     let fake = Fake::default();
     fake.put("nodes", node("n"));
     fake.put("pods", pending("web", "1"));
@@ -34,7 +34,7 @@ async fn a_pod_is_bound_and_told_of() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pod_that_fits_nowhere_says_so_and_waits_for_room() {
+async fn an_unschedulable_pod_is_reported_and_retried() {
     let fake = Fake::default();
     let _running = start(&fake);
     fake.put("pods", pending("big", "3"));
@@ -63,13 +63,13 @@ async fn a_refused_binding_is_tried_again() {
     let (reason, message) = fake.until(|fake| fake.refusal_of("web")).await;
     assert_eq!(reason, "SchedulerError");
     assert!(message.starts_with("binding rejected: "), "{message}");
-    // Its room was given back: else it would not fit a second time.
+    // Its resources were released: otherwise it would not fit a second time.
     assert_eq!(fake.until(|fake| fake.node_of("web")).await, "n");
     assert_eq!(fake.bindings(), [("web".to_owned(), "n".to_owned())]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_less_important_make_way() {
+async fn pods_with_lower_priority_are_evicted() {
     let fake = Fake::default();
     fake.put("nodes", node("n"));
     let mut low = pending("low", "3");
@@ -103,7 +103,7 @@ async fn a_burst_is_spread_and_bound_once_each() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_ends_when_told() {
+async fn it_stops_when_cancelled() {
     let fake = Fake::default();
     let cancel = CancellationToken::new();
     let mut running = Box::pin(run(Config::new(fake.connector()), cancel.clone()));

@@ -1,4 +1,4 @@
-//! Topology spread constraints: one row per rule.
+//! Tests of topology spread constraints: one row per rule.
 
 use scheduler::cluster::NodeInfo;
 use scheduler::framework::CycleState;
@@ -8,7 +8,7 @@ use crate::world::*;
 
 const HOST: &str = "kubernetes.io/hostname";
 
-/// Two nodes in zone x, one in zone y, one in none.
+/// Two nodes in zone x, one in zone y, one without a zone.
 fn world() -> World {
     World::new([zoned("a", "x"), zoned("b", "x"), zoned("c", "y"), node("d")])
 }
@@ -17,7 +17,7 @@ fn web(name: &str) -> Value {
     labelled(pod(name, json!({})), json!({"app": "web"}))
 }
 
-/// So many web pods on the node.
+/// Adds the given number of web pods to each node.
 fn filled(mut world: World, counts: &[(&str, usize)]) -> World {
     for (node, count) in counts {
         for index in 0..*count {
@@ -44,7 +44,7 @@ fn spreading(rules: Value) -> Value {
     )
 }
 
-/// Each row: web pods by node, the rules, and the nodes that are allowed.
+/// Each row: web pods by node, the constraints, and the nodes that are allowed.
 #[test]
 fn strict_rules() {
     let other = json!({"matchLabels": {"app": "other"}});
@@ -55,18 +55,18 @@ fn strict_rules() {
         (vec![("a", 1), ("b", 1)], json!([rule(2, "zone")]), "c"),
         (vec![("a", 1), ("c", 1)], json!([rule(1, "zone")]), "a b c"),
         (vec![("a", 2), ("c", 4)], json!([rule(1, "zone")]), "a b"),
-        // A node without the label is no place: its pods do not count.
+        // A node without the label is in no domain: its pods do not count.
         (vec![("d", 5)], json!([rule(1, "zone")]), "a b c"),
         (vec![("a", 1)], json!([rule(1, HOST)]), "b c d"),
-        // Each rule must hold, and only nodes with all labels are places.
+        // Every constraint must hold, and only nodes with all labels count.
         (vec![("a", 1), ("c", 1)], json!([rule(1, "zone"), rule(1, HOST)]), "b"),
         (vec![("d", 0), ("a", 1), ("b", 1), ("c", 1)], json!([rule(1, HOST)]), "d"),
         (vec![("a", 1), ("b", 1), ("c", 2)], json!([rule(1, "zone"), rule(1, HOST)]), "a b"),
-        // The pod adds to the skew only if it counts itself.
+        // The pod adds to the skew only if the selector matches it.
         (vec![("a", 1)], json!([with(rule(1, "zone"), "labelSelector", other)]), "a b c"),
         (vec![("a", 1)], json!([with(rule(1, "zone"), "labelSelector", Value::Null)]), "a b c"),
         (vec![("a", 1)], json!([with(rule(1, "zone"), "labelSelector", json!({}))]), "c"),
-        // With fewer places than asked for, the least filled one counts as empty.
+        // With fewer domains than `minDomains`, the minimum is 0.
         (vec![("a", 1), ("c", 1)], json!([with(rule(1, "zone"), "minDomains", 2.into())]), "a b c"),
         (vec![("a", 1), ("c", 1)], json!([with(rule(1, "zone"), "minDomains", 3.into())]), ""),
         (
@@ -83,7 +83,7 @@ fn strict_rules() {
 }
 
 #[test]
-fn only_the_pods_meant_are_counted() {
+fn only_matching_pods_are_counted() {
     let rules = || spreading(json!([rule(1, "zone")]));
     let mut stranger = web("stranger");
     stranger["metadata"]["namespace"] = "red".into();
@@ -91,7 +91,7 @@ fn only_the_pods_meant_are_counted() {
     let mut leaving = web("leaving");
     leaving["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
     assert_eq!(world().with(leaving, "a").allowed(rules()), "a b c");
-    // Of the same version, when told so.
+    // With `matchLabelKeys` only pods of the same version count.
     let old = labelled(pod("old", json!({})), json!({"app": "web", "version": "1"}));
     let same = with(rule(1, "zone"), "matchLabelKeys", json!(["version"]));
     assert_eq!(world().with(old.clone(), "a").allowed(rules()), "c");
@@ -99,7 +99,7 @@ fn only_the_pods_meant_are_counted() {
 }
 
 #[test]
-fn which_nodes_are_places() {
+fn nodes_counted_by_policy() {
     // Zone z is empty, and the pod cannot run there.
     let mut tainted = zoned("t", "z");
     tainted["spec"]["taints"] = json!([{"key": "k", "effect": "NoSchedule"}]);
@@ -114,7 +114,7 @@ fn which_nodes_are_places() {
     let mut tolerant = rules("Honor");
     tolerant["spec"]["tolerations"] = json!([{"operator": "Exists"}]);
     assert_eq!(world.allowed(tolerant), "t");
-    // Likewise a zone that the pod does not select.
+    // The same for a zone that the pod's node affinity excludes.
     let selecting = |policy: Option<&str>| {
         let mut pod = spreading(json!([rule(1, "zone")]));
         pod["spec"]["nodeSelector"] = json!({"zone": "x"});
@@ -143,7 +143,7 @@ fn refusals_in_upstreams_words() {
 }
 
 #[test]
-fn a_rule_that_cannot_be_understood_is_not_left_out() {
+fn an_invalid_rule_rejects_the_pod() {
     for (field, value) in
         [("whenUnsatisfiable", "Perhaps"), ("nodeTaintsPolicy", "Maybe"), ("maxSkew", "much")]
     {
@@ -154,7 +154,7 @@ fn a_rule_that_cannot_be_understood_is_not_left_out() {
 }
 
 #[test]
-fn less_important_pods_make_way_for_balance() {
+fn pods_with_lower_priority_are_evicted_for_spreading() {
     let mut urgent = spreading(json!([rule(1, "zone")]));
     urgent["spec"]["priority"] = 10.into();
     // c is full, so only zone x is left, which has two more web pods than y.
@@ -171,9 +171,9 @@ fn less_important_pods_make_way_for_balance() {
     assert_eq!(victims.len(), 2, "y has none, so both must go for x to have one");
 }
 
-/// A node is judged with other pods on it than it has, as preemption does.
+/// Checks a node with other pods on it than it has, as preemption does.
 #[test]
-fn counts_follow_a_node_that_is_thought_of() {
+fn counts_follow_a_hypothetical_node() {
     let mut world = filled(World::new([zoned("a", "x"), zoned("c", "y")]), &[("a", 2), ("c", 1)]);
     world.profile.filter.retain(|plugin| plugin.name() == "PodTopologySpread");
     let pod = info(spreading(json!([rule(1, "zone")])));
@@ -202,15 +202,15 @@ fn counts_follow_a_node_that_is_thought_of() {
 }
 
 #[test]
-fn wishes_are_scores() {
+fn soft_constraints_are_scored() {
     let wish = |key: &str| with(rule(1, key), "whenUnsatisfiable", "ScheduleAnyway".into());
     let load = |name: &str| requesting(name, json!({"cpu": "500m", "memory": "1Gi"}));
-    // Load makes c the worst where nothing else counts.
+    // Load makes c the worst node when nothing else counts.
     let world = || filled(world(), &[("a", 2), ("b", 1), ("d", 1)]).with(load("load"), "c");
     assert_ne!(world().place(pod("p", json!({}))).as_deref(), Ok("c"));
     assert_eq!(world().place(spreading(json!([wish("zone")]))).as_deref(), Ok("c"));
     assert_eq!(world().place(spreading(json!([wish(HOST)]))).as_deref(), Ok("c"));
-    // Without the label d is no place, and worst of all.
+    // Without the label d is in no domain, and gets the lowest score.
     let crowded = || filled(World::new([zoned("a", "x"), node("d")]), &[("a", 3)]);
     assert_eq!(crowded().place(spreading(json!([wish("zone")]))).as_deref(), Ok("a"));
 }

@@ -1,4 +1,4 @@
-//! Nodes and pods from JSON, and a cluster to decide in.
+//! Test fixtures: nodes and pods from JSON, and a cluster to schedule in.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use scheduler::decide::{Cursor, Decision, Refusal, decide};
 use scheduler::framework::{CycleState, Profile};
 use serde_json::{Value, json};
 
-/// 4 cpus, 8 Gi, 110 pods, labelled with its name.
+/// A node with 4 cpus, 8 Gi and 110 pods, labelled with its name.
 pub fn node(name: &str) -> Value {
     json!({
         "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}},
@@ -27,12 +27,12 @@ pub fn pod(name: &str, spec: Value) -> Value {
     json!({"metadata": {"name": name, "namespace": "default", "uid": name}, "spec": spec})
 }
 
-/// A pod of one container with these requests.
+/// A pod with one container and these requests.
 pub fn requesting(name: &str, requests: Value) -> Value {
     pod(name, json!({"containers": [{"name": "c", "resources": {"requests": requests}}]}))
 }
 
-/// In a zone.
+/// A node in a zone.
 pub fn zoned(name: &str, zone: &str) -> Value {
     let mut node = node(name);
     node["metadata"]["labels"]["zone"] = zone.into();
@@ -80,7 +80,7 @@ impl World {
         self
     }
 
-    /// A pod that is bound already.
+    /// Adds a pod that is already bound.
     pub fn with(mut self, pod: Value, node: &str) -> Self {
         self.cluster.set_pod(info(pod), node);
         self
@@ -90,7 +90,7 @@ impl World {
         decide(&self.profile, &self.cluster, pod, &mut self.cursor, &mut self.rng)
     }
 
-    /// The chosen node's name, or the message of the refusal.
+    /// The name of the chosen node, or the message of the rejection.
     pub fn place(&mut self, pod: Value) -> Result<String, String> {
         let pod = info(pod);
         match self.decide(&pod) {
@@ -103,8 +103,8 @@ impl World {
         }
     }
 
-    /// The names of the nodes that pass every filter, in order; or why the pod is rejected
-    /// whatever the node.
+    /// The names of the nodes that pass every filter, in order; or the reason why a PreFilter
+    /// rejects the pod.
     pub fn allowed(&self, pod: Value) -> String {
         let pod = info(pod);
         let mut state = CycleState::default();
@@ -120,7 +120,7 @@ impl World {
         nodes.filter(passes).map(|node| &*node.name).collect::<Vec<_>>().join(" ")
     }
 
-    /// The reasons of a refusal, without what surrounds them.
+    /// The reasons of a rejection, without the rest of the message.
     pub fn reasons(&mut self, pod: Value) -> String {
         let message = self.place(pod).expect_err("no node should take it");
         let (_, reasons) = message.split_once("available: ").expect("counted reasons");

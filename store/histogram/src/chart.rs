@@ -1,10 +1,10 @@
-//! Histograms as lines of text.
+//! Text output of histograms.
 
 use std::fmt;
 
 use crate::Histogram;
 
-/// Named histograms, one below the other.
+/// Named histograms, printed one below the other.
 #[derive(Clone, Debug, Default)]
 pub struct AsciiChart {
     series: Vec<(String, Histogram)>,
@@ -21,7 +21,7 @@ impl AsciiChart {
         self
     }
 
-    /// Every bucket with its count.
+    /// Prints every bucket with its count.
     pub fn detailed(&self) -> impl fmt::Display + '_ {
         Detailed(self)
     }

@@ -1,20 +1,21 @@
-//! Counting and percentiles.
+//! A histogram of integers and its percentiles.
 
 use std::fmt;
 use std::marker::PhantomData;
 
-/// One for zero, one for each position of the highest bit.
+/// One bucket for zero, and one for each position of the highest bit.
 const BUCKETS: usize = 65;
 
 /// Counts of values by their number of significant bits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Histogram<T = ()> {
     counts: Box<[u64; BUCKETS]>,
-    /// The original can carry a label for periods of time; nothing here does.
+    /// The original can label time windows; openraft does not use that.
     label: PhantomData<T>,
 }
 
-/// Values below which the given share of all samples lies, as the upper bound of their bucket.
+/// Percentiles: the value that the given share of all samples does not exceed, as the upper bound
+/// of its bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PercentileStats {
     pub samples: u64,
@@ -74,7 +75,7 @@ impl<T> Histogram<T> {
         }
     }
 
-    /// Upper bound of the bucket in which that share of the samples is reached; 0 without samples.
+    /// Upper bound of the bucket that contains this share of the samples; 0 without samples.
     fn below_permille(&self, permille: u64) -> u64 {
         let wanted = (u128::from(self.total()) * u128::from(permille)).div_ceil(1000);
         let mut seen = 0;
@@ -87,7 +88,7 @@ impl<T> Histogram<T> {
         0
     }
 
-    /// Each bucket that holds samples: its upper bound and their number.
+    /// Each non-empty bucket: its upper bound and its count.
     pub(crate) fn filled(&self) -> impl Iterator<Item = (u64, u64)> {
         let counts = self.counts.iter().enumerate();
         counts.filter(|(_, count)| **count > 0).map(|(index, count)| (upper_bound(index), *count))

@@ -1,11 +1,13 @@
-//! A histogram in powers of two, with the face that openraft uses of the crate of this name.
+//! A histogram with buckets at powers of two, which replaces the `base2histogram` crate for
+//! openraft.
 //!
-//! openraft counts batch sizes whether anybody asks or not. The original precomputes sixteen scales of
-//! lookup tables for that, 28 MiB of them and most of what an idle cluster would hold in memory.
-//! Here a value's bucket is the number of its significant bits: 65 counters, no tables. Percentiles
-//! are as coarse as that, which is all that batch sizes need.
+//! openraft always records batch sizes. For that the original crate precomputes sixteen scales of
+//! lookup tables: 28 MiB, most of the memory of an idle cluster. Here a value's bucket is the
+//! number of its significant bits: 65 counters, no tables. Percentiles are accurate to a power of
+//! two, which suffices for batch sizes.
 //!
-//! `[patch.crates-io]` in the workspace puts it in the original's place.
+//! `[patch.crates-io]` in the workspace replaces the original crate with this one, which has the
+//! part of its API that openraft uses.
 
 mod chart;
 mod histogram;

@@ -1,8 +1,8 @@
-//! Protobuf in gRPC frames, as tonic's own codec, with each frame allocated once.
+//! A gRPC codec for protobuf, like tonic's but with one allocation per frame.
 //!
-//! tonic's codec takes 8 KiB for each call and each direction, and grows by doubling, which copies a
-//! large answer several times over. Here a buffer starts small, and is then made as large as the
-//! message says it is.
+//! tonic's codec allocates 8 KiB for each call and direction and grows by doubling, which copies a
+//! large response several times. Here a buffer starts small and grows to the exact size of the
+//! message.
 
 use std::marker::PhantomData;
 
@@ -10,10 +10,10 @@ use prost::Message;
 use tonic::Status;
 use tonic::codec::{BufferSettings, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
-/// What a call starts with: enough for most requests and answers.
+/// Initial buffer size: enough for most requests and responses.
 const BUFFER_BYTES: usize = 256;
 
-/// Messages of a stream that are ready together travel together up to this size.
+/// Messages of a stream that are ready together are sent together up to this size.
 const YIELD_BYTES: usize = 32 * 1024;
 
 fn buffers() -> BufferSettings {
@@ -49,7 +49,7 @@ where
     }
 }
 
-/// Writes messages.
+/// Encodes messages.
 #[derive(Debug)]
 pub struct Writer<T>(PhantomData<T>);
 
@@ -59,7 +59,7 @@ impl<T: Message> Encoder for Writer<T> {
 
     fn encode(&mut self, item: T, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
         buffer.reserve(item.encoded_len());
-        // The buffer grows, so that there is always room.
+        // The buffer grows, so encoding cannot run out of room.
         item.encode_raw(buffer);
         Ok(())
     }
@@ -69,7 +69,7 @@ impl<T: Message> Encoder for Writer<T> {
     }
 }
 
-/// Reads messages. Their bytes share the frame's memory.
+/// Decodes messages. Their byte fields share the frame's memory.
 #[derive(Debug)]
 pub struct Reader<U>(PhantomData<U>);
 

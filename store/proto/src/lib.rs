@@ -1,43 +1,62 @@
-//! etcd v3 on the wire: messages, clients and server traits, generated from `proto/`.
+//! The etcd v3 gRPC protocol: messages, clients and server traits, generated from `proto/`.
 
 #![allow(clippy::large_enum_variant)] // Generated code.
 
 mod codec;
+#[cfg(test)]
+mod fingerprint;
 pub mod reflect;
 
 pub use codec::Codec;
 
 /// Keys, values and events.
 pub mod mvccpb {
-    tonic::include_proto!("mvccpb");
+    include!("generated/mvccpb.rs");
 }
 
-/// What users and roles are made of.
+/// Users, roles and permissions.
 pub mod authpb {
-    tonic::include_proto!("authpb");
+    include!("generated/authpb.rs");
 }
 
 /// The services and their messages.
 pub mod etcdserverpb {
-    tonic::include_proto!("etcdserverpb");
+    include!("generated/etcdserverpb.rs");
 }
 
 /// Locks.
 pub mod v3lockpb {
-    tonic::include_proto!("v3lockpb");
+    include!("generated/v3lockpb.rs");
 }
 
 /// Elections.
 pub mod v3electionpb {
-    tonic::include_proto!("v3electionpb");
+    include!("generated/v3electionpb.rs");
 }
 
 /// gRPC health checking.
 pub mod health {
-    tonic::include_proto!("grpc.health.v1");
+    include!("generated/grpc.health.v1.rs");
 }
 
-/// What members of one cluster say to each other.
+/// The protocol between members of a cluster.
 pub mod peer {
-    tonic::include_proto!("coracle.peer");
+    include!("generated/coracle.peer.rs");
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::fingerprint::{fingerprint, protos};
+
+    #[test]
+    fn generated_code_is_up_to_date() {
+        let files =
+            protos(&Path::new(env!("CARGO_MANIFEST_DIR")).join("proto")).expect("the files");
+        assert!(
+            fingerprint(&files).expect("readable") == include_str!("generated/fingerprint"),
+            "a .proto file changed: cargo run --manifest-path store/proto/generate/Cargo.toml"
+        );
+    }
 }

@@ -1,10 +1,10 @@
-//! The wire contract as constants: names, numbers and kinds, without a byte of heap.
+//! Tables of the protocol's messages, enums and methods as constants, without heap memory.
 //!
-//! For code that handles messages without knowing their types (JSON to protobuf and back, names of
-//! methods in metrics). Rejected: a descriptor pool at run time, which costs a second for each
-//! thousand starts and half a megabyte for tables that never change.
+//! For code that handles messages without knowing their types (JSON to protobuf and back, method
+//! names in metrics). Rejected: a descriptor pool at run time, which costs half a megabyte and
+//! startup time for tables that never change.
 
-/// A message and its fields, in the order of their declaration.
+/// A message and its fields, in declaration order.
 #[derive(Debug)]
 pub struct Message {
     /// With its package.
@@ -25,7 +25,7 @@ pub struct Field {
     pub oneof: Option<&'static str>,
 }
 
-/// What a field holds.
+/// Type of a field.
 #[derive(Clone, Copy, Debug)]
 pub enum Kind {
     Bool,
@@ -59,14 +59,14 @@ pub struct Method {
     pub server_streams: bool,
 }
 
-include!(concat!(env!("OUT_DIR"), "/reflect.rs"));
+include!("generated/reflect.rs");
 
 /// The method that a path names.
 pub fn method(path: &str) -> Option<&'static Method> {
     index(path).map(|at| &METHODS[at])
 }
 
-/// The place of the method that a path names in [`METHODS`], which are in the order of their paths.
+/// The index in [`METHODS`], which are sorted by path, of the method that a path names.
 pub fn index(path: &str) -> Option<usize> {
     METHODS.binary_search_by(|method| method.path.cmp(path)).ok()
 }
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tables_tell_the_contract() {
+    fn tables_match_the_protocol() {
         let put = method("/etcdserverpb.KV/Put").expect("it is there");
         assert_eq!((put.service, put.name), ("etcdserverpb.KV", "Put"));
         assert!(!put.client_streams && !put.server_streams);

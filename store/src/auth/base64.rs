@@ -1,4 +1,4 @@
-//! Bytes as base64 text, for what is written as JSON: keys need not be UTF-8.
+//! Serde adapter for bytes as base64 text in JSON, because keys need not be UTF-8.
 
 use ::base64::Engine as _;
 use ::base64::engine::general_purpose::STANDARD;

@@ -1,14 +1,14 @@
-//! Changes of users and roles.
+//! Replicated changes of users and roles, and their application.
 
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::facts::{Auth, Permission, ROOT, Role, User};
 use super::refusal::Refusal;
+use super::state::{Auth, Permission, ROOT, Role, User};
 
-/// One replicated change. Passwords are hashed already.
+/// A replicated change. Passwords are hashed already.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
     Enable,
@@ -52,8 +52,8 @@ pub enum Change {
         #[serde(with = "super::base64")]
         end: Bytes,
     },
-    /// Changes nothing that is replicated: with it every member learns of the token that it makes
-    /// of `token_prefix` and the entry's index.
+    /// Changes no replicated state: applying it creates a token on every member, made of
+    /// `token_prefix` and the entry's index.
     Authenticate {
         name: String,
         token_prefix: String,
@@ -61,7 +61,7 @@ pub enum Change {
 }
 
 impl Auth {
-    /// What `change` makes of this; `None` if nothing. Every member decides alike.
+    /// Applies `change`; `None` if nothing changes. Deterministic.
     pub fn changed_by(&self, change: Change) -> Result<Option<Auth>, Refusal> {
         match change {
             Change::Enable => self.enable(),
@@ -83,7 +83,7 @@ impl Auth {
         }
     }
 
-    /// A copy at the next revision, for `change` to work on.
+    /// A modified copy at the next revision.
     fn next(&self, change: impl FnOnce(&mut Self)) -> Changed {
         let mut next = Self { revision: self.revision + 1, ..self.clone() };
         change(&mut next);
@@ -186,7 +186,7 @@ impl Auth {
         self.with_role(&name, Role::default())
     }
 
-    /// Takes the role from everyone who has it.
+    /// Also revokes the role from all users.
     fn role_delete(&self, name: &str) -> Changed {
         if self.enabled && name == ROOT {
             return Err(Refusal::InvalidManagement);
@@ -200,8 +200,8 @@ impl Auth {
         })
     }
 
-    /// A range that the role has already gets the new kind. (etcd looks at the first permission of
-    /// the same key alone, and may list a range twice with either kind.)
+    /// A range that is already granted gets the new type. (etcd compares with the first permission
+    /// of the same key alone, and may list a range twice with different types.)
     fn role_grant(&self, name: &str, permission: Permission) -> Changed {
         if !permission.is_valid() {
             return Err(Refusal::InvalidManagement);
@@ -228,7 +228,7 @@ impl Auth {
         self.with_role(name, role)
     }
 
-    /// The user of this name, if it may prove itself by a password at all.
+    /// The user of this name, if it can log in with a password.
     pub fn authenticate(&self, name: &str) -> Result<&User, Refusal> {
         if !self.enabled {
             return Err(Refusal::NotEnabled);
@@ -238,12 +238,12 @@ impl Auth {
     }
 }
 
-/// What a change comes to: the new facts, or `None` where they are as before.
+/// The changed state, or `None` if nothing changes.
 type Changed = Result<Option<Auth>, Refusal>;
 
 #[cfg(test)]
 mod tests {
-    use super::super::facts::PermissionKind;
+    use super::super::state::PermissionKind;
     use super::*;
 
     fn user_add(name: &str) -> Change {
@@ -283,26 +283,26 @@ mod tests {
         Change::Authenticate { name: name.into(), token_prefix: "abc".into() }
     }
 
-    /// A change, and the revision after it or its refusal.
+    /// A change, and the expected revision or error.
     type Step = (Change, Result<u64, Refusal>);
 
     fn run(steps: impl IntoIterator<Item = Step>) -> Auth {
         let mut auth = Auth::default();
         for (change, expected) in steps {
-            let told = auth.changed_by(change.clone()).map(|changed| {
+            let actual = auth.changed_by(change.clone()).map(|changed| {
                 if let Some(changed) = changed {
                     assert_ne!(changed, auth, "{change:?}");
                     auth = changed;
                 }
                 auth.revision
             });
-            assert_eq!(told, expected, "{change:?}");
+            assert_eq!(actual, expected, "{change:?}");
         }
         auth
     }
 
     #[test]
-    fn users_come_and_go() {
+    fn users_are_added_and_deleted() {
         let auth = run([
             (user_add(""), Err(Refusal::UserEmpty)),
             (user_add("ann"), Ok(2)),
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn users_matter_once_root_is_there_and_root_stays_then() {
+    fn enabling_needs_root_which_cannot_be_deleted_then() {
         let auth = run([
             (Change::Enable, Err(Refusal::RootUserNotExist)),
             (user_add("root"), Ok(2)),

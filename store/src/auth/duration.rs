@@ -1,8 +1,8 @@
-//! Durations as Go writes them: `300s`, `5m`, `1h30m`, `1.5h`.
+//! Parser of Go's durations: `300s`, `5m`, `1h30m`, `1.5h`.
 
 use std::time::Duration;
 
-/// Longer units first, where one begins like another.
+/// Longer units come first if one starts like another.
 const UNITS: [(&str, f64); 8] = [
     ("ns", 1e-9),
     ("us", 1e-6),
@@ -14,7 +14,7 @@ const UNITS: [(&str, f64); 8] = [
     ("h", 3600.0),
 ];
 
-/// `None` for what is no duration, and for a negative one.
+/// `None` for invalid and for negative durations.
 pub fn parse(text: &str) -> Option<Duration> {
     if text == "0" {
         return Some(Duration::ZERO);

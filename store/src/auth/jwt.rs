@@ -1,8 +1,7 @@
-//! Tokens that carry their own proof: JWTs with the claims that etcd makes and reads.
+//! JWT tokens with etcd's claims.
 //!
-//! A JWT speaks of the revision of users and roles at which it was made. After any change of these
-//! it is too old for requests on keys, and its holder proves itself again; so a JWT needs no list of
-//! those taken back.
+//! A JWT contains the auth revision at which it was made. After any change of users or roles it is
+//! too old for requests on keys and its holder logs in again, so no revocation list is needed.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -14,7 +13,7 @@ use super::keys::{Keys, Method};
 use super::refusal::Refusal;
 use super::rights::Subject;
 
-/// Makes and reads JWTs of one method.
+/// Signs and verifies JWTs with one method.
 #[derive(Debug)]
 pub struct Jwt {
     method: Method,
@@ -30,16 +29,16 @@ struct Header<'a> {
     typ: &'static str,
 }
 
-/// Times are seconds since 1970. Others may sign tokens too, so a time need not be whole.
+/// Claims of tokens signed here. Times are seconds since 1970.
 #[derive(Serialize)]
-struct Made<'a> {
+struct SignedClaims<'a> {
     exp: u64,
     revision: u64,
     username: &'a str,
 }
 
 #[derive(Deserialize)]
-struct Claimed {
+struct ReceivedClaims {
     exp: Option<f64>,
     nbf: Option<f64>,
     revision: f64,
@@ -51,10 +50,10 @@ impl Jwt {
         Self { method, keys, ttl }
     }
 
-    /// A token that says who `subject` is until the TTL after `now` has passed.
+    /// Signs a token for `subject` that expires a TTL after `now`.
     pub(crate) fn sign(&self, subject: &Subject, now: SystemTime) -> Result<String, Refusal> {
         let exp = since_epoch(now).saturating_add(self.ttl).as_secs();
-        let claims = Made { exp, revision: subject.revision, username: &subject.user };
+        let claims = SignedClaims { exp, revision: subject.revision, username: &subject.user };
         let header = Header { alg: self.method.name().into(), typ: "JWT" };
         let part = |json: serde_json::Result<Vec<u8>>| {
             URL_SAFE_NO_PAD.encode(json.expect("a token's parts are plain data"))
@@ -67,8 +66,8 @@ impl Jwt {
         Ok(token)
     }
 
-    /// Who `token` says somebody is; `None` if it is not to be believed. The method is this one's
-    /// own: a token does not choose how it is verified.
+    /// Verifies `token`; `None` if it is invalid. The configured method is used, never the one that
+    /// the token names.
     pub(crate) fn verify(&self, token: &str, now: SystemTime) -> Option<Subject> {
         let (message, signature) = token.rsplit_once('.')?;
         let (header, claims) = message.split_once('.')?;
@@ -82,7 +81,7 @@ impl Jwt {
             return None;
         }
         let claims = URL_SAFE_NO_PAD.decode(claims).ok()?;
-        let claims: Claimed = serde_json::from_slice(&claims).ok()?;
+        let claims: ReceivedClaims = serde_json::from_slice(&claims).ok()?;
         let now = since_epoch(now).as_secs_f64();
         let timely =
             claims.exp.is_none_or(|exp| now < exp) && claims.nbf.is_none_or(|nbf| now >= nbf);

@@ -1,4 +1,4 @@
-//! JWTs of every method, and what is not believed.
+//! Tests of JWTs with every signing method, and of invalid tokens.
 
 use std::time::{Duration, SystemTime};
 
@@ -20,7 +20,7 @@ fn pem(label: &str, der: &[u8]) -> Vec<u8> {
     format!("-----BEGIN {label}-----\n{text}\n-----END {label}-----\n").into_bytes()
 }
 
-/// A private key in each form that it is written in, and its public one likewise.
+/// A private key and its public key in each accepted encoding.
 struct Files {
     private: Vec<Vec<u8>>,
     public: Vec<Vec<u8>>,
@@ -33,7 +33,7 @@ fn spki<K: AsDer<PublicKeyX509Der<'static>>>(key: &K) -> Vec<u8> {
 fn rsa() -> Files {
     let pair = RsaKeyPair::generate(KeySize::Rsa2048).expect("a key is made");
     let der: Pkcs8V1Der<'_> = pair.as_der().expect("a key is written");
-    // What PKCS#8 wraps is PKCS#1, at its end.
+    // PKCS#8 contains the PKCS#1 key at its end.
     let pkcs1 = &der.as_ref()[26..];
     Files {
         private: vec![pem("PRIVATE KEY", der.as_ref()), pem("RSA PRIVATE KEY", pkcs1)],
@@ -69,7 +69,7 @@ fn ann() -> Subject {
     Subject { user: "ann".into(), revision: 12 }
 }
 
-/// Signed by each form of the private key, verified by each form of the public one.
+/// Signs with each encoding of the private key and verifies with each encoding of the public key.
 fn agrees(method: &str, files: &Files) {
     let now = SystemTime::now();
     for private in &files.private {
@@ -134,7 +134,7 @@ fn keys_of_another_kind_are_refused() {
     assert!(matches!(refused("ES256", Some(b"no PEM"), None), KeyError::Private { .. }));
 }
 
-/// A token of `header` and `claims`, signed as they should be.
+/// A token of `header` and `claims`, correctly signed.
 fn forged(method: Method, secret: &[u8], header: &str, claims: &str) -> String {
     let keys = method.keys(Some(secret), None).expect("a secret is a key");
     let message = format!("{}.{}", URL_SAFE_NO_PAD.encode(header), URL_SAFE_NO_PAD.encode(claims));
@@ -143,7 +143,7 @@ fn forged(method: Method, secret: &[u8], header: &str, claims: &str) -> String {
 }
 
 #[test]
-fn a_token_is_believed_for_its_time_and_method_alone() {
+fn a_token_is_valid_for_its_ttl_and_method_only() {
     let secret = b"a secret";
     let believer = jwt("HS256", Some(secret), None).expect("a secret is a key");
     let method = Method::named("HS256").expect("the method is known");
@@ -174,7 +174,7 @@ fn a_token_is_believed_for_its_time_and_method_alone() {
 }
 
 #[test]
-fn a_touched_token_is_not_believed() {
+fn a_modified_token_is_refused() {
     let signer = jwt("HS256", Some(b"a secret"), None).expect("a secret is a key");
     let now = SystemTime::now();
     let token = signer.sign(&ann(), now).expect("a secret signs");

@@ -1,8 +1,8 @@
-//! The keys that JWTs are signed and verified with.
+//! Signing and verification keys of JWTs.
 //!
-//! The method names are JWT's (RFC 7518), the primitives aws-lc's, which TLS uses already. Keys are
-//! read as etcd reads them: a private key in PKCS#8, PKCS#1 or SEC 1, a public key alone or in a
-//! certificate, all in PEM; an HMAC secret is the file as it is.
+//! Method names are those of JWT (RFC 7518); the primitives are aws-lc's, which TLS uses already.
+//! Keys are read as in etcd: a private key in PKCS#8, PKCS#1 or SEC 1, a public key alone or in a
+//! certificate, all in PEM; an HMAC secret is the content of the file.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 
 use super::refusal::Refusal;
 
-/// Why keys are of no use.
+/// Unusable keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
     #[error("auth: missing key data")]
@@ -30,7 +30,7 @@ pub enum KeyError {
     Public { method: &'static str },
 }
 
-/// A way to sign, by its name in JWT headers.
+/// A signing method, by its name in JWT headers.
 #[derive(Clone, Copy)]
 pub struct Method {
     name: &'static str,
@@ -46,7 +46,7 @@ enum Kind {
 }
 
 impl Method {
-    /// The method called `name`, as etcd knows them.
+    /// The method called `name`; `None` if etcd does not know it either.
     pub fn named(name: &str) -> Option<Self> {
         use Kind::{Ecdsa, Ed25519, Hmac, Rsa};
         let (name, kind) = match name {
@@ -99,13 +99,13 @@ impl Method {
         self.name
     }
 
-    /// The keys of two files, either of which may be absent.
+    /// Reads the keys from the contents of two files, either of which may be absent.
     pub fn keys(self, private: Option<&[u8]>, public: Option<&[u8]>) -> Result<Keys, KeyError> {
         let present = |file: &&[u8]| !file.is_empty();
         let (private, public) = (private.filter(present), public.filter(present));
         if let Kind::Hmac(algorithm) = self.kind {
             let secret = private.ok_or(KeyError::Missing)?;
-            return Ok(Keys(Proof::Shared(Box::new(hmac::Key::new(algorithm, secret)))));
+            return Ok(Keys(KeyMaterial::Shared(Box::new(hmac::Key::new(algorithm, secret)))));
         }
         let refused = KeyError::Private { method: self.name };
         let signer = private
@@ -127,7 +127,7 @@ impl Method {
             Kind::Ed25519 | Kind::Hmac(_) => &signature::ED25519,
         };
         let public = ParsedPublicKey::new(algorithm, public).map_err(|_| refused)?;
-        Ok(Keys(Proof::Pair { signer, public }))
+        Ok(Keys(KeyMaterial::Pair { signer, public }))
     }
 
     fn signer(&self, pem: &Pem) -> Option<Signer> {
@@ -147,7 +147,7 @@ impl Method {
         }
     }
 
-    /// The public key in the form that a key pair tells its own, if it is of this method's kind.
+    /// The public key in the form that a key pair returns, if it is of this method's type.
     fn public(&self, pem: &Pem) -> Option<Vec<u8>> {
         let bytes = |info: &SubjectPublicKeyInfo<'_>| {
             let kind = info.algorithm.algorithm.to_id_string();
@@ -159,11 +159,11 @@ impl Method {
         if let Ok((_, certificate)) = X509Certificate::from_der(&pem.der) {
             return bytes(certificate.public_key());
         }
-        // PKCS#1 has no word on the kind; what is no such key is refused when it is parsed.
+        // PKCS#1 does not name the key's type; a key of another type is refused when it is parsed.
         matches!(self.kind, Kind::Rsa(..)).then(|| pem.der.clone())
     }
 
-    /// The object identifier of this method's keys.
+    /// Object identifier of this method's key type.
     fn key_kind(&self) -> &'static str {
         match self.kind {
             Kind::Rsa(..) => "1.2.840.113549.1.1.1",
@@ -222,31 +222,31 @@ impl Signer {
     }
 }
 
-enum Proof {
+enum KeyMaterial {
     Shared(Box<hmac::Key>),
-    /// Without a signer, tokens are verified and none is made.
+    /// Without a signer, tokens can be verified but not created.
     Pair {
         signer: Option<Signer>,
         public: ParsedPublicKey,
     },
 }
 
-/// What signs, verifies, or both.
-pub struct Keys(Proof);
+/// Keys that sign, verify, or both.
+pub struct Keys(KeyMaterial);
 
 impl Keys {
     pub fn sign(&self, message: &[u8]) -> Result<Vec<u8>, Refusal> {
         match &self.0 {
-            Proof::Shared(key) => Ok(hmac::sign(key, message).as_ref().to_vec()),
-            Proof::Pair { signer: Some(signer), .. } => Ok(signer.sign(message)),
-            Proof::Pair { signer: None, .. } => Err(Refusal::VerifyOnly),
+            KeyMaterial::Shared(key) => Ok(hmac::sign(key, message).as_ref().to_vec()),
+            KeyMaterial::Pair { signer: Some(signer), .. } => Ok(signer.sign(message)),
+            KeyMaterial::Pair { signer: None, .. } => Err(Refusal::VerifyOnly),
         }
     }
 
     pub fn verify(&self, message: &[u8], signature: &[u8]) -> bool {
         match &self.0 {
-            Proof::Shared(key) => hmac::verify(key, message, signature).is_ok(),
-            Proof::Pair { public, .. } => public.verify_sig(message, signature).is_ok(),
+            KeyMaterial::Shared(key) => hmac::verify(key, message, signature).is_ok(),
+            KeyMaterial::Pair { public, .. } => public.verify_sig(message, signature).is_ok(),
         }
     }
 }

@@ -1,17 +1,17 @@
-//! Passwords, hashed as Go's bcrypt hashes them: either side reads the other's.
+//! Password hashing, compatible with Go's bcrypt in both directions.
 
 use bytes::Bytes;
 
 use super::refusal::Refusal;
 
-/// Longest password that bcrypt takes as a whole, in bytes.
+/// Longest password in bytes: bcrypt ignores the rest.
 const MAX_PASSWORD: usize = 72;
 
-/// Costs outside give way to this one, as in etcd.
+/// Used instead of a cost out of range, as in etcd.
 pub const DEFAULT_COST: u32 = 10;
 const COSTS: std::ops::RangeInclusive<u32> = 4..=31;
 
-/// Hashes `password`. Slow by intent: not for threads that others wait for.
+/// Hashes `password`. Slow on purpose: call it on a blocking thread.
 pub fn hash_password(password: &str, cost: u32) -> Result<Bytes, Refusal> {
     if password.len() > MAX_PASSWORD {
         return Err(Refusal::PasswordTooLong);
@@ -22,7 +22,7 @@ pub fn hash_password(password: &str, cost: u32) -> Result<Bytes, Refusal> {
     Ok(parts.format_for_version(bcrypt::Version::TwoA).into())
 }
 
-/// Whether `hash` is one of `password`. A hash that is none matches nothing. As slow as hashing.
+/// True if `hash` belongs to `password`. An invalid hash matches nothing. As slow as hashing.
 pub fn password_matches(password: &str, hash: &[u8]) -> bool {
     let Ok(hash) = std::str::from_utf8(hash) else { return false };
     bcrypt::verify(password, hash).unwrap_or(false)

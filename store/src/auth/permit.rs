@@ -1,32 +1,34 @@
-//! The permission that a proposal carries into the log.
+//! The permit: the auth revision that a proposal carries into the log.
 //!
-//! It travels beside the call, in the task, because the [`Store`](crate::Store) face is that of
-//! remote stores as well, where there is nothing to say: what is proposed outside any scope is the
-//! store's own (an expired lease, say) or comes from this process, and may do everything.
+//! It is passed in a task-local variable and not as an argument, because the
+//! [`Store`](crate::Store) trait also serves remote stores, which have no use for it. Commands
+//! proposed outside any scope come from this process itself (an expired lease, for example) and
+//! need no permission.
 
 use std::future::Future;
 use std::sync::Arc;
 
-use super::facts::Auth;
 use super::refusal::Refusal;
 use super::rights::{Rights, Subject};
+use super::state::Auth;
 use crate::command::{Command, Envelope};
 use crate::mvcc::State;
 
-/// The revision that stands for a client who proved nothing while that did not matter.
+/// The auth revision of an unauthenticated client while authentication was off.
 pub const ANONYMOUS: u64 = u64::MAX;
 
 tokio::task_local! {
     static PERMIT: Permit;
 }
 
-/// On what grounds a command is proposed.
+/// The permission that a command was proposed with.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Permit {
-    /// The revision of users and roles at which it was permitted, 0 if it needs no permission,
-    /// [`ANONYMOUS`] if users did not matter then.
+    /// The auth revision at which it was permitted, 0 if it needs no permission, [`ANONYMOUS`] if
+    /// authentication was off.
     pub auth_revision: u64,
-    /// Whose keys are looked at again at apply; empty if that makes no difference.
+    /// The user whose permissions on a lease's keys are checked again at apply; empty if the
+    /// command concerns no lease.
     pub user: Arc<str>,
 }
 
@@ -35,7 +37,7 @@ impl Permit {
         Self { auth_revision: ANONYMOUS, user: Arc::default() }
     }
 
-    /// The permit of the scope that this runs in.
+    /// The permit of the current scope.
     pub fn current() -> Self {
         PERMIT.try_with(Clone::clone).unwrap_or_default()
     }
@@ -47,7 +49,7 @@ impl Permit {
 }
 
 impl Auth {
-    /// Whether what was permitted at `auth_revision` is permitted still.
+    /// True if a command permitted at `auth_revision` is still permitted.
     fn stands(&self, auth_revision: u64) -> bool {
         match auth_revision {
             0 => true,
@@ -57,8 +59,8 @@ impl Auth {
     }
 }
 
-/// Decides at apply whether a command may go on. Every member decides alike.
-pub fn admit(state: &State, envelope: &Envelope) -> Result<(), Refusal> {
+/// Checks at apply if a command is still permitted. Deterministic.
+pub fn recheck_permission(state: &State, envelope: &Envelope) -> Result<(), Refusal> {
     let auth = &state.side.auth;
     if !auth.stands(envelope.auth_revision) {
         return Err(Refusal::OldRevision);
@@ -72,6 +74,6 @@ pub fn admit(state: &State, envelope: &Envelope) -> Result<(), Refusal> {
         Command::Put(request) => rights.write_leased(request.lease),
         Command::Txn(txn) => rights.txn(txn),
         Command::LeaseRevoke { id } => rights.write_leased(*id),
-        _ => Ok(()), // No lease, and permitted at this revision.
+        _ => Ok(()), // Concerns no lease, and was permitted at this revision.
     }
 }

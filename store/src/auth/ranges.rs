@@ -1,11 +1,11 @@
-//! Sets of keys, as sorted ranges that neither overlap nor touch.
+//! Sets of keys as sorted ranges that neither overlap nor touch.
 
 use bytes::Bytes;
 
-use super::facts::Permission;
+use super::state::Permission;
 use crate::types::KeyRange;
 
-/// `[begin, end)`; without an end it goes on for ever.
+/// `[begin, end)`; unbounded without an end.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Interval {
     begin: Bytes,
@@ -18,7 +18,7 @@ impl Interval {
             b"" => {
                 let mut end = range.key.to_vec();
                 end.push(0);
-                Some(Bytes::from(end)) // The least key behind this one.
+                Some(Bytes::from(end)) // The smallest greater key.
             }
             b"\0" => None,
             _ => Some(range.end.clone()),
@@ -52,8 +52,8 @@ impl Ranges {
         Self(merged)
     }
 
-    /// Whether every key of `range` is in the set. A range that ends before it begins holds no key;
-    /// as in etcd it is covered where its first key is.
+    /// True if every key of `range` is in the set. An empty range (end before key) is covered if
+    /// its first key is, as in etcd.
     pub fn cover(&self, range: &KeyRange) -> bool {
         let after = self.0.partition_point(|interval| interval.begin <= range.key);
         let Some(interval) = after.checked_sub(1).map(|at| &self.0[at]) else { return false };
@@ -70,14 +70,14 @@ fn furthest(a: Option<Bytes>, b: Option<Bytes>) -> Option<Bytes> {
     Some(a?.max(b?))
 }
 
-/// What somebody may read and write.
+/// The merged read and write permissions of a user.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Reach {
+pub struct MergedPermissions {
     pub read: Ranges,
     pub write: Ranges,
 }
 
-impl Reach {
+impl MergedPermissions {
     pub fn of<'a>(permissions: impl Iterator<Item = &'a Permission> + Clone) -> Self {
         let ranges = |wanted: fn(&Permission) -> bool| {
             let chosen = permissions.clone().filter(move |permission| wanted(permission));

@@ -1,6 +1,6 @@
-//! What is refused for the sake of users and roles, in etcd's words.
+//! Errors of authentication and authorization, with etcd's texts.
 
-/// A refusal. Clients match the texts to the letter.
+/// An auth error. Clients match the texts exactly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error("etcdserver: root user does not exist")]
@@ -9,7 +9,7 @@ pub enum Refusal {
     RootRoleNotExist,
     #[error("etcdserver: user name already exists")]
     UserExists,
-    /// Also what a request without a token is told.
+    /// Also the error for a request without a token.
     #[error("etcdserver: user name is empty")]
     UserEmpty,
     #[error("etcdserver: user name not found")]
@@ -39,19 +39,19 @@ pub enum Refusal {
     /// Users or roles changed since the token was made, or since the request was permitted.
     #[error("etcdserver: revision of auth store is old")]
     OldRevision,
-    /// A password for a user without one. etcd has no status for it, so neither is there one here.
+    /// A password for a user without one. As in etcd, it has no status code of its own.
     #[error("auth: authentication failed, password was given for no password user")]
     NoPasswordUser,
     #[error("bcrypt: password length exceeds 72 bytes")]
     PasswordTooLong,
-    /// The member has a public key alone, so it cannot make tokens.
+    /// The member has only a public key, so it cannot create tokens.
     #[error("auth: token signing attempted with verify-only key")]
     VerifyOnly,
 }
 
 impl Refusal {
-    /// Every refusal that has a status of its own in etcd.
-    pub const TOLD: [Refusal; 17] = [
+    /// Every error with a status code of its own in etcd.
+    pub const WITH_STATUS: [Refusal; 17] = [
         Refusal::RootUserNotExist,
         Refusal::RootRoleNotExist,
         Refusal::UserExists,

@@ -1,18 +1,18 @@
-//! Who may do what. Pure: every case is a row of a table test.
+//! Permission checks on requests. Pure functions, tested by tables.
 
 use std::cell::Cell;
 use std::sync::Arc;
 
-use super::facts::{Auth, User};
 use super::refusal::Refusal;
+use super::state::{Auth, User};
 use crate::mvcc::State;
 use crate::types::{DeleteRangeRequest, KeyRange, PutRequest, RequestOp, Txn};
 
-/// Somebody who has proved who it is.
+/// An authenticated user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subject {
     pub user: Arc<str>,
-    /// The revision of users and roles that the proof speaks of: a JWT's own, else the present one.
+    /// The auth revision of the credentials: that in a JWT, else the current one.
     pub revision: u64,
 }
 
@@ -22,13 +22,13 @@ enum Access {
     Write,
 }
 
-/// What `subject` may do in `state`. While users do not matter, everything.
+/// The permissions of `subject` in `state`. While authentication is off everything is permitted.
 #[derive(Debug)]
 pub struct Rights<'a> {
     state: &'a State,
-    /// `None` for a request that proves nothing.
+    /// `None` for a request without credentials.
     subject: Option<&'a Subject>,
-    /// Whether a verdict hung on which keys are attached to a lease. They may change before the
+    /// True if a check depended on the keys attached to a lease. These may change before the
     /// command is applied, without a change of users and roles.
     leased: Cell<bool>,
 }
@@ -40,7 +40,7 @@ impl<'a> Rights<'a> {
         Self { state, subject, leased: Cell::new(false) }
     }
 
-    /// The user to look at again at apply; empty if no verdict hung on a lease's keys.
+    /// The user to check again at apply; empty if no check depended on a lease's keys.
     pub fn user_at_apply(&self) -> Arc<str> {
         match self.subject {
             Some(subject) if self.leased.get() => Arc::clone(&subject.user),
@@ -56,15 +56,15 @@ impl<'a> Rights<'a> {
         self.auth().users.get(&*self.subject?.user)
     }
 
-    /// What any user may do who has proved to be one.
-    pub fn known(&self) -> Verdict {
+    /// For requests that any authenticated user may make.
+    pub fn authenticated(&self) -> Verdict {
         if self.auth().enabled && self.subject.is_none() {
             return Err(Refusal::UserEmpty);
         }
         Ok(())
     }
 
-    /// What takes the root role. As in etcd, an old revision does not matter here.
+    /// For requests that need the root role. As in etcd, an old auth revision does not matter here.
     pub fn root(&self) -> Verdict {
         if !self.auth().enabled {
             return Ok(());
@@ -79,14 +79,14 @@ impl<'a> Rights<'a> {
         }
     }
 
-    /// Whether the subject is this user, or root. As in etcd, nobody in particular is the user
-    /// without a name, who is not there.
+    /// For reading a user: allowed to that user and to root. As in etcd, an unauthenticated caller
+    /// counts as the user with an empty name.
     pub fn see_user(&self, name: &str) -> Verdict {
         let own = self.subject.map_or("", |subject| &subject.user) == name;
         self.root().or_else(|refusal| if own { Ok(()) } else { Err(refusal) })
     }
 
-    /// Whether the subject has this role, or root.
+    /// For reading a role: allowed to users that have it and to root.
     pub fn see_role(&self, role: &str) -> Verdict {
         let own = self.user().is_some_and(|user| user.roles.contains(role));
         self.root().or_else(|refusal| if own { Ok(()) } else { Err(refusal) })
@@ -107,10 +107,10 @@ impl<'a> Rights<'a> {
         if user.is_root() {
             return Ok(());
         }
-        let reach = auth.reach(user);
+        let merged = auth.merged_permissions(user);
         let covered = match access {
-            Access::Read => reach.read.cover(range),
-            Access::Write => reach.write.cover(range),
+            Access::Read => merged.read.cover(range),
+            Access::Write => merged.write.cover(range),
         };
         if covered { Ok(()) } else { Err(Refusal::PermissionDenied) }
     }
@@ -119,8 +119,8 @@ impl<'a> Rights<'a> {
         self.keys(range, Access::Read)
     }
 
-    /// A put that tells the value before it reads, too. One that attaches its key to a lease must
-    /// be allowed to write every key attached already: whoever may attach a key may revoke.
+    /// A put with `prev_kv` also needs read permission. A put with a lease needs write permission
+    /// on every key attached to it: revoking the lease would delete them.
     pub fn put(&self, request: &PutRequest) -> Verdict {
         let range = KeyRange::single(request.key.clone());
         self.keys(&range, Access::Write)?;
@@ -133,7 +133,7 @@ impl<'a> Rights<'a> {
         if request.prev_kv { self.keys(&request.range, Access::Read) } else { Ok(()) }
     }
 
-    /// All of it: whichever branch is taken, neither may tell or change what is not permitted.
+    /// Checks both branches and all compares, whichever branch will run.
     pub fn txn(&self, txn: &Txn) -> Verdict {
         for compare in &txn.compare {
             self.keys(&compare.range, Access::Read)?;
@@ -146,20 +146,21 @@ impl<'a> Rights<'a> {
         })
     }
 
-    /// Attaching to a lease: as much as writing each of its keys. An unknown lease has none.
+    /// For attaching a key to a lease: needs write permission on all its keys. An unknown lease has
+    /// none.
     pub fn write_leased(&self, lease: i64) -> Verdict {
         self.leased(lease, Access::Write)
     }
 
-    /// Revoking a lease or renewing it.
+    /// For revoking or renewing a lease.
     pub fn revoke(&self, lease: i64) -> Verdict {
-        self.known()?;
+        self.authenticated()?;
         self.write_leased(lease)
     }
 
-    /// Telling which keys are attached to a lease.
+    /// For listing the keys attached to a lease.
     pub fn see_lease(&self, lease: i64) -> Verdict {
-        self.known()?;
+        self.authenticated()?;
         self.leased(lease, Access::Read)
     }
 
@@ -172,9 +173,9 @@ impl<'a> Rights<'a> {
         lease.keys.iter().try_for_each(|key| self.keys(&KeyRange::single(key.clone()), access))
     }
 
-    /// Telling which leases there are: as much as reading each key attached to one.
+    /// For listing all leases: needs read permission on every key attached to one.
     pub fn list_leases(&self) -> Verdict {
-        self.known()?;
+        self.authenticated()?;
         self.state.leases().try_for_each(|(id, _)| self.leased(id, Access::Read))
     }
 }

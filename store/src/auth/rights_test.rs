@@ -1,4 +1,4 @@
-//! Who may do what: a world of a few users, and tables of what each of them asks.
+//! Tables of permission checks for a few users.
 
 use bytes::Bytes;
 
@@ -10,8 +10,8 @@ use crate::types::*;
 const LEASE: i64 = 7;
 const UNKNOWN_LEASE: i64 = 8;
 
-/// root; ann, who reads `a`–`f` and writes `c`–`h`; bob, who has no role; and keys `c` and `g`
-/// attached to a lease.
+/// Users: root; ann, who reads `a`–`f` and writes `c`–`h`; bob, who has no role. Keys `c` and `g`
+/// are attached to a lease.
 fn world(changes: &[Change]) -> State {
     let mut machine = Machine::new(Identity::default(), State::default());
     let user = |name: &str| Change::UserAdd {
@@ -64,25 +64,31 @@ fn subject(state: &State, user: &str) -> Subject {
     Subject { user: user.into(), revision: state.side.auth.revision }
 }
 
-type Asked<'a> = &'a dyn Fn(&Rights<'_>) -> Result<(), Refusal>;
+type Check<'a> = &'a dyn Fn(&Rights<'_>) -> Result<(), Refusal>;
 
-/// What root, ann, bob, nobody by that name, and nobody at all are told.
-type Told = [Result<(), Refusal>; 5];
+/// Results for root, ann, bob, an unknown user and an unauthenticated caller.
+type Results = [Result<(), Refusal>; 5];
 
 const YES: Result<(), Refusal> = Ok(());
 const NO: Result<(), Refusal> = Err(Refusal::PermissionDenied);
 const WHO: Result<(), Refusal> = Err(Refusal::UserEmpty);
 
-fn ask(state: &State, asked: Asked<'_>) -> Told {
-    let told = |user: &str| asked(&Rights::new(state, Some(&subject(state, user))));
-    [told("root"), told("ann"), told("bob"), told("eve"), asked(&Rights::new(state, None))]
+fn results(state: &State, check: Check<'_>) -> Results {
+    let expected = |user: &str| check(&Rights::new(state, Some(&subject(state, user))));
+    [
+        expected("root"),
+        expected("ann"),
+        expected("bob"),
+        expected("eve"),
+        check(&Rights::new(state, None)),
+    ]
 }
 
 #[test]
 fn keys_are_read_and_written_as_roles_permit() {
     let state = world(&[]);
     let delete = |range: KeyRange, prev_kv: bool| DeleteRangeRequest { range, prev_kv };
-    let cases: [(&str, Asked<'_>, Told); 11] = [
+    let cases: [(&str, Check<'_>, Results); 11] = [
         ("get b", &|r| r.range(&range("b", "")), [YES, YES, NO, NO, WHO]),
         ("get a–f", &|r| r.range(&range("a", "f")), [YES, YES, NO, NO, WHO]),
         ("get a–g", &|r| r.range(&range("a", "g")), [YES, NO, NO, NO, WHO]),
@@ -100,11 +106,15 @@ fn keys_are_read_and_written_as_roles_permit() {
             [YES, NO, NO, NO, WHO],
         ),
         ("delete c–h", &|r| r.delete(&delete(range("c", "h"), false)), [YES, YES, NO, NO, WHO]),
-        ("delete c–h, told", &|r| r.delete(&delete(range("c", "h"), true)), [YES, NO, NO, NO, WHO]),
+        (
+            "delete c–h, expected",
+            &|r| r.delete(&delete(range("c", "h"), true)),
+            [YES, NO, NO, NO, WHO],
+        ),
         ("delete b–d", &|r| r.delete(&delete(range("b", "d"), false)), [YES, NO, NO, NO, WHO]),
     ];
-    for (what, asked, told) in cases {
-        assert_eq!(ask(&state, asked), told, "{what}");
+    for (what, check, expected) in cases {
+        assert_eq!(results(&state, check), expected, "{what}");
     }
 }
 
@@ -141,13 +151,13 @@ fn a_transaction_is_permitted_as_a_whole() {
 }
 
 #[test]
-fn a_lease_stands_for_its_keys() {
+fn lease_permissions_are_those_of_its_keys() {
     let without_g =
         Change::RoleRevokePermission { name: "some".into(), key: "f".into(), end: "h".into() };
     let (with_both, with_c) = (world(&[]), world(&[without_g]));
     let attach = |lease: i64| move |r: &Rights<'_>| r.put(&PutRequest { lease, ..put("d") });
     let revoke = |r: &Rights<'_>| r.revoke(LEASE);
-    let cases: [(&str, &State, Asked<'_>, Told); 8] = [
+    let cases: [(&str, &State, Check<'_>, Results); 8] = [
         ("attach", &with_both, &attach(LEASE), [YES, YES, NO, NO, WHO]),
         ("attach beside g", &with_c, &attach(LEASE), [YES, NO, NO, NO, WHO]),
         ("attach to nothing", &with_c, &attach(UNKNOWN_LEASE), [YES, YES, NO, NO, WHO]),
@@ -157,8 +167,8 @@ fn a_lease_stands_for_its_keys() {
         ("see keys", &with_both, &|r| r.see_lease(LEASE), [YES, NO, NO, NO, WHO]),
         ("list", &with_both, &|r| r.list_leases(), [YES, NO, NO, NO, WHO]),
     ];
-    for (what, state, asked, told) in cases {
-        assert_eq!(ask(state, asked), told, "{what}");
+    for (what, state, check, expected) in cases {
+        assert_eq!(results(state, check), expected, "{what}");
     }
 }
 
@@ -166,36 +176,36 @@ fn a_lease_stands_for_its_keys() {
 fn administration_is_for_root_and_everyone_sees_its_own() {
     let state = world(&[]);
     let gone: Result<(), Refusal> = Err(Refusal::UserNotFound);
-    let cases: [(&str, Asked<'_>, Told); 6] = [
+    let cases: [(&str, Check<'_>, Results); 6] = [
         ("administer", &|r| r.root(), [YES, NO, NO, gone, WHO]),
-        ("be known", &|r| r.known(), [YES, YES, YES, YES, WHO]),
+        ("be known", &|r| r.authenticated(), [YES, YES, YES, YES, WHO]),
         ("see ann", &|r| r.see_user("ann"), [YES, YES, NO, gone, WHO]),
         ("see eve", &|r| r.see_user("eve"), [YES, NO, NO, YES, WHO]),
         ("see the role some", &|r| r.see_role("some"), [YES, YES, NO, gone, WHO]),
         ("see the role root", &|r| r.see_role(ROOT), [YES, NO, NO, gone, WHO]),
     ];
-    for (what, asked, told) in cases {
-        assert_eq!(ask(&state, asked), told, "{what}");
+    for (what, check, expected) in cases {
+        assert_eq!(results(&state, check), expected, "{what}");
     }
 }
 
 #[test]
-fn while_users_do_not_matter_everyone_may() {
+fn everything_is_permitted_while_auth_is_disabled() {
     let state = world(&[Change::Disable]);
-    let cases: [Asked<'_>; 5] = [
+    let cases: [Check<'_>; 5] = [
         &|r| r.range(&range("\0", "\0")),
         &|r| r.root(),
-        &|r| r.known(),
+        &|r| r.authenticated(),
         &|r| r.revoke(LEASE),
         &|r| r.list_leases(),
     ];
-    for asked in cases {
-        assert_eq!(ask(&state, asked), [YES; 5]);
+    for check in cases {
+        assert_eq!(results(&state, check), [YES; 5]);
     }
 }
 
 #[test]
-fn an_old_proof_is_good_for_administration_alone() {
+fn an_old_auth_revision_is_accepted_for_administration_only() {
     let state = world(&[]);
     let root = |revision: u64| Subject { user: "root".into(), revision };
     let present = state.side.auth.revision;
@@ -213,11 +223,11 @@ fn an_old_proof_is_good_for_administration_alone() {
     }
 }
 
-/// The user is named to those who apply only where the keys of a lease were asked about.
+/// The user is checked again at apply only if a lease's keys were involved.
 #[test]
 fn leases_are_looked_at_again_at_apply() {
     let state = world(&[]);
-    let cases: [(&str, Asked<'_>, &str); 6] = [
+    let cases: [(&str, Check<'_>, &str); 6] = [
         ("ann", &|r| r.put(&put("d")), ""),
         ("ann", &|r| r.put(&PutRequest { lease: LEASE, ..put("d") }), "ann"),
         ("ann", &|r| r.put(&PutRequest { lease: UNKNOWN_LEASE, ..put("d") }), "ann"),
@@ -225,16 +235,16 @@ fn leases_are_looked_at_again_at_apply() {
         ("root", &|r| r.revoke(LEASE), ""),
         ("ann", &|r| r.range(&range("a", "")), ""),
     ];
-    for (user, asked, expected) in cases {
+    for (user, check, expected) in cases {
         let user = subject(&state, user);
         let rights = Rights::new(&state, Some(&user));
-        asked(&rights).expect("it is permitted");
+        check(&rights).expect("it is permitted");
         assert_eq!(&*rights.user_at_apply(), expected, "{user:?}");
     }
 }
 
 #[test]
-fn what_was_permitted_is_refused_once_that_has_changed() {
+fn a_permission_revoked_before_apply_is_refused() {
     let (on, off) = (world(&[]), world(&[Change::Disable]));
     let (revision, old) = (on.side.auth.revision, Err(Refusal::OldRevision));
     let cases = [
@@ -249,11 +259,11 @@ fn what_was_permitted_is_refused_once_that_has_changed() {
     ];
     for (state, auth_revision, expected) in cases {
         let envelope = Envelope { auth_revision, ..Command::Put(put("d")).into() };
-        assert_eq!(admit(state, &envelope), expected, "{auth_revision}");
+        assert_eq!(recheck_permission(state, &envelope), expected, "{auth_revision}");
     }
 }
 
-/// A key that ann may not write was attached between permission and apply.
+/// A key that ann must not write is attached between the check and apply.
 #[test]
 fn a_lease_that_got_a_hidden_key_meanwhile_is_left_alone() {
     let state = world(&[]);
@@ -266,9 +276,9 @@ fn a_lease_that_got_a_hidden_key_meanwhile_is_left_alone() {
     for command in [Command::Put(leased), Command::Txn(txn), Command::LeaseRevoke { id: LEASE }] {
         let envelope =
             Envelope { auth_revision, user: "ann".into(), ..Envelope::from(command.clone()) };
-        assert_eq!(admit(&state, &envelope), YES, "{command:?}");
-        assert_eq!(admit(machine.state(), &envelope), NO, "{command:?}");
+        assert_eq!(recheck_permission(&state, &envelope), YES, "{command:?}");
+        assert_eq!(recheck_permission(machine.state(), &envelope), NO, "{command:?}");
         let root = Envelope { user: "".into(), ..envelope };
-        assert_eq!(admit(machine.state(), &root), YES, "{command:?}");
+        assert_eq!(recheck_permission(machine.state(), &root), YES, "{command:?}");
     }
 }

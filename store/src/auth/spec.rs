@@ -1,4 +1,4 @@
-//! `--auth-token`: how tokens are made.
+//! Parser of `--auth-token`: the type of tokens and its options.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use super::duration;
 use super::jwt::Jwt;
 use super::keys::{KeyError, Method};
 
-/// How long a token lives by default: a simple one after its last use, a JWT after it was made.
+/// Default TTL of a token: after its last use for simple ones, after its creation for JWTs.
 pub const DEFAULT_TOKEN_TTL: Duration = Duration::from_secs(300);
 
 const SIGN_METHOD: &str = "sign-method";
@@ -17,22 +17,22 @@ const PUBLIC_KEY: &str = "pub-key";
 const PRIVATE_KEY: &str = "priv-key";
 const TTL: &str = "ttl";
 
-/// How tokens are made and verified.
+/// The type of tokens.
 #[derive(Clone, Debug, Default)]
 pub enum TokenSpec {
-    /// Random words that the members remember.
+    /// Random strings that the members keep in memory.
     #[default]
     Simple,
     /// Signed claims. Every member of a cluster needs the same keys.
     Jwt(Arc<Jwt>),
-    /// No tokens: users prove themselves by certificates alone.
+    /// No tokens: users log in by certificate alone.
     None,
 }
 
-/// A text that names no way to make tokens.
+/// An invalid value of `--auth-token`.
 #[derive(Debug, thiserror::Error)]
 pub enum SpecError {
-    #[error("auth: invalid auth options: {0:?} is no kind of token; simple and jwt are")]
+    #[error("auth: invalid auth options: {0:?} is not a type of token: use simple or jwt")]
     UnknownKind(String),
     #[error("auth: invalid auth options: {0:?} is not of the form key=value")]
     NoPair(String),
@@ -42,7 +42,7 @@ pub enum SpecError {
     UnknownOption { kind: &'static str, option: String },
     #[error("auth: invalid auth options: ttl {0:?} is not a duration such as 5m")]
     Ttl(String),
-    #[error("auth: invalid auth options: sign-method {0:?} is none that signs tokens")]
+    #[error("auth: invalid auth options: sign-method {0:?} is not a signing method of JWTs")]
     Method(String),
     #[error("auth: invalid auth options: cannot read {path}", path = path.display())]
     File { path: PathBuf, source: std::io::Error },
@@ -51,7 +51,7 @@ pub enum SpecError {
 }
 
 impl TokenSpec {
-    /// Reads the value of `--auth-token`, and the key files that it names.
+    /// Parses the value of `--auth-token`, and reads the key files that it names.
     pub fn parse(text: &str) -> Result<Self, SpecError> {
         let mut parts = text.split(',');
         let kind = parts.next().unwrap_or_default();
@@ -76,7 +76,7 @@ impl TokenSpec {
     }
 }
 
-/// Takes what a JWT needs from `options`.
+/// Removes the options of JWT tokens from `options`.
 fn jwt(options: &mut BTreeMap<String, String>) -> Result<Jwt, SpecError> {
     let mut take = |key: &str| options.remove(key).filter(|value| !value.is_empty());
     let ttl = match take(TTL) {
@@ -101,14 +101,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_makes_no_tokens_is_refused_by_name() {
+    fn invalid_specs_are_refused_with_a_reason() {
         let cases = [
-            ("complex", "\"complex\" is no kind of token"),
+            ("complex", "\"complex\" is not a type of token"),
             ("simple,ttl", "\"ttl\" is not of the form"),
             ("simple,ttl=5=m", "\"ttl=5=m\" is not of the form"),
             ("simple,ttl=5m", "simple tokens have no option ttl"),
-            ("jwt", "sign-method \"\" is none"),
-            ("jwt,sign-method=none", "sign-method \"none\" is none"),
+            ("jwt", "sign-method \"\" is not"),
+            ("jwt,sign-method=none", "sign-method \"none\" is not"),
             ("jwt,sign-method=RS256,sign-method=RS256", "sign-method is given twice"),
             ("jwt,sign-method=RS256,ttl=5", "ttl \"5\" is not a duration"),
             ("jwt,sign-method=RS256", "missing key data"),
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn simple_tokens_and_none_need_no_more_words() {
+    fn simple_and_no_tokens_need_no_options() {
         assert!(matches!(TokenSpec::parse("simple"), Ok(TokenSpec::Simple)));
         assert!(matches!(TokenSpec::parse(""), Ok(TokenSpec::None)));
     }

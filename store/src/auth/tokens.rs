@@ -1,12 +1,12 @@
-//! Simple tokens: random words that mean a user, known to every member that applied their making.
+//! Simple tokens: random strings kept in memory by every member.
 //!
-//! A member's tokens are its own: not part of the replicated state, in no snapshot, and each member
-//! lets them expire by its own clock, as in etcd. What makes a token valid everywhere is that every
-//! member applies [`Change::Authenticate`] and makes the same token of it: the proposer's random
-//! word and the entry's index. A member that lags behind that index waits for it before it calls a
-//! token invalid. After a restart a client finds its token unknown and proves itself again.
+//! Tokens are not replicated state and in no snapshot; each member lets them expire by its own
+//! clock, as in etcd. They are valid on all members because every member applies
+//! [`Change::Authenticate`] and creates the same token from it: the proposer's random prefix and
+//! the entry's index. A member that lags behind that index waits for it before it rejects a token.
+//! After a restart a client's token is unknown and it logs in again.
 //!
-//! Nothing runs periodically: what expired is dropped when tokens are made.
+//! No periodic task: expired tokens are dropped when new ones are created.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -20,19 +20,19 @@ use crate::clock::{Clock, Instant};
 use crate::command::Command;
 use crate::reply::Reply;
 
-/// Letters of a token's random part, as many as etcd's have.
+/// Letters of a token's random prefix, as many as in etcd.
 const PREFIX_LETTERS: usize = 16;
 
-/// Tokens made before expired ones are looked for.
-const LEAST_SWEEP: usize = 64;
+/// Tokens in the table before expired ones are dropped.
+const MIN_SWEEP_LENGTH: usize = 64;
 
-/// A token's random part.
+/// A new random prefix.
 pub fn new_token_prefix() -> String {
     let letters = rand::rng().sample_iter(rand::distr::Alphabetic);
     letters.take(PREFIX_LETTERS).map(char::from).collect()
 }
 
-/// The index at which a simple token was made; `None` if the text is no such token.
+/// The log index in a simple token; `None` if the text is not a simple token.
 pub fn token_index(token: &str) -> Option<u64> {
     let (prefix, index) = token.split_once('.')?;
     (!prefix.is_empty() && index.bytes().all(|byte| byte.is_ascii_digit()))
@@ -40,7 +40,7 @@ pub fn token_index(token: &str) -> Option<u64> {
         .flatten()
 }
 
-/// What an applied change does to the tokens.
+/// Effect of an applied change on the tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     Assign { user: String, token: String },
@@ -80,24 +80,24 @@ impl Effect {
 }
 
 #[derive(Debug)]
-struct Known {
+struct Token {
     user: Arc<str>,
     expires: Instant,
 }
 
 #[derive(Debug, Default)]
-struct Table {
-    known: HashMap<String, Known>,
-    /// How many tokens there may be before expired ones are dropped.
+struct TokenTable {
+    known: HashMap<String, Token>,
+    /// Table size at which expired tokens are dropped next.
     sweep_at: usize,
 }
 
-/// The simple tokens that this member knows.
+/// The simple tokens of this member.
 #[derive(Debug)]
 pub struct Tokens {
     clock: Arc<dyn Clock>,
     ttl: Duration,
-    table: Mutex<Table>,
+    table: Mutex<TokenTable>,
     changed: Notify,
 }
 
@@ -107,11 +107,11 @@ impl Tokens {
         Self { clock, ttl, table: Mutex::default(), changed: Notify::new() }
     }
 
-    fn table(&self) -> MutexGuard<'_, Table> {
+    fn table(&self) -> MutexGuard<'_, TokenTable> {
         self.table.lock().expect("no code panics while it holds the tokens")
     }
 
-    /// Called as entries are applied, in their order. Puts a token that was made into `reply`.
+    /// Called for applied entries in order. Adds a new token to `reply`.
     pub fn apply(&self, effect: Effect, reply: Reply) -> Reply {
         match effect {
             Effect::Assign { user, token } => {
@@ -126,7 +126,7 @@ impl Tokens {
                 reply
             }
             Effect::Clear => {
-                *self.table() = Table::default();
+                *self.table() = TokenTable::default();
                 reply
             }
         }
@@ -134,7 +134,7 @@ impl Tokens {
 
     fn assign(&self, user: &str, token: String) {
         let now = self.clock.now();
-        let known = Known { user: user.into(), expires: now.saturating_add(self.ttl) };
+        let known = Token { user: user.into(), expires: now.saturating_add(self.ttl) };
         let mut table = self.table();
         table.sweep(now);
         table.known.insert(token, known);
@@ -142,7 +142,7 @@ impl Tokens {
         self.changed.notify_waiters();
     }
 
-    /// The user that `token` means. Each use makes it last longer.
+    /// The user of `token`. Each use renews its TTL.
     pub fn user(&self, token: &str) -> Option<Arc<str>> {
         let now = self.clock.now();
         let mut table = self.table();
@@ -155,18 +155,18 @@ impl Tokens {
         Some(Arc::clone(&known.user))
     }
 
-    /// Waits until `token` is known or `settled` says that it will not be, for `patience` at most.
+    /// Waits until `token` is known or `settled` returns true, at most for `timeout`.
     pub async fn wait_for(
         &self,
         token: &str,
         settled: impl Fn() -> bool,
-        patience: Duration,
+        timeout: Duration,
     ) -> Option<Arc<str>> {
         let waiting = async {
             loop {
                 let mut changed = std::pin::pin!(self.changed.notified());
                 changed.as_mut().enable();
-                // In this order: what settles it comes after the token was made known.
+                // In this order: the token is stored before the index that settles it is published.
                 let settled = settled();
                 if let Some(user) = self.user(token) {
                     return Some(user);
@@ -177,14 +177,14 @@ impl Tokens {
                 changed.await;
             }
         };
-        tokio::time::timeout(patience, waiting).await.ok().flatten()
+        tokio::time::timeout(timeout, waiting).await.ok().flatten()
     }
 }
 
-impl Table {
-    /// Drops what expired, now and then: in proportion to what is made.
+impl TokenTable {
+    /// Drops expired tokens when the table has doubled since the last time.
     fn sweep(&mut self, now: Instant) {
-        if self.known.len() < self.sweep_at.max(LEAST_SWEEP) {
+        if self.known.len() < self.sweep_at.max(MIN_SWEEP_LENGTH) {
             return;
         }
         self.known.retain(|_, known| known.expires > now);
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_tells_where_it_was_made() {
+    fn a_token_names_its_member() {
         let cases = [
             ("abc.17", Some(17)),
             ("abc", None),
@@ -267,12 +267,12 @@ mod tests {
     async fn expired_tokens_do_not_pile_up() {
         let tokens = tokens();
         for round in 0..10 {
-            for at in 0..LEAST_SWEEP {
+            for at in 0..MIN_SWEEP_LENGTH {
                 assign(&tokens, "ann", &format!("x{round}.{at}"));
             }
             tokio::time::advance(TTL).await;
         }
-        assert!(tokens.table().known.len() <= 2 * LEAST_SWEEP);
+        assert!(tokens.table().known.len() <= 2 * MIN_SWEEP_LENGTH);
     }
 
     #[tokio::test(start_paused = true)]

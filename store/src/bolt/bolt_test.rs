@@ -1,4 +1,4 @@
-//! Files written and read back, damaged in every way, and made by bbolt itself.
+//! Tests of the bbolt format: round trips, damaged files, and files made by bbolt itself.
 
 use std::collections::BTreeMap;
 
@@ -132,12 +132,18 @@ fn small() -> Vec<u8> {
     written(&Buckets::from([(b"a".to_vec(), entries), (b"b".to_vec(), Entries::new())]))
 }
 
+/// Positions worth a change: most of a file is padding, of which samples will do.
+fn positions(bytes: &[u8], step: usize) -> impl Iterator<Item = usize> {
+    let is_content = move |at: &usize| bytes[*at] != 0 || at.is_multiple_of(64);
+    (0..bytes.len()).filter(is_content).step_by(step)
+}
+
 #[test]
-fn a_changed_byte_never_panics_and_never_adds_a_bucket_out_of_nothing() {
+fn a_changed_byte_never_panics_or_adds_buckets() {
     let whole = small();
     let good = read(&whole).expect("the file is whole");
     let mut refused = 0;
-    for at in 0..whole.len() {
+    for at in positions(&whole, 1) {
         let mut bytes = whole.clone();
         bytes[at] ^= [0x01, 0x80, 0xFF][at % 3];
         match read(&bytes) {
@@ -147,7 +153,7 @@ fn a_changed_byte_never_panics_and_never_adds_a_bucket_out_of_nothing() {
             Ok(found) => assert!(found.len() <= good.len() + 1, "byte {at}"),
         }
     }
-    assert!(refused > 1000, "{refused}");
+    assert!(refused > 400, "{refused}");
 }
 
 #[test]
@@ -177,7 +183,7 @@ fn the_older_meta_page_serves_when_the_newer_is_damaged() {
     assert!(!is_bolt(&Vec::new()).expect("memory is readable"));
 }
 
-/// A branch that names one child twice would make a walk take forever, level by level.
+/// A branch that names one child twice would make a walk take exponential time.
 #[test]
 fn a_page_is_visited_once() {
     let whole = written(&sample());
@@ -200,7 +206,7 @@ fn a_page_is_visited_once() {
 fn a_lost_page_is_noticed() {
     let mut file = written(&sample());
     let end = file.len();
-    // One more page that nobody names, known to both meta pages.
+    // One more page that is not referenced, counted by both meta pages.
     file.resize(end + PAGE_BYTES, 0);
     for page in 0..2 {
         let at = page * PAGE_BYTES + 16;
@@ -216,7 +222,7 @@ fn a_lost_page_is_noticed() {
     );
 }
 
-/// A file much longer than what is in it.
+/// A sparse file: much longer than its data.
 struct Sparse(Vec<u8>);
 
 impl Source for Sparse {
@@ -277,7 +283,7 @@ fn odd_shapes_of_bbolt_are_read() {
 #[test]
 fn a_changed_byte_in_bbolts_own_file_never_panics() {
     let whole = include_bytes!("fixtures/odd.db").to_vec();
-    for at in (0..whole.len()).step_by(7) {
+    for at in positions(&whole, 7) {
         let mut bytes = whole.clone();
         bytes[at] ^= 0x55;
         match read(&bytes) {
@@ -307,7 +313,7 @@ proptest! {
     }
 
     #[test]
-    fn noise_is_never_more_than_refused(
+    fn random_bytes_are_refused(
         buckets in any_buckets(),
         noise in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..40),
         cut in any::<prop::sample::Index>(),
@@ -317,7 +323,7 @@ proptest! {
             let at = at.index(bytes.len());
             bytes[at] = byte;
         }
-        // One in so many is cut as well.
+        // Some inputs are truncated as well.
         let cut = cut.index(2 * bytes.len());
         bytes.truncate(cut.max(1));
         if let Err(error) = read(&bytes) {

@@ -1,4 +1,4 @@
-//! A walk through one bucket, first key to last.
+//! Cursor over the entries of one bucket, in key order.
 
 use super::error::{BoltError, Damage};
 use super::layout::*;
@@ -8,7 +8,7 @@ use super::reader::Reader;
 /// would hold more pages than a disk does.
 const MAX_DEPTH: usize = 48;
 
-/// Where a bucket's entries are.
+/// Location of a bucket's entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Bucket {
     Pages {
@@ -22,15 +22,15 @@ pub(crate) enum Bucket {
     },
 }
 
-/// What a key stands for.
+/// The value of a key: data or a nested bucket.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Value<'c> {
     Bytes(&'c [u8]),
     Bucket(Bucket),
 }
 
-/// Walks a bucket. Checks on the way what a reader of trees relies on: elements lie in their pages,
-/// keys ascend, and no child's key lies outside what its parent says.
+/// Walks a bucket and checks the tree's invariants on the way: elements lie inside their pages,
+/// keys ascend, and a child's keys lie in the range that its parent gives.
 pub(crate) struct Cursor<'r> {
     reader: &'r Reader<'r>,
     /// From the root to the leaf whose entries come next.
@@ -63,7 +63,7 @@ impl<'r> Cursor<'r> {
         Ok(cursor)
     }
 
-    /// The next entry, `None` after the last.
+    /// Returns the next entry, `None` after the last.
     pub(crate) fn next(&mut self) -> Result<Option<(&[u8], Value<'_>)>, BoltError> {
         loop {
             let Some(level) = self.stack.last_mut() else { return Ok(None) };
@@ -82,7 +82,7 @@ impl<'r> Cursor<'r> {
         level.entry(&mut self.floor).map(Some)
     }
 
-    /// Where in the file the entry that [`Cursor::next`] gave last is described.
+    /// File offset of the element that [`Cursor::next`] returned last.
     pub(crate) fn offset(&self) -> u64 {
         let element = |level: &Level| PAGE_HEADER + level.next.saturating_sub(1) * LEAF_ELEMENT;
         self.stack.last().map_or(0, |level| level.offset + element(level) as u64)
@@ -160,11 +160,11 @@ impl Level {
     }
 }
 
-/// What the next key must exceed.
+/// Lower bound of the next key.
 #[derive(Default)]
 struct Floor {
     key: Vec<u8>,
-    /// Whether the next key may also equal it: it was a branch's.
+    /// True if the next key may equal the bound, which then came from a branch page.
     inclusive: bool,
 }
 

@@ -1,8 +1,8 @@
-//! Why a file was not read.
+//! Errors of reading a bbolt file.
 
 use std::io;
 
-/// Reading failed, or what was read cannot be.
+/// The file could not be read, or is damaged.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BoltError {
     #[error("cannot read at offset {offset}")]
@@ -17,7 +17,7 @@ impl BoltError {
     }
 }
 
-/// What is wrong with a file.
+/// Kinds of damage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Damage {
     #[error("neither of its two meta pages is valid")]

@@ -1,6 +1,7 @@
-//! Numbers and codecs of the format.
+//! Constants and codecs of the bbolt page format.
 
-/// What the writer uses, and bbolt on machines with pages of this size. Readers take any.
+/// Page size of the writer, and of bbolt on machines with pages of this size. Readers take any
+/// size.
 pub(crate) const PAGE_BYTES: usize = 4096;
 
 pub(super) const MAGIC: u32 = 0xED0C_DAED;
@@ -47,7 +48,7 @@ fn array<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
     bytes[at..at + N].try_into().expect("the slice has this length")
 }
 
-/// What a page says of itself.
+/// A page header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct PageHeader {
     pub(super) id: u64,
@@ -77,7 +78,7 @@ impl PageHeader {
     }
 }
 
-/// What describes a whole file.
+/// A meta page: the description of the whole file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Meta {
     pub(super) page_bytes: u32,
@@ -146,7 +147,7 @@ mod tests {
         let meta = Meta { page_bytes: 4096, root: 3, sequence: 1, freelist: 2, pages: 9, txid: 5 };
         assert_eq!(Meta::read(&meta.bytes()), Some(meta));
         for at in 0..META {
-            // Bytes 12 to 16 are flags, which are summed up though nobody reads them.
+            // Bytes 12 to 16 are flags: unused, but part of the checksum.
             let mut bytes = meta.bytes();
             bytes[at] ^= 1;
             assert_eq!(Meta::read(&bytes), None, "byte {at}");

@@ -1,4 +1,5 @@
-//! bbolt's file format, which etcd keeps its data in: read and written, never changed in place.
+//! Reader and writer of bbolt files, the format of etcd's database. Files are never changed in
+//! place.
 //!
 //! A file is an array of pages. Pages 0 and 1 describe the whole; the newer valid one counts. From
 //! it hangs a B+ tree of named buckets, each of which is a B+ tree of its own.
@@ -12,11 +13,11 @@
 //!   bucket   a leaf's value: root page u64, sequence u64; root 0: a small page follows inline
 //! ```
 //!
-//! [`Reader`] trusts nothing: whatever the bytes are, it answers or fails with the offset of what is
-//! wrong. Its time and memory are bounded by the length of the file: every page is visited once, one
-//! page per level is held, and levels are limited. [`Writer`] makes a whole file front to back from
-//! entries that come in order; what the front must know of the rest, a first run without output
-//! finds ([`Plan`]).
+//! [`Reader`] takes untrusted input: it returns data, or an error with the offset of the damage.
+//! Its time and memory are bounded by the length of the file: every page is visited once, one page
+//! per level is held, and levels are limited. [`Writer`] makes a whole file front to back from
+//! entries that come in order; a first pass without output finds the sizes that the first pages
+//! must contain ([`Plan`]).
 //!
 //! Rejected: mapping the file (a file that shrinks or a disk that fails would be a signal, not an
 //! error), and changing files in place, which is a database.

@@ -1,4 +1,4 @@
-//! A file, opened: its meta page and which of its pages were seen.
+//! An open bbolt file: its meta page, and the set of pages read so far.
 
 use std::cell::RefCell;
 
@@ -10,11 +10,11 @@ use super::source::Source;
 /// Page sizes that are tried when the first meta page is damaged: `1024 << n`, as bbolt does.
 const SIZES: u32 = 15;
 
-/// Longest page that is read, with what overflows from it: far above the largest request that an
-/// etcd takes, and a bound on what a file made to do harm can have allocated.
+/// Longest page that is read, overflow pages included: far above etcd's request limit, and a bound
+/// on what a malicious file can make us allocate.
 const MAX_PAGE_BYTES: u64 = 256 << 20;
 
-/// Whether `source` begins like a file of this format, whole or not.
+/// True if `source` begins like a bbolt file, damaged or not.
 pub(crate) fn is_bolt(source: &dyn Source) -> Result<bool, BoltError> {
     let mut magic = [0; 4];
     let at_first = PAGE_HEADER as u64;
@@ -35,8 +35,8 @@ fn read(source: &dyn Source, buffer: &mut [u8], offset: u64) -> Result<(), BoltE
     source.read_at(buffer, offset).map_err(|source| BoltError::Io { offset, source })
 }
 
-/// One file. Every page is read at most once in a reader's life, so that no file, however its pages
-/// refer to each other, takes longer than its length allows: walk each bucket once.
+/// One file. Each page can be read once, so that cyclic references cannot make a read endless. So
+/// each bucket can be walked once.
 pub(crate) struct Reader<'s> {
     source: &'s dyn Source,
     meta: Meta,
@@ -44,7 +44,7 @@ pub(crate) struct Reader<'s> {
 }
 
 impl<'s> Reader<'s> {
-    /// Finds the newer valid meta page and reads which pages are free.
+    /// Finds the newer valid meta page and reads the freelist.
     pub(crate) fn open(source: &'s dyn Source) -> Result<Self, BoltError> {
         let meta = find_meta(source)?;
         let page_bytes = u64::from(meta.page_bytes);
@@ -78,9 +78,9 @@ impl<'s> Reader<'s> {
         Cursor::new(self, &Bucket::Pages { root: self.meta.root })
     }
 
-    /// Fails unless every page was seen or is free. To be asked after everything was walked.
+    /// Fails if a page is neither read nor free. Call it after all buckets were walked.
     pub(crate) fn check_complete(&self) -> Result<(), BoltError> {
-        // Without a list of free pages nobody can tell which are.
+        // Without a freelist, free and lost pages look the same.
         if self.meta.freelist == NO_FREELIST {
             return Ok(());
         }
@@ -94,8 +94,8 @@ impl<'s> Reader<'s> {
         page.saturating_mul(u64::from(self.meta.page_bytes))
     }
 
-    /// Reads page `id` with what overflows from it, and checks that it is what it says, inside, and
-    /// not seen before.
+    /// Reads page `id` with its overflow pages. Checks that its header is valid, that it lies
+    /// inside the file, and that it was not read before.
     pub(super) fn page(&self, id: u64) -> Result<(PageHeader, Vec<u8>), BoltError> {
         let (header, end) = self.claim(id)?;
         if end - self.offset(id) > MAX_PAGE_BYTES {
@@ -129,7 +129,7 @@ impl<'s> Reader<'s> {
         Ok((header, self.offset(id + overflow + 1)))
     }
 
-    /// Marks what is free, a piece of the list at a time: the list of a large file is long.
+    /// Marks the free pages. Reads the freelist in pieces, since that of a large file is long.
     fn read_freelist(&self) -> Result<(), BoltError> {
         let (header, end) = self.claim(self.meta.freelist)?;
         let mut offset = self.offset(self.meta.freelist);

@@ -1,4 +1,4 @@
-//! Where bytes come from.
+//! Random-access input of the reader: a file or memory.
 
 use std::fs::File;
 use std::io;
@@ -8,7 +8,7 @@ use std::os::unix::fs::FileExt;
 pub(crate) trait Source {
     fn length(&self) -> u64;
 
-    /// Fills `buffer` from `offset` on. The range lies inside.
+    /// Fills `buffer` from `offset` on. The range must lie inside the source.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
 }
 

@@ -1,4 +1,4 @@
-//! Makes a file from entries in order, front to back.
+//! Writer of bbolt files: takes sorted entries and writes the file front to back.
 
 use std::io;
 
@@ -10,7 +10,7 @@ const FREELIST_PAGE: u64 = 2;
 /// A branch with fewer children is not split, however long their keys: bbolt wants two on a page.
 const MIN_CHILDREN: usize = 2;
 
-/// Why an entry was not taken, or not written.
+/// Errors of writing a file.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum WriteError {
     #[error("a key of {0} bytes cannot be kept in this format")]
@@ -25,8 +25,8 @@ pub(crate) enum WriteError {
     Io(#[from] io::Error),
 }
 
-/// What the front of a file tells of the rest: found by a run of [`Writer::planning`], used by the
-/// run that writes.
+/// Sizes that the first pages of the file must contain. Computed by a pass with
+/// [`Writer::planning`], used by the pass that writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Plan {
     root: u64,
@@ -34,13 +34,13 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// Bytes of the file.
+    /// Size of the file in bytes.
     pub(crate) fn size(self) -> u64 {
         self.pages * PAGE_BYTES as u64
     }
 }
 
-/// Where pages go.
+/// Output of finished pages.
 type Output<'s> = &'s mut dyn FnMut(&[u8]) -> io::Result<()>;
 
 /// Takes buckets in order of their names and each one's entries in order of their keys. Holds one
@@ -53,12 +53,12 @@ pub(crate) struct Writer<'s> {
 }
 
 impl<'s> Writer<'s> {
-    /// A writer that writes nothing and finds the plan.
+    /// A writer without output, which computes the plan.
     pub(crate) fn planning() -> Self {
         Self::new(Pages { next: FREELIST_PAGE + 1, output: None }, None)
     }
 
-    /// A writer of what `plan` was made of.
+    /// A writer of the same entries that `plan` was computed from.
     pub(crate) fn writing(plan: Plan, output: Output<'s>) -> Result<Self, WriteError> {
         for id in 0..FREELIST_PAGE {
             output(&meta_page(plan, id))?;
@@ -112,7 +112,7 @@ fn meta_page(plan: Plan, id: u64) -> Vec<u8> {
         sequence: 0,
         freelist: FREELIST_PAGE,
         pages: plan.pages,
-        // bbolt writes transaction n to page n % 2. Both tell the same here.
+        // bbolt writes transaction n to page n % 2. Both pages describe the same data here.
         txid: id,
     };
     page(id, META_PAGE, 0, &meta.bytes())
@@ -129,7 +129,7 @@ fn page(id: u64, flags: u16, count: u16, content: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Gives numbers to pages in the order in which they are written.
+/// Assigns page numbers in writing order.
 struct Pages<'s> {
     next: u64,
     output: Option<Output<'s>>,
@@ -190,8 +190,8 @@ impl Tree {
         Ok(())
     }
 
-    /// Enters a finished page into the branch of `level`, which is written when it is full, except
-    /// its last two children: so the page after it has two at least, whatever follows.
+    /// Adds a finished page to the branch at `level`. A full branch is written without its last two
+    /// children, so that the next branch page has at least two.
     fn put_child(
         &mut self,
         mut level: usize,
@@ -217,7 +217,7 @@ impl Tree {
         }
     }
 
-    /// Writes what is not full, and gives the root.
+    /// Writes the remaining pages and returns the root.
     fn finish(mut self, pages: &mut Pages<'_>) -> Result<u64, WriteError> {
         let leaf = self.levels.first_mut().map(std::mem::take).unwrap_or_default();
         let mut id = pages.add(LEAF, &leaf, leaf.count())?;
@@ -252,7 +252,7 @@ impl Elements {
         self.heads.len() * LEAF_ELEMENT + self.data.len()
     }
 
-    /// Bytes of the first `count`.
+    /// Size of the first `count` elements in bytes.
     fn bytes_of(&self, count: usize) -> usize {
         count * LEAF_ELEMENT + self.data_of(count)
     }
@@ -276,14 +276,14 @@ impl Elements {
         self.data.clear();
     }
 
-    /// Takes the first `count` away.
+    /// Removes the first `count` elements.
     fn drain(&mut self, count: usize) {
         let data = self.data_of(count);
         self.heads.drain(..count);
         self.data.drain(..data);
     }
 
-    /// The first `count` as they stand behind a page's header.
+    /// Encodes the first `count` elements as they follow a page header.
     fn encode(&self, flags: u16, count: usize) -> Vec<u8> {
         let data = &self.data[..self.data_of(count)];
         let mut bytes = Vec::with_capacity(count * LEAF_ELEMENT + data.len());

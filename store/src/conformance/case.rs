@@ -1,14 +1,14 @@
-//! What a case is.
+//! The type of a conformance case.
 
 use std::pin::Pin;
 use std::sync::Arc;
 
-use crate::face::Store;
+use crate::store::Store;
 
 /// A running case.
 pub type Running = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// A named case. It expects a store that nobody else uses.
+/// A named case. It expects a store without other users.
 pub struct Case {
     pub name: String,
     pub run: Box<dyn Fn(Arc<dyn Store>) -> Running + Send>,
@@ -22,7 +22,7 @@ impl Case {
         Self { name: name.into(), run: Box::new(run) }
     }
 
-    /// Runs the case. Where the store differs, the panic's message tells how.
+    /// Runs the case. It panics with the difference if the store fails it.
     pub async fn holds_for(&self, store: Arc<dyn Store>) -> bool {
         tokio::spawn((self.run)(store)).await.is_ok()
     }

@@ -1,9 +1,9 @@
-//! Compaction, one rule each.
+//! Cases for compaction, one rule each.
 
 use super::*;
 use crate::error::Error;
 
-/// a at 2 and 3, gone at 4, back at 5; b at 6.
+/// Puts a at 2 and 3, deletes it at 4, puts it at 5; puts b at 6.
 async fn fill(store: &dyn Store) {
     put(store, "a", "2").await;
     put(store, "a", "3").await;

@@ -1,4 +1,4 @@
-//! What compares see.
+//! Cases for compares in transactions.
 
 use super::*;
 use crate::error::Error;
@@ -14,7 +14,7 @@ async fn holds(
     store.txn(txn).await.expect("the transaction is accepted").succeeded
 }
 
-/// Checks every result of a comparison whose subject is `at`, with one below and one above.
+/// Checks every operator on a value that is equal to `at`, with one operand below and one above.
 async fn all_results<T: Clone>(
     store: &dyn Store,
     [below, at, above]: [T; 3],
@@ -29,8 +29,8 @@ async fn all_results<T: Clone>(
     for (result, expected) in cases {
         for (operand, expected) in [&below, &at, &above].into_iter().zip(expected) {
             let target = target(operand.clone());
-            let told = holds(store, single("a"), result, target.clone()).await;
-            assert_eq!(told, expected, "{result:?} {target:?}");
+            let actual = holds(store, single("a"), result, target.clone()).await;
+            assert_eq!(actual, expected, "{result:?} {target:?}");
         }
     }
 }

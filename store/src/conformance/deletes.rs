@@ -1,4 +1,4 @@
-//! Deletes, one rule each.
+//! Cases for deletes, one rule each.
 
 use super::*;
 
@@ -39,10 +39,10 @@ pub async fn previous_values_come_only_when_asked(store: &dyn Store) {
     let request = DeleteRangeRequest { range: span("a", "c"), prev_kv: false };
     let quiet = store.delete_range(request).await.expect("a delete is accepted");
     assert_eq!((quiet.deleted, quiet.prev_kvs), (3, vec![]));
-    let told = delete(store, prefix("")).await;
-    assert_eq!(told.deleted, 2);
+    let actual = delete(store, prefix("")).await;
+    assert_eq!(actual.deleted, 2);
     let previous: Vec<_> =
-        told.prev_kvs.iter().map(|kv| (kv.key.clone(), kv.value.clone())).collect();
+        actual.prev_kvs.iter().map(|kv| (kv.key.clone(), kv.value.clone())).collect();
     assert_eq!(previous, [("c".into(), "c".into()), ("d".into(), "d".into())]);
 }
 

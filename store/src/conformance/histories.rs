@@ -1,8 +1,7 @@
-//! Random histories, held against a model that keeps the whole key space of every revision.
+//! Random histories, compared with a model that keeps the whole key space of every revision.
 //!
-//! A seed is a case: the same seed gives the same requests everywhere. The model is etcd's
-//! documentation written down without regard for cost, and running the seeds against a real etcd
-//! proves it.
+//! Each seed is a case with the same requests everywhere. The model is etcd's documentation written
+//! as code without regard for speed; running the seeds against a real etcd proves it.
 
 mod model;
 mod requests;
@@ -13,9 +12,9 @@ use super::case::Case;
 use super::*;
 use crate::error::Error;
 
-/// How many histories there are.
+/// Number of histories.
 const SEEDS: u64 = 60;
-/// Requests of one history.
+/// Number of requests of one history.
 const LENGTH: usize = 80;
 
 pub(super) fn cases() -> Vec<Case> {
@@ -38,16 +37,16 @@ async fn run(store: &dyn Store, seed: u64) {
         perform(store, &mut model, &request, &at).await;
         assert_eq!(revision(store).await, model.revision(), "{at}");
     }
-    // Every revision that is still readable, as the model has it.
+    // Compares every readable revision with the model.
     for revision in model.compacted().max(1)..=model.revision() {
         let found = get_at(store, prefix(""), revision).await;
         assert_eq!(found.kvs, model.range(&prefix(""), revision), "seed {seed}, at {revision}");
     }
-    let mut told = Vec::new();
-    while told.len() < model.events_from(1).len() {
+    let mut actual = Vec::new();
+    while actual.len() < model.events_from(1).len() {
         match all.items.recv().await.expect("the watch goes on") {
             WatchItem::Events { events, .. } => {
-                told.extend(
+                actual.extend(
                     events.iter().map(|event| (event.event_type, KeyValue::clone(&event.kv))),
                 );
             }
@@ -55,21 +54,21 @@ async fn run(store: &dyn Store, seed: u64) {
             WatchItem::Compacted { .. } => return, // It was still behind when history was forgotten.
         }
     }
-    assert_eq!(told, model.events_from(1), "seed {seed}: what the watch was told");
+    assert_eq!(actual, model.events_from(1), "seed {seed}: what events of the watch");
     resume(store, &model, seed).await;
 }
 
-/// A watch from the middle of what is left of history is told the rest of it.
+/// A watch from the middle of the remaining history receives the rest of it.
 async fn resume(store: &dyn Store, model: &Model, seed: u64) {
     let start_revision = model.compacted().max(1).midpoint(model.revision()).max(1) + 1;
     let expected = model.events_from(start_revision);
     let request = WatchRequest { range: prefix(""), start_revision };
     let mut watcher = store.watch(request).await.expect("a watch is accepted");
-    let mut told = Vec::new();
-    while told.len() < expected.len() {
+    let mut actual = Vec::new();
+    while actual.len() < expected.len() {
         match watcher.items.recv().await.expect("the watch goes on") {
             WatchItem::Events { events, .. } => {
-                told.extend(
+                actual.extend(
                     events.iter().map(|event| (event.event_type, KeyValue::clone(&event.kv))),
                 );
             }
@@ -77,7 +76,7 @@ async fn resume(store: &dyn Store, model: &Model, seed: u64) {
             WatchItem::Compacted { compact_revision } => panic!("compacted at {compact_revision}"),
         }
     }
-    assert_eq!(told, expected, "seed {seed}: a watch from {start_revision}");
+    assert_eq!(actual, expected, "seed {seed}: a watch from {start_revision}");
 }
 
 async fn perform(store: &dyn Store, model: &mut Model, request: &Request, at: &str) {
@@ -101,19 +100,19 @@ async fn perform(store: &dyn Store, model: &mut Model, request: &Request, at: &s
             let mut expected = model.answer(request);
             let mut answer = store.range(request.clone()).await;
             if request.keys_only {
-                // Up to 3.6 etcd tells the lease beside a key alone; 3.7 does not.
+                // Up to 3.6 etcd returns the lease in a keys-only response; 3.7 does not.
                 let forget = |kvs: &mut Vec<KeyValue>| kvs.iter_mut().for_each(|kv| kv.lease = 0);
                 expected.iter_mut().for_each(|(kvs, ..)| forget(kvs));
                 answer.iter_mut().for_each(|answer| forget(&mut answer.kvs));
             }
-            let told = answer.map(|answer| (answer.kvs, answer.count, answer.more));
-            assert_eq!(told.map_err(kind), expected.map_err(kind), "{at}");
+            let actual = answer.map(|answer| (answer.kvs, answer.count, answer.more));
+            assert_eq!(actual.map_err(kind), expected.map_err(kind), "{at}");
         }
         Request::Compact(revision) => {
             let expected = model.compact(*revision);
-            let told = store.compact(*revision).await.map(drop);
-            // Only embedded stores tell the compact revision with the refusal.
-            assert_eq!(told.map_err(kind), expected.map_err(kind), "{at}");
+            let actual = store.compact(*revision).await.map(drop);
+            // Only embedded stores return the compact revision in the error.
+            assert_eq!(actual.map_err(kind), expected.map_err(kind), "{at}");
         }
         Request::Grant(id) => {
             let expected = model.grant(*id);
@@ -126,7 +125,7 @@ async fn perform(store: &dyn Store, model: &mut Model, request: &Request, at: &s
     }
 }
 
-/// A refusal without what differs between faces.
+/// An error without the fields that a remote store cannot return.
 fn kind(error: Error) -> String {
     error.to_string()
 }

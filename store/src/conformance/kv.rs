@@ -1,4 +1,4 @@
-//! Put, range, delete and compact.
+//! Cases for put, range, delete and compact.
 
 use super::*;
 use crate::error::Error;
@@ -124,7 +124,7 @@ pub async fn old_revisions_stay_readable(store: &dyn Store) {
         let old = get_at(store, prefix(""), revision).await;
         assert_eq!(values(&old), pairs(expected), "at {revision}");
         assert_eq!(old.count, expected.len() as i64);
-        // The header tells the current revision, not the one that was read.
+        // The header has the current revision, not the one that was read.
         assert_eq!(old.header.revision, 7);
     }
     let request = RangeRequest { range: prefix(""), revision: 8, ..RangeRequest::default() };

@@ -1,4 +1,4 @@
-//! Leases, one rule each.
+//! Cases for leases, one rule each.
 
 use super::*;
 use crate::error::Error;
@@ -56,14 +56,14 @@ pub async fn a_negative_id_is_an_id(store: &dyn Store) {
     assert_eq!(attached(store, -5).await, 1);
 }
 
-pub async fn the_time_left_is_told(store: &dyn Store) {
+pub async fn the_remaining_ttl_is_reported(store: &dyn Store) {
     grant(store, 5, 60).await;
     let lease = store.lease_time_to_live(5, false).await.expect("no error");
     assert_eq!((lease.id, lease.granted_ttl), (5, 60));
     assert!((1..=60).contains(&lease.ttl), "{lease:?}");
 }
 
-pub async fn keys_are_told_only_when_asked(store: &dyn Store) {
+pub async fn keys_are_listed_on_request_only(store: &dyn Store) {
     grant(store, 5, 60).await;
     put_leased(store, "a", 5).await;
     let lease = store.lease_time_to_live(5, false).await.expect("no error");

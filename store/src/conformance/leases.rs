@@ -1,4 +1,4 @@
-//! Leases, as far as no time has to pass.
+//! Cases for leases that do not wait for expiry.
 
 use super::*;
 use crate::error::Error;
@@ -10,7 +10,7 @@ async fn put_leased(store: &dyn Store, key: &'static str, lease: i64) {
 
 async fn keys(store: &dyn Store, lease: i64) -> Vec<Bytes> {
     let mut keys = store.lease_time_to_live(lease, true).await.expect("the lease is known").keys;
-    keys.sort(); // etcd tells them in no order.
+    keys.sort(); // etcd lists them in no order.
     keys
 }
 
@@ -52,7 +52,7 @@ pub async fn a_put_without_the_lease_detaches(store: &dyn Store) {
     assert_eq!(get(store, single("a")).await.count, 1);
 }
 
-pub async fn unknown_leases_are_told_apart(store: &dyn Store) {
+pub async fn unknown_leases_are_reported(store: &dyn Store) {
     let unknown = store.lease_time_to_live(5, false).await.expect("no error");
     assert_eq!((unknown.id, unknown.ttl), (5, -1));
     let unknown = store.lease_keep_alive(5).await.expect("no error");

@@ -1,18 +1,18 @@
-//! Who answers.
+//! Cases for members, status and response headers.
 
 use super::*;
 
 pub async fn a_store_of_one_member_leads_itself(store: &dyn Store) {
-    let members = store.members().await.expect("members are told");
-    let status = store.status().await.expect("status is told");
+    let members = store.members().await.expect("members is returned");
+    let status = store.status().await.expect("status is returned");
     assert_eq!(members.len(), 1);
     assert!(!members[0].is_learner && members[0].id != 0);
     assert_eq!((status.leader, status.header.member_id), (members[0].id, members[0].id));
     assert!(!status.is_learner && !status.version.is_empty());
 }
 
-pub async fn every_answer_says_who_gave_it(store: &dyn Store) {
-    let status = store.status().await.expect("status is told").header;
+pub async fn every_header_names_the_member(store: &dyn Store) {
+    let status = store.status().await.expect("status is returned").header;
     assert!(status.cluster_id != 0 && status.raft_term != 0);
     let request = PutRequest { key: "a".into(), ..PutRequest::default() };
     let put = store.put(request).await.expect("a put is accepted").header;
@@ -29,9 +29,9 @@ pub async fn every_answer_says_who_gave_it(store: &dyn Store) {
 }
 
 pub async fn the_index_grows_with_writes(store: &dyn Store) {
-    let before = store.status().await.expect("status is told");
+    let before = store.status().await.expect("status is returned");
     put(store, "a", "").await;
-    let after = store.status().await.expect("status is told");
+    let after = store.status().await.expect("status is returned");
     assert!(after.raft_applied_index > before.raft_applied_index);
     assert!(after.raft_index >= after.raft_applied_index);
     assert_eq!(after.header.revision, 2);

@@ -1,8 +1,8 @@
-//! What any [`Store`] must do, as a list of cases.
+//! Conformance suite: the behaviour that every [`Store`] must have, as a list of cases.
 //!
-//! Each case is an async function over a store of its own; it panics where the store differs from
-//! etcd. The same list is run against the embedded member and against remote endpoints, so a case
-//! uses nothing but the trait, and keys under its own prefix where the store may be shared.
+//! Each case is an async function on a store of its own; it panics if the store differs from etcd.
+//! The same list runs against the embedded member and against remote endpoints, so a case uses only
+//! the trait, and keys under its own prefix where the store may be shared.
 
 mod case;
 mod compactions;
@@ -17,18 +17,18 @@ mod members;
 mod nested;
 mod puts;
 mod ranges;
+mod shorthand;
 mod streams;
 mod txns;
 mod watches;
 #[cfg(test)]
 pub(crate) mod wire;
-mod words;
 
 pub use case::{Case, Running};
 pub use list::cases;
 
 use bytes::Bytes;
 
-use self::words::*;
-use crate::face::{Store, Watcher};
+use self::shorthand::*;
+use crate::store::{Store, Watcher};
 use crate::types::*;

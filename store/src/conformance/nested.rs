@@ -1,4 +1,4 @@
-//! Operations inside transactions, and transactions inside transactions.
+//! Cases for operations inside transactions and for nested transactions.
 
 use super::*;
 use crate::error::Error;
@@ -115,7 +115,7 @@ pub async fn the_other_branch_is_checked_for_form_alone(store: &dyn Store) {
     assert_eq!(store.txn(txn).await, Err(Error::EmptyKey));
 }
 
-pub async fn a_put_may_not_say_what_it_ignores(store: &dyn Store) {
+pub async fn a_put_must_not_set_ignored_fields(store: &dyn Store) {
     let valued = PutRequest {
         key: "a".into(),
         value: "v".into(),
@@ -128,7 +128,7 @@ pub async fn a_put_may_not_say_what_it_ignores(store: &dyn Store) {
     assert_eq!(refused(store, vec![RequestOp::Put(leased)]).await, Error::LeaseProvided);
 }
 
-pub async fn what_is_ignored_must_stand_before_the_transaction(store: &dyn Store) {
+pub async fn ignored_fields_need_a_key_before_the_transaction(store: &dyn Store) {
     put(store, "a", "1").await;
     let keeps = |key: &'static str| {
         RequestOp::Put(PutRequest { key: key.into(), ignore_value: true, ..PutRequest::default() })
@@ -158,7 +158,7 @@ pub async fn as_many_compares_as_allowed(store: &dyn Store) {
     assert_eq!(store.txn(compares(129)).await, Err(Error::TooManyOps));
 }
 
-pub async fn a_nested_transaction_may_have_what_is_left(store: &dyn Store) {
+pub async fn a_nested_transaction_shares_the_limit_on_operations(store: &dyn Store) {
     run(store, vec![nested(puts(127))]).await;
     assert_eq!(refused(store, vec![nested(puts(128))]).await, Error::TooManyOps);
     let beside = |own: usize, inner: usize| {
@@ -229,7 +229,7 @@ pub async fn a_delete_after_a_siblings_put_is_accepted(store: &dyn Store) {
     let Some(WatchItem::Events { revision: 4, events }) = watcher.items.recv().await else {
         panic!("the transaction was split or missed")
     };
-    let told: Vec<_> = events
+    let actual: Vec<_> = events
         .iter()
         .map(|event| {
             let previous = event.prev_kv.as_ref().map(|kv| kv.mod_revision);
@@ -237,7 +237,7 @@ pub async fn a_delete_after_a_siblings_put_is_accepted(store: &dyn Store) {
         })
         .collect();
     assert_eq!(
-        told,
+        actual,
         [
             (EventType::Put, "a".into(), Some(2)),
             (EventType::Put, "new".into(), None),

@@ -1,9 +1,9 @@
-//! Puts, one rule each.
+//! Cases for puts, one rule each.
 
 use super::*;
 use crate::error::Error;
 
-pub async fn an_answer_tells_the_previous_value_only_when_asked(store: &dyn Store) {
+pub async fn prev_kv_is_returned_on_request_only(store: &dyn Store) {
     put(store, "a", "1").await;
     let plain = PutRequest { key: "a".into(), value: "2".into(), ..PutRequest::default() };
     let asking = PutRequest { prev_kv: true, ..plain.clone() };

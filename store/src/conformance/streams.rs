@@ -1,4 +1,4 @@
-//! What watches deliver, one rule each.
+//! Cases for the events of watches, one rule each.
 
 use super::*;
 use crate::error::Error;
@@ -137,7 +137,7 @@ pub async fn a_range_delete_is_one_revision_in_key_order(store: &dyn Store) {
     assert_eq!((revision, keys), (5, vec!["a".into(), "b".into(), "c".into()]));
 }
 
-pub async fn a_transaction_is_told_in_its_order(store: &dyn Store) {
+pub async fn a_transactions_events_keep_their_order(store: &dyn Store) {
     let mut watcher = watch(store, prefix(""), 0).await;
     let success = vec![put_op("c", ""), put_op("a", ""), put_op("b", "")];
     store.txn(Txn { success, ..Txn::default() }).await.expect("the transaction is accepted");
@@ -155,7 +155,7 @@ pub async fn a_large_transaction_stays_whole(store: &dyn Store) {
     assert_eq!(next(&mut late).await.1.len(), 120);
 }
 
-pub async fn what_changes_nothing_is_not_told(store: &dyn Store) {
+pub async fn changes_without_effect_send_no_event(store: &dyn Store) {
     put(store, "a", "1").await; // 2
     let mut watcher = watch(store, prefix(""), 0).await;
     delete(store, single("x")).await;
@@ -167,7 +167,7 @@ pub async fn what_changes_nothing_is_not_told(store: &dyn Store) {
     assert_eq!(revisions(&mut watcher, 1).await, [3]);
 }
 
-pub async fn all_watches_of_a_range_are_told(store: &dyn Store) {
+pub async fn every_watch_of_a_range_gets_events(store: &dyn Store) {
     let mut watchers = Vec::new();
     for _ in 0..20 {
         watchers.push(watch(store, prefix("a"), 0).await);
@@ -188,7 +188,7 @@ pub async fn ending_one_watch_leaves_the_others(store: &dyn Store) {
     assert_eq!(revisions(&mut other, 2).await, [2, 3]);
 }
 
-pub async fn compaction_leaves_a_watch_that_is_level(store: &dyn Store) {
+pub async fn compaction_does_not_affect_a_synced_watch(store: &dyn Store) {
     let mut watcher = watch(store, prefix(""), 0).await;
     put(store, "a", "1").await; // 2
     assert_eq!(revisions(&mut watcher, 1).await, [2]);
@@ -208,7 +208,7 @@ pub async fn the_compact_revision_may_be_the_start(store: &dyn Store) {
     assert_eq!(revisions(&mut watcher, 2).await, [4, 5]);
 }
 
-pub async fn a_tombstone_at_the_compact_revision_is_told(store: &dyn Store) {
+pub async fn a_tombstone_at_the_compact_revision_is_delivered(store: &dyn Store) {
     put(store, "a", "").await; // 2
     delete(store, single("a")).await; // 3
     put(store, "b", "").await; // 4
@@ -258,7 +258,7 @@ pub async fn a_watch_needs_a_key(store: &dyn Store) {
     assert_eq!(store.watch(request).await.err(), Some(Error::EmptyKey));
 }
 
-pub async fn progress_is_told_when_asked(store: &dyn Store) {
+pub async fn progress_is_sent_on_request(store: &dyn Store) {
     let mut watcher = watch(store, prefix("a"), 0).await;
     put(store, "other", "").await; // 2
     put(store, "other", "").await; // 3

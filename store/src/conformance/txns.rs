@@ -1,4 +1,4 @@
-//! Transactions.
+//! Cases for transactions.
 
 use super::*;
 use crate::error::Error;

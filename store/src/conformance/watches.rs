@@ -1,7 +1,7 @@
-//! Watches.
+//! Cases for watches.
 
 use super::*;
-use crate::face::WATCH_CHANNEL_CAPACITY;
+use crate::store::WATCH_CHANNEL_CAPACITY;
 
 async fn watch(store: &dyn Store, range: KeyRange, start_revision: i64) -> Watcher {
     let request = WatchRequest { range, start_revision };
@@ -65,7 +65,7 @@ pub async fn a_past_start_is_served_from_history(store: &dyn Store) {
             seen.push((revision, previous));
         }
     }
-    // What stood before the compact revision is forgotten.
+    // Revisions before the compact revision are gone.
     assert_eq!(seen, [(3, None), (4, Some(3)), (5, Some(4))]);
 }
 
@@ -97,7 +97,7 @@ pub async fn a_slow_watcher_misses_nothing(store: &dyn Store) {
     let revisions: Vec<i64> = events.iter().map(|event| event.0).collect();
     let expected: Vec<i64> = (2..2 + total as i64).collect();
     assert_eq!(revisions, expected);
-    // Level again, it hears of what follows.
+    // After catching up it gets later events.
     put(store, "a", "last").await;
     assert_eq!(take_events(&mut watcher, 1).await[0].3, "last");
 }

@@ -1,4 +1,4 @@
-//! When the leader was last heard from, and whether its stream of appends has ended.
+//! Last contact with the leader, and the end of its append stream.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -6,51 +6,51 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// When the others were last heard from, as followers hear their leader.
+/// Time of the last accepted append, and ends of append streams.
 #[derive(Debug, Default)]
 pub(crate) struct Contact {
-    heard: Mutex<Option<(u64, Instant)>>,
-    /// Whose stream of appends ended last. A leader has ends its own now and then, too.
+    last_append: Mutex<Option<(u64, Instant)>>,
+    /// The member whose append stream ended last. Running leaders also end streams now and then.
     ended: watch::Sender<Option<u64>>,
 }
 
-/// Held by a stream of appends: tells when it has ended, whichever way.
-pub(crate) struct Hearing {
+/// Guard of an append stream: reports its end when dropped.
+pub(crate) struct AppendStreamGuard {
     contact: Arc<Contact>,
     from: u64,
 }
 
 impl Contact {
-    /// A stream of appends from `from` begins.
-    pub fn hear(self: &Arc<Self>, from: u64) -> Hearing {
-        Hearing { contact: Arc::clone(self), from }
+    /// Registers an append stream from member `from`.
+    pub fn register_stream(self: &Arc<Self>, from: u64) -> AppendStreamGuard {
+        AppendStreamGuard { contact: Arc::clone(self), from }
     }
 
-    pub(super) fn age(&self, leader: u64) -> Option<Duration> {
-        self.heard(leader).map(|at| at.elapsed())
+    pub(super) fn time_since_append(&self, leader: u64) -> Option<Duration> {
+        self.last_append(leader).map(|at| at.elapsed())
     }
 
-    /// When `leader` was last heard.
-    pub(super) fn heard(&self, leader: u64) -> Option<Instant> {
-        let heard = *self.heard.lock().expect("no code panics while it holds this");
-        heard.filter(|(from, _)| *from == leader).map(|(_, at)| at)
+    /// Time of the last append from `leader`.
+    pub(super) fn last_append(&self, leader: u64) -> Option<Instant> {
+        let last_append = *self.last_append.lock().expect("no code panics while it holds this");
+        last_append.filter(|(from, _)| *from == leader).map(|(_, at)| at)
     }
 
-    /// News of streams that ended.
-    pub(super) fn endings(&self) -> watch::Receiver<Option<u64>> {
+    /// Notifications of ended append streams.
+    pub(super) fn stream_ends(&self) -> watch::Receiver<Option<u64>> {
         self.ended.subscribe()
     }
 }
 
-impl Hearing {
-    /// The leader sent something that this member took.
-    pub fn note(&self) {
-        *self.contact.heard.lock().expect("no code panics while it holds this") =
+impl AppendStreamGuard {
+    /// Records that this member accepted an append.
+    pub fn record_append(&self) {
+        *self.contact.last_append.lock().expect("no code panics while it holds this") =
             Some((self.from, Instant::now()));
     }
 }
 
-impl Drop for Hearing {
+impl Drop for AppendStreamGuard {
     fn drop(&mut self) {
         self.contact.ended.send_replace(Some(self.from));
     }

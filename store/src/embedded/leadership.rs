@@ -1,9 +1,9 @@
-//! Who leads, as far as this member can tell, and what follows from it: ticks where there are
-//! others, none where there are not.
+//! Leader tracking: the leader as known to this member. Raft's timers run only if there are
+//! other members.
 //!
-//! Raft remembers its leader until it hears of another, so by its word a member that is cut off
-//! has a leader for ever. Here a leader counts while it is heard from (and this member itself,
-//! leading, while a quorum hears it).
+//! Raft remembers its leader until it hears of another, so a partitioned member would have a leader
+//! for ever. Here a leader counts only while its messages arrive, and this member counts as the
+//! leader only while a quorum answers it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,61 +19,61 @@ use super::Embedded;
 use crate::raft::tuning::{leader_lease, longest_election_timeout};
 use crate::raft::types::StoredMembership;
 
-/// A member with others looks this many times in an election timeout whether its leader is well.
-const LOOKS_PER_ELECTION_TIMEOUT: u32 = 4;
+/// Leader checks per election timeout, in a cluster of several members.
+const CHECKS_PER_ELECTION_TIMEOUT: u32 = 4;
 
-/// Who leads, as this member sees it.
+/// The leader as this member sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Leadership {
-    /// `None` while there is none, or none is heard from.
+    /// `None` without a leader, or without contact to it.
     pub leader: Option<u64>,
     pub term: u64,
-    /// This member leads.
+    /// True if this member is the leader.
     pub leads: bool,
 }
 
-/// What a judgement goes by.
+/// Input of [`evaluate`].
 #[derive(Clone, Copy, Debug)]
 struct Facts {
     me: u64,
     term: u64,
-    /// By Raft's word.
+    /// The leader that Raft knows.
     leader: Option<u64>,
     alone: bool,
-    /// Since a quorum last confirmed this member as leader.
+    /// Time since a quorum last confirmed this member as the leader.
     confirmed: Option<Duration>,
-    /// Since the leader was last heard from.
+    /// Time since the last message of the leader.
     heard: Option<Duration>,
-    /// A leader that is silent for longer is none.
-    patience: Duration,
-    /// A leader that no quorum confirmed for longer takes no writes.
+    /// A leader that is silent for longer does not count.
+    timeout: Duration,
+    /// A leader that was not confirmed by a quorum for longer accepts no writes.
     lease: Duration,
 }
 
-fn judge(facts: Facts) -> Leadership {
-    let Facts { me, term, leader, alone, confirmed, heard, patience, lease } = facts;
+fn evaluate(facts: Facts) -> Leadership {
+    let Facts { me, term, leader, alone, confirmed, heard, timeout, lease } = facts;
     let well = if leader == Some(me) {
         alone || confirmed.is_some_and(|silence| silence <= lease)
     } else {
-        heard.is_some_and(|silence| silence <= patience)
+        heard.is_some_and(|silence| silence <= timeout)
     };
     let leader = leader.filter(|_| well);
     Leadership { leader, term, leads: leader == Some(me) }
 }
 
-/// Whether the membership is this member and nobody else.
+/// True if this is the only member.
 pub(super) fn is_alone(membership: &StoredMembership, me: u64) -> bool {
     membership.nodes().map(|(id, _)| *id).eq([me]) && membership.voter_ids().eq([me])
 }
 
-/// Whether nobody else has a vote, whoever learns from this member.
+/// True if this is the only voter. There may be learners.
 fn has_the_only_vote(membership: &StoredMembership, me: u64) -> bool {
     membership.voter_ids().eq([me])
 }
 
 impl Embedded {
-    /// Looks at Raft and at the clock, and tells who leads now. Returns whether that is about to
-    /// change: Raft knows a leader that was not heard yet.
+    /// Updates the published leadership from Raft's state and the clock. Returns true if it is
+    /// about to change: Raft knows a leader that has not sent anything yet.
     pub(crate) fn look(&self) -> bool {
         let me = self.published.identity.member_id;
         let metrics = self.raft.metrics();
@@ -83,31 +83,31 @@ impl Embedded {
                 me,
                 term: metrics.current_term,
                 leader: metrics.current_leader.filter(|leader| {
-                    // A leader that is stepping down still has its own vote.
+                    // A leader that is stepping down still holds its own vote.
                     *leader != me || metrics.state == ServerState::Leader
                 }),
                 alone: false,
                 confirmed: metrics.last_quorum_acked.map(|acked| acked.elapsed()),
                 heard: None,
-                patience: longest_election_timeout(&self.config.cluster),
+                timeout: longest_election_timeout(&self.config.cluster),
                 lease: leader_lease(&self.config.cluster),
             };
             let effective = Arc::clone(&metrics.membership_config);
             (facts, effective, Arc::clone(&metrics.committed_membership_config))
         };
         self.links.follow(Arc::clone(&effective));
-        self.heed_membership(&effective, &committed);
+        self.observe_membership(&effective, &committed);
         facts.alone = is_alone(&effective, me) && is_alone(&committed, me);
         if has_the_only_vote(&effective, me) && has_the_only_vote(&committed, me) {
-            // Its own vote is a quorum, whether learners hear it or not.
+            // Its own vote is a quorum, whether learners answer or not.
             facts.confirmed = Some(Duration::ZERO);
         }
-        facts.heard = facts.leader.and_then(|leader| self.contact.age(leader));
-        self.tick(!facts.alone);
-        let now = judge(facts);
+        facts.heard = facts.leader.and_then(|leader| self.contact.time_since_append(leader));
+        self.set_timers(!facts.alone);
+        let now = evaluate(facts);
         self.published.note_term(now.term);
         self.published.leads.store(now.leads, Ordering::SeqCst);
-        // By what is shown after the last change, not before.
+        // Based on the state after the last change.
         let shown = effective.log_id().as_ref().map_or(0, |log_id| log_id.index);
         let settled = self.changing.load(Ordering::SeqCst) == 0
             && shown >= self.changed.load(Ordering::SeqCst);
@@ -129,8 +129,8 @@ impl Embedded {
         facts.leader.is_some() && now.leader.is_none()
     }
 
-    /// Turns Raft's clock on or off.
-    fn tick(&self, on: bool) {
+    /// Starts or stops Raft's timers.
+    fn set_timers(&self, on: bool) {
         if self.ticking.swap(on, Ordering::Relaxed) == on {
             return;
         }
@@ -140,10 +140,10 @@ impl Embedded {
         settings.tick(on);
     }
 
-    /// Keeps looking while the member runs: when Raft's state changes and, where there are others,
-    /// now and then.
-    pub(super) fn start_looking(self: &Arc<Self>) {
-        let pause = self.config.cluster.election_timeout / LOOKS_PER_ELECTION_TIMEOUT;
+    /// Keeps the leadership up to date while the member runs: on each change of Raft's state and,
+    /// in a cluster of several members, at intervals.
+    pub(super) fn start_leader_tracking(self: &Arc<Self>) {
+        let pause = self.config.cluster.election_timeout / CHECKS_PER_ELECTION_TIMEOUT;
         let mut changes = self.raft.server_metrics();
         let mut signs = self.raft.data_metrics();
         let store = Arc::downgrade(self);
@@ -152,7 +152,7 @@ impl Embedded {
             loop {
                 let Some((alone, soon, pause)) = store.upgrade().map(|store| {
                     let soon = store.look();
-                    store.tend_members();
+                    store.promote_joined_members();
                     let alone = !store.ticking.load(Ordering::Relaxed);
                     let heartbeat = store.config.cluster.heartbeat_interval;
                     (alone, soon, if soon { heartbeat.min(pause) } else { pause })
@@ -162,7 +162,7 @@ impl Embedded {
                 tokio::select! {
                     () = stop.cancelled() => return,
                     changed = changes.changed() => if changed.is_err() { return },
-                    // A leader that was just elected is about to be answered by a quorum.
+                    // A quorum is about to answer a leader that was just elected.
                     changed = signs.changed(), if soon => if changed.is_err() { return },
                     () = tokio::time::sleep(pause), if !alone => {}
                 }
@@ -170,22 +170,22 @@ impl Embedded {
         });
     }
 
-    /// Who leads, and news of it.
+    /// The current leadership, and its changes.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.subscribe()
     }
 
-    /// The leader, `None` while there is none or none is heard from.
+    /// The leader's id; `None` without a leader, or without contact to it.
     pub fn leader(&self) -> Option<u64> {
         self.leadership.borrow().leader
     }
 
-    /// Whether this member leads, as far as it knows.
+    /// True if this member leads, as far as it knows.
     pub fn is_leader(&self) -> bool {
         self.published.leads.load(Ordering::SeqCst)
     }
 
-    /// Whether this member is a learner: it has the data, and no vote.
+    /// True if this member is a learner: it has the data, but no vote.
     pub fn is_learner(&self) -> bool {
         let membership = self.published.membership.load();
         let me = self.published.identity.member_id;
@@ -199,14 +199,14 @@ impl Embedded {
 mod tests {
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(2);
+    const TIMEOUT: Duration = Duration::from_secs(2);
     const LEASE: Duration = Duration::from_secs(1);
     const BETWEEN: Option<Duration> = Some(Duration::from_millis(1500));
     const QUICK: Option<Duration> = Some(Duration::from_millis(5));
     const SLOW: Option<Duration> = Some(Duration::from_secs(3));
 
     #[test]
-    fn a_leader_counts_while_it_is_heard() {
+    fn a_leader_counts_while_it_has_contact() {
         let facts = Facts {
             me: 1,
             term: 7,
@@ -214,7 +214,7 @@ mod tests {
             alone: false,
             confirmed: None,
             heard: None,
-            patience: PATIENCE,
+            timeout: TIMEOUT,
             lease: LEASE,
         };
         let me = Facts { leader: Some(1), ..facts };
@@ -226,7 +226,7 @@ mod tests {
             (Facts { confirmed: QUICK, ..me }, Some(1)),
             (Facts { confirmed: SLOW, ..me }, None),
             (Facts { confirmed: BETWEEN, ..me }, None),
-            // What the others say is no confirmation.
+            // Messages of other members do not confirm this leader.
             (Facts { heard: QUICK, ..me }, None),
             (other, None),
             (Facts { heard: QUICK, ..other }, Some(2)),
@@ -236,7 +236,7 @@ mod tests {
         ];
         for (facts, leader) in cases {
             let expected = Leadership { leader, term: 7, leads: leader == Some(1) };
-            assert_eq!(judge(facts), expected, "{facts:?}");
+            assert_eq!(evaluate(facts), expected, "{facts:?}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Leases on any member: the leader keeps their deadlines, so it is asked.
+//! Lease requests on any member: forwarded to the leader, which keeps the deadlines.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::membership::Refusal;
 use crate::peer::wire::expect_answer;
 
-/// Pause before the next try after a member refused that should have led; etcd's is 50 ms.
+/// Pause before the next attempt after a supposed leader refused; etcd's is 50 ms.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 impl Embedded {
@@ -25,14 +25,14 @@ impl Embedded {
         self.on_leader(Question::LeaseRemaining(pb::LeaseRemaining { id })).await
     }
 
-    /// As [`Embedded::lease_remaining`], if this member leads.
+    /// Like [`Embedded::lease_remaining`], but fails if this member does not lead.
     pub(crate) async fn lease_remaining_here(&self, id: i64) -> Result<i64, Error> {
         self.confirm_leadership().await?;
-        Ok(self.published.keeper.remaining(id).unwrap_or(-1))
+        Ok(self.published.lessor.remaining(id).unwrap_or(-1))
     }
 
-    /// Asks the leader, which may be this member. Nothing here changes what is stored, so it is
-    /// asked again where the leader changes meanwhile.
+    /// Asks the leader, which may be this member. The questions change no stored data, so they are
+    /// repeated if the leader changes.
     async fn on_leader(&self, question: Question) -> Result<i64, Error> {
         self.check_running()?;
         if self.is_learner() {
@@ -43,7 +43,7 @@ impl Embedded {
         while Instant::now() < deadline {
             // etcd waits this long for a leader, too.
             let led =
-                tokio::time::timeout(self.config.cluster.election_timeout, self.some_leader());
+                tokio::time::timeout(self.config.cluster.election_timeout, self.wait_for_leader());
             let led = led.await.unwrap_or(Err(Error::NoLeader))?;
             let Leadership { leader: Some(leader), leads, .. } = led else { continue };
             let outcome = match &question {
@@ -52,8 +52,8 @@ impl Embedded {
                     self.lease_remaining_here(lease.id).await
                 }
                 question => {
-                    let patience = self.config.cluster.election_timeout;
-                    let answer = self.links.ask(leader, question.clone(), patience).await;
+                    let timeout = self.config.cluster.election_timeout;
+                    let answer = self.links.ask(leader, question.clone(), timeout).await;
                     let answer = answer.and_then(|answer| expect_answer!(answer, Lease));
                     answer.map(|answer| answer.ttl).map_err(|_| Error::NoLeader)
                 }

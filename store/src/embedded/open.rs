@@ -1,4 +1,4 @@
-//! Bringing a member up.
+//! Start of a member.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
@@ -11,13 +11,14 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::leadership::is_alone;
-use super::tasks::Founders;
-use super::{Embedded, OnDisk};
+use super::tasks::InitialMembers;
+use super::{Embedded, Member, OnDisk};
 use crate::auth::Tokens;
-use crate::care::{self, Proposals};
+use crate::auto_traits::Checked;
 use crate::config::Config;
 use crate::data_dir::DataDir;
-use crate::lease::{self, Keeper};
+use crate::lease::{self, Lessor};
+use crate::maintenance::{self, Proposals};
 use crate::membership::{self, Plan};
 use crate::mvcc::Identity;
 use crate::open_error::OpenError;
@@ -28,26 +29,25 @@ use crate::raft::machine::{Start, StateMachine};
 use crate::raft::network::Cluster;
 use crate::raft::tuning;
 use crate::raft::types::TypeConfig;
-use crate::snapshot::Home;
+use crate::snapshot::SnapshotDir;
 use crate::start;
 use crate::wal;
 
-/// How long recovery may take before opening is given up.
+/// Timeout of recovery when a store is opened.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// An append or a question to another member that gets no answer for so many election timeouts
-/// gets none.
-const PEER_PATIENCE: u32 = 2;
+/// Timeout of calls to other members, in election timeouts.
+const PEER_TIMEOUT_ELECTIONS: u32 = 2;
 
 fn raft_failed(error: impl std::fmt::Display) -> OpenError {
     OpenError::Raft { reason: error.to_string() }
 }
 
 impl Embedded {
-    /// Opens the member that `config` describes, creating it on first use.
+    /// Opens the member that `config` describes, creating it at the first start.
     ///
-    /// A member that is alone takes writes when this returns, and has applied everything it ever
-    /// acknowledged. One of several must be served to its peers first
+    /// A single member accepts writes when this returns, and has applied everything it ever
+    /// acknowledged. A member of a larger cluster must be served to its peers first
     /// ([`crate::server::serve_peers`]); [`Embedded::ready`] tells when it is part of its cluster.
     pub async fn open(config: Config) -> Result<Arc<Self>, OpenError> {
         let cluster = &config.cluster;
@@ -56,7 +56,7 @@ impl Embedded {
         Self::open_over(config, Arc::new(network)).await
     }
 
-    /// As [`Embedded::open`], over another network.
+    /// Like [`Embedded::open`], over another network.
     pub(crate) async fn open_over(
         config: Config,
         network: Arc<dyn Network>,
@@ -76,9 +76,9 @@ impl Embedded {
                 (disk.dir.identity, log, Some(disk))
             }
         };
-        let keeper = Arc::new(Keeper::new(Arc::clone(&config.clock)));
+        let lessor = Arc::new(Lessor::new(Arc::clone(&config.clock)));
         let tokens = Tokens::new(Arc::clone(&config.clock), config.auth_token_ttl);
-        let published = Arc::new(Published::new(identity, keeper, tokens));
+        let published = Arc::new(Published::new(identity, lessor, tokens));
         let machine = match &disk {
             None => StateMachine::in_memory(identity, Arc::clone(&published)),
             Some(disk) => {
@@ -95,41 +95,43 @@ impl Embedded {
         let later = found(&raft, &config, identity, plan).await?;
         let alone = elect_if_alone(&raft, identity).await?;
         let request_timeout = Duration::from_secs(5) + 2 * config.cluster.election_timeout;
-        let store = Arc::new_cyclic(|this| Self {
-            forwarder: Forwarder::new(Arc::clone(&links), request_timeout),
-            config,
-            published,
-            raft,
-            proposals: Proposals::default(),
-            links,
-            rounds: Default::default(),
-            contact: Default::default(),
-            leadership: watch::Sender::default(),
-            led_since: Mutex::default(),
-            ticking: AtomicBool::new(false),
-            belonged: AtomicBool::new(false),
-            ready: watch::Sender::new(false),
-            changes: Default::default(),
-            changing: AtomicUsize::new(0),
-            changed: AtomicU64::new(0),
-            promoting: AtomicBool::new(false),
-            failed,
-            stop: CancellationToken::new(),
-            tasks: TaskTracker::new(),
-            log,
-            disk,
-            this: this.clone(),
+        let store = Arc::new_cyclic(|this| {
+            Self(Checked::new(Member {
+                forwarder: Forwarder::new(Arc::clone(&links), request_timeout),
+                config,
+                published,
+                raft,
+                proposals: Proposals::default(),
+                links,
+                rounds: Default::default(),
+                contact: Default::default(),
+                leadership: watch::Sender::default(),
+                led_since: Mutex::default(),
+                ticking: AtomicBool::new(false),
+                belonged: AtomicBool::new(false),
+                ready: watch::Sender::new(false),
+                changes: Default::default(),
+                changing: AtomicUsize::new(0),
+                changed: AtomicU64::new(0),
+                promoting: AtomicBool::new(false),
+                failed,
+                stop: CancellationToken::new(),
+                tasks: TaskTracker::new(),
+                log,
+                disk,
+                this: this.clone(),
+            }))
         });
         store.look();
         lease::start(&store, &store.tasks, &store.stop);
-        care::start(&store, &store.tasks, &store.stop);
-        store.start_looking();
-        store.start_succession();
+        maintenance::start(&store, &store.tasks, &store.stop);
+        store.start_leader_tracking();
+        store.start_fast_failover();
         store.start_snapshots();
         store.start_failure_watch();
         store.start_removal_watch();
-        if let Some((delay, founders)) = later {
-            store.found_later(delay, founders);
+        if let Some((delay, initial_members)) = later {
+            store.bootstrap_later(delay, initial_members);
         }
         if alone {
             store.publish().await.map_err(raft_failed)?;
@@ -148,7 +150,7 @@ pub(crate) fn new_identity() -> Identity {
     Identity { cluster_id: id(), member_id: id() }
 }
 
-/// Takes hold of the data directory and reads the log back.
+/// Locks the data directory and reads the log.
 fn open_files(
     path: &Path,
     config: &Config,
@@ -165,8 +167,8 @@ fn open_files(
     };
     let recovered = wal::recover(&dir.wal(), options)?;
     let log = LogStore::recovered(recovered.log, recovered.wal.clone());
-    let snapshots = Home::on(Arc::clone(&config.disk), dir.snapshots());
-    Ok((log, OnDisk { dir, snapshots, wal: recovered.wal, behind: OnceLock::new() }))
+    let snapshots = SnapshotDir::on(Arc::clone(&config.disk), dir.snapshots());
+    Ok((log, OnDisk { dir, snapshots, wal: recovered.wal, write_behind: OnceLock::new() }))
 }
 
 async fn force_new(
@@ -178,7 +180,7 @@ async fn force_new(
     let applied = start.map(|start| start.applied.clone()).unwrap_or_default();
     let me = identity.member_id;
     let forced =
-        membership::stand_alone(log, applied.last_log_id, &applied.last_membership, me, config);
+        membership::keep_only(log, applied.last_log_id, &applied.last_membership, me, config);
     forced.await.map(drop).map_err(raft_failed)
 }
 
@@ -194,46 +196,46 @@ async fn start_raft(
     let network = Cluster {
         links: Arc::clone(links),
         me: identity.member_id,
-        patience: PEER_PATIENCE * config.cluster.election_timeout,
+        timeout: PEER_TIMEOUT_ELECTIONS * config.cluster.election_timeout,
     };
     Raft::new(identity.member_id, tuning, network, log, machine).await.map_err(raft_failed)
 }
 
-/// Founds the cluster, if there is none yet and this member is to found it. All founders would
-/// found the same; but each that does stands for election at once, and votes for itself. So the one
-/// with the smallest id goes first, and the others wait to hear from it, each a while longer than
-/// the one before, in case it does not start.
+/// Bootstraps the cluster if it does not exist yet. All initial members would create the same one,
+/// but each that does starts an election and votes for itself. So the member with the smallest id
+/// goes first; the others wait to hear from it, each a little longer than the one before, in case
+/// it does not start.
 async fn found(
     raft: &Raft<TypeConfig, StateMachine>,
     config: &Config,
     identity: Identity,
     plan: Option<Plan>,
-) -> Result<Option<(Duration, Founders)>, OpenError> {
+) -> Result<Option<(Duration, InitialMembers)>, OpenError> {
     if raft.is_initialized().await.map_err(raft_failed)? {
         return Ok(None);
     }
-    let founders = match plan {
-        Some(plan) => plan.founders,
+    let initial_members = match plan {
+        Some(plan) => plan.initial_members,
         // The first start ended before it got here.
-        None => membership::founders_again(config, identity)?,
+        None => membership::bootstrap_members_again(config, identity)?,
     };
-    // Without founders, another member will be in touch.
-    let Some(founders) = founders else { return Ok(None) };
-    let before = founders.keys().take_while(|id| **id != identity.member_id).count();
+    // Without initial members, a running cluster will contact this member.
+    let Some(initial_members) = initial_members else { return Ok(None) };
+    let before = initial_members.keys().take_while(|id| **id != identity.member_id).count();
     if before == 0 {
-        raft.initialize(founders).await.map_err(raft_failed)?;
+        raft.initialize(initial_members).await.map_err(raft_failed)?;
         return Ok(None);
     }
     let turn = u32::try_from(before).unwrap_or(u32::MAX);
-    Ok(Some((tuning::longest_election_timeout(&config.cluster) * turn, founders)))
+    Ok(Some((tuning::longest_election_timeout(&config.cluster) * turn, initial_members)))
 }
 
-/// Has a member that is alone lead at once. Ticks are off, so nothing else would.
+/// Makes a single member the leader at once. Its timers are off, so nothing else would.
 async fn elect_if_alone(
     raft: &Raft<TypeConfig, StateMachine>,
     identity: Identity,
 ) -> Result<bool, OpenError> {
-    // Not by the metrics, which may lag.
+    // Not from the metrics, which may lag.
     let membership = raft.with_raft_state(|state| state.membership_state.effective().clone());
     let membership = membership.await.map_err(raft_failed)?;
     let alone = is_alone(&membership, identity.member_id);

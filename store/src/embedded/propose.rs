@@ -1,7 +1,7 @@
-//! Proposals, on the leader and on others.
+//! Proposals of commands, on any member.
 //!
-//! The leader proposes itself and is answered by Raft. Another member gives its proposal an id,
-//! has the leader propose it, and answers when its own state machine has applied it.
+//! The leader proposes to Raft directly. A follower gives the command an id, forwards it to the
+//! leader, and answers once its own state machine has applied it.
 //!
 //! ```text
 //!  forwarded ──► applied here            → its reply
@@ -32,16 +32,16 @@ use crate::peer::Outcome;
 use crate::raft::types::{Answer, LeaderId, Proposal};
 use crate::reply::Reply;
 
-/// Pause before the next try after a member refused that should have led: its news is older or
-/// newer than this member's.
+/// Pause before the next attempt after a supposed leader refused: one of the two members has
+/// outdated information.
 const REFUSED_PAUSE: Duration = Duration::from_millis(20);
 
-/// What came of a proposal on this member itself.
+/// Result of a proposal on this member.
 enum Written {
     Replied(Result<Reply, Error>),
-    /// It was not proposed: this member does not lead.
+    /// Not proposed: this member does not lead.
     NotHere,
-    /// It was proposed, and its entry lost its place to another leader's.
+    /// Proposed, but its entry was replaced by another leader's.
     Discarded,
 }
 
@@ -51,11 +51,11 @@ impl Embedded {
         Duration::from_secs(5) + 2 * self.config.cluster.election_timeout
     }
 
-    /// Replicates a command, from any member, and returns its answer. Where it is proposed for a
-    /// client, the scope of an [`auth::Permit`](crate::auth::Permit) says on what grounds.
+    /// Replicates a command, from any member, and returns its answer. A client's command runs in
+    /// the scope of the [`auth::Permit`](crate::auth::Permit) that allowed it.
     pub(crate) async fn propose(&self, command: Command) -> Result<Reply, Error> {
         self.check_running()?;
-        self.admit(&command).await?;
+        self.check_quota(&command).await?;
         let envelope = Envelope::of(command);
         let encoded = self.encode(&envelope)?;
         let start = Instant::now();
@@ -67,14 +67,14 @@ impl Embedded {
         };
         let reply = match written {
             Written::Replied(reply) => reply,
-            Written::NotHere => self.propose_elsewhere(envelope, start).await?,
+            Written::NotHere => self.forward_proposal(envelope, start).await?,
             Written::Discarded => return Err(Error::TimedOutLeaderFailed),
         };
         pending.answered();
         reply
     }
 
-    /// As [`Embedded::propose`], if this member leads: never forwarded, and not held to the quota.
+    /// Like [`Embedded::propose`], but never forwarded and not subject to the quota.
     pub(crate) async fn propose_as_leader(&self, command: Command) -> Result<Reply, Error> {
         self.check_running()?;
         let encoded = self.encode(&Envelope::from(command))?;
@@ -97,7 +97,7 @@ impl Embedded {
         Ok(encoded)
     }
 
-    /// Proposes on this member itself, which has until the request timeout after `start`.
+    /// Proposes on this member. The request timeout counts from `start`.
     async fn write(&self, encoded: Bytes, start: Instant) -> Result<Written, Error> {
         let write = self.raft.client_write(Proposal(encoded));
         let outcome = tokio::time::timeout_at(start + self.request_timeout(), write).await;
@@ -113,9 +113,8 @@ impl Embedded {
         }
     }
 
-    /// Has the leader propose, whoever it is, or whoever it will be. The inner result is what the
-    /// command was answered.
-    async fn propose_elsewhere(
+    /// Forwards a command to the current or next leader. The inner result is the command's answer.
+    async fn forward_proposal(
         &self,
         mut envelope: Envelope,
         start: Instant,
@@ -130,13 +129,13 @@ impl Embedded {
         tokio::pin!(time_is_up);
         loop {
             let led = tokio::select! {
-                led = self.some_leader() => led?,
+                led = self.wait_for_leader() => led?,
                 () = &mut time_is_up => return Err(self.timed_out(start)),
             };
             let Leadership { leader: Some(leader), term, leads } = led else { continue };
             if *self.published.applied_term().borrow() > term {
-                // News of a leader that another has followed. Asking it would come to nothing, at
-                // once and again.
+                // This leader was replaced meanwhile: calling it would fail at once, again and
+                // again.
                 tokio::select! {
                     () = tokio::time::sleep(REFUSED_PAUSE) => continue,
                     () = self.stop.cancelled() => return Err(Error::Stopped),
@@ -155,15 +154,15 @@ impl Embedded {
                 }
             };
             let refused = async {
-                if outcome.await == Outcome::Unknown && !planted!(ProposedTwice) {
+                if outcome.await == Outcome::Unknown && !failpoint!(ProposedTwice) {
                     std::future::pending::<()>().await;
                 }
             };
             tokio::select! {
                 biased;
                 reply = waiter.answer() => {
-                    // Without a reply, a snapshot took the place of the entries among which the
-                    // command might have been.
+                    // Without a reply, a snapshot replaced the entries that may have contained the
+                    // command.
                     return reply.ok_or_else(|| self.timed_out(start));
                 }
                 () = self.applied_after(term) => {}
@@ -174,8 +173,8 @@ impl Embedded {
         }
     }
 
-    /// Proposes on this member itself, if it leads in `term` when Raft comes to it. The receiver
-    /// errs like [`Outcome::Unknown`].
+    /// Proposes on this member, if it still leads in `term` when Raft handles the request. A
+    /// dropped channel means [`Outcome::Unknown`].
     pub(crate) async fn write_in(
         &self,
         term: u64,
@@ -205,7 +204,7 @@ impl Embedded {
     }
 
     /// Waits for a leader.
-    pub(crate) async fn some_leader(&self) -> Result<Leadership, Error> {
+    pub(crate) async fn wait_for_leader(&self) -> Result<Leadership, Error> {
         let mut leadership = self.leadership.subscribe();
         let led = leadership.wait_for(|now| now.leader.is_some());
         tokio::select! {
@@ -214,7 +213,7 @@ impl Embedded {
         }
     }
 
-    /// Why a request that began at `start` got no answer, as etcd words it.
+    /// The timeout error of a request that began at `start`, in etcd's words.
     pub(crate) fn timed_out(&self, start: Instant) -> Error {
         let led = *self.leadership.borrow();
         let since = *self.led_since.lock().expect("no code panics while it holds this");

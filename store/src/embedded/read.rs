@@ -1,8 +1,9 @@
 //! Linearizable reads, on any member.
 //!
-//! The leader confirms with a quorum that it leads and tells how far its log was committed; a
-//! member that has applied as much holds all that was acknowledged before. Rounds are shared: all
-//! that come while one is under way wait for the next, so a thousand readers cost what one does.
+//! ReadIndex: the leader confirms its leadership with a quorum and returns its commit index; a
+//! member that has applied up to there has every write acknowledged before. Rounds are shared:
+//! readers that arrive during one round wait for the next, so a thousand readers cost as much as
+//! one.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -20,25 +21,25 @@ use crate::error::Error;
 use crate::membership::Refusal;
 use crate::peer::wire::expect_answer;
 
-/// How long the leader may take over one question before it is asked again, as in etcd.
+/// Time after which an unanswered ReadIndex request is repeated, as in etcd.
 const RETRY: Duration = Duration::from_millis(500);
-/// Pause after a round that failed at once.
+/// Pause after a round that failed immediately.
 const FAILED_PAUSE: Duration = Duration::from_millis(20);
 
-/// Rounds of read indexes. The task lives while there is someone to answer.
+/// ReadIndex rounds. The task runs only while there are readers to answer.
 #[derive(Debug, Default)]
 pub(super) struct Rounds(Mutex<Waiting>);
 
 #[derive(Debug, Default)]
 struct Waiting {
     under_way: bool,
-    /// Who waits for the next round. Bounded by the requests under way.
-    next: Vec<Asker>,
+    /// Readers that wait for the next round. Bounded by the requests in flight.
+    next: Vec<Reader>,
 }
 
 #[derive(Debug)]
-struct Asker {
-    /// Wants an answer from this member as the leader, or none.
+struct Reader {
+    /// True for a request of another member, which only the leader may answer.
     for_another: bool,
     answer: oneshot::Sender<Result<u64, Error>>,
 }
@@ -50,10 +51,10 @@ impl Rounds {
 }
 
 impl Embedded {
-    /// Makes sure that the published state holds every write acknowledged before this call.
+    /// Waits until the published state contains every write acknowledged before this call.
     ///
-    /// A member that is alone publishes a write before it answers it and nobody else can write, so
-    /// its published state always does.
+    /// A single member publishes each write before it acknowledges it, so its published state is
+    /// always current.
     pub(crate) async fn linearize(&self) -> Result<(), Error> {
         self.check_running()?;
         if self.published.alone.load(Ordering::SeqCst) {
@@ -63,8 +64,8 @@ impl Embedded {
             return Err(Refusal::NotSupportedForLearner.into());
         }
         let stale = match self.raft.is_leader() {
-            true => planted!(StaleLeaderRead),
-            false => planted!(StaleFollowerRead),
+            true => failpoint!(StaleLeaderRead),
+            false => failpoint!(StaleFollowerRead),
         };
         if stale {
             return Ok(());
@@ -72,7 +73,7 @@ impl Embedded {
         let start = Instant::now();
         let reading = async {
             let index = self.read_index(false).await?;
-            if !planted!(ReadIndexNotAwaited) {
+            if !failpoint!(ReadIndexNotAwaited) {
                 self.published.applied(index).await;
             }
             Ok(())
@@ -85,7 +86,7 @@ impl Embedded {
         }
     }
 
-    /// The index that whoever reads must have applied, if this member leads.
+    /// The index that a linearizable reader must have applied. Fails if this member does not lead.
     pub(crate) async fn read_index_for_another(&self) -> Result<u64, Error> {
         if !self.is_leader() {
             return Err(Refusal::NotLeader.into());
@@ -122,7 +123,7 @@ impl Embedded {
         let (answer, index) = oneshot::channel();
         let begins = {
             let mut waiting = self.rounds.lock();
-            waiting.next.push(Asker { for_another, answer });
+            waiting.next.push(Reader { for_another, answer });
             !std::mem::replace(&mut waiting.under_way, true)
         };
         if begins {
@@ -134,7 +135,7 @@ impl Embedded {
 
     async fn answer_rounds(self: Arc<Self>) {
         loop {
-            let askers = {
+            let readers = {
                 let mut waiting = self.rounds.lock();
                 if waiting.next.is_empty() {
                     waiting.under_way = false;
@@ -142,20 +143,20 @@ impl Embedded {
                 }
                 std::mem::take(&mut waiting.next)
             };
-            self.answer_round(askers).await;
+            self.answer_round(readers).await;
         }
     }
 
-    async fn answer_round(&self, mut askers: Vec<Asker>) {
+    async fn answer_round(&self, mut readers: Vec<Reader>) {
         let deadline = Instant::now() + self.request_timeout();
         let index = loop {
             if !self.is_leader() {
-                // They know better whom to ask, or will.
-                let others = askers.extract_if(.., |asker| asker.for_another);
+                // They will find the leader themselves.
+                let others = readers.extract_if(.., |reader| reader.for_another);
                 others.for_each(|other| drop(other.answer.send(Err(Refusal::NotLeader.into()))));
             }
-            askers.retain(|asker| !asker.answer.is_closed());
-            if askers.is_empty() {
+            readers.retain(|reader| !reader.answer.is_closed());
+            if readers.is_empty() {
                 return;
             }
             match self.try_round(deadline).await {
@@ -165,15 +166,15 @@ impl Embedded {
                 index => break index,
             }
         };
-        for asker in askers {
-            // Who does not wait any more needs no answer.
-            let _ = asker.answer.send(index.clone());
+        for reader in readers {
+            // The reader may have given up.
+            let _ = reader.answer.send(index.clone());
         }
     }
 
-    /// One try; [`Error::NoLeader`] asks for another.
+    /// One attempt; [`Error::NoLeader`] means that it can be repeated.
     async fn try_round(&self, deadline: Instant) -> Result<u64, Error> {
-        let led = tokio::time::timeout_at(deadline, self.some_leader()).await;
+        let led = tokio::time::timeout_at(deadline, self.wait_for_leader()).await;
         let Leadership { leader: Some(leader), leads, .. } = led.unwrap_or(Err(Error::TimedOut))?
         else {
             return Err(Error::NoLeader);
@@ -192,7 +193,8 @@ impl Embedded {
         answer.map(|answer| answer.index).map_err(|_| Error::NoLeader)
     }
 
-    /// What every other member says of its keys at `revision`; `None` of one that does not answer.
+    /// The other members' hashes of their keys at `revision`; `None` for a member that does not
+    /// answer.
     pub(crate) async fn hashes_of_others(
         &self,
         revision: i64,

@@ -1,4 +1,4 @@
-//! What runs beside the requests of a member, until it stops.
+//! Background tasks of a member.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,22 +14,26 @@ use super::Embedded;
 use crate::peer::REMOVED;
 use crate::raft::types::{MemberNode, StoredMembership};
 
-/// Of the entries kept behind a snapshot, no more than this many bytes.
+/// Limit in bytes on log entries that are kept behind a snapshot.
 const KEPT_BYTES: usize = 16 << 20;
 
-/// How long a member that was removed stays, so that the others learn what it still knows: as long
-/// as etcd's.
+/// How long a removed member keeps running, so that the others get its last messages. As in etcd.
 const REMOVED_STAY: Duration = Duration::from_secs(1);
 
-/// Pause between tries to tell the cluster this member's name.
+/// Pause between attempts to publish this member's name.
 const PUBLISH_PAUSE: Duration = Duration::from_millis(500);
 
-/// The members that found a cluster.
-pub(super) type Founders = BTreeMap<u64, MemberNode>;
+/// The initial members of a cluster.
+pub(super) type InitialMembers = BTreeMap<u64, MemberNode>;
 
 impl Embedded {
-    /// Founds the cluster after `delay`, unless another founder has been in touch by then.
-    pub(super) fn found_later(self: &Arc<Self>, delay: Duration, founders: Founders) {
+    /// Bootstraps the cluster after `delay`, unless another initial member has made contact by
+    /// then.
+    pub(super) fn bootstrap_later(
+        self: &Arc<Self>,
+        delay: Duration,
+        initial_members: InitialMembers,
+    ) {
         let raft = self.raft.clone();
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
@@ -37,16 +41,16 @@ impl Embedded {
                 () = stop.cancelled() => return,
                 () = tokio::time::sleep(delay) => {}
             }
-            match raft.initialize(founders).await {
+            match raft.initialize(initial_members).await {
                 Ok(()) => tracing::info!("founding the cluster in place of another member"),
-                // One has been in touch.
+                // Another member has made contact.
                 Err(error) => tracing::debug!(%error, "the cluster is founded"),
             }
         });
     }
 
-    /// Has Raft take a snapshot whenever the state machine asks for it, and purges the log after
-    /// each.
+    /// Starts the task that takes a snapshot whenever the state machine asks for one, and purges
+    /// the log afterwards.
     pub(super) fn start_snapshots(self: &Arc<Self>) {
         let store = Arc::downgrade(self);
         let raft = self.raft.clone();
@@ -60,7 +64,7 @@ impl Embedded {
                     () = published.snapshot_due.notified() => true,
                     changed = taken.changed() => match changed {
                         Ok(()) => false,
-                        Err(_) => return, // The core has ended, and has said why.
+                        Err(_) => return, // The core has ended, and has logged why.
                     },
                 };
                 let Some(store) = store.upgrade() else { return };
@@ -74,22 +78,22 @@ impl Embedded {
                     }
                 };
                 if done.is_err() {
-                    return; // The core has ended, and has said why.
+                    return; // The core has ended, and has logged why.
                 }
             }
         });
     }
 
-    /// Up to where the log can go, whose snapshot reaches to `snapshot`.
+    /// The index up to which the log can be purged, given a snapshot up to `snapshot`.
     pub(crate) fn purgeable(&self, snapshot: u64) -> Option<u64> {
         if !self.ticking.load(Ordering::Relaxed) {
-            return Some(snapshot); // Nobody else needs it.
+            return Some(snapshot); // No other member needs it.
         }
-        let kept = self.config.care.snapshot_catchup_entries;
+        let kept = self.config.maintenance.snapshot_catchup_entries;
         self.log.surplus(kept, KEPT_BYTES).map(|surplus| surplus.min(snapshot))
     }
 
-    /// Notices when Raft's core fails, also while nobody writes.
+    /// Starts the task that reports a failure of Raft's core, also without writes.
     pub(super) fn start_failure_watch(self: &Arc<Self>) {
         let store = Arc::downgrade(self);
         let wait = self.raft.wait(None);
@@ -108,7 +112,7 @@ impl Embedded {
         });
     }
 
-    /// Stops the member when it learns that it was removed.
+    /// Starts the task that stops the member once it was removed from the cluster.
     pub(super) fn start_removal_watch(self: &Arc<Self>) {
         let store = Arc::downgrade(self);
         let mut removed = self.links.removed();
@@ -132,9 +136,9 @@ impl Embedded {
         });
     }
 
-    /// Notes what the membership in force says of this member: whoever was in it and is not any
-    /// more was removed. One that joins sees memberships from before its time.
-    pub(super) fn heed_membership(
+    /// Checks the effective membership for the removal of this member. A joining member sees
+    /// memberships from before it was added; that is no removal.
+    pub(super) fn observe_membership(
         &self,
         effective: &StoredMembership,
         committed: &StoredMembership,
@@ -149,8 +153,8 @@ impl Embedded {
         }
     }
 
-    /// Another member says that the membership at `index` is without this one.
-    pub(crate) fn heed_removal(&self, index: u64) {
+    /// Handles another member's notice that the membership at `index` does not contain this one.
+    pub(crate) fn observe_removal(&self, index: u64) {
         let membership = self.published.membership.load();
         let known = membership.log_id().as_ref().map_or(0, |log_id| log_id.index);
         let me = self.published.identity.member_id;
@@ -159,7 +163,7 @@ impl Embedded {
         }
     }
 
-    /// Tells the cluster this member's name and client URLs as soon as there is someone to tell.
+    /// Starts the task that publishes this member's name and client URLs.
     pub(super) fn start_publishing(self: &Arc<Self>) {
         let store = Arc::downgrade(self);
         let stop = self.stop.clone();
@@ -188,7 +192,7 @@ impl Embedded {
                     }
                     Err(error) => tracing::info!(%error, "not part of the cluster yet"),
                 }
-                store.ask_whether_removed().await;
+                store.check_removed().await;
                 drop(store);
                 tokio::select! {
                     () = stop.cancelled() => return,
@@ -198,7 +202,7 @@ impl Embedded {
         });
     }
 
-    /// Waits until this member is in the membership that it has applied, or for the request
+    /// Waits until this member has applied a membership that contains it, at most for the request
     /// timeout.
     async fn catch_up(&self) {
         let me = self.published.identity.member_id;
@@ -216,15 +220,16 @@ impl Embedded {
         let _ = tokio::time::timeout(self.request_timeout(), known).await;
     }
 
-    /// A member that finds no leader may have been removed while it was away. The others know.
-    async fn ask_whether_removed(&self) {
+    /// Asks the other members whether this one was removed while it was down, if it finds no
+    /// leader.
+    async fn check_removed(&self) {
         if self.leader().is_some() {
             return;
         }
         let membership = self.published.membership.load_full();
         let me = self.published.identity.member_id;
         for id in membership.nodes().map(|(id, _)| *id).filter(|id| *id != me) {
-            // The answer does not matter; being refused does.
+            // Only a refusal matters here, not the answer.
             let question = Question::ReadIndex(pb::ReadIndex {});
             let _ = self.links.ask(id, question, PUBLISH_PAUSE).await;
         }
@@ -235,9 +240,9 @@ impl Embedded {
         self.ready.subscribe()
     }
 
-    /// Gives leadership to the voter that lacks least, before this member stops. Gives up after an
-    /// election timeout: then the others elect one.
-    pub(super) async fn hand_over(&self) {
+    /// Transfers leadership to the voter with the longest log before this member stops. Gives up
+    /// after an election timeout: the others elect a leader then.
+    pub(super) async fn transfer_leadership(&self) {
         let me = self.published.identity.member_id;
         if !self.is_leader() || !self.ticking.load(Ordering::Relaxed) {
             return;

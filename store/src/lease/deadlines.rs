@@ -1,5 +1,4 @@
-//! When each lease runs out, and when it is to be checkpointed. Synchronous: the caller brings the
-//! time.
+//! Deadlines of leases and of their checkpoints. Synchronous: the caller passes the time.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -8,14 +7,14 @@ use super::spread::spread;
 use crate::clock::Instant;
 use crate::command::LeaseCheckpoint;
 
-/// How long a revoke is given before it is proposed again.
+/// Time after which an expired lease is proposed for revocation again.
 const REVOKE_RETRY: Duration = Duration::from_secs(3);
 
 /// Deadlines of leases by id and in order.
 #[derive(Debug, Default)]
 pub struct Deadlines {
     by_id: HashMap<i64, Times>,
-    /// When to look at a lease: its deadline, or when its revoke is tried again.
+    /// Leases by next check: the deadline, or the time to retry the revocation.
     ordered: BTreeSet<(Instant, i64)>,
     checkpoints: BTreeSet<(Instant, i64)>,
     /// `None` takes no checkpoints.
@@ -26,7 +25,7 @@ pub struct Deadlines {
 struct Times {
     ttl: i64,
     deadline: Instant,
-    look: Instant,
+    next_check: Instant,
     checkpoint: Option<Instant>,
 }
 
@@ -39,7 +38,7 @@ impl Deadlines {
         Self { checkpoint_interval, ..Self::default() }
     }
 
-    /// Starts a lease, or renews it with a TTL that may be another.
+    /// Starts or renews a lease. The TTL may change.
     pub fn set(&mut self, id: i64, ttl: i64, now: Instant) {
         self.start(id, ttl, seconds(ttl), now);
     }
@@ -47,7 +46,7 @@ impl Deadlines {
     fn start(&mut self, id: i64, ttl: i64, remaining: Duration, now: Instant) {
         let checkpoint = self.take(id).and_then(|times| times.checkpoint);
         let deadline = now.saturating_add(remaining);
-        let times = Times { ttl, deadline, look: deadline, checkpoint };
+        let times = Times { ttl, deadline, next_check: deadline, checkpoint };
         self.ordered.insert((deadline, id));
         self.by_id.insert(id, times);
         match checkpoint {
@@ -56,8 +55,8 @@ impl Deadlines {
         }
     }
 
-    /// Gives each of `leases` (id, TTL and what is left of it, 0 for all) that time and `extra`. What
-    /// was kept before is forgotten.
+    /// Restarts all deadlines: each of `leases` (id, TTL, remaining seconds or 0 for all) gets its
+    /// remaining time and `extra`. Previous deadlines are dropped.
     pub fn restart(
         &mut self,
         leases: impl Iterator<Item = (i64, i64, i64)>,
@@ -80,7 +79,7 @@ impl Deadlines {
 
     fn take(&mut self, id: i64) -> Option<Times> {
         let times = self.by_id.remove(&id)?;
-        self.ordered.remove(&(times.look, id));
+        self.ordered.remove(&(times.next_check, id));
         if let Some(at) = times.checkpoint {
             self.checkpoints.remove(&(at, id));
         }
@@ -91,22 +90,22 @@ impl Deadlines {
         self.take(id);
     }
 
-    /// Moves every deadline, because no time passed for the leases' holders.
+    /// Postpones every deadline, for time in which this process did not run.
     pub fn postpone_all(&mut self, by: Duration) {
         self.ordered.clear();
         for (id, times) in &mut self.by_id {
             times.deadline = times.deadline.saturating_add(by);
-            times.look = times.deadline;
-            self.ordered.insert((times.look, *id));
+            times.next_check = times.deadline;
+            self.ordered.insert((times.next_check, *id));
         }
     }
 
-    /// Time left, zero if it has run out; `None` for a lease not kept here.
+    /// Time left, zero if the lease has expired; `None` for an unknown lease.
     pub fn remaining(&self, id: i64, now: Instant) -> Option<Duration> {
         Some(self.by_id.get(&id)?.deadline.saturating_since(now))
     }
 
-    /// When there is something to do next, whether that has passed or not.
+    /// Time of the next expiry or checkpoint, which may have passed.
     pub fn next(&self) -> Option<Instant> {
         let expiry = self.ordered.first().map(|(at, _)| *at);
         let checkpoint = self.checkpoints.first().map(|(at, _)| *at);
@@ -116,21 +115,21 @@ impl Deadlines {
         }
     }
 
-    /// Up to `limit` leases whose deadline has passed, oldest first. Each is named again only after
-    /// a while, unless it is renewed or removed before.
+    /// Up to `limit` expired leases, oldest first. Each is returned again only after
+    /// [`REVOKE_RETRY`], unless it is renewed or removed before.
     pub fn expired(&mut self, now: Instant, limit: usize) -> Vec<i64> {
         let passed = self.ordered.iter().take_while(|(at, _)| *at <= now);
         let ids: Vec<i64> = passed.take(limit).map(|(_, id)| *id).collect();
         for id in &ids {
             let times = self.by_id.get_mut(id).expect("what is ordered is known by id");
-            self.ordered.remove(&(times.look, *id));
-            times.look = now.saturating_add(REVOKE_RETRY);
-            self.ordered.insert((times.look, *id));
+            self.ordered.remove(&(times.next_check, *id));
+            times.next_check = now.saturating_add(REVOKE_RETRY);
+            self.ordered.insert((times.next_check, *id));
         }
         ids
     }
 
-    /// Plans the next checkpoint of a lease, if enough of it is left.
+    /// Schedules the next checkpoint of a lease, if it lives long enough.
     fn schedule_checkpoint(&mut self, id: i64, now: Instant) {
         let Some(interval) = self.checkpoint_interval else { return };
         let Some(times) = self.by_id.get_mut(&id) else { return };
@@ -144,8 +143,8 @@ impl Deadlines {
         }
     }
 
-    /// Up to `limit` checkpoints that are due, and plans those after them. A lease with all of its
-    /// TTL left has nothing to note.
+    /// Up to `limit` checkpoints that are due, and schedules the next ones. A lease with all of its
+    /// TTL left needs none.
     pub fn checkpoints(&mut self, now: Instant, limit: usize) -> Vec<LeaseCheckpoint> {
         let mut due = Vec::new();
         while due.len() < limit {
@@ -223,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn time_slept_is_given_to_all() {
+    fn time_asleep_extends_all_leases() {
         let mut deadlines = Deadlines::default();
         deadlines.set(1, 5, at(0));
         deadlines.set(2, 50, at(0));
@@ -246,12 +245,12 @@ mod tests {
         assert_eq!(deadlines.checkpoints(at(300), 10), []);
         assert_eq!(deadlines.checkpoints(at(600), 10), [checkpoint(400)]);
         assert_eq!(deadlines.checkpoints(at(900), 10), [checkpoint(100)]);
-        // With 100 s left there is no other.
+        // With 100 s left there is no further checkpoint.
         assert_eq!(deadlines.checkpoints(at(2000), 10), []);
     }
 
     #[test]
-    fn a_renewed_lease_has_nothing_to_note_until_time_has_passed() {
+    fn a_renewed_lease_needs_no_checkpoint_at_first() {
         let mut deadlines = Deadlines::new(Some(Duration::from_secs(300)));
         deadlines.set(1, 1000, at(0));
         deadlines.set(1, 1000, at(300));

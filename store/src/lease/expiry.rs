@@ -1,4 +1,4 @@
-//! Revokes what runs out, and checkpoints what is long, while this member leads.
+//! Revocation of expired leases and checkpoints of long ones, while this member leads.
 
 use std::sync::Arc;
 
@@ -7,35 +7,35 @@ use openraft::async_runtime::watch::WatchReceiver;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::keeper::Due;
+use super::lessor::Due;
 use crate::command::Command;
 use crate::embedded::Embedded;
 use crate::error::Error;
 
-/// Starts keeping time. When it returns, a member that leads already keeps it.
+/// Starts the tasks. When it returns, a member that leads already tracks deadlines.
 pub(crate) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
     let cluster = &store.config.cluster;
-    let checkpoints = store.config.care.lease_checkpoints;
+    let checkpoints = store.config.maintenance.lease_checkpoints;
     let interval = checkpoints.enabled.then_some(checkpoints.interval);
-    store.published.keeper.configure(cluster.election_timeout, interval);
+    store.published.lessor.configure(cluster.election_timeout, interval);
     follow_leadership(store, tasks, stop);
-    deal_with_what_is_due(store, tasks, stop);
+    process_due(store, tasks, stop);
 }
 
-/// Promotes and demotes the keeper as this member's role changes.
+/// Promotes and demotes the lessor as this member's role changes.
 fn follow_leadership(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
     let published = Arc::clone(&store.published);
     let mut metrics = store.raft.server_metrics();
     let stop = stop.clone();
-    // The term in which this member leads.
+    // The term in which this member leads, if it does.
     let mut leads = None;
-    let mut look = move |metrics: &mut openraft::type_config::alias::WatchReceiverOf<
+    let mut update = move |metrics: &mut openraft::type_config::alias::WatchReceiverOf<
         crate::raft::types::TypeConfig,
         openraft::metrics::RaftServerMetrics<crate::raft::types::TypeConfig>,
     >| {
         let now = {
             let metrics = metrics.borrow_watched();
-            let leads = metrics.state == ServerState::Leader || planted!(FollowerExpiresLeases);
+            let leads = metrics.state == ServerState::Leader || failpoint!(FollowerExpiresLeases);
             leads.then_some(metrics.vote.leader_id.term)
         };
         if now == leads {
@@ -43,25 +43,25 @@ fn follow_leadership(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancella
         }
         leads = now;
         match now {
-            Some(_) => published.keeper.promote(&published.state.load()),
-            None => published.keeper.demote(),
+            Some(_) => published.lessor.promote(&published.state.load()),
+            None => published.lessor.demote(),
         }
     };
-    look(&mut metrics);
+    update(&mut metrics);
     tasks.spawn(async move {
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
                 changed = metrics.changed() => if changed.is_err() { return },
             }
-            look(&mut metrics);
+            update(&mut metrics);
         }
     });
 }
 
-fn deal_with_what_is_due(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
+fn process_due(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
     let store = Arc::downgrade(store);
-    let Some(keeper) = store.upgrade().map(|store| Arc::clone(&store.published.keeper)) else {
+    let Some(lessor) = store.upgrade().map(|store| Arc::clone(&store.published.lessor)) else {
         return;
     };
     let stop = stop.clone();
@@ -69,7 +69,7 @@ fn deal_with_what_is_due(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Canc
         loop {
             let due = tokio::select! {
                 () = stop.cancelled() => return,
-                due = keeper.due() => due,
+                due = lessor.due() => due,
             };
             let Some(store) = store.upgrade() else { return };
             let outcome = match due {
@@ -82,22 +82,23 @@ fn deal_with_what_is_due(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Canc
             match outcome {
                 Ok(()) => {}
                 Err(Error::Stopped | Error::Fatal { .. }) => return,
-                // Tried again after a while, or by the new leader.
-                Err(error) => tracing::warn!(%error, "leases not seen to yet"),
+                // Retried after a while, or by the new leader.
+                Err(error) => tracing::warn!(%error, "expired leases are not revoked yet"),
             }
         }
     });
 }
 
 impl Embedded {
-    /// Revokes leases that ran out, if this member leads beyond doubt and they are still so.
+    /// Revokes expired leases, after confirming that this member leads and that they are still
+    /// expired.
     async fn revoke_expired(&self, ids: Vec<i64>) -> Result<(), Error> {
-        if !planted!(FollowerExpiresLeases) {
+        if !failpoint!(FollowerExpiresLeases) {
             self.confirm_leadership().await?;
         }
-        let ids = self.published.keeper.still_expired(ids);
+        let ids = self.published.lessor.still_expired(ids);
         let revokes = ids.into_iter().map(async |id| {
-            if planted!(FollowerExpiresLeases) {
+            if failpoint!(FollowerExpiresLeases) {
                 return self.propose(Command::LeaseRevoke { id }).await;
             }
             // Not forwarded: another leader has its own clock.

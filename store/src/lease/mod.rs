@@ -1,8 +1,8 @@
-//! Lease time-keeping, apart from the replicated facts.
+//! Lease expiry: deadlines on the leader, separate from the replicated leases.
 //!
-//! Which leases exist and which keys they hold is replicated state ([`crate::mvcc::State`]). When a
-//! lease runs out is known to the leader alone, which keeps the deadlines here and proposes a revoke
-//! for each that passes. Keep-alives move a deadline and cost no entry.
+//! Leases and their keys are replicated state ([`crate::mvcc::State`]). Only the leader knows when
+//! a lease expires: it keeps the deadlines here and proposes a revocation for each that passes.
+//! Keep-alives move a deadline and write no log entry.
 //!
 //! ```text
 //!  elected ──► promote: every lease gets what its last checkpoint left it (else all of its TTL)
@@ -12,21 +12,21 @@
 //!  deposed ──► demote: no deadline is kept, nothing expires
 //! ```
 //!
-//! A lease is never revoked on the word of a leader that may be none any more, nor by one that was
-//! not running: revokes are proposed here and not forwarded, leadership is confirmed first, and a
-//! leader that wakes late gives every lease the time that it slept.
+//! A lease is never revoked by a leader that may have been replaced, nor by one that was not
+//! running: revocations are proposed by this member and not forwarded, leadership is confirmed
+//! first, and a leader that wakes late extends every lease by the time that it slept.
 //!
-//! Rejected: a tick that looks every half second, as in etcd. Nothing wakes while no lease is due.
+//! Rejected: a check every half second, as in etcd. Here nothing wakes until a lease is due.
 
 mod deadlines;
 mod expiry;
-mod keeper;
+mod lessor;
 mod renewal;
 mod spread;
 
 use std::time::Duration;
 
-pub use keeper::Keeper;
+pub use lessor::Lessor;
 
 pub(crate) use expiry::start;
 

@@ -1,30 +1,30 @@
-//! Keep-alives, as the leader answers them.
+//! Lease renewal on the leader.
 
-use super::keeper::Renewal;
+use super::lessor::Renewal;
 use crate::command::{Command, LeaseCheckpoint};
 use crate::embedded::Embedded;
 use crate::error::Error;
 
 impl Embedded {
-    /// Renews a lease on this member, which must lead, and answers its TTL in seconds; 0 when there
-    /// is no such lease. [`Error::NoLeader`] when this member turns out not to lead: the caller may
-    /// ask the member that does.
+    /// Renews a lease on this member, which must lead, and returns its TTL in seconds; 0 if the
+    /// lease does not exist. [`Error::NoLeader`] if this member does not lead: the caller may ask
+    /// the leader.
     pub(crate) async fn renew_as_leader(&self, id: i64) -> Result<i64, Error> {
         self.confirm_leadership().await?;
         let Some((ttl, remaining_ttl)) = self.lease_times(id) else { return Ok(0) };
         if remaining_ttl > 0 {
-            // What a checkpoint said holds no longer, and a new leader must not go by it.
+            // The old checkpoint must not shorten the renewed lease under a new leader.
             let checkpoint = LeaseCheckpoint { id, remaining_ttl: 0 };
             self.propose_as_leader(Command::LeaseCheckpoint(vec![checkpoint])).await?;
         }
-        match self.published.keeper.renew(id, ttl).await {
+        match self.published.lessor.renew(id, ttl).await {
             Renewal::Renewed => Ok(ttl),
             Renewal::Gone => Ok(0),
             Renewal::NotLeading => Err(Error::NoLeader),
         }
     }
 
-    /// A lease's TTL and what its checkpoint left of it.
+    /// A lease's TTL, and the remaining TTL of its last checkpoint.
     fn lease_times(&self, id: i64) -> Option<(i64, i64)> {
         let state = self.published.state.load();
         state.lease(id).map(|lease| (lease.ttl, lease.remaining_ttl))

@@ -1,11 +1,11 @@
-//! Keeps leases that would run out together apart, when a new leader has just renewed them all.
+//! Spreads the expiry of leases that a new leader has renewed at the same time.
 
 use std::time::Duration;
 
-/// Fewer leases than this cannot pile up.
+/// Fewer leases than this are not spread.
 const MANY: usize = 1000;
 
-/// Leases that may run out in one second, as in etcd: three quarters of what is revoked in one.
+/// Leases that may expire per second, as in etcd: three quarters of the revocation rate.
 const PER_SECOND: u32 = 750;
 
 /// Delays some of `remaining` so that no more than [`PER_SECOND`] end in any second. None ends
@@ -28,14 +28,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_are_left_alone_and_sorted() {
+    fn few_leases_are_not_spread() {
         let mut few = [(Duration::from_secs(2), 1), (Duration::from_secs(1), 2)];
         spread(&mut few);
         assert_eq!(few, [(Duration::from_secs(1), 2), (Duration::from_secs(2), 1)]);
     }
 
     #[test]
-    fn a_pile_is_spread_and_what_is_apart_stays() {
+    fn many_leases_are_spread_without_moving_others() {
         let second = Duration::from_secs(1);
         let mut pile: Vec<(Duration, i64)> = (0..3000).map(|id| (10 * second, id)).collect();
         pile.push((60 * second, -1));

@@ -1,7 +1,6 @@
-//! The first start of a member: which cluster it founds or joins, and under which ids.
+//! Bootstrap: the first start of a member, which creates or joins a cluster.
 //!
-//! Later starts do not come here: the data directory knows, and `--initial-*` is ignored, as in
-//! etcd.
+//! Later starts read the data directory instead and ignore `--initial-*`, as in etcd.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,27 +13,27 @@ use crate::config::{Config, InitialMember, InitialState};
 use crate::mvcc::Identity;
 use crate::open_error::OpenError;
 use crate::peer::wire::{self, expect_answer};
-use crate::peer::{Card, Network};
+use crate::peer::{CallerIdentity, Network};
 use crate::raft::types::MemberNode;
 
 use super::ids;
 
-/// How long one member may take to tell who is in the cluster.
-const ASK_PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout of asking one member for the member list.
+const ASK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long the other founders may take to tell whether this one was born before. Most are not up
-/// yet.
-const BORN_PATIENCE: Duration = Duration::from_secs(1);
+/// Timeout of asking the other initial members whether this one was bootstrapped before. Most are
+/// not running yet.
+const REBOOTSTRAP_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What a member does on its first start.
+/// The bootstrap plan of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Plan {
     pub identity: Identity,
-    /// The members that found the cluster together; `None` joins one that runs.
-    pub founders: Option<BTreeMap<u64, MemberNode>>,
+    /// The initial members of a new cluster; `None` joins a running one.
+    pub initial_members: Option<BTreeMap<u64, MemberNode>>,
 }
 
-/// Makes the plan of a first start. Asks the others only where it joins them.
+/// Makes the bootstrap plan. Asks the other members only if this one joins them.
 pub(crate) async fn plan(config: &Config, network: &dyn Network) -> Result<Plan, OpenError> {
     let cluster = &config.cluster;
     if cluster.initial.is_empty() {
@@ -45,7 +44,7 @@ pub(crate) async fn plan(config: &Config, network: &dyn Network) -> Result<Plan,
     match cluster.state {
         InitialState::New => {
             let plan = found(config).map_err(refused)?;
-            refuse_second_birth(config, network, plan.identity).await?;
+            refuse_rebootstrap(config, network, plan.identity).await?;
             Ok(plan)
         }
         InitialState::Existing => {
@@ -55,14 +54,14 @@ pub(crate) async fn plan(config: &Config, network: &dyn Network) -> Result<Plan,
     }
 }
 
-/// Who founds the cluster of a member whose first start ended before it did.
-pub(crate) fn founders_again(
+/// The initial members of a cluster whose bootstrap was interrupted.
+pub(crate) fn bootstrap_members_again(
     config: &Config,
     identity: Identity,
 ) -> Result<Option<BTreeMap<u64, MemberNode>>, OpenError> {
     let cluster = &config.cluster;
     if cluster.initial.is_empty() {
-        let alone = found_alone(config).founders.into_iter().flatten();
+        let alone = found_alone(config).initial_members.into_iter().flatten();
         return Ok(Some(alone.map(|(_, node)| (identity.member_id, node)).collect()));
     }
     if cluster.state == InitialState::Existing {
@@ -80,10 +79,10 @@ pub(crate) fn founders_again(
             plan.identity.cluster_id
         )));
     }
-    Ok(plan.founders)
+    Ok(plan.initial_members)
 }
 
-/// A cluster of its own, under ids that nobody else has.
+/// A new cluster with this member alone and random ids.
 fn found_alone(config: &Config) -> Plan {
     let id = || random::<u64>().max(1); // 0 means "none".
     let identity = Identity { cluster_id: id(), member_id: id() };
@@ -93,10 +92,10 @@ fn found_alone(config: &Config) -> Plan {
         client_urls: config.client_urls.clone(),
         joining: false,
     };
-    Plan { identity, founders: Some([(identity.member_id, node)].into()) }
+    Plan { identity, initial_members: Some([(identity.member_id, node)].into()) }
 }
 
-/// What etcd checks of the options before it asks anyone.
+/// Validates the `--initial-*` options as etcd does.
 fn check_initial(config: &Config) -> Result<(), String> {
     let initial = &config.cluster.initial;
     let Some(me) = initial.iter().find(|member| member.name == config.name) else {
@@ -130,37 +129,38 @@ fn shown(members: &[InitialMember]) -> String {
     members.collect::<Vec<_>>().join(",")
 }
 
-/// The named members found a cluster together. All compute the same.
+/// Plan of a new cluster of the named members. Each of them computes the same.
 fn found(config: &Config) -> Result<Plan, String> {
-    let mut founders = BTreeMap::new();
+    let mut initial_members = BTreeMap::new();
     let mut me = 0;
     for member in &config.cluster.initial {
         let id = ids::member_id(&member.peer_urls, &config.cluster.token, None);
-        // As in etcd, a member has no name before it has started and told it.
+        // As in etcd, a member has no name until it has started and published it.
         let node = MemberNode { peer_urls: member.peer_urls.clone(), ..MemberNode::default() };
-        if id == 0 || founders.insert(id, node).is_some() {
+        if id == 0 || initial_members.insert(id, node).is_some() {
             return Err(format!("member exists with identical ID {id:x}"));
         }
         if member.name == config.name {
             me = id;
         }
     }
-    let cluster_id = ids::cluster_id(&founders.keys().copied().collect::<Vec<_>>());
+    let cluster_id = ids::cluster_id(&initial_members.keys().copied().collect::<Vec<_>>());
     let identity = Identity { cluster_id, member_id: me };
-    Ok(Plan { identity, founders: Some(founders) })
+    Ok(Plan { identity, initial_members: Some(initial_members) })
 }
 
-/// A member that was part of its cluster and has lost its data must not come back under its id: it
-/// would have forgotten what it voted for and what it acknowledged. Whoever of the others is up
-/// knows. As in etcd it is to be removed, and added anew.
-async fn refuse_second_birth(
+/// Refuses to bootstrap a member that was part of its cluster and has lost its data: under the same
+/// id it would have forgotten its votes and acknowledged entries. The running members know. As in
+/// etcd, such a member must be removed and added again.
+async fn refuse_rebootstrap(
     config: &Config,
     network: &dyn Network,
     identity: Identity,
 ) -> Result<(), OpenError> {
     let others = config.cluster.initial.iter().filter(|member| member.name != config.name);
-    let asking =
-        others.flat_map(|other| &other.peer_urls).map(|url| ask(network, url, BORN_PATIENCE));
+    let asking = others
+        .flat_map(|other| &other.peer_urls)
+        .map(|url| ask(network, url, REBOOTSTRAP_CHECK_TIMEOUT));
     for answer in futures::future::join_all(asking).await.into_iter().flatten() {
         let same =
             |member: &pb::KnownMember| member.id == identity.member_id && !member.name.is_empty();
@@ -173,22 +173,22 @@ async fn refuse_second_birth(
     Ok(())
 }
 
-/// Asks whoever is at `url` who is in the cluster.
+/// Asks the member at `url` for the member list.
 async fn ask(
     network: &dyn Network,
     url: &String,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<pb::MembersAnswer, tonic::Status> {
-    let card = Card { cluster_id: 0, from: 0, to: 0, membership: 0 };
+    let caller = CallerIdentity { cluster_id: 0, from: 0, to: 0, membership: 0 };
     let peer = network.peer(std::slice::from_ref(url));
-    let asking = peer.ask(card, wire::question(Question::Members(pb::Members {})));
-    match tokio::time::timeout(patience, asking).await {
+    let asking = peer.ask(caller, wire::question(Question::Members(pb::Members {})));
+    match tokio::time::timeout(timeout, asking).await {
         Ok(answer) => answer.and_then(|answer| expect_answer!(answer, Members)),
-        Err(_) => Err(tonic::Status::deadline_exceeded("the member is silent")),
+        Err(_) => Err(tonic::Status::deadline_exceeded("the member does not answer")),
     }
 }
 
-/// Has the first of the other members that answers tell who is in the cluster.
+/// Returns the member list of the first other member that answers.
 async fn ask_the_others(
     config: &Config,
     network: &dyn Network,
@@ -196,7 +196,7 @@ async fn ask_the_others(
     let mut last = "no other member is named".to_owned();
     for other in config.cluster.initial.iter().filter(|member| member.name != config.name) {
         for url in &other.peer_urls {
-            match ask(network, url, ASK_PATIENCE).await {
+            match ask(network, url, ASK_TIMEOUT).await {
                 Ok(answer) if !answer.members.is_empty() => return Ok(answer),
                 Ok(_) => last = format!("{url} is in no cluster yet"),
                 Err(status) => last = format!("{url}: {}", status.message()),
@@ -208,7 +208,7 @@ async fn ask_the_others(
     Err(OpenError::Cluster { reason })
 }
 
-/// Takes ids from a cluster that runs, if it is the one that the options describe.
+/// Takes the ids from a running cluster, if it matches the options.
 fn join(config: &Config, existing: pb::MembersAnswer) -> Result<Plan, String> {
     let initial = &config.cluster.initial;
     let described = |member: &pb::KnownMember| {
@@ -238,7 +238,7 @@ fn join(config: &Config, existing: pb::MembersAnswer) -> Result<Plan, String> {
     match me {
         Some(member_id) => {
             let identity = Identity { cluster_id: existing.cluster_id, member_id };
-            Ok(Plan { identity, founders: None })
+            Ok(Plan { identity, initial_members: None })
         }
         None => wrong(format!("member {:?} was not added to the cluster", config.name)),
     }
@@ -266,15 +266,15 @@ mod tests {
     }
 
     #[test]
-    fn founders_arrive_at_the_same_plan() {
+    fn initial_members_compute_the_same_plan() {
         let a = config("a", "http://a:1", InitialState::New);
         let b = config("b", "http://b:1", InitialState::New);
         assert_eq!((check_initial(&a), check_initial(&b)), (Ok(()), Ok(())));
         let (a, b) = (found(&a).expect("a plan"), found(&b).expect("a plan"));
-        assert_eq!(a.founders, b.founders);
+        assert_eq!(a.initial_members, b.initial_members);
         assert_eq!(a.identity.cluster_id, b.identity.cluster_id);
         assert_ne!(a.identity.member_id, b.identity.member_id);
-        let ids: Vec<u64> = a.founders.expect("founders").into_keys().collect();
+        let ids: Vec<u64> = a.initial_members.expect("founders").into_keys().collect();
         assert!(ids.contains(&a.identity.member_id) && ids.contains(&b.identity.member_id));
     }
 
@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn who_joins_takes_its_id_from_the_cluster() {
+    fn a_joining_member_gets_its_id_from_the_cluster() {
         let known = |id, url: &str| pb::KnownMember {
             id,
             peer_urls: vec![url.into()],
@@ -305,7 +305,7 @@ mod tests {
         let b = config("b", "http://b:1", InitialState::Existing);
         let plan = join(&b, existing(vec![known(1, "http://a:1"), known(2, "http://b:1")]));
         let identity = Identity { cluster_id: 9, member_id: 2 };
-        assert_eq!(plan, Ok(Plan { identity, founders: None }));
+        assert_eq!(plan, Ok(Plan { identity, initial_members: None }));
         let count = join(&b, existing(vec![known(1, "http://a:1")]));
         assert!(count.is_err_and(|text| text.ends_with("member count is unequal")));
         let other = join(&b, existing(vec![known(1, "http://a:1"), known(2, "http://x:1")]));

@@ -1,4 +1,4 @@
-//! Changes of members, made on the leader, one after the other.
+//! Membership changes, executed by the leader one at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,6 +9,7 @@ use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use store_proto::peer as pb;
+use store_proto::peer::answer::Answer;
 use store_proto::peer::change_members::Change;
 use store_proto::peer::question::Question;
 use tokio::time::Instant;
@@ -17,49 +18,44 @@ use super::refusal::Refusal;
 use super::rules::{self, Limits, View};
 use crate::Embedded;
 use crate::error::Error;
-use crate::raft::tuning::longest_election_timeout;
 use crate::raft::types::{MemberNode, Membership};
 
-/// Pause while Raft is busy with a change before.
+/// Pause while Raft is busy with an earlier change.
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
-/// How often a removed member is told so, and how long each time.
-const FAREWELLS: usize = 3;
-const FAREWELL_PATIENCE: Duration = Duration::from_secs(1);
+/// Number and timeout of the removal notices to a removed member.
+const REMOVAL_NOTICES: usize = 3;
+const REMOVAL_NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a member may take to show that it is there before a change that depends on it.
+const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
 type Members = ChangeMembers<u64, MemberNode>;
 
-/// What the leader knows when it decides on a change.
-struct Known {
+/// State of the cluster as the leader knows it.
+struct ClusterState {
     membership: Arc<crate::raft::types::StoredMembership>,
-    heard: BTreeSet<u64>,
     matched: BTreeMap<u64, Option<u64>>,
     last: u64,
 }
 
-/// One more change under way until dropped.
+/// Counts a change in progress until dropped.
 struct Changing<'a>(&'a Embedded);
 
 impl Drop for Changing<'_> {
     fn drop(&mut self) {
         self.0.changing.fetch_sub(1, Ordering::SeqCst);
-        // A member that is alone again hears nothing else that would have it look.
+        // A member that is alone again gets no other event that updates its leadership.
         self.0.look();
     }
 }
 
 impl Embedded {
-    /// As the metrics tell, which lag a little.
-    fn know(&self) -> Known {
-        let patience = longest_election_timeout(&self.config.cluster);
+    /// Reads the state from Raft's metrics, which lag a little.
+    fn cluster_state(&self) -> ClusterState {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let heard = metrics.heartbeat.iter().flatten().filter(|(_, acked)| {
-            acked.is_some_and(|acked| openraft::Instant::elapsed(&*acked) <= patience)
-        });
         let matched = metrics.replication.iter().flatten();
-        Known {
+        ClusterState {
             membership: Arc::clone(&metrics.membership_config),
-            heard: heard.map(|(id, _)| *id).collect(),
             matched: matched
                 .map(|(id, matched)| (*id, matched.as_ref().map(|log_id| log_id.index)))
                 .collect(),
@@ -67,14 +63,26 @@ impl Embedded {
         }
     }
 
-    /// Whether a member answered this one, which leads, lately.
-    #[cfg(test)]
-    pub(crate) fn hears(&self, id: u64) -> bool {
-        self.know().heard.contains(&id)
+    /// The other members of `membership` that answer now.
+    ///
+    /// etcd goes by how long its connections have been up. Raft's heartbeats alone would not do:
+    /// for a while after a member has died, its last answer still counts.
+    async fn answering(&self, membership: &Membership) -> BTreeSet<u64> {
+        let identity = self.published.identity;
+        let others = membership.nodes().map(|(id, _)| *id).filter(|id| *id != identity.member_id);
+        let asking = others.map(|id| async move {
+            let question = Question::Members(pb::Members {});
+            let answer = self.links.ask(id, question, HEALTH_CHECK_TIMEOUT).await.ok()?;
+            match answer.answer? {
+                Answer::Members(members) if members.cluster_id == identity.cluster_id => Some(id),
+                _ => None,
+            }
+        });
+        futures::future::join_all(asking).await.into_iter().flatten().collect()
     }
 
-    /// Makes a change, if this member leads and the change is taken. Returns the index that must
-    /// be applied to see it.
+    /// Makes a change, if this member leads and the rules allow it. Returns the log index at which
+    /// it takes effect.
     pub(crate) async fn change_members_here(
         &self,
         change: pb::ChangeMembers,
@@ -91,34 +99,37 @@ impl Embedded {
         if !self.is_leader() {
             return Err(Error::Membership(Refusal::NotLeader));
         }
-        // Before another member can matter, reads stop believing that there is none.
+        // Reads must stop relying on being the only member before another one can exist.
         self.changing.fetch_add(1, Ordering::SeqCst);
         let _changing = Changing(self);
         self.published.alone.store(false, Ordering::SeqCst);
         loop {
-            let mut known = self.know();
-            // What is in force now, which the metrics may not show yet.
+            let mut known = self.cluster_state();
+            // The effective membership, which the metrics may not show yet.
             let effective =
                 self.raft.with_raft_state(|state| Arc::clone(state.membership_state.effective()));
             known.membership = effective.await.map_err(|fatal| self.fail(fatal.to_string()))?;
             let me = self.published.identity.member_id;
-            let heard = known.heard.clone();
-            let limits = Limits {
-                strict: self.config.cluster.strict_reconfig,
-                max_learners: self.config.cluster.max_learners,
+            let strict = self.config.cluster.strict_reconfig;
+            let connected = match &change {
+                Change::Add(_) | Change::Remove(_) if strict => {
+                    self.answering(known.membership.membership()).await
+                }
+                _ => BTreeSet::new(),
             };
-            let view = View { membership: known.membership.membership(), me, heard, limits };
+            let limits = Limits { strict, max_learners: self.config.cluster.max_learners };
+            let view = View { membership: known.membership.membership(), me, connected, limits };
             let Some(members) = decide(&change, &view, &known)? else {
                 return Ok(known.membership.log_id().as_ref().map_or(0, |log_id| log_id.index));
             };
-            let farewell = match &change {
+            let removed = match &change {
                 Change::Remove(id) if *id != me => Some(self.links.to(*id, &[])),
                 _ => None,
             };
             match self.raft.change_membership(members, false).await {
                 Ok(response) => {
                     self.changed.fetch_max(response.log_id.index, Ordering::SeqCst);
-                    if let (Some(link), Change::Remove(_)) = (farewell, &change) {
+                    if let (Some(link), Change::Remove(_)) = (removed, &change) {
                         self.tell_removed(link, response.log_id.index);
                     }
                     return Ok(response.log_id.index);
@@ -139,28 +150,28 @@ impl Embedded {
         }
     }
 
-    /// Tells a member that it was removed. It may be down: then it learns it when it comes back
-    /// and stands for election.
+    /// Notifies a member of its removal. If it is down, it learns it when it starts again and asks
+    /// for votes.
     fn tell_removed(&self, link: crate::peer::Link, index: u64) {
         tokio::spawn(async move {
-            for _ in 0..FAREWELLS {
+            for _ in 0..REMOVAL_NOTICES {
                 let question = Question::Removed(pb::Removed { index });
-                let asking = link.peer.ask(link.card, crate::peer::wire::question(question));
-                match tokio::time::timeout(FAREWELL_PATIENCE, asking).await {
+                let asking = link.peer.ask(link.caller, crate::peer::wire::question(question));
+                match tokio::time::timeout(REMOVAL_NOTICE_TIMEOUT, asking).await {
                     Ok(Ok(_)) => return,
-                    Ok(Err(_)) => tokio::time::sleep(FAREWELL_PATIENCE).await,
+                    Ok(Err(_)) => tokio::time::sleep(REMOVAL_NOTICE_TIMEOUT).await,
                     Err(_) => {}
                 }
             }
         });
     }
 
-    /// Makes voters of the members that have joined.
-    pub(crate) fn tend_members(self: &Arc<Self>) {
+    /// Promotes joining members that are in sync to voters.
+    pub(crate) fn promote_joined_members(self: &Arc<Self>) {
         if !self.is_leader() {
             return;
         }
-        let known = self.know();
+        let known = self.cluster_state();
         let joined = known.membership.nodes().find(|(id, node)| {
             let matched = known.matched.get(id).copied().flatten();
             node.joining && rules::has_joined(matched, known.last)
@@ -181,8 +192,12 @@ impl Embedded {
     }
 }
 
-/// What to ask of Raft for a change; nothing where all is so already.
-fn decide(change: &Change, view: &View<'_>, known: &Known) -> Result<Option<Members>, Refusal> {
+/// The change to request from Raft; `None` if there is nothing to change.
+fn decide(
+    change: &Change,
+    view: &View<'_>,
+    known: &ClusterState,
+) -> Result<Option<Members>, Refusal> {
     let node = |id: &u64| view.membership.get_node(id).cloned();
     Ok(Some(match change {
         Change::Add(pb::AddMember { id, peer_urls, is_learner }) => {

@@ -1,10 +1,9 @@
-//! `--force-new-cluster`: the data of a lost cluster, with one member.
+//! `--force-new-cluster`: keeps the data of a lost cluster and makes this member its only one.
 //!
-//! An entry that makes this member the only one is appended to its log before Raft starts, durable
-//! as any other. So nothing else is rewritten: ids, data and all that the log holds stay, entries
-//! of unknown fate among them, which the member commits now that nobody else has a say. As in etcd
-//! this is for a cluster whose quorum is lost for good; other members that still run must not be
-//! started again.
+//! A membership entry with this member alone is appended to the log before Raft starts, durable as
+//! any other. Nothing else is rewritten: ids, data and the log stay, including uncommitted entries,
+//! which the member then commits alone. As in etcd, this is for a cluster whose quorum is
+//! permanently lost; the other members must not be started again.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,9 +14,9 @@ use crate::config::Config;
 use crate::raft::log::LogStore;
 use crate::raft::types::{Entry, LogId, MemberNode, Membership, StoredMembership, log_id, term_of};
 
-/// Makes `me` the only member of what `log` continues. `applied` is where the state stands, with the
-/// membership there. Returns whether there was anything to do.
-pub(crate) async fn stand_alone(
+/// Makes `me` the only member. `applied` is the last applied entry with its membership. Returns
+/// false if `me` was the only member already.
+pub(crate) async fn keep_only(
     log: &LogStore,
     applied: Option<LogId>,
     applied_membership: &StoredMembership,
@@ -46,8 +45,7 @@ pub(crate) async fn stand_alone(
     let node = MemberNode { joining: false, ..node };
     let alone = Membership::new(vec![[me].into()], BTreeMap::from([(me, node)]))
         .map_err(io::Error::other)?;
-    // Of the term of the last entry: a later one is of whoever is elected next, which this member
-    // is, alone.
+    // In the term of the last entry: the next term starts with this member's own election.
     let entry = Entry {
         log_id: log_id(term_of(&last), last.index + 1),
         payload: EntryPayload::Membership(alone),

@@ -1,5 +1,5 @@
-//! Ids of members and clusters, computed as etcd computes them: whoever is configured alike arrives
-//! at the same ids without asking anyone.
+//! Member and cluster ids, computed as in etcd: members with the same configuration compute the
+//! same ids independently.
 
 use aws_lc_rs::digest;
 
@@ -23,7 +23,7 @@ pub fn member_id(peer_urls: &[String], token: &str, added: Option<u64>) -> u64 {
     first_eight_bytes_of_sha1(input.as_bytes())
 }
 
-/// The id of the cluster that these members found.
+/// The id of a new cluster of these members.
 pub fn cluster_id(member_ids: &[u64]) -> u64 {
     let mut sorted = member_ids.to_vec();
     sorted.sort_unstable();
@@ -63,7 +63,7 @@ mod tests {
         }
     }
 
-    /// The ids that etcd shows everyone who starts it without options.
+    /// The ids of an etcd that is started without options.
     #[test]
     fn a_cluster_of_defaults_has_the_ids_that_everybody_knows() {
         let id = member_id(&["http://localhost:2380".into()], "etcd-cluster", None);

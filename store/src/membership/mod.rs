@@ -1,13 +1,12 @@
-//! Who belongs to the cluster: ids, first starts, and changes at run time.
+//! Cluster membership: ids, bootstrap, and changes at run time.
 //!
-//! [`ids`] are computed as etcd does, [`bootstrap`] finds out on the first start which cluster a
-//! member founds or joins, [`rules`] says which changes are taken, and [`change`] makes them, on
-//! the leader. Members are nodes of Raft's membership, so they are replicated, kept and restored
-//! with it.
+//! [`ids`] computes etcd's ids, [`bootstrap`] creates or joins a cluster on the first start,
+//! [`rules`] decides which changes are allowed, and [`change`] executes them on the leader. Members
+//! are nodes of Raft's membership, so they are replicated, stored and restored with it.
 //!
-//! A member that is added as a voter is a learner of Raft's until it is in sync, and is promoted
-//! then without anyone asking (see [`crate::raft::types::MemberNode::joining`]). Clients see a
-//! voter that is not started, as with etcd, where the quorum would count it from the first moment.
+//! A member that is added as a voter is a Raft learner until it is in sync, and is then promoted
+//! automatically (see [`crate::raft::types::MemberNode::joining`]). Clients see an unstarted voter,
+//! as in etcd, where it would count for the quorum immediately.
 
 mod bootstrap;
 mod change;
@@ -20,5 +19,5 @@ mod rules;
 pub use ids::{cluster_id, member_id};
 pub use refusal::Refusal;
 
-pub(crate) use bootstrap::{Plan, founders_again, plan};
-pub(crate) use force::stand_alone;
+pub(crate) use bootstrap::{Plan, bootstrap_members_again, plan};
+pub(crate) use force::keep_only;

@@ -1,8 +1,8 @@
-//! What is refused for the sake of the cluster's membership, in etcd's words.
+//! Refusals of membership requests, with etcd's texts.
 
 use tonic::Code;
 
-/// Why a change of members, or a request to this member, is not taken.
+/// A refused membership change or request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error("etcdserver: member ID already exist")]
@@ -34,7 +34,7 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// Every refusal, for those that read them back from their words.
+    /// Every refusal, to parse them from their texts.
     pub const ALL: [Self; 13] = [
         Self::IdExists,
         Self::PeerUrlExists,
@@ -51,7 +51,7 @@ impl Refusal {
         Self::NotSupportedForLearner,
     ];
 
-    /// etcd's code for it.
+    /// etcd's gRPC code.
     pub fn code(self) -> Code {
         match self {
             Self::IdExists
@@ -66,7 +66,7 @@ impl Refusal {
             Self::BadUrls => Code::InvalidArgument,
             Self::NotFound => Code::NotFound,
             Self::Unhealthy => Code::Unavailable,
-            // Has no code of its own there.
+            // etcd has no code for it.
             Self::TransferTimedOut => Code::Unknown,
         }
     }

@@ -1,5 +1,5 @@
-//! Requests about members, on any member: to the leader if there is need, and answered from what
-//! this member has applied then.
+//! Membership requests on any member: forwarded to the leader if necessary, and answered from this
+//! member's applied state.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -15,11 +15,11 @@ use crate::peer::wire::expect_answer;
 use crate::raft::types::MemberNode;
 use crate::{Embedded, Leadership, Member};
 
-/// Pause before the next try after a member refused that should have led.
+/// Pause before the next attempt after a supposed leader refused.
 const NOT_LEADER_PAUSE: Duration = Duration::from_millis(50);
 
 impl Embedded {
-    /// The members as this one knows them.
+    /// The members as this one has applied them.
     pub fn known_members(&self) -> Vec<Member> {
         let membership = self.published.membership.load();
         let voters: Vec<u64> = membership.voter_ids().collect();
@@ -33,7 +33,8 @@ impl Embedded {
         membership.nodes().map(member).collect()
     }
 
-    /// Adds a member and returns it with all. It starts with `--initial-cluster-state existing`.
+    /// Adds a member. Returns it and the new member list. It must start with
+    /// `--initial-cluster-state existing`.
     pub async fn member_add(
         &self,
         peer_urls: &[String],
@@ -48,23 +49,24 @@ impl Embedded {
         Ok((added, members))
     }
 
-    /// Removes a member, which stops by itself when it learns it.
+    /// Removes a member, which then stops by itself.
     pub async fn member_remove(&self, id: u64) -> Result<Vec<Member>, Error> {
         self.change_members(Change::Remove(id)).await
     }
 
-    /// Gives a member other peer URLs.
+    /// Changes a member's peer URLs.
     pub async fn member_update(&self, id: u64, peer_urls: &[String]) -> Result<Vec<Member>, Error> {
         let update = pb::UpdateMember { id, peer_urls: peer_urls.to_vec() };
         self.change_members(Change::Update(update)).await
     }
 
-    /// Makes a voter of a learner that is in sync.
+    /// Promotes a learner that is in sync to a voter.
     pub async fn member_promote(&self, id: u64) -> Result<Vec<Member>, Error> {
         self.change_members(Change::Promote(id)).await
     }
 
-    /// The members; `linearizable` waits until this member knows every change acknowledged before.
+    /// The member list; `linearizable` waits until this member has applied every change
+    /// acknowledged before.
     pub async fn member_list(&self, linearizable: bool) -> Result<Vec<Member>, Error> {
         self.check_running()?;
         if linearizable {
@@ -73,7 +75,7 @@ impl Embedded {
         Ok(self.known_members())
     }
 
-    /// Hands leadership to another voter. Only the leader does this, as in etcd.
+    /// Transfers leadership to another voter. Only the leader accepts this, as in etcd.
     pub async fn move_leader(&self, to: u64) -> Result<(), Error> {
         self.check_running()?;
         if !self.is_leader() {
@@ -85,7 +87,7 @@ impl Embedded {
         }
         let mut leadership = self.leadership();
         let trigger = async {
-            // Asked again: a handover that meets a member which lags comes to nothing.
+            // Repeated, because a transfer to a lagging member has no effect.
             loop {
                 if self.is_leader() && self.raft.trigger().transfer_leader(to).await.is_err() {
                     return;
@@ -102,7 +104,7 @@ impl Embedded {
         }
     }
 
-    /// Tells the cluster this member's name and client URLs, unless it knows them.
+    /// Publishes this member's name and client URLs, unless the cluster knows them.
     pub(crate) async fn publish(&self) -> Result<(), Error> {
         let id = self.published.identity.member_id;
         let known = self.known_members().into_iter().find(|member| member.id == id);
@@ -114,7 +116,7 @@ impl Embedded {
         self.change_members(Change::Publish(publish)).await.map(drop)
     }
 
-    /// Has the leader make a change, and returns the members once this one has applied it.
+    /// Has the leader make a change. Returns the member list once this member has applied it.
     async fn change_members(&self, change: Change) -> Result<Vec<Member>, Error> {
         self.check_running()?;
         let (start, stopping) = (Instant::now(), self.stopping());
@@ -123,7 +125,7 @@ impl Embedded {
             let leaves = change == Change::Remove(me);
             let index = self.change_members_somewhere(change).await?;
             if leaves {
-                // Nobody sends it the end of its own removal.
+                // A removed member never receives the entry of its own removal.
                 let others = self.known_members().into_iter().filter(|member| member.id != me);
                 return Ok(others.collect());
             }
@@ -141,7 +143,8 @@ impl Embedded {
     async fn change_members_somewhere(&self, change: Change) -> Result<u64, Error> {
         let change = pb::ChangeMembers { change: Some(change) };
         loop {
-            let Leadership { leader: Some(leader), leads, .. } = self.some_leader().await? else {
+            let Leadership { leader: Some(leader), leads, .. } = self.wait_for_leader().await?
+            else {
                 continue;
             };
             let outcome = if leads {
@@ -153,7 +156,7 @@ impl Embedded {
                 answer.map(|answer| answer.index).map_err(crate::remote::from_status)
             };
             match outcome {
-                // Refused before anything was done, so another may be asked.
+                // Refused without effect, so another member can be asked.
                 Err(Error::Membership(Refusal::NotLeader)) => {
                     tokio::time::sleep(NOT_LEADER_PAUSE).await;
                 }

@@ -1,31 +1,30 @@
-//! Which changes of members are taken. Pure: what is known of the cluster goes in.
+//! Rules for membership changes, as pure functions of what the leader knows.
 
 use std::collections::BTreeSet;
 
 use super::refusal::Refusal;
 use crate::raft::types::{MemberNode, Membership};
 
-/// A learner is in sync when its log has this part of the leader's, as in etcd.
+/// A learner is in sync when its log reaches this percentage of the leader's, as in etcd.
 const READY_PERCENT: u64 = 90;
 
-/// A member that joins becomes a voter when it lacks no more entries than this: it gets there
-/// while others write.
+/// A joining member becomes a voter when it lacks at most this many entries.
 const JOINED_LAG: u64 = 500;
 
-/// A cluster as seen by its leader.
+/// The cluster as its leader sees it.
 #[derive(Debug)]
 pub(super) struct View<'a> {
     pub membership: &'a Membership,
     pub me: u64,
-    /// Who answered the leader lately, itself aside.
-    pub heard: BTreeSet<u64>,
+    /// The other members that answer the leader.
+    pub connected: BTreeSet<u64>,
     pub limits: Limits,
 }
 
-/// What an operator sets of the changes that are taken.
+/// Configured limits on membership changes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
-    /// Refuse what would cost the quorum: etcd's `--strict-reconfig-check`.
+    /// Refuse changes that could lose the quorum: etcd's `--strict-reconfig-check`.
     pub strict: bool,
     pub max_learners: usize,
 }
@@ -35,7 +34,7 @@ impl View<'_> {
         self.membership.get_node(&id)
     }
 
-    /// As clients see it: whoever will be a voter is one.
+    /// Learners as clients see them: a joining member counts as a voter.
     pub fn is_learner(&self, id: u64) -> bool {
         self.node(id).is_some_and(|node| !node.joining)
             && !self.membership.voter_ids().any(|voter| voter == id)
@@ -51,8 +50,12 @@ impl View<'_> {
         voters.filter(|(_, node)| !node.name.is_empty()).count()
     }
 
-    fn connected(&self) -> usize {
-        self.voters().filter(|(id, _)| *id == self.me || self.heard.contains(id)).count()
+    fn is_connected(&self, id: u64) -> bool {
+        id == self.me || self.connected.contains(&id)
+    }
+
+    fn connected_voters(&self) -> usize {
+        self.voters().filter(|(id, _)| self.is_connected(*id)).count()
     }
 
     fn uses_urls(&self, urls: &[String], skip: Option<u64>) -> bool {
@@ -65,7 +68,7 @@ fn quorum(members: usize) -> usize {
     members / 2 + 1
 }
 
-/// Whether a member may be added.
+/// Checks the addition of a member. As in etcd, every voter must be connected.
 pub(super) fn may_add(
     view: &View<'_>,
     id: u64,
@@ -74,13 +77,13 @@ pub(super) fn may_add(
 ) -> Result<(), Refusal> {
     let voters = view.voters().count();
     let started = view.started(None);
-    // With one member there is no other way to get a second.
+    // A single member must be able to add a second.
     let first = started == 1 && voters == 1;
     let strict = view.limits.strict;
     if strict && !learner && !first && started < quorum(voters + 1) {
         return Err(Refusal::NotEnoughStarted);
     }
-    if strict && voters != 1 && view.connected() < quorum(voters + 1) {
+    if strict && view.connected_voters() < voters {
         return Err(Refusal::Unhealthy);
     }
     if view.node(id).is_some() {
@@ -96,7 +99,8 @@ pub(super) fn may_add(
     Ok(())
 }
 
-/// Whether a member may be removed.
+/// Checks the removal of a member. As in etcd, those that remain must have a connected quorum,
+/// unless the removed member is down itself.
 pub(super) fn may_remove(view: &View<'_>, id: u64) -> Result<(), Refusal> {
     if view.is_learner(id) {
         return Ok(());
@@ -112,15 +116,13 @@ pub(super) fn may_remove(view: &View<'_>, id: u64) -> Result<(), Refusal> {
     if !view.limits.strict {
         return Ok(());
     }
-    // Who is down is missed by nobody.
-    let is_down = id != view.me && !view.heard.contains(&id);
-    if !is_down && view.connected() - 1 < 1 + (voters - 1) / 2 {
+    if view.is_connected(id) && view.connected_voters() - 1 < quorum(voters - 1) {
         return Err(Refusal::Unhealthy);
     }
     Ok(())
 }
 
-/// Whether a member may have other peer URLs.
+/// Checks a change of a member's peer URLs.
 pub(super) fn may_update(view: &View<'_>, id: u64, urls: &[String]) -> Result<(), Refusal> {
     if view.node(id).is_none() {
         return Err(Refusal::NotFound);
@@ -131,7 +133,7 @@ pub(super) fn may_update(view: &View<'_>, id: u64, urls: &[String]) -> Result<()
     Ok(())
 }
 
-/// Whether a learner whose log agrees up to `matched` may become a voter.
+/// Checks the promotion of a learner whose log agrees with the leader's up to `matched`.
 pub(super) fn may_promote(
     view: &View<'_>,
     id: u64,
@@ -154,12 +156,12 @@ pub(super) fn may_promote(
     Ok(())
 }
 
-/// Whether a member that joins is in sync.
+/// True if a joining member is in sync.
 pub(super) fn has_joined(matched: Option<u64>, last: u64) -> bool {
     matched.is_some_and(|matched| last.saturating_sub(matched) <= JOINED_LAG)
 }
 
-/// Peer URLs as etcd takes them, sorted.
+/// Validates peer URLs as etcd does, and sorts them.
 pub(super) fn peer_urls(urls: &[String]) -> Result<Vec<String>, Refusal> {
     if urls.is_empty() {
         return Err(Refusal::BadUrls);
@@ -171,10 +173,12 @@ pub(super) fn peer_urls(urls: &[String]) -> Result<Vec<String>, Refusal> {
 }
 
 fn peer_url(url: &str) -> Result<String, Refusal> {
+    if url.starts_with("unix://") || url.starts_with("unixs://") {
+        return Ok(url.to_owned());
+    }
     let parsed: http::Uri = url.parse().map_err(|_| Refusal::BadUrls)?;
     match parsed.scheme_str() {
         Some("http" | "https") => {}
-        // Members of ours do not reach each other over Unix sockets.
         _ => return Err(Refusal::BadUrls),
     }
     let has_path = url.splitn(4, '/').nth(3).is_some();
@@ -212,10 +216,10 @@ mod tests {
         Membership::new(vec![(1..=voters).collect()], nodes).expect("every voter has a node")
     }
 
-    fn view(membership: &Membership, heard: &[u64]) -> View<'static> {
+    fn view(membership: &Membership, connected: &[u64]) -> View<'static> {
         let membership: &'static Membership = Box::leak(Box::new(membership.clone()));
         let limits = Limits { strict: true, max_learners: 1 };
-        View { membership, me: 1, heard: heard.iter().copied().collect(), limits }
+        View { membership, me: 1, connected: connected.iter().copied().collect(), limits }
     }
 
     #[test]
@@ -226,12 +230,15 @@ mod tests {
         let one_of_three = membership(3, 1, None, None);
         let with_learner = membership(3, 3, Some(7), None);
         let with_joining = membership(1, 1, None, Some(2));
+        let five = membership(5, 5, None, None);
         let cases = [
             (view(&alone, &[]), 9, false, Ok(())),
             (view(&alone, &[]), 9, true, Ok(())),
             (view(&three, &[2, 3]), 9, false, Ok(())),
-            // Three of four must be connected.
+            // Every voter must be connected, also where fewer make a quorum.
             (view(&three, &[2]), 9, false, Err(Refusal::Unhealthy)),
+            (view(&five, &[2, 3, 4]), 9, false, Err(Refusal::Unhealthy)),
+            (view(&five, &[2, 3, 4, 5]), 9, false, Ok(())),
             (view(&three, &[2]), 9, true, Err(Refusal::Unhealthy)),
             (view(&two_of_three, &[2, 3]), 9, false, Err(Refusal::NotEnoughStarted)),
             (view(&one_of_three, &[2, 3]), 9, true, Ok(())),
@@ -250,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn without_the_strict_check_the_quorum_may_go() {
+    fn without_the_strict_check_quorum_may_be_lost() {
         let three = membership(3, 2, Some(7), None);
         let limits = Limits { strict: false, max_learners: 2 };
         let lax = View { limits, ..view(&three, &[]) };
@@ -268,6 +275,7 @@ mod tests {
         let two_of_three = membership(3, 2, None, None);
         let with_learner = membership(1, 1, Some(7), None);
         let with_joining = membership(1, 1, None, Some(2));
+        let five = membership(5, 5, None, None);
         let cases = [
             (view(&alone, &[]), 1, Err(Refusal::NotEnoughStarted)),
             (view(&three, &[2, 3]), 3, Ok(())),
@@ -280,6 +288,12 @@ mod tests {
             (view(&two_of_three, &[2]), 3, Ok(())),
             (view(&with_learner, &[]), 7, Ok(())),
             (view(&with_joining, &[]), 2, Ok(())),
+            // Of five, two may be down; then only these two may go.
+            (view(&five, &[2, 3, 4, 5]), 2, Ok(())),
+            (view(&five, &[2, 3, 4]), 2, Ok(())),
+            (view(&five, &[2, 3]), 2, Err(Refusal::Unhealthy)),
+            (view(&five, &[2, 3]), 1, Err(Refusal::Unhealthy)),
+            (view(&five, &[2, 3]), 4, Ok(())),
         ];
         for (at, (view, id, expected)) in cases.into_iter().enumerate() {
             assert_eq!(may_remove(&view, id), expected, "case {at}");
@@ -318,7 +332,9 @@ mod tests {
         let owned = |urls: &[&str]| urls.iter().map(|url| (*url).to_owned()).collect::<Vec<_>>();
         let sorted = peer_urls(&owned(&["https://b:2380", " http://a:1 "]));
         assert_eq!(sorted, Ok(owned(&["http://a:1", "https://b:2380"])));
-        assert_eq!(peer_urls(&owned(&["https://[::1]:2380"])), Ok(owned(&["https://[::1]:2380"])));
+        for good in ["https://[::1]:2380", "unix:///run/peer.sock", "unixs://localhost:1"] {
+            assert_eq!(peer_urls(&owned(&[good])), Ok(owned(&[good])));
+        }
         for bad in ["", "a:2380", "http://a", "http://a:1/", "http://a:1/path", "ftp://a:1"] {
             assert_eq!(peer_urls(&owned(&[bad])), Err(Refusal::BadUrls), "{bad}");
         }

@@ -1,4 +1,4 @@
-//! The changes of one command on their way into the state.
+//! Application of one command to the state.
 //!
 //! A batch changes the state at once and remembers what it changed; [`Batch::finish`] gives the
 //! changes one revision. Everything that may be refused is checked before the first change, so a
@@ -51,7 +51,8 @@ impl<'a> Batch<'a> {
         Some(changes)
     }
 
-    /// Checks what may refuse the chosen branches, and returns which branches those are.
+    /// Evaluates the compares and checks everything that could refuse the chosen branches. Returns
+    /// these branches.
     pub(super) fn prepare(&self, txn: &Txn) -> Result<Vec<bool>, Error> {
         let mut path = Vec::new();
         compare::path(self.state, txn, &mut path);
@@ -72,14 +73,18 @@ impl<'a> Batch<'a> {
     }
 
     fn check_put(&self, request: &PutRequest) -> Result<(), Error> {
-        if request.lease != 0 && self.state.lease(request.lease).is_none() {
-            return Err(Error::LeaseNotFound);
-        }
         let keeps_something = request.ignore_value || request.ignore_lease;
         if keeps_something && self.state.get(&request.key).is_none() {
             return Err(Error::KeyNotFound);
         }
-        Ok(())
+        self.check_lease(request)
+    }
+
+    fn check_lease(&self, request: &PutRequest) -> Result<(), Error> {
+        match request.lease != 0 && self.state.lease(request.lease).is_none() {
+            true => Err(Error::LeaseNotFound),
+            false => Ok(()),
+        }
     }
 
     /// Runs the branches that [`Batch::prepare`] chose. `before` is the state without this batch.
@@ -110,6 +115,8 @@ impl<'a> Batch<'a> {
     }
 
     pub(super) fn put(&mut self, request: PutRequest) -> Result<PutResponse, Error> {
+        // As in etcd, a missing lease is named first here, and last in a transaction.
+        self.check_lease(&request)?;
         self.check_put(&request)?;
         Ok(self.put_checked(request))
     }
@@ -135,7 +142,7 @@ impl<'a> Batch<'a> {
             key: previous.as_ref().map_or(request.key, |kv| kv.key.clone()),
             create_revision,
             mod_revision: revision,
-            version: version + i64::from(planted!(ApplyByChance) && rand::random::<u8>() < 8),
+            version: version + i64::from(failpoint!(ApplyByChance) && rand::random::<u8>() < 8),
         });
         self.move_lease(&kv.key, old_lease, kv.lease);
         self.state.replace_live(Arc::clone(&kv));
@@ -162,7 +169,7 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// Deletes a live key; its lease is the caller's to take care of.
+    /// Deletes a live key. The caller updates its lease.
     pub(super) fn delete(&mut self, key: &Bytes) {
         let revision = self.next_revision();
         let Some(previous) = self.state.remove_live(key) else { return };
@@ -215,7 +222,7 @@ impl State {
         }
     }
 
-    /// Enters a revision's changes into history.
+    /// Adds a revision's changes to history.
     pub(super) fn remember(&mut self, revision: i64, changes: Arc<Changes>) {
         self.superseded_bytes += changes.superseded_bytes();
         self.history.insert(revision, changes);

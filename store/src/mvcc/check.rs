@@ -1,4 +1,4 @@
-//! Refuses malformed requests before they are proposed: what can be told without the state.
+//! Validation of requests before they are proposed, as far as it needs no state.
 
 use std::collections::BTreeSet;
 
@@ -26,8 +26,8 @@ pub fn check_delete(request: &DeleteRangeRequest) -> Result<(), Error> {
     check_key(&request.range.key)
 }
 
-/// Checks shape, number of operations (`max_ops` at each level, less those of the levels above)
-/// and that no key is written twice, as far as etcd tells that without the state.
+/// Checks shape, number of operations (`max_ops` at each level, less those of the levels above) and
+/// that no key is written twice, by etcd's rules.
 ///
 /// etcd refuses a put whose key is put or deleted elsewhere in the transaction, but lets a nested
 /// transaction delete what an earlier sibling puts. A key may thus change more than once in a
@@ -39,7 +39,7 @@ pub fn check_txn(txn: &Txn, max_ops: usize) -> Result<(), Error> {
     Ok(())
 }
 
-/// Whether neither branch writes, so that no entry needs to be proposed.
+/// True if neither branch writes, so that no entry needs to be proposed.
 pub fn is_read_only(txn: &Txn) -> bool {
     txn.success.iter().chain(&txn.failure).all(|op| match op {
         RequestOp::Range(_) => true,
@@ -71,7 +71,7 @@ fn check_shape(txn: &Txn, max_ops: usize) -> Result<(), Error> {
     Ok(())
 }
 
-/// What one branch may write, its nested transactions included.
+/// The keys that one branch may write, including nested transactions.
 #[derive(Default)]
 struct Writes {
     puts: BTreeSet<Bytes>,

@@ -1,4 +1,4 @@
-//! Forgetting history.
+//! Compaction of history.
 //!
 //! A compaction takes effect at once: older revisions are refused from then on. The memory is freed
 //! a bounded piece at a time with the writes that follow, so that no write waits for it.
@@ -29,7 +29,7 @@ impl State {
         Ok(())
     }
 
-    /// Brings a state that was read back to the compaction it had.
+    /// Restores the compaction of a state that was read from disk.
     pub fn compact_loaded(&mut self, revision: i64) {
         if revision > self.compacted && revision <= self.revision {
             self.compact(revision).expect("the revision was just checked");
@@ -41,7 +41,7 @@ impl State {
         for _ in 0..limit {
             match self.history.get_min() {
                 Some((oldest, _))
-                    if *oldest < self.compacted + 2 * i64::from(planted!(CompactionTooEager)) =>
+                    if *oldest < self.compacted + 2 * i64::from(failpoint!(CompactionTooEager)) =>
                 {
                     let oldest = *oldest;
                     self.forget_tombstones(oldest);
@@ -54,12 +54,12 @@ impl State {
         }
     }
 
-    /// Whether no compacted revision waits to be freed any more.
+    /// True if all compacted revisions have been freed.
     pub fn is_swept(&self) -> bool {
         self.history.get_min().is_none_or(|(oldest, _)| *oldest >= self.compacted)
     }
 
-    /// Drops the tombstones that were written at `revision` and still stand.
+    /// Drops the tombstones of `revision` whose keys were not created again.
     fn forget_tombstones(&mut self, revision: i64) {
         let Some(changes) = self.history.get(&revision) else { return };
         for event in changes.events.iter() {

@@ -1,9 +1,9 @@
-//! Evaluates the conditions of transactions.
+//! Evaluation of transaction compares.
 
 use super::state::State;
 use crate::types::*;
 
-/// Which branch of `txn` the state selects.
+/// The branch of `txn` that the state selects.
 pub(super) fn choose<'a>(state: &State, txn: &'a Txn) -> (bool, &'a [RequestOp]) {
     let succeeded = txn.compare.iter().all(|compare| holds(state, compare));
     (succeeded, if succeeded { &txn.success } else { &txn.failure })
@@ -21,7 +21,7 @@ pub(super) fn path(state: &State, txn: &Txn, taken: &mut Vec<bool>) {
     }
 }
 
-/// Whether `compare` holds for its key, or for every key of its range.
+/// True if `compare` holds for its key, or for every key of its range.
 ///
 /// On a missing key a value comparison is false, any other compares with 0.
 fn holds(state: &State, compare: &Compare) -> bool {

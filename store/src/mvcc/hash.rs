@@ -1,12 +1,12 @@
-//! A fingerprint of the key space, the same on every member that applied the same commands.
+//! Hash of the key space, equal on all members that applied the same commands.
 
 use super::state::State;
 use crate::types::*;
 
-/// A running CRC-32C over fields that each carry their length, so that no two contents read alike.
-struct Fingerprint(u32);
+/// A running CRC-32C over length-prefixed fields, so that different contents give different input.
+struct Hasher(u32);
 
-impl Fingerprint {
+impl Hasher {
     fn bytes(&mut self, bytes: &[u8]) {
         self.number(bytes.len() as i64);
         self.0 = crc32c::crc32c_append(self.0, bytes);
@@ -26,11 +26,11 @@ impl Fingerprint {
 }
 
 impl State {
-    /// The fingerprint of what can be read at `revision`, and of every change since the compaction
-    /// up to it. The caller has checked the revision. It is stable while the compaction stays the
-    /// same, over restarts too; its value means nothing to etcd's own.
+    /// Hash of the keys at `revision` and of every change between the compaction and `revision`.
+    /// The caller has checked the revision. The value is stable until the next compaction, also
+    /// over restarts. It is not comparable with etcd's.
     pub fn hash(&self, revision: i64) -> u32 {
-        let mut hash = Fingerprint(0);
+        let mut hash = Hasher(0);
         self.at(&KeyRange::prefix(""), revision).for_each(|kv| hash.key_value(&kv));
         let since = self.changes_from(self.compacted.max(0) + 1);
         for (at, changes) in since.take_while(|(at, _)| *at <= revision) {
@@ -43,9 +43,10 @@ impl State {
         hash.0
     }
 
-    /// As [`State::hash`] at the latest revision, with all that is stored beside the keys.
+    /// Like [`State::hash`] at the latest revision, including everything that is stored besides the
+    /// keys.
     pub fn hash_everything(&self) -> u32 {
-        let mut hash = Fingerprint(self.hash(self.revision));
+        let mut hash = Hasher(self.hash(self.revision));
         hash.number(self.compacted);
         for (id, lease) in self.leases() {
             hash.number(id);

@@ -1,4 +1,4 @@
-//! The single writer: applies committed commands to its own state.
+//! The state machine: the single writer, which applies committed commands.
 
 use std::sync::Arc;
 
@@ -6,13 +6,13 @@ use super::apply::Batch;
 use super::state::{Change, Changes, Lease, State};
 use crate::alarm::Alarm;
 use crate::auth;
-use crate::care::quota;
 use crate::command::{Command, LeaseCheckpoint};
 use crate::error::Error;
+use crate::maintenance::quota;
 use crate::reply::Reply;
 use crate::types::*;
 
-/// Who answers: what headers carry besides the revision and term.
+/// Ids of cluster and member, as response headers carry them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
     pub cluster_id: u64,
@@ -25,7 +25,7 @@ impl Identity {
     }
 }
 
-/// Shortest lease that can be. Proposers raise what is shorter than their election timeout allows
+/// Shortest possible lease TTL. Proposers raise what is shorter than their election timeout allows
 /// ([`crate::lease::min_ttl`]); here it must not depend on a member's settings.
 pub const MIN_LEASE_TTL: i64 = 1;
 
@@ -43,7 +43,7 @@ pub struct Machine {
     pub(super) state: State,
 }
 
-/// What one applied command did.
+/// The result of one applied command.
 #[derive(Debug)]
 pub struct Applied {
     pub reply: Result<Reply, Error>,
@@ -61,7 +61,7 @@ impl Machine {
         &self.state
     }
 
-    /// Replaces everything, as when a snapshot is installed.
+    /// Replaces the whole state, as when a snapshot is installed.
     pub fn replace(&mut self, state: State) {
         self.state = state;
     }
@@ -82,8 +82,8 @@ impl Machine {
         Applied { reply, changes }
     }
 
-    /// Frees up to `limit` revisions that compaction has passed. Nobody can tell: members may do so
-    /// whenever they like.
+    /// Frees up to `limit` compacted revisions. This is not observable, so each member does it at
+    /// its own time.
     pub fn sweep(&mut self, limit: usize) {
         self.state.sweep(limit);
     }
@@ -109,8 +109,8 @@ fn perform(batch: &mut Batch<'_>, command: Command) -> Result<Reply, Error> {
 
 fn apply_txn(batch: &mut Batch<'_>, txn: &Txn) -> Result<TxnResponse, Error> {
     let path = batch.prepare(txn)?;
-    // A snapshot for ranges at older revisions, which must not see this transaction's writes half
-    // entered into history.
+    // A snapshot for ranges at older revisions, which must not see this transaction's partial
+    // writes in history.
     let before = batch.state().clone();
     Ok(batch.txn(&before, txn, &mut path.into_iter()))
 }
@@ -129,7 +129,7 @@ impl Batch<'_> {
         Ok(LeaseGranted { header: self.header(), id, ttl })
     }
 
-    /// Notes what leases have left. One that is gone has nothing to note, which is no error.
+    /// Records the remaining TTLs of leases. Unknown leases are skipped.
     fn checkpoint(&mut self, checkpoints: &[LeaseCheckpoint]) -> Header {
         for checkpoint in checkpoints {
             self.note_remaining(checkpoint.id, checkpoint.remaining_ttl);
@@ -137,7 +137,7 @@ impl Batch<'_> {
         self.header()
     }
 
-    /// Raises an alarm or takes it back; either may have happened already.
+    /// Raises or disarms an alarm. Both are idempotent.
     fn alarm(&mut self, raise: bool, alarm: Alarm) -> Header {
         let alarms = &mut self.side_mut().alarms;
         let _changed = if raise { alarms.raise(alarm) } else { alarms.clear(alarm) };

@@ -12,9 +12,9 @@
 //!
 //! A read at an older revision starts from a key's latest change and walks back through `history`:
 //! each change knows the value it replaced and that value's revision. Nothing is indexed per key
-//! and version, so a write costs two map insertions. Rejected: etcd's own shape (key -> list of
-//! revisions, revision -> value), which makes the common read two lookups and compaction a scan of
-//! every key.
+//! and version, so a write costs two map insertions. Rejected: etcd's own structure (key -> list of
+//! revisions, revision -> value), which needs two lookups for the common read and a scan of all
+//! keys for compaction.
 //!
 //! Memory: every value written since the last compaction stays in memory. The bound is therefore
 //! the compactor's: live bytes plus the bytes written between two compactions.

@@ -1,4 +1,5 @@
-//! Random histories against a model that keeps a whole map for every revision.
+//! Property tests of the state machine: random histories against a model that keeps a whole map for
+//! every revision.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,13 +15,13 @@ use crate::types::*;
 
 type World = BTreeMap<Bytes, KeyValue>;
 
-/// What etcd's documentation says, written down without regard for cost.
+/// A simple and slow model of etcd's documented semantics.
 struct Model {
     /// The key space after each revision; the first element is revision 1.
     worlds: Vec<World>,
     compacted: i64,
     leases: BTreeSet<i64>,
-    /// What leases had left at their last checkpoint, where that is not all.
+    /// Remaining TTLs at the last checkpoint, where less than the full TTL.
     remaining: BTreeMap<i64, i64>,
     alarms: BTreeSet<Alarm>,
 }
@@ -57,7 +58,7 @@ impl Model {
         world.insert(request.key.clone(), kv);
     }
 
-    /// Removes what `gone` says; answers whether there was anything.
+    /// Removes the keys that `gone` selects. Returns true if there were any.
     fn remove(world: &mut World, gone: impl Fn(&KeyValue) -> bool) -> bool {
         let before = world.len();
         world.retain(|_, kv| !gone(kv));
@@ -68,7 +69,7 @@ impl Model {
         lease == 0 || self.leases.contains(&lease)
     }
 
-    /// Runs a transaction's operations; answers whether they changed anything, `None` if one must
+    /// Runs a transaction's operations. Returns true if they changed anything, `None` if one must
     /// be refused.
     fn run(&self, world: &mut World, revision: i64, ops: &[RequestOp]) -> Option<bool> {
         let mut changed = false;
@@ -89,7 +90,7 @@ impl Model {
         Some(changed)
     }
 
-    /// Whether some member's alarm forbids the command.
+    /// True if a raised alarm forbids the command.
     fn forbidden(&self, command: &Command) -> bool {
         let raised = |kind| self.alarms.iter().any(|alarm| alarm.kind == kind);
         let takes_space = match command {
@@ -156,7 +157,7 @@ impl Model {
     }
 }
 
-/// Whether any operation puts.
+/// True if any operation is a put.
 fn puts(ops: &[RequestOp]) -> bool {
     ops.iter().any(|op| match op {
         RequestOp::Put(_) => true,
@@ -167,7 +168,7 @@ fn puts(ops: &[RequestOp]) -> bool {
 
 fn alarm() -> impl Strategy<Value = Command> {
     let kind = prop_oneof![Just(AlarmKind::NoSpace), Just(AlarmKind::Corrupt)];
-    // Mostly taken back, so that histories go on.
+    // Mostly disarmed, so that histories go on.
     (prop::bool::weighted(0.3), kind, 1..3u64).prop_map(|(raise, kind, member_id)| Command::Alarm {
         raise,
         alarm: Alarm { kind, member_id },
@@ -232,7 +233,7 @@ fn command() -> impl Strategy<Value = Command> {
     ]
 }
 
-/// The state shows, at each readable revision and for each range, what the model has.
+/// Checks that the state equals the model at each readable revision, for each range.
 fn agrees(state: &State, model: &Model, ranges: &[KeyRange]) {
     assert_eq!((state.revision, state.compacted), (model.revision(), model.compacted));
     let first = model.compacted.max(1);
@@ -278,9 +279,9 @@ fn invariant_sizes_are_those_of_what_is_kept(state: &State) {
     assert_eq!((state.live_bytes, state.superseded_bytes), (live, superseded));
 }
 
-/// History tells exactly the differences between consecutive worlds: a key's first change in a
-/// revision what stood before, its last what stands after. What came and went in one revision is
-/// told too.
+/// Checks that history contains exactly the differences between consecutive worlds: a key's first
+/// change in a revision has the value before it, its last change the value after it. Keys that were
+/// created and deleted in one revision appear too.
 fn changes_agree(state: &State, model: &Model, first: i64) {
     let told: BTreeMap<i64, _> = state.changes_from(first).collect();
     for revision in first.max(2)..=model.revision() {
@@ -313,7 +314,7 @@ fn changes_agree(state: &State, model: &Model, first: i64) {
     }
 }
 
-/// Takes a state apart and puts it together, as snapshots do.
+/// Takes a state apart and rebuilds it, as snapshots do.
 fn rebuilt(state: &State) -> State {
     let mut rebuild = Rebuild::new(state.revision, state.compacted, Side::clone(&state.side));
     for (id, lease) in state.leases() {

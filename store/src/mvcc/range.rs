@@ -1,4 +1,4 @@
-//! Evaluates range requests against one state.
+//! Evaluation of range requests on one state.
 
 use std::cmp::Ordering;
 
@@ -10,7 +10,7 @@ use super::state::State;
 use crate::error::Error;
 use crate::types::*;
 
-/// Answers `request` from `state`. `header` is the template of who answers.
+/// Answers `request` from `state`. `header` is the template of the response header.
 pub fn read_range(
     state: &State,
     header: Header,
@@ -39,7 +39,7 @@ pub fn read_only_txn(state: &State, header: Header, txn: &Txn) -> Result<TxnResp
     Ok(TxnResponse { header, succeeded, responses })
 }
 
-/// As [`read_range`], after the checks.
+/// Like [`read_range`], without the checks.
 ///
 /// As in etcd, `count` counts every key of the range at that revision whatever the limit and the
 /// filters, and a limit applies after filters and after an order that was asked for.
@@ -57,10 +57,10 @@ pub(super) fn evaluate(state: &State, header: Header, request: &RangeRequest) ->
     collector.finish(header)
 }
 
-/// Gathers a range's answer, cloning no more entries than it returns where it can.
+/// Collects a range's response. Clones only the returned entries where possible.
 struct Collector<'a> {
     request: &'a RangeRequest,
-    /// Entries to keep while gathering: one more than the limit, so that `more` is known.
+    /// Entries to keep while collecting: one more than the limit, to know `more`.
     keep: usize,
     kvs: Vec<KeyValue>,
     count: i64,
@@ -112,10 +112,10 @@ fn passes(request: &RangeRequest, kv: &KeyValue) -> bool {
         && within(kv.create_revision, request.min_create_revision, request.max_create_revision)
 }
 
-/// Whether the limit applies only once everything is gathered and sorted.
+/// True if the limit applies only after everything is collected and sorted.
 ///
-/// As in etcd, who names a sort target but no order gets the first keys (one more than the limit),
-/// sorted among themselves; filters, too, have everything gathered first.
+/// As in etcd, a sort target without an order sorts only the first keys (one more than the limit);
+/// filters also need all keys first.
 fn needs_all(request: &RangeRequest) -> bool {
     let filters = request.min_mod_revision != 0
         || request.max_mod_revision != 0
@@ -128,7 +128,7 @@ fn sorts_by_value(request: &RangeRequest) -> bool {
     request.sort_target == SortTarget::Value
 }
 
-/// The order asked for, `None` when key order (which the maps have already) is right.
+/// The requested order; `None` for key order, which the maps have already.
 fn sorting(request: &RangeRequest) -> Option<impl Fn(&KeyValue, &KeyValue) -> Ordering + use<>> {
     let (target, order) = (request.sort_target, request.sort_order);
     if target == SortTarget::Key && order != SortOrder::Descend {

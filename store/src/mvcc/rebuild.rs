@@ -1,8 +1,8 @@
-//! Takes a state apart into values written once each, and puts it together again.
+//! Conversion of a state into a compact form for storage, and back.
 //!
-//! Snapshots and the write-behind home store a state as its *base* (every key as it was at the
-//! compact revision) followed by the changes since. Replaying those gives back live keys,
-//! tombstones, history and each change's previous value, exactly as applying the commands did.
+//! Snapshots and the write-behind database store a state as its *base* (every key as it was at the
+//! compact revision) followed by the changes since. Replaying these restores live keys, tombstones,
+//! history and each change's previous value, exactly as applying the commands did.
 
 use std::sync::{Arc, LazyLock};
 
@@ -17,13 +17,13 @@ impl State {
 
     /// Every key as it was at the compact revision.
     pub fn base(&self) -> impl Iterator<Item = KeyValue> {
-        // At revision 1 there is nothing, however much there is to look at.
+        // Revision 1 has no keys, so the live keys need not be searched.
         let base = self.base_revision();
         (base > 1).then(|| self.at(&EVERYTHING, base)).into_iter().flatten()
     }
 }
 
-/// The range of all keys, which outlives any state.
+/// The range of all keys, with a static lifetime.
 static EVERYTHING: LazyLock<KeyRange> = LazyLock::new(|| KeyRange::prefix(""));
 
 /// Builds a state from its parts: leases and base first, then the changes, oldest first.
@@ -49,7 +49,7 @@ impl Rebuild {
         self.state.replace_live(Arc::new(kv));
     }
 
-    /// A key that was gone at the compact revision, whatever was said of it before.
+    /// A key that did not exist at the compact revision. Overrides an earlier [`Rebuild::base`].
     pub fn base_without(&mut self, key: &[u8]) {
         self.state.remove_live(key);
     }
@@ -98,7 +98,7 @@ impl Rebuild {
         Change { event: Event { event_type, kv, prev_kv }, previous_revision }
     }
 
-    /// The finished state. Keys are attached to their leases here.
+    /// Returns the finished state. Attaches keys to their leases.
     pub fn finish(mut self) -> State {
         let attached: Vec<_> = self
             .state

@@ -39,8 +39,8 @@ pub struct Change {
     pub previous_revision: i64,
 }
 
-/// What stood before `revision` and before this change of a key, which found `current`: that, unless
-/// the key changed in this revision before.
+/// The value of a key before `revision`, for a change that replaced `current`. They differ if the
+/// key changed earlier in the same revision.
 pub(super) fn value_before(
     revision: i64,
     current: Option<Arc<KeyValue>>,
@@ -54,23 +54,23 @@ pub(super) fn value_before(
     first.event.prev_kv.clone()
 }
 
-/// All changes of one revision. Few transactions change a key more than once; its first change then
-/// leads back to what stood before.
+/// All changes of one revision. If a transaction changes a key more than once, the first change has
+/// the value before the revision.
 ///
-/// There is one of these for every revision since the last compaction, nearly always of one change,
+/// There is one for every revision since the last compaction, nearly always with a single change,
 /// so that case is kept small: values are shared with the live keys, and nothing else is allocated.
 #[derive(Debug)]
 pub struct Changes {
     pub events: Arc<[Event]>,
-    /// Of the first change.
+    /// Previous revision of the first change.
     previous: i64,
     rest: Option<Box<Rest>>,
 }
 
-/// What more than one change need.
+/// Additional data of revisions with several changes.
 #[derive(Debug)]
 struct Rest {
-    /// Of every change, the first included.
+    /// Previous revisions of all changes, the first included.
     previous: Box<[i64]>,
     /// Positions in `events` sorted by key; empty when a linear search is as good.
     by_key: Box<[u32]>,
@@ -98,7 +98,7 @@ impl Changes {
         Self { events, previous, rest }
     }
 
-    /// The first change of `key`, and the revision of the one before it.
+    /// The first change of `key` in this revision, and the revision of the change before it.
     pub fn of(&self, key: &[u8]) -> Option<(&Event, i64)> {
         let Some(rest) = &self.rest else {
             let event = self.events.first().filter(|event| event.kv.key == key)?;
@@ -115,7 +115,7 @@ impl Changes {
         Some((&self.events[position], rest.previous[position]))
     }
 
-    /// Bytes of the keys and values that these changes replaced, which nothing else keeps.
+    /// Bytes of the replaced keys and values, which only history holds.
     pub(super) fn superseded_bytes(&self) -> u64 {
         let replaced = self.events.iter().filter_map(|event| event.prev_kv.as_ref());
         replaced.map(|kv| (kv.key.len() + kv.value.len()) as u64).sum()
@@ -145,18 +145,18 @@ pub struct State {
     pub(super) leases: OrdMap<i64, Arc<Lease>>,
     /// Bytes of live keys and values.
     pub(super) live_bytes: u64,
-    /// Bytes of keys and values that history alone keeps.
+    /// Bytes of keys and values that only history holds.
     pub(super) superseded_bytes: u64,
-    /// What is replicated beside the keys. Changes of it consume no revision.
+    /// Replicated data other than keys. Its changes consume no revision.
     pub side: Arc<Side>,
 }
 
-/// The replicated facts that are no keys.
+/// Replicated data other than keys: alarms, users and roles, downgrades.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Side {
     pub alarms: Alarms,
     pub auth: Auth,
-    /// The version that a downgrade under way aims at.
+    /// Target version of a downgrade in progress.
     #[serde(default)]
     pub downgrade: Option<Box<str>>,
 }
@@ -177,8 +177,8 @@ impl Default for State {
     }
 }
 
-/// Where to go on looking for a key at `revision`, which has `kv` later: at its latest change, or,
-/// when all of this generation is later, at its creation.
+/// The change from which to search backwards for a key at `revision`, given its later value `kv`:
+/// its latest change or, if the whole generation is later, its creation.
 fn back_to(kv: &KeyValue, revision: i64) -> i64 {
     if kv.create_revision > revision { kv.create_revision } else { kv.mod_revision }
 }
@@ -199,7 +199,7 @@ pub(super) fn bounds(range: &KeyRange) -> Option<Bounds<'_>> {
 }
 
 impl State {
-    /// Refuses a revision that compaction forgot or that is not there yet. 0 or less is "latest".
+    /// Refuses compacted and future revisions. 0 or less means the latest.
     pub fn check_revision(&self, revision: i64) -> Result<(), Error> {
         if revision > self.revision {
             return Err(Error::FutureRevision { current_revision: self.revision });
@@ -282,7 +282,7 @@ impl State {
         self.leases.iter().map(|(id, lease)| (*id, lease))
     }
 
-    /// Number of what a snapshot holds: live keys, and revisions since the last compaction.
+    /// Number of entries in a snapshot: live keys, and revisions since the last compaction.
     pub fn entry_count(&self) -> usize {
         self.live.len() + self.history.len()
     }
@@ -292,7 +292,7 @@ impl State {
         self.live.len()
     }
 
-    /// Roughly the bytes that everything takes: live keys, and what compaction has not freed yet.
+    /// Approximate size in bytes: live keys, and history that is not freed yet.
     pub fn size(&self) -> u64 {
         let overheads =
             self.live.len() as u64 * KEY_OVERHEAD + self.history.len() as u64 * REVISION_OVERHEAD;

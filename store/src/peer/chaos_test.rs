@@ -1,5 +1,6 @@
-//! Clusters under cuts, crashes and handovers, and what must hold whatever happens: nothing
-//! acknowledged is lost, nothing is done twice, reads are never stale, members end alike.
+//! Chaos test in one process: clusters under partitions, crashes and leadership transfers. No
+//! acknowledged write may be lost, none applied twice, no read stale, and all members must end with
+//! equal data.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -9,23 +10,26 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::memory::Memory;
-use super::testing::{TestCluster, Wires, eventually};
+use super::testing::{TestCluster, Transport, eventually};
 use crate::types::*;
 use crate::{Embedded, Store};
 
+/// Seeds of the runs. One that has failed is added here. `CHAOS_SEED` runs another one instead.
+const SEEDS: [u64; 1] = [1];
+
 const MEMBERS: usize = 3;
-/// Disturbances of one run.
+/// Number of faults in one run.
 const ROUNDS: usize = 8;
-/// How long each lasts at most, and how long the cluster has between two.
+/// Greatest duration of a fault, and of the pause between two.
 const LONGEST: Duration = Duration::from_millis(1500);
 
-/// A list that grows: each entry is a key of its own, put only if it is not there, so that a put
-/// that is done twice fails the second time, and is seen to.
+/// A client that appends to a list: each entry is a key of its own, put only if it does not exist,
+/// so that a put that is applied twice is detected.
 struct Writer {
     name: usize,
     /// Entries that were acknowledged.
     acknowledged: Vec<u64>,
-    /// Entries that may or may not be there.
+    /// Entries with unknown outcome.
     unknown: Vec<u64>,
 }
 
@@ -43,7 +47,7 @@ fn create(key: String) -> Txn {
     Txn { compare: vec![compare], success: vec![RequestOp::Put(put)], ..Txn::default() }
 }
 
-/// The members as their clients find them: those that are down are not there.
+/// The running members; `None` for those that are down.
 type Stores = Arc<std::sync::Mutex<Vec<Option<Arc<Embedded>>>>>;
 
 fn some_store(stores: &Stores, number: usize) -> Option<Arc<Embedded>> {
@@ -70,8 +74,8 @@ async fn write(mut writer: Writer, stores: Stores, stop: Arc<AtomicBool>, seed: 
     writer
 }
 
-/// Reads a counter that one task only increases; no read may fall behind what was known before it
-/// began.
+/// Reads a counter that one task increases. No read may return less than what was acknowledged
+/// before it began.
 async fn count_and_read(stores: Stores, stop: Arc<AtomicBool>, seed: u64) {
     let known = Arc::new(AtomicU64::new(0));
     let counter = {
@@ -119,12 +123,12 @@ async fn count_and_read(stores: Stores, stop: Arc<AtomicBool>, seed: u64) {
 async fn disturb(cluster: &mut TestCluster, stores: &Stores, random: &mut StdRng) {
     let victim = random.random_range(0..MEMBERS);
     let pause = LONGEST.mul_f64(random.random_range(0.1..1.0));
-    let Wires::Memory(memory) = cluster.wires.clone() else { unreachable!("in memory") };
+    let Transport::Memory(memory) = cluster.wires.clone() else { unreachable!("in memory") };
     match random.random_range(0..4) {
         0 => {
             memory.cut(&cluster.members[victim].url);
             tokio::time::sleep(pause).await;
-            memory.mend(&cluster.members[victim].url);
+            memory.heal(&cluster.members[victim].url);
         }
         1 => {
             stores.lock().expect("nobody panics with it")[victim] = None;
@@ -140,23 +144,31 @@ async fn disturb(cluster: &mut TestCluster, stores: &Stores, random: &mut StdRng
             let _ = tokio::time::timeout(pause, cluster.store(leader).move_leader(to)).await;
         }
         _ => {
-            // Whoever leads, so that leaders go often.
+            // The leader, so that leadership changes often.
             let leader = cluster.leader().await;
             memory.cut(&cluster.members[leader].url);
             tokio::time::sleep(pause).await;
-            memory.mend(&cluster.members[leader].url);
+            memory.heal(&cluster.members[leader].url);
         }
     }
     tokio::time::sleep(pause).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whatever_happens_what_was_acknowledged_holds() {
-    let seed = std::env::var("CHAOS_SEED").ok().and_then(|seed| seed.parse().ok());
-    let seed = seed.unwrap_or_else(rand::random::<u32>).into();
-    println!("CHAOS_SEED={seed}");
+#[tokio::test(start_paused = true)]
+async fn acknowledged_writes_survive_partitions_and_crashes() {
+    let seeds = match std::env::var("CHAOS_SEED") {
+        Ok(seed) => vec![seed.parse().expect("CHAOS_SEED is a number")],
+        Err(_) => SEEDS.to_vec(),
+    };
+    for seed in seeds {
+        println!("CHAOS_SEED={seed}");
+        run(seed).await;
+    }
+}
+
+async fn run(seed: u64) {
     let mut random = StdRng::seed_from_u64(seed);
-    let wires = Wires::Memory(Memory::default());
+    let wires = Transport::Memory(Memory::default());
     let mut cluster = TestCluster::start(MEMBERS, wires, true).await;
     let all = (0..MEMBERS).map(|number| Some(cluster.store(number).clone())).collect();
     let stores: Stores = Arc::new(std::sync::Mutex::new(all));

@@ -1,7 +1,7 @@
-//! Whole clusters in one process.
+//! Tests of whole clusters in one process.
 
 use super::memory::Memory;
-use super::testing::{TestCluster, Wires, eventually};
+use super::testing::{TestCluster, Transport, eventually};
 use crate::types::*;
 use crate::{Embedded, Store};
 
@@ -20,13 +20,9 @@ pub(super) async fn get(store: &Embedded, key: &str) -> Option<String> {
     response.kvs.first().map(|kv| String::from_utf8_lossy(&kv.value).into_owned())
 }
 
-fn wires() -> [Wires; 2] {
-    [Wires::Memory(Memory::default()), Wires::Sockets]
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_members_replicate_and_fail_over() {
-    for wires in wires() {
+    for wires in [Transport::Sockets, Transport::unix()] {
         let mut cluster = TestCluster::start(3, wires, false).await;
         for number in 0..3 {
             let key = format!("from-{number}");
@@ -45,9 +41,9 @@ async fn three_members_replicate_and_fail_over() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn members_have_no_name_before_they_start() {
-    let mut cluster = TestCluster::prepare(3, Wires::Memory(Memory::default()), false).await;
+    let mut cluster = TestCluster::prepare(3, Transport::Memory(Memory::default()), false).await;
     for number in 0..2 {
         cluster.open(number).await.expect("the member opens");
     }
@@ -68,10 +64,10 @@ async fn members_have_no_name_before_they_start() {
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_cut_off_member_has_no_leader_and_comes_back() {
     let memory = Memory::default();
-    let mut cluster = TestCluster::start(3, Wires::Memory(memory.clone()), false).await;
+    let mut cluster = TestCluster::start(3, Transport::Memory(memory.clone()), false).await;
     let leader = cluster.leader().await;
     memory.cut(&cluster.members[leader].url);
     eventually("the cut off leader gives up", || {
@@ -80,12 +76,12 @@ async fn a_cut_off_member_has_no_leader_and_comes_back() {
     .await;
     let other = (leader + 1) % 3;
     cluster.store(other).put(put("a", "1")).await.expect("the others go on");
-    memory.mend(&cluster.members[leader].url);
+    memory.heal(&cluster.members[leader].url);
     assert_eq!(get(cluster.store(leader), "a").await.as_deref(), Some("1"));
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn commands_of_every_kind_are_taken_by_every_member() {
     use crate::alarm::{Alarm, AlarmKind};
     use crate::auth::Change;
@@ -93,7 +89,7 @@ async fn commands_of_every_kind_are_taken_by_every_member() {
     let mut cluster = TestCluster::in_memory(3).await;
     for member in 0..3 {
         let store = cluster.store(member);
-        // What the member before did last, alarms among it, is known here as well.
+        // This member has applied the last commands of the previous one, alarms included.
         store.linearize().await.expect("the leader answers");
         let alarm = Alarm { kind: AlarmKind::NoSpace, member_id: 1 };
         let delete = DeleteRangeRequest { range: KeyRange::single("a"), prev_kv: true };
@@ -114,7 +110,7 @@ async fn commands_of_every_kind_are_taken_by_every_member() {
         for command in commands {
             let reply = store.propose(command.clone()).await;
             assert!(reply.is_ok(), "{command:?}: {reply:?}");
-            // The answer is this member's own, after it was applied here.
+            // The answer comes from this member, after it has applied the command.
             if let Ok(crate::reply::Reply::Put(put)) = reply {
                 assert_eq!(put.header.member_id, cluster.id(member));
                 assert_eq!(store.current_revision(), put.header.revision);
@@ -125,9 +121,9 @@ async fn commands_of_every_kind_are_taken_by_every_member() {
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn five_members_bear_two_losses_and_no_third() {
-    let wires = Wires::Memory(Memory::default());
+#[tokio::test(start_paused = true)]
+async fn five_members_tolerate_two_failures_and_not_three() {
+    let wires = Transport::Memory(Memory::default());
     let mut cluster = TestCluster::start(5, wires, true).await;
     for _ in 0..2 {
         let leader = cluster.leader().await;
@@ -151,7 +147,7 @@ async fn five_members_bear_two_losses_and_no_third() {
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn leases_outlive_their_leader_and_end_on_all_members() {
     let mut cluster = TestCluster::in_memory(3).await;
     let leader = cluster.leader().await;

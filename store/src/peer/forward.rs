@@ -1,5 +1,5 @@
-//! Proposals on their way to the leader, in batches: while some are under way, those that come
-//! wait for each other.
+//! Forwarding of proposals to the leader, in batches: proposals that arrive while others are in
+//! flight are sent together.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,20 +12,20 @@ use tokio::sync::oneshot;
 use super::links::Links;
 use super::wire::expect_answer;
 
-/// Batches under way at once. More than one, for the answer to a batch waits until it is applied
-/// at the leader, and the next should be on its way by then.
-const MAX_UNDER_WAY: usize = 8;
+/// Batches in flight. More than one, because a batch is answered only when the leader has applied
+/// it.
+const MAX_IN_FLIGHT: usize = 8;
 /// A batch takes no more once it has this many bytes: one request of the largest size is less.
 const BATCH_BYTES: usize = 2 << 20;
 /// A batch takes no more commands than this.
 const BATCH_COMMANDS: usize = 1024;
 
-/// What became of a command on its way. That it was applied is learnt by applying it.
+/// Outcome of a forwarded command. Success is learnt by applying it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     /// It was not proposed, and never will be.
     Refused,
-    /// It was proposed, or lost, or is under way still.
+    /// It may have been proposed.
     Unknown,
 }
 
@@ -35,21 +35,21 @@ struct Item {
     outcome: oneshot::Sender<Outcome>,
 }
 
-/// Carries commands to leaders.
+/// Forwards commands to the leader.
 #[derive(Debug)]
 pub(crate) struct Forwarder {
     links: Arc<Links>,
-    patience: Duration,
-    /// To the leader that commands went to last.
-    lane: Mutex<Option<Arc<Lane>>>,
+    timeout: Duration,
+    /// The queue for the leader that commands were sent to last.
+    current: Mutex<Option<Arc<LeaderQueue>>>,
 }
 
-/// What is on its way to the leader of one term: another gets a lane of its own, so that what the
-/// last one left unanswered holds up nobody. Its tasks live while there is something to carry.
+/// The commands for the leader of one term. Each leader gets its own queue, so that unanswered
+/// batches of an earlier one delay nothing. Its tasks run only while there is something to send.
 #[derive(Debug)]
-struct Lane {
+struct LeaderQueue {
     links: Arc<Links>,
-    patience: Duration,
+    timeout: Duration,
     leader: u64,
     term: u64,
     queue: Mutex<Queue>,
@@ -63,49 +63,49 @@ struct Queue {
 }
 
 impl Forwarder {
-    /// `patience`: how long a batch may take.
-    pub fn new(links: Arc<Links>, patience: Duration) -> Self {
-        Self { links, patience, lane: Mutex::default() }
+    /// `timeout`: how long a batch may take.
+    pub fn new(links: Arc<Links>, timeout: Duration) -> Self {
+        Self { links, timeout, current: Mutex::default() }
     }
 
-    /// Sends `command` to the leader of `term`, which proposes it only while it leads in that
-    /// term. The receiver errs like [`Outcome::Unknown`].
+    /// Sends `command` to the leader of `term`, which proposes it only while it leads in that term.
+    /// A dropped channel means [`Outcome::Unknown`].
     pub fn send(&self, leader: u64, term: u64, command: Bytes) -> oneshot::Receiver<Outcome> {
         let (outcome, receiver) = oneshot::channel();
-        self.lane(leader, term).push(Item { command, outcome });
+        self.queue_of(leader, term).push(Item { command, outcome });
         receiver
     }
 
-    fn lane(&self, leader: u64, term: u64) -> Arc<Lane> {
-        let mut lane = self.lane.lock().expect("no code panics while it holds the lane");
-        let same = lane.as_ref().filter(|lane| (lane.leader, lane.term) == (leader, term));
-        if let Some(lane) = same {
-            return Arc::clone(lane);
+    fn queue_of(&self, leader: u64, term: u64) -> Arc<LeaderQueue> {
+        let mut current = self.current.lock().expect("no code panics while it holds the queue");
+        let same = current.as_ref().filter(|queue| (queue.leader, queue.term) == (leader, term));
+        if let Some(queue) = same {
+            return Arc::clone(queue);
         }
-        let new = Arc::new(Lane {
+        let new = Arc::new(LeaderQueue {
             links: Arc::clone(&self.links),
-            patience: self.patience,
+            timeout: self.timeout,
             leader,
             term,
             queue: Mutex::default(),
         });
-        *lane = Some(Arc::clone(&new));
+        *current = Some(Arc::clone(&new));
         new
     }
 }
 
-impl Lane {
+impl LeaderQueue {
     fn push(self: Arc<Self>, item: Item) {
         let mut queue = self.lock();
         queue.items.push(item);
-        if queue.under_way < MAX_UNDER_WAY {
+        if queue.under_way < MAX_IN_FLIGHT {
             queue.under_way += 1;
             drop(queue);
-            tokio::spawn(self.carry());
+            tokio::spawn(self.send_batches());
         }
     }
 
-    async fn carry(self: Arc<Self>) {
+    async fn send_batches(self: Arc<Self>) {
         loop {
             let batch = {
                 let mut queue = self.lock();
@@ -116,14 +116,14 @@ impl Lane {
                 }
                 batch
             };
-            self.carry_batch(batch).await;
+            self.send_batch(batch).await;
         }
     }
 
-    async fn carry_batch(&self, batch: Vec<Item>) {
+    async fn send_batch(&self, batch: Vec<Item>) {
         let commands = batch.iter().map(|item| item.command.clone()).collect();
         let question = Question::Forward(pb::Forward { term: self.term, commands });
-        let answer = self.links.ask(self.leader, question, self.patience).await;
+        let answer = self.links.ask(self.leader, question, self.timeout).await;
         let refused = match answer.and_then(|answer| expect_answer!(answer, Forward)) {
             Ok(answer) => answer.refused,
             Err(status) => {
@@ -135,7 +135,7 @@ impl Lane {
         for (at, item) in batch.into_iter().enumerate() {
             let refused = refused.contains(&(at as u32));
             let outcome = if refused { Outcome::Refused } else { Outcome::Unknown };
-            // Who does not wait any more has been answered.
+            // The requester may have been answered already.
             let _ = item.outcome.send(outcome);
         }
     }
@@ -145,7 +145,7 @@ impl Lane {
     }
 }
 
-/// Takes from the front what fits one batch.
+/// Takes the next batch from the front.
 fn next_batch(items: &mut Vec<Item>) -> Vec<Item> {
     let mut bytes = 0;
     let fits = |item: &&Item| {

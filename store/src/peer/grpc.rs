@@ -1,49 +1,38 @@
-//! Members over sockets: HTTP/2, with TLS where the cluster has it.
+//! Peer connections over sockets: gRPC on HTTP/2, with TLS if configured.
 //!
-//! Each member has two connections, so that a snapshot on its way delays no heartbeat. Both are
-//! made when they are first needed, and again when they break. Rejected: tonic's own TLS, which
-//! takes its certificates once and keeps them for good.
+//! There are two connections to each member, so that a snapshot delays no heartbeat. They are
+//! opened when first needed, and reopened after a failure. Rejected: tonic's own TLS, which never
+//! reloads certificates.
 
-use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
-use http::Uri;
-use hyper_util::rt::TokioIo;
-use rustls::pki_types::ServerName;
 use store_proto::peer as pb;
 use store_proto::peer::peer_client::PeerClient;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Status};
 
-use super::card::Card;
+use super::connector::{CONNECT_TIMEOUT, Connector, refuses};
+use super::identity::CallerIdentity;
 use super::network::{Network, Peer, Responses};
 use crate::config::ClientTls;
 
-/// Limit on reaching one address, handshake included. etcd's dial timeout of peers is 1 s and the
-/// election timeout.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Largest message: appends of one entry of the largest request, and forwarded batches.
 pub(super) const MAX_MESSAGE_BYTES: usize = 64 << 20;
-/// What a stream may have unread: appends of 1 MiB are answered one by one, so a few of them.
+/// HTTP/2 flow-control window of a stream: a few appends of 1 MiB.
 const STREAM_WINDOW: u32 = 4 << 20;
 const CONNECTION_WINDOW: u32 = 16 << 20;
 
-/// Reaches members over sockets.
+/// The network of members that are reached over sockets.
 pub(crate) struct Sockets {
     /// `None` for clusters without TLS.
     pub tls: Option<ClientTls>,
-    /// A connection on which nothing moves is asked for a sign of life this often, and given up if
-    /// there is none for as long.
+    /// Interval and timeout of HTTP/2 keep-alive pings on idle connections.
     pub keep_alive: Duration,
 }
 
@@ -61,9 +50,9 @@ impl Network for Sockets {
 
 impl Sockets {
     fn channel(&self, connector: Connector) -> Channel {
-        // The connector knows the addresses; this one only has to be one.
+        // A placeholder: the connector knows the addresses.
         Endpoint::from_static("http://peer")
-            .connect_timeout(CONNECT_TIMEOUT * connector.addresses.len().max(1) as u32)
+            .connect_timeout(connector.timeout())
             .http2_keep_alive_interval(self.keep_alive)
             .keep_alive_timeout(self.keep_alive)
             .keep_alive_while_idle(true)
@@ -73,15 +62,15 @@ impl Sockets {
     }
 }
 
-/// A member at the other end of two connections.
+/// A remote member, with its two connections.
 struct Remote {
     urls: Arc<[String]>,
     calls: PeerClient<Channel>,
     snapshots: PeerClient<Channel>,
 }
 
-/// A stream of messages under a name of its own: the compiler does not see through the boxed one
-/// that an asynchronous call is [`Send`].
+/// A named stream type: with a plain boxed stream the compiler cannot prove that the call's future
+/// is [`Send`].
 struct Outgoing<T>(BoxStream<'static, T>);
 
 impl<T> Stream for Outgoing<T> {
@@ -92,9 +81,9 @@ impl<T> Stream for Outgoing<T> {
     }
 }
 
-fn with_card<T>(card: Card, message: T) -> Request<T> {
+fn with_identity<T>(caller: CallerIdentity, message: T) -> Request<T> {
     let mut request = Request::new(message);
-    card.put(request.metadata_mut());
+    caller.put(request.metadata_mut());
     request
 }
 
@@ -102,26 +91,30 @@ fn with_card<T>(card: Card, message: T) -> Request<T> {
 impl Peer for Remote {
     async fn append(
         &self,
-        card: Card,
+        caller: CallerIdentity,
         requests: BoxStream<'static, pb::AppendRequest>,
     ) -> Result<Responses, Status> {
         let mut client = self.calls.clone();
-        let responses = client.append(with_card(card, Outgoing(requests))).await?;
+        let responses = client.append(with_identity(caller, Outgoing(requests))).await?;
         Ok(responses.into_inner().boxed())
     }
 
     async fn snapshot(
         &self,
-        card: Card,
+        caller: CallerIdentity,
         pieces: BoxStream<'static, pb::SnapshotPiece>,
     ) -> Result<pb::SnapshotAnswer, Status> {
         let mut client = self.snapshots.clone();
-        Ok(client.snapshot(with_card(card, Outgoing(pieces))).await?.into_inner())
+        Ok(client.snapshot(with_identity(caller, Outgoing(pieces))).await?.into_inner())
     }
 
-    async fn ask(&self, card: Card, question: pb::Question) -> Result<pb::Answer, Status> {
+    async fn ask(
+        &self,
+        caller: CallerIdentity,
+        question: pb::Question,
+    ) -> Result<pb::Answer, Status> {
         let mut client = self.calls.clone();
-        Ok(client.ask(with_card(card, question)).await?.into_inner())
+        Ok(client.ask(with_identity(caller, question)).await?.into_inner())
     }
 
     async fn refuses(&self) -> bool {
@@ -135,123 +128,12 @@ impl Peer for Remote {
     }
 }
 
-/// Whether every address behind `url` refuses connections.
-async fn refuses(url: &str) -> io::Result<bool> {
-    let place = Place::parse(url)?;
-    let mut any = false;
-    for address in tokio::net::lookup_host((place.host.as_str(), place.port)).await? {
-        match TcpStream::connect(address).await {
-            Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => any = true,
-            Ok(_) | Err(_) => return Ok(false),
-        }
-    }
-    Ok(any)
-}
-
-/// Where a URL of a peer leads.
-struct Place {
-    host: String,
-    port: u16,
-    secure: bool,
-}
-
-impl Place {
-    fn parse(url: &str) -> io::Result<Self> {
-        let malformed = || io::Error::new(io::ErrorKind::InvalidInput, "no URL of a peer");
-        let uri: Uri = url.parse().map_err(|_| malformed())?;
-        let host = uri.host().ok_or_else(malformed)?.trim_matches(['[', ']']).to_owned();
-        let secure = match uri.scheme_str() {
-            Some("https") => true,
-            Some("http") => false,
-            _ => return Err(malformed()),
-        };
-        let port = uri.port_u16().unwrap_or(if secure { 443 } else { 80 });
-        Ok(Self { host, port, secure })
-    }
-}
-
-/// Makes connections to a member, whichever of its addresses answers.
-#[derive(Clone)]
-struct Connector {
-    addresses: Arc<[String]>,
-    /// The address that answered last.
-    favourite: Arc<AtomicUsize>,
-    tls: Option<ClientTls>,
-}
-
-impl Connector {
-    fn new(urls: &[String], tls: Option<ClientTls>) -> Self {
-        Self { addresses: urls.into(), favourite: Arc::default(), tls }
-    }
-
-    async fn connect(self) -> io::Result<TokioIo<Box<dyn Connection>>> {
-        let mut failure = io::Error::new(io::ErrorKind::NotFound, "the member has no peer URL");
-        let first = self.favourite.load(Ordering::Relaxed);
-        for turn in 0..self.addresses.len() {
-            let at = (first + turn) % self.addresses.len();
-            let url = &self.addresses[at];
-            match tokio::time::timeout(CONNECT_TIMEOUT, self.reach(url)).await {
-                Ok(Ok(connection)) => {
-                    self.favourite.store(at, Ordering::Relaxed);
-                    return Ok(TokioIo::new(connection));
-                }
-                Ok(Err(error)) => failure = io::Error::new(error.kind(), format!("{url}: {error}")),
-                Err(_) => {
-                    failure = io::Error::new(io::ErrorKind::TimedOut, format!("{url}: silent"))
-                }
-            }
-            tracing::debug!(error = %failure, "peer not reached");
-        }
-        Err(failure)
-    }
-
-    async fn reach(&self, url: &str) -> io::Result<Box<dyn Connection>> {
-        let Place { host, port, secure } = Place::parse(url)?;
-        let socket = TcpStream::connect((host.as_str(), port)).await?;
-        // Heartbeats should not wait for more to send.
-        socket.set_nodelay(true)?;
-        match (&self.tls, secure) {
-            (_, false) => Ok(Box::new(socket)),
-            (Some(ClientTls(config)), true) => {
-                let name = ServerName::try_from(host).map_err(io::Error::other)?;
-                let mut config = Arc::unwrap_or_clone(config());
-                config.alpn_protocols = vec![b"h2".to_vec()];
-                let stream = TlsConnector::from(Arc::new(config)).connect(name, socket).await?;
-                Ok(Box::new(stream))
-            }
-            (None, true) => Err(io::Error::new(
-                io::ErrorKind::InvalidInput,
-                "the peer wants TLS and this member has no peer certificates",
-            )),
-        }
-    }
-}
-
-/// A byte stream to a peer.
-trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
-
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
-
-impl tower::Service<Uri> for Connector {
-    type Response = TokioIo<Box<dyn Connection>>;
-    type Error = io::Error;
-    type Future = Pin<Box<dyn Future<Output = io::Result<Self::Response>> + Send>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, _: Uri) -> Self::Future {
-        Box::pin(self.clone().connect())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn only_a_port_where_nobody_is_refuses() {
+    async fn only_a_closed_port_counts_as_refusing() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
         let port = listener.local_addr().expect("a bound listener has an address").port();
         let url = format!("https://127.0.0.1:{port}");

@@ -1,27 +1,34 @@
-//! The ways from this member to the others.
+//! Connections to the other members.
 
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use http_server::LogLimit;
 use store_proto::peer as pb;
 use tokio::sync::watch;
 use tonic::{Code, Status};
 
-use super::card::{Card, says_removed};
+use super::contact::Contacts;
+use super::identity::{CallerIdentity, says_removed};
 use super::network::{Network, Peer};
+use super::traffic::{Counted, TrafficByMember};
 use super::wire;
 use crate::mvcc::Identity;
-use crate::raft::types::StoredMembership;
+use crate::raft::types::{MemberNode, StoredMembership};
 
-/// Knows where every member is, by the membership in force, committed or not: a member that is
-/// being added must be reached before the change is.
+/// The connections, by the effective membership, committed or not: a member that is being added
+/// must be reachable before the change commits.
 pub(crate) struct Links {
     network: Arc<dyn Network>,
     identity: Identity,
     state: Mutex<Known>,
-    /// Becomes true when another member says that this one was removed.
+    contacts: Contacts,
+    /// For refused callers, who call again at once.
+    pub refusals: LogLimit,
+    pub traffic: TrafficByMember,
+    /// Becomes true when this member learns that it was removed.
     removed: watch::Sender<bool>,
 }
 
@@ -37,83 +44,112 @@ impl fmt::Debug for Links {
     }
 }
 
-/// What a member shows of its standing: the index of the membership that it goes by, if it is in
-/// it. One that joins reads memberships from before its time, and must not be taken for one that
-/// was removed.
-fn standing(membership: &StoredMembership, me: u64) -> u64 {
+/// The membership index that a member sends along: that of its effective membership, if it is part
+/// of it. A joining member replays memberships from before it was added, and must not be taken for
+/// a removed one.
+fn own_membership_index(membership: &StoredMembership, me: u64) -> u64 {
     match membership.log_id() {
         Some(log_id) if membership.membership().get_node(&me).is_some() => log_id.index,
         Some(_) | None => u64::MAX,
     }
 }
 
-/// A member within reach, and what to show it.
+/// A connection to one member, with the identity to send along.
 #[derive(Clone)]
 pub(crate) struct Link {
     pub peer: Arc<dyn Peer>,
-    pub card: Card,
+    pub caller: CallerIdentity,
 }
 
 impl Links {
     pub fn new(network: Arc<dyn Network>, identity: Identity) -> Self {
-        Self { network, identity, state: Mutex::default(), removed: watch::Sender::new(false) }
+        Self {
+            network,
+            identity,
+            state: Mutex::default(),
+            contacts: Contacts::default(),
+            refusals: LogLimit::default(),
+            traffic: TrafficByMember::default(),
+            removed: watch::Sender::new(false),
+        }
     }
 
-    /// Goes by another membership from now on.
+    /// Switches to another membership.
     pub fn follow(&self, membership: Arc<StoredMembership>) {
         let mut known = self.state.lock().expect("no code panics while it holds the links");
         known.peers.retain(|id, (urls, _)| {
             membership.membership().get_node(id).is_some_and(|node| node.peer_urls == *urls)
         });
+        self.contacts.retain(|id| membership.membership().get_node(&id).is_some());
         known.membership = membership;
+    }
+
+    /// Records that a call to a member failed.
+    pub fn note_failure(&self, id: u64, status: &Status) {
+        let node = self.node(id);
+        // One that is not in the cluster any more is not missed.
+        if let Some(node) = node {
+            self.contacts.failed(id, &node.name, &node.peer_urls, status);
+        }
+    }
+
+    /// Records that a member has answered.
+    pub fn note_answer(&self, id: u64) {
+        self.contacts.answered(id, || self.node(id).unwrap_or_default().name);
+    }
+
+    fn node(&self, id: u64) -> Option<MemberNode> {
+        let known = self.state.lock().expect("no code panics while it holds the links");
+        known.membership.membership().get_node(&id).cloned()
     }
 
     /// The link to a member. `urls` are used for one that the membership does not name yet.
     pub fn to(&self, id: u64, urls: &[String]) -> Link {
         let mut known = self.state.lock().expect("no code panics while it holds the links");
-        let card = Card {
+        let caller = CallerIdentity {
             cluster_id: self.identity.cluster_id,
             from: self.identity.member_id,
             to: id,
-            membership: standing(&known.membership, self.identity.member_id),
+            membership: own_membership_index(&known.membership, self.identity.member_id),
         };
         let node = known.membership.membership().get_node(&id);
         let urls = node.map_or(urls, |node| &node.peer_urls).to_vec();
         let known_urls = known.peers.get(&id).filter(|(known, _)| *known == urls);
         let peer = known_urls.map(|(_, peer)| Arc::clone(peer)).unwrap_or_else(|| {
-            let peer = self.network.peer(&urls);
+            let (peer, traffic) = (self.network.peer(&urls), self.traffic.with(id));
+            let peer: Arc<dyn Peer> = Arc::new(Counted { peer, traffic });
             known.peers.insert(id, (urls, Arc::clone(&peer)));
             peer
         });
-        Link { peer, card }
+        Link { peer, caller }
     }
 
-    /// Asks a member and waits for its answer for `patience` at most.
+    /// Asks a member and waits for its answer, at most for `timeout`.
     pub async fn ask(
         &self,
         id: u64,
         question: pb::question::Question,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<pb::Answer, Status> {
-        let Link { peer, card } = self.to(id, &[]);
-        let asking = peer.ask(card, wire::question(question));
-        let answer = tokio::time::timeout(patience, asking)
-            .await
-            .unwrap_or_else(|_| Err(Status::new(Code::DeadlineExceeded, "the member is silent")));
+        let Link { peer, caller } = self.to(id, &[]);
+        let asking = peer.ask(caller, wire::question(question));
+        let answer = tokio::time::timeout(timeout, asking).await.unwrap_or_else(|_| {
+            Err(Status::new(Code::DeadlineExceeded, "the member does not answer"))
+        });
         if let Err(status) = &answer {
-            self.heed(status);
+            self.check_refusal(status);
         }
         answer
     }
 
-    /// Notes what a refusal says about this member itself.
-    pub fn heed(&self, status: &Status) {
+    /// Checks a refusal for the notice that this member was removed.
+    pub fn check_refusal(&self, status: &Status) {
         if says_removed(status) {
             self.removed.send_replace(true);
         }
     }
 
-    /// Notes that this member was removed, however it was learnt.
+    /// Records that this member was removed.
     pub fn note_removed(&self) {
         self.removed.send_replace(true);
     }
@@ -122,7 +158,7 @@ impl Links {
         self.identity
     }
 
-    /// Whether this member has been told that it was removed.
+    /// Becomes true when this member learns that it was removed.
     pub fn removed(&self) -> watch::Receiver<bool> {
         self.removed.subscribe()
     }
@@ -131,15 +167,15 @@ impl Links {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::types::{MemberNode, Membership, log_id};
+    use crate::raft::types::{Membership, log_id};
 
     #[test]
-    fn only_who_belongs_shows_an_index() {
+    fn only_members_send_an_index() {
         let nodes = std::collections::BTreeMap::from([(1, MemberNode::default())]);
         let membership = Membership::new(vec![[1].into()], nodes).expect("the voter has a node");
         let stored = StoredMembership::new(Some(log_id(2, 7)), membership);
-        assert_eq!(standing(&stored, 1), 7);
-        assert_eq!(standing(&stored, 2), u64::MAX);
-        assert_eq!(standing(&StoredMembership::default(), 1), u64::MAX);
+        assert_eq!(own_membership_index(&stored, 1), 7);
+        assert_eq!(own_membership_index(&stored, 2), u64::MAX);
+        assert_eq!(own_membership_index(&StoredMembership::default(), 1), u64::MAX);
     }
 }

@@ -1,16 +1,16 @@
-//! Changes of members at run time, and members that come, go, and come back.
+//! Tests of membership changes at run time, and of restarted members.
 
 use std::sync::Arc;
 
 use super::cluster_test::{get, put};
 use super::memory::Memory;
-use super::testing::{PATIENCE, TestCluster, Wires, eventually};
+use super::testing::{TIMEOUT, TestCluster, Transport, eventually};
 use crate::config::InitialMember;
 use crate::membership::Refusal;
 use crate::{Embedded, Error, OpenError, Store};
 
-fn memory() -> Wires {
-    Wires::Memory(Memory::default())
+fn memory() -> Transport {
+    Transport::Memory(Memory::default())
 }
 
 fn named(cluster: &TestCluster) -> Vec<InitialMember> {
@@ -36,11 +36,11 @@ fn voters(store: &Embedded) -> usize {
 async fn failure(store: &Arc<Embedded>) -> String {
     let mut failed = store.failed();
     let failed = failed.wait_for(Option::is_some);
-    let failed = tokio::time::timeout(PATIENCE, failed).await.expect("the member fails");
+    let failed = tokio::time::timeout(TIMEOUT, failed).await.expect("the member fails");
     failed.expect("the member is there").clone().unwrap_or_default()
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn one_member_grows_to_three_and_back() {
     let mut cluster = TestCluster::start(1, memory(), false).await;
     cluster.store(0).put(put("a", "1")).await.expect("the put is taken");
@@ -75,7 +75,7 @@ async fn one_member_grows_to_three_and_back() {
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_learner_follows_serves_little_and_is_promoted() {
     let mut cluster = TestCluster::start(1, memory(), false).await;
     let learner = join(&mut cluster, 0, true).await;
@@ -105,7 +105,7 @@ async fn a_learner_follows_serves_little_and_is_promoted() {
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn adding_a_member_that_never_starts_takes_no_quorum() {
     let mut cluster = TestCluster::start(1, memory(), false).await;
     let url = ["http://never:2380".to_owned()];
@@ -126,8 +126,8 @@ async fn adding_a_member_that_never_starts_takes_no_quorum() {
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leadership_moves_where_it_is_sent() {
+#[tokio::test(start_paused = true)]
+async fn leadership_is_transferred_to_the_named_member() {
     let mut cluster = TestCluster::in_memory(3).await;
     for _ in 0..3 {
         let leader = cluster.leader().await;
@@ -151,54 +151,61 @@ async fn leadership_moves_where_it_is_sent() {
     cluster.stop_all().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_lagging_member_gets_a_snapshot_during_writes() {
+    catch_up_by_snapshot(memory()).await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_laggard_gets_a_snapshot_while_others_write() {
-    for wires in [memory(), Wires::Sockets] {
-        let mut cluster = TestCluster::start(3, wires, true).await;
-        let laggard = cluster.follower().await;
-        cluster.kill(laggard).await;
-        let leader = cluster.leader().await;
-        let writer = cluster.store(leader).clone();
-        for number in 0..50 {
-            let value = "x".repeat(1000);
-            writer.put(put(&format!("k{number}"), &value)).await.expect("the put is taken");
-        }
-        // Drops the log that the laggard lacks.
-        let applied = writer.published.applied_index();
-        writer.raft.trigger().snapshot().await.expect("the core runs");
-        eventually("the snapshot", || {
-            let metrics = writer.raft.metrics();
-            let taken = openraft::async_runtime::watch::WatchReceiver::borrow_watched(&metrics)
-                .snapshot
-                .as_ref()
-                .map_or(0, |at| at.index);
-            (taken >= applied).then_some(())
-        })
-        .await;
-        writer.raft.trigger().purge_log(applied).await.expect("the core runs");
-        let writing = tokio::spawn({
-            let writer = writer.clone();
-            async move {
-                for number in 0..200 {
-                    let put = put(&format!("w{number}"), "y");
-                    writer.put(put).await.expect("the put is taken");
-                }
-            }
-        });
-        cluster.open(laggard).await.expect("the member opens");
-        cluster.members[laggard].ready().await;
-        writing.await.expect("all is written");
-        assert_eq!(get(cluster.store(laggard), "w199").await.as_deref(), Some("y"));
-        assert_eq!(get(cluster.store(laggard), "k49").await.map(|value| value.len()), Some(1000));
-        let (here, there) = (writer.hash_kv(0).await, cluster.store(laggard).hash_kv(0).await);
-        assert_eq!(here.map(|hash| hash.hash), there.map(|hash| hash.hash));
-        cluster.stop_all().await;
+async fn a_lagging_member_gets_a_snapshot_over_sockets() {
+    catch_up_by_snapshot(Transport::Sockets).await;
+}
+
+async fn catch_up_by_snapshot(wires: Transport) {
+    let mut cluster = TestCluster::start(3, wires, true).await;
+    let laggard = cluster.follower().await;
+    cluster.kill(laggard).await;
+    let leader = cluster.leader().await;
+    let writer = cluster.store(leader).clone();
+    for number in 0..50 {
+        let value = "x".repeat(1000);
+        writer.put(put(&format!("k{number}"), &value)).await.expect("the put is taken");
     }
+    // Purges the entries that the lagging member lacks.
+    let applied = writer.published.applied_index();
+    writer.raft.trigger().snapshot().await.expect("the core runs");
+    eventually("the snapshot", || {
+        let metrics = writer.raft.metrics();
+        let taken = openraft::async_runtime::watch::WatchReceiver::borrow_watched(&metrics)
+            .snapshot
+            .as_ref()
+            .map_or(0, |at| at.index);
+        (taken >= applied).then_some(())
+    })
+    .await;
+    writer.raft.trigger().purge_log(applied).await.expect("the core runs");
+    let writing = tokio::spawn({
+        let writer = writer.clone();
+        async move {
+            for number in 0..200 {
+                let put = put(&format!("w{number}"), "y");
+                writer.put(put).await.expect("the put is taken");
+            }
+        }
+    });
+    cluster.open(laggard).await.expect("the member opens");
+    cluster.members[laggard].ready().await;
+    writing.await.expect("all is written");
+    assert_eq!(get(cluster.store(laggard), "w199").await.as_deref(), Some("y"));
+    assert_eq!(get(cluster.store(laggard), "k49").await.map(|value| value.len()), Some(1000));
+    let (here, there) = (writer.hash_kv(0).await, cluster.store(laggard).hash_kv(0).await);
+    assert_eq!(here.map(|hash| hash.hash), there.map(|hash| hash.hash));
+    cluster.stop_all().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_members_restart_with_what_they_had() {
-    let mut cluster = TestCluster::start(3, Wires::Sockets, true).await;
+    let mut cluster = TestCluster::start(3, Transport::Sockets, true).await;
     for number in 0..3 {
         let key = format!("k{number}");
         cluster.store(number).put(put(&key, "1")).await.expect("the put is taken");
@@ -217,8 +224,8 @@ async fn all_members_restart_with_what_they_had() {
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_lost_cluster_goes_on_with_one_member() {
+#[tokio::test(start_paused = true)]
+async fn force_new_cluster_continues_with_one_member() {
     let mut cluster = TestCluster::start(3, memory(), true).await;
     cluster.store(0).put(put("a", "1")).await.expect("the put is taken");
     assert_eq!(get(cluster.store(1), "a").await.as_deref(), Some("1"));
@@ -232,7 +239,7 @@ async fn a_lost_cluster_goes_on_with_one_member() {
     let members = store.member_list(true).await.expect("members are listed");
     assert_eq!(members.iter().map(|member| member.id).collect::<Vec<_>>(), [id]);
     drop(store);
-    // Also without the flag, and over a crash.
+    // Also without the flag, and after a crash.
     cluster.kill(1).await;
     cluster.members[1].config.cluster.force_new = false;
     cluster.open(1).await.expect("the member opens");
@@ -240,25 +247,40 @@ async fn a_lost_cluster_goes_on_with_one_member() {
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_member_that_was_removed_while_away_learns_it() {
     let mut cluster = TestCluster::start(3, memory(), true).await;
     let away = cluster.follower().await;
     let id = cluster.id(away);
     cluster.stop(away).await;
     let leader = cluster.leader().await;
-    eventually("the leader misses it", || {
-        let heard = cluster.store(leader).hears(id);
-        (!heard).then_some(())
-    })
-    .await;
     cluster.store(leader).member_remove(id).await.expect("the member is removed");
     cluster.open(away).await.expect("the member opens");
     assert!(failure(cluster.store(away)).await.contains("permanently removed"));
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// Of three members one has just died: without the other follower there would be no quorum.
+#[tokio::test(start_paused = true)]
+async fn a_member_that_the_quorum_needs_cannot_be_removed() {
+    let mut cluster = TestCluster::start(3, memory(), false).await;
+    let leader = cluster.leader().await;
+    let followers: Vec<usize> = (0..3).filter(|number| *number != leader).collect();
+    let (dead, needed) = (cluster.id(followers[0]), cluster.id(followers[1]));
+    cluster.kill(followers[0]).await;
+    let store = Arc::clone(cluster.store(followers[1]));
+    let unhealthy = Err(Error::Membership(Refusal::Unhealthy));
+    assert_eq!(store.member_remove(needed).await.map(drop), unhealthy);
+    let url = ["http://another:2380".to_owned()];
+    assert_eq!(store.member_add(&url, false).await.map(drop), unhealthy);
+    store.put(put("a", "1")).await.expect("writes go on");
+    let left = store.member_remove(dead).await.expect("the dead member is removed");
+    assert_eq!(left.len(), 2);
+    store.put(put("a", "2")).await.expect("writes go on");
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn joining_without_having_been_added_is_refused() {
     let mut cluster = TestCluster::in_memory(1).await;
     let number = cluster.add_place(named(&cluster));
@@ -269,8 +291,8 @@ async fn joining_without_having_been_added_is_refused() {
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_that_lost_its_data_is_not_born_again() {
+#[tokio::test(start_paused = true)]
+async fn a_member_that_lost_its_data_cannot_bootstrap_again() {
     let mut cluster = TestCluster::in_memory(3).await;
     let lost = cluster.follower().await;
     cluster.kill(lost).await;
@@ -280,13 +302,13 @@ async fn a_member_that_lost_its_data_is_not_born_again() {
     cluster.stop_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_member_gets_other_addresses() {
     let mut cluster = TestCluster::in_memory(3).await;
     let moved = cluster.follower().await;
     let id = cluster.id(moved);
     let url = "http://elsewhere:2380".to_owned();
-    let Wires::Memory(memory) = cluster.wires.clone() else { unreachable!("in memory") };
+    let Transport::Memory(memory) = cluster.wires.clone() else { unreachable!("in memory") };
     let taken = cluster.members[(moved + 1) % 3].url.clone();
     assert_eq!(
         cluster.store(moved).member_update(id, &[taken]).await.map(drop),
@@ -296,11 +318,11 @@ async fn a_member_gets_other_addresses() {
         cluster.store(moved).member_update(1, std::slice::from_ref(&url)).await.map(drop),
         Err(Error::Membership(Refusal::NotFound))
     );
-    memory.plug(&url, cluster.store(moved));
+    memory.add(&url, cluster.store(moved));
     let members = cluster.store(moved).member_update(id, std::slice::from_ref(&url)).await;
     let members = members.expect("the member is updated");
     assert!(members.iter().any(|member| member.id == id && member.peer_urls == [url.clone()]));
-    memory.unplug(&cluster.members[moved].url);
+    memory.remove(&cluster.members[moved].url);
     let leader = cluster.leader().await;
     cluster.store(leader).put(put("a", "1")).await.expect("the put is taken");
     assert_eq!(get(cluster.store(moved), "a").await.as_deref(), Some("1"));

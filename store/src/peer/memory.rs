@@ -1,7 +1,8 @@
-//! Members in one process, reached without sockets. Links can be cut, as a network is.
+//! An in-memory peer network for tests. Members can be partitioned.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::StreamExt;
@@ -10,91 +11,107 @@ use store_proto::peer as pb;
 use tokio::sync::watch;
 use tonic::Status;
 
-use super::card::Card;
+use super::handler::PeerHandler;
+use super::identity::CallerIdentity;
 use super::network::{Network, Peer, Responses};
-use super::reception::Reception;
 use crate::Embedded;
 
-/// A network in memory. Members have URLs in it; clones share it.
+/// An in-memory network of members with URLs. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct Memory(Arc<Mutex<Switchboard>>);
+pub(crate) struct Memory(Arc<Mutex<Members>>);
 
 #[derive(Default)]
-struct Switchboard {
-    members: HashMap<String, Reception>,
-    /// URLs of members that reach nobody and are reached by nobody.
+struct Members {
+    members: HashMap<String, PeerHandler>,
+    /// URLs of partitioned members.
     cut: BTreeSet<String>,
-    /// Told at each cut, so that what is open breaks.
+    /// Counts partitions, so that open calls break.
     cuts: watch::Sender<u64>,
 }
 
 impl Memory {
-    fn lock(&self) -> MutexGuard<'_, Switchboard> {
-        self.0.lock().expect("no code panics while it holds the switchboard")
+    fn lock(&self) -> MutexGuard<'_, Members> {
+        self.0.lock().expect("no code panics while it holds the members")
     }
 
-    /// From now on `store` is at `url`.
-    pub fn plug(&self, url: &str, store: &Arc<Embedded>) {
-        self.lock().members.insert(url.to_owned(), Reception::new(store));
+    /// Registers `store` at `url`.
+    pub fn add(&self, url: &str, store: &Arc<Embedded>) {
+        self.lock().members.insert(url.to_owned(), PeerHandler::new(store));
     }
 
-    /// Nobody is at `url`.
-    pub fn unplug(&self, url: &str) {
-        let mut switchboard = self.lock();
-        switchboard.members.remove(url);
-        switchboard.cuts.send_modify(|cuts| *cuts += 1);
+    /// Removes the member at `url`.
+    pub fn remove(&self, url: &str) {
+        let mut members = self.lock();
+        members.members.remove(url);
+        members.cuts.send_modify(|cuts| *cuts += 1);
     }
 
-    /// Cuts the member at `url` off.
+    /// Partitions the member at `url` from all others.
     pub fn cut(&self, url: &str) {
-        let mut switchboard = self.lock();
-        switchboard.cut.insert(url.to_owned());
-        switchboard.cuts.send_modify(|cuts| *cuts += 1);
+        let mut members = self.lock();
+        members.cut.insert(url.to_owned());
+        members.cuts.send_modify(|cuts| *cuts += 1);
     }
 
-    /// Ends a cut.
-    pub fn mend(&self, url: &str) {
+    /// Ends the partition of the member at `url`.
+    pub fn heal(&self, url: &str) {
         self.lock().cut.remove(url);
     }
 
     /// The network as the member at `url` sees it.
     pub fn from(&self, url: &str) -> Arc<dyn Network> {
-        Arc::new(Outlet { memory: self.clone(), url: url.to_owned() })
+        Arc::new(MemoryNetwork { memory: self.clone(), url: url.to_owned() })
     }
 }
 
-struct Outlet {
+struct MemoryNetwork {
     memory: Memory,
     url: String,
 }
 
-impl Network for Outlet {
+impl Network for MemoryNetwork {
     fn peer(&self, urls: &[String]) -> Arc<dyn Peer> {
-        Arc::new(Line { memory: self.memory.clone(), from: self.url.clone(), to: urls.to_vec() })
+        Arc::new(MemoryPeer {
+            memory: self.memory.clone(),
+            from: self.url.clone(),
+            to: urls.to_vec(),
+        })
     }
 }
 
-struct Line {
+struct MemoryPeer {
     memory: Memory,
     from: String,
     to: Vec<String>,
 }
 
-impl Line {
-    fn reach(&self) -> Result<Reception, Status> {
-        let switchboard = self.memory.lock();
-        let reached = self.to.iter().find(|url| switchboard.members.contains_key(*url));
+/// Time until a refused connection is noticed. Without it, a paused clock would stand still while
+/// members try again.
+const ROUND_TRIP: Duration = Duration::from_millis(1);
+
+impl MemoryPeer {
+    async fn connect(&self) -> Result<PeerHandler, Status> {
+        let reached = self.reach();
+        if reached.is_err() {
+            tokio::time::sleep(ROUND_TRIP).await;
+        }
+        reached
+    }
+
+    fn reach(&self) -> Result<PeerHandler, Status> {
+        let members = self.memory.lock();
+        let reached = self.to.iter().find(|url| members.members.contains_key(*url));
         match reached {
-            Some(url) if !self.is_cut(&switchboard, url) => Ok(switchboard.members[url].clone()),
-            _ => Err(Status::unavailable("nobody is there")),
+            Some(url) if !self.is_cut(&members, url) => Ok(members.members[url].clone()),
+            _ => Err(Status::unavailable("no member is there")),
         }
     }
 
-    fn is_cut(&self, switchboard: &Switchboard, url: &str) -> bool {
-        switchboard.cut.contains(&self.from) || switchboard.cut.contains(url)
+    fn is_cut(&self, members: &Members, url: &str) -> bool {
+        members.cut.contains(&self.from) || members.cut.contains(url)
     }
 
-    /// Resolves when this line no longer holds.
+    /// Resolves when this connection breaks.
     fn broken(&self) -> impl Future<Output = ()> + Send + 'static {
         let mut cuts = self.memory.lock().cuts.subscribe();
         let line =
@@ -110,43 +127,45 @@ impl Line {
 }
 
 #[async_trait]
-impl Peer for Line {
+impl Peer for MemoryPeer {
     async fn append(
         &self,
-        card: Card,
+        caller: CallerIdentity,
         requests: BoxStream<'static, pb::AppendRequest>,
     ) -> Result<Responses, Status> {
         let requests = requests.take_until(self.broken()).map(Ok).boxed();
-        let responses = self.reach()?.append(card, requests)?;
+        let responses = self.connect().await?.append(caller, requests)?;
         let end = futures::stream::once(async { Err(Status::unavailable("the line broke")) });
         Ok(responses.take_until(self.broken()).chain(end).boxed())
     }
 
     async fn snapshot(
         &self,
-        card: Card,
+        caller: CallerIdentity,
         pieces: BoxStream<'static, pb::SnapshotPiece>,
     ) -> Result<pb::SnapshotAnswer, Status> {
-        let answering = self.reach()?;
-        let answering = answering.snapshot(card, pieces.map(Ok).boxed());
+        let answering = self.connect().await?;
+        let answering = answering.snapshot(caller, pieces.map(Ok).boxed());
         tokio::select! {
             answer = answering => answer,
             () = self.broken() => Err(Status::unavailable("the line broke")),
         }
     }
 
-    async fn ask(&self, card: Card, question: pb::Question) -> Result<pb::Answer, Status> {
-        let answering = self.reach()?;
+    async fn ask(
+        &self,
+        caller: CallerIdentity,
+        question: pb::Question,
+    ) -> Result<pb::Answer, Status> {
+        let answering = self.connect().await?;
         tokio::select! {
-            answer = answering.ask(card, question) => answer,
+            answer = answering.ask(caller, question) => answer,
             () = self.broken() => Err(Status::unavailable("the line broke")),
         }
     }
 
     async fn refuses(&self) -> bool {
-        let switchboard = self.memory.lock();
-        self.to
-            .iter()
-            .all(|url| !self.is_cut(&switchboard, url) && !switchboard.members.contains_key(url))
+        let members = self.memory.lock();
+        self.to.iter().all(|url| !self.is_cut(&members, url) && !members.members.contains_key(url))
     }
 }

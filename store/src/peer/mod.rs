@@ -1,28 +1,35 @@
-//! What members of one cluster say to each other, and how.
+//! The peer protocol: communication between the members of a cluster.
 //!
 //! ```text
-//!  raft, proposals, reads ──► Links ──► dyn Peer ──(gRPC over mTLS | memory)──► Reception ──► raft
+//!  raft, proposals, reads ──► Links ──► dyn Peer ──(gRPC over mTLS | memory)──► PeerHandler ──► raft
 //! ```
 //!
-//! [`Links`] knows where each member is and whose word it carries ([`Card`]). A [`Peer`] is one
-//! member reached over some [`Network`]: [`grpc`] over sockets, `memory` in tests. [`Reception`] is
-//! the other end: it admits or refuses the caller, then answers.
+//! [`Links`] holds the connections and sends this member's [`CallerIdentity`] along. A [`Peer`] is
+//! one member reached over some [`Network`]: [`grpc`] over sockets, `memory` in tests.
+//! [`PeerHandler`] is the receiving end: it checks the caller, then answers.
 //!
 //! There are three kinds of calls: a stream of appends that is pipelined, a snapshot in pieces, and
 //! questions. Rejected: one RPC method per question, which repeats each of them in the client, the
 //! service, and every transport that a test brings.
 
-mod card;
+#[cfg(test)]
+mod callers_test;
 #[cfg(test)]
 mod chaos_test;
 #[cfg(test)]
 mod cluster_test;
 #[cfg(test)]
 mod conformance_test;
+mod connector;
+mod contact;
+#[cfg(test)]
+mod fast_failover_test;
 mod forward;
-mod grpc;
 #[cfg(any(test, feature = "fuzzing"))]
-pub(crate) mod hostile;
+pub(crate) mod fuzz_targets;
+mod grpc;
+mod handler;
+mod identity;
 mod links;
 #[cfg(test)]
 mod members_test;
@@ -30,25 +37,23 @@ mod members_test;
 pub(crate) mod memory;
 mod network;
 mod pieces;
-mod reception;
 mod service;
 #[cfg(test)]
-mod strangers_test;
-#[cfg(test)]
-mod succession_test;
-#[cfg(test)]
 pub(crate) mod testing;
+mod traffic;
 pub(crate) mod wire;
 
-pub use card::Card;
-pub(crate) use card::REMOVED;
+pub(crate) use connector::Connector;
 pub(crate) use forward::{Forwarder, Outcome};
 pub(crate) use grpc::Sockets;
+#[cfg(feature = "simulation")]
+pub use handler::PeerHandler;
+pub use identity::CallerIdentity;
+pub(crate) use identity::REMOVED;
 pub(crate) use links::{Link, Links};
 #[cfg(feature = "simulation")]
 pub use network::Peer;
 pub use network::{Network, Responses};
 pub(crate) use pieces::send as send_snapshot;
-#[cfg(feature = "simulation")]
-pub use reception::Reception;
 pub(crate) use service::router;
+pub(crate) use traffic::Traffic;

@@ -1,4 +1,4 @@
-//! What carries calls to a member: injected, so that tests and simulations need no sockets.
+//! The transport between members. It is injected, so that tests and the simulation need no sockets.
 
 use std::sync::Arc;
 
@@ -7,12 +7,12 @@ use futures::stream::BoxStream;
 use store_proto::peer as pb;
 use tonic::Status;
 
-use super::card::Card;
+use super::identity::CallerIdentity;
 
 /// Answers to a stream of appends, one for each, in order.
 pub type Responses = BoxStream<'static, Result<pb::AppendResponse, Status>>;
 
-/// A way to reach members.
+/// A network of members.
 pub trait Network: Send + Sync + 'static {
     /// The member at `urls`. Connects when it is first called, and again whenever it must; all
     /// addresses are tried in turn.
@@ -21,26 +21,29 @@ pub trait Network: Send + Sync + 'static {
 
 /// One member, as others reach it.
 ///
-/// A failed call tells [`tonic::Code::Unavailable`] where the member may not have been reached, and
-/// what the member said where it was.
+/// A failed call returns [`tonic::Code::Unavailable`] if the member may not have been reached,
+/// otherwise the member's own error.
 #[async_trait]
 pub trait Peer: Send + Sync + 'static {
     async fn append(
         &self,
-        card: Card,
+        caller: CallerIdentity,
         requests: BoxStream<'static, pb::AppendRequest>,
     ) -> Result<Responses, Status>;
 
     async fn snapshot(
         &self,
-        card: Card,
+        caller: CallerIdentity,
         pieces: BoxStream<'static, pb::SnapshotPiece>,
     ) -> Result<pb::SnapshotAnswer, Status>;
 
-    async fn ask(&self, card: Card, question: pb::Question) -> Result<pb::Answer, Status>;
+    async fn ask(
+        &self,
+        caller: CallerIdentity,
+        question: pb::Question,
+    ) -> Result<pb::Answer, Status>;
 
-    /// Whether the place of this member can be reached and nobody is there. `false` where this
-    /// cannot be told.
+    /// True if the member's host is reachable and refuses connections. `false` if this is unknown.
     async fn refuses(&self) -> bool {
         false
     }

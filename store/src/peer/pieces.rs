@@ -1,5 +1,5 @@
-//! Snapshots on their way between members: sent in pieces from a file or from memory, received
-//! into a file (or memory, for a member without files), with a bounded part in memory at a time.
+//! Transfer of snapshots between members, in pieces: sent from a file or from memory, received into
+//! a file (or memory, for a member without files), with bounded memory.
 
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ use crate::raft::types::{SnapshotMeta, StoredMembership, Vote};
 use crate::snapshot::{self, Image, Loaded, SnapshotFormat};
 use crate::work;
 
-/// Bytes of a piece: large enough to be cheap, small beside the windows of a stream.
+/// Size of a piece: large enough to be cheap, small compared with a stream's window.
 const PIECE_BYTES: usize = 256 << 10;
 /// Pieces that may wait for a slow receiver.
 const QUEUE: usize = 4;
@@ -55,7 +55,7 @@ pub(crate) async fn send(
     let data = data.map(move |piece| match piece {
         Ok(data) => Some(pb::SnapshotPiece { piece: Some(Piece::Data(data)) }),
         Err(error) => {
-            // Room for one, and one is sent: the first ends the stream.
+            // The channel has room for one error, and the first ends the stream.
             let _ = failed.try_send(error);
             None
         }
@@ -65,8 +65,8 @@ pub(crate) async fn send(
     Ok(head.chain(data.filter_map(futures::future::ready)).boxed())
 }
 
-/// A file that was whole when it was written may be so no more. Nobody is sent what is damaged, and
-/// whose disk it is hears of it.
+/// Verifies a snapshot file before it is sent: it may have been damaged on disk since it was
+/// written. Damage is logged.
 async fn checked(path: PathBuf) -> io::Result<PathBuf> {
     work::blocking_io(move || match snapshot::check(&path) {
         Ok(_) => Ok(path),
@@ -96,15 +96,14 @@ fn read_file(path: &Path) -> io::Result<(u64, Data)> {
     Ok((size, ReceiverStream::new(pieces).boxed()))
 }
 
-/// A snapshot that arrived whole and is what it says.
+/// A received and verified snapshot.
 pub(super) struct Received {
     pub vote: Vote,
     pub meta: SnapshotMeta,
     pub image: Image,
 }
 
-/// Takes a snapshot off the wire, into `dir` if there is one. What arrives is checked as a whole
-/// before it is believed.
+/// Receives a snapshot, into `dir` if there is one, and verifies it as a whole.
 pub(super) async fn receive(
     mut pieces: impl Stream<Item = Result<pb::SnapshotPiece, Status>> + Unpin,
     dir: Option<PathBuf>,
@@ -139,7 +138,7 @@ pub(super) async fn receive(
         )));
     }
     let loaded = target.finish().await.map_err(broken)?;
-    // The head tells where the log goes on, and is under no checksum.
+    // The head has the log position, and no checksum.
     if loaded.meta.raft_meta().last_log_id != meta.last_log_id {
         return Err(Status::data_loss("the snapshot is another than its head says"));
     }
@@ -158,7 +157,7 @@ async fn next(
     }
 }
 
-/// Where a snapshot is being received. Removed unless it is finished.
+/// The destination of a snapshot. Removed unless it is finished.
 struct Target {
     file: Option<(PathBuf, std::fs::File)>,
     written: u64,
@@ -166,14 +165,14 @@ struct Target {
 }
 
 mod tempdir {
-    //! A file that nobody else can name.
+    //! An anonymous file.
 
     use std::fs::File;
     use std::io;
     use std::os::fd::AsRawFd;
     use std::path::PathBuf;
 
-    /// Memory that is read like a file, for a member that has no directory.
+    /// An anonymous memory file, for a member without a data directory.
     #[derive(Debug)]
     pub(super) struct Unlinked(File);
 
@@ -200,7 +199,7 @@ impl Target {
             let file = Some((memory.path(), memory.file()?));
             return Ok(Self { file, written: 0, temporary: Some(memory) });
         };
-        // The suffix has a start remove what a crash left behind.
+        // Files with this suffix are removed at the next start.
         let path = dir.join(format!("received-{:016x}.tmp", rand::random::<u64>()));
         let file = std::fs::File::create(&path)?;
         Ok(Self { file: Some((path, file)), written: 0, temporary: None })
@@ -264,7 +263,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_snapshot_must_be_what_its_head_says() {
+    async fn a_snapshot_must_match_its_header() {
         let image = || Image::Memory(Box::default());
         let pieces = sent(image(), &meta()).await.expect("it is sent");
         received(pieces.clone()).await.expect("it is whole");
@@ -280,8 +279,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_damaged_file_is_not_sent() {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let home = snapshot::Home::new(dir.path().to_owned());
+        let dir = crate::scratch::in_memory();
+        let home = snapshot::SnapshotDir::new(dir.path().to_owned());
         let state = crate::mvcc::State::default();
         let written = snapshot::Meta::new(Identity::default(), &meta(), &state);
         let file = home.write(&written, &state).expect("it is written");

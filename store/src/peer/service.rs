@@ -1,4 +1,4 @@
-//! The gRPC service on the peer port: takes calls off the wire and hands them to [`Reception`].
+//! The gRPC service on the peer port: takes calls off the wire and hands them to [`PeerHandler`].
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -10,16 +10,16 @@ use store_proto::peer::peer_server::{Peer, PeerServer};
 use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::card::Card;
 use super::grpc::MAX_MESSAGE_BYTES;
-use super::reception::Reception;
+use super::handler::PeerHandler;
+use super::identity::CallerIdentity;
 use crate::Embedded;
 
-struct PeerService(Reception);
+struct PeerService(PeerHandler);
 
 /// The peer protocol of `store` as routes.
 pub(crate) fn router(store: Arc<Embedded>) -> Router {
-    let service = PeerServer::new(PeerService(Reception::new(&store)))
+    let service = PeerServer::new(PeerService(PeerHandler::new(&store)))
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     Routes::new(service).into_axum_router()
@@ -34,8 +34,8 @@ impl Peer for PeerService {
         &self,
         request: Request<Streaming<pb::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        let card = Card::take(request.metadata())?;
-        let responses = self.0.append(card, request.into_inner().boxed())?;
+        let caller = CallerIdentity::take(request.metadata())?;
+        let responses = self.0.append(caller, request.into_inner().boxed())?;
         Ok(Response::new(responses))
     }
 
@@ -43,14 +43,14 @@ impl Peer for PeerService {
         &self,
         request: Request<Streaming<pb::SnapshotPiece>>,
     ) -> Result<Response<pb::SnapshotAnswer>, Status> {
-        let card = Card::take(request.metadata())?;
-        let answer = self.0.snapshot(card, request.into_inner().boxed()).await?;
+        let caller = CallerIdentity::take(request.metadata())?;
+        let answer = self.0.snapshot(caller, request.into_inner().boxed()).await?;
         Ok(Response::new(answer))
     }
 
     async fn ask(&self, request: Request<pb::Question>) -> Result<Response<pb::Answer>, Status> {
-        let card = Card::take(request.metadata())?;
-        let answer = self.0.ask(card, request.into_inner()).await?;
+        let caller = CallerIdentity::take(request.metadata())?;
+        let answer = self.0.ask(caller, request.into_inner()).await?;
         Ok(Response::new(answer))
     }
 }

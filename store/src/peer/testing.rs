@@ -4,39 +4,53 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, UnixListener};
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::memory::Memory;
 use crate::config::{Cluster as ClusterConfig, Config, InitialMember, InitialState};
-use crate::server::serve_peers;
+use crate::server::{Listener, serve_peers};
+use crate::work::in_line::InLine;
 use crate::{ClientTls, Embedded, OpenError, ServerTls};
 
-/// Patience of tests with what must happen sooner or later, on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout of conditions that tests wait for, on a busy machine.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What members of a test cluster go by: quick, and with room for a machine that is busy.
+/// Simulated duration of a disk write in tests with a paused clock.
+const DISK_WRITE: Duration = Duration::from_millis(5);
+
+/// Timers of test clusters: quick, with room for a busy machine.
 const HEARTBEAT: Duration = Duration::from_millis(50);
 const ELECTION: Duration = Duration::from_millis(500);
 
-/// How members reach each other.
+/// Transport between the members.
 #[derive(Clone)]
-pub(crate) enum Wires {
+pub(crate) enum Transport {
     Memory(Memory),
     /// Loopback, mutual TLS.
     Sockets,
+    /// Unix sockets in this directory, with mutual TLS.
+    Unix(Arc<tempfile::TempDir>),
 }
 
-/// A cluster with its members' places, running or not.
+impl Transport {
+    pub fn unix() -> Self {
+        Self::Unix(Arc::new(crate::scratch::in_memory()))
+    }
+}
+
+/// A cluster of running and stopped members.
 pub(crate) struct TestCluster {
-    pub wires: Wires,
+    pub wires: Transport,
     pub members: Vec<TestMember>,
-    /// Where members keep their files, `None` in memory.
+    /// The members' data directories; `None` in memory.
     files: Option<tempfile::TempDir>,
+    _in_line: Option<InLine>,
 }
 
-/// A place for a member.
+/// A member, running or stopped.
 pub(crate) struct TestMember {
     pub config: Config,
     pub url: String,
@@ -73,7 +87,7 @@ fn pki() -> &'static Pki {
     })
 }
 
-/// What a peer presents; a stranger's certificate is of another authority.
+/// TLS of a calling peer; a stranger's certificate is from another authority.
 pub(crate) fn client_tls(stranger: bool) -> ClientTls {
     let pki = pki();
     let pair = if stranger { &pki.stranger } else { &pki.peer };
@@ -90,7 +104,7 @@ fn server_tls() -> ServerTls {
 
 impl TestCluster {
     /// A cluster of `count` founding members that is up.
-    pub async fn start(count: usize, wires: Wires, on_disk: bool) -> Self {
+    pub async fn start(count: usize, wires: Transport, on_disk: bool) -> Self {
         let mut cluster = Self::prepare(count, wires, on_disk).await;
         cluster.open_all().await;
         cluster
@@ -98,7 +112,7 @@ impl TestCluster {
 
     /// As [`TestCluster::start`] in memory, with the settings that members have by default.
     pub async fn with_default_timing(count: usize) -> Self {
-        let mut cluster = Self::prepare(count, Wires::Memory(Memory::default()), false).await;
+        let mut cluster = Self::prepare(count, Transport::Memory(Memory::default()), false).await;
         for member in &mut cluster.members {
             let defaults = ClusterConfig::default();
             member.config.cluster.heartbeat_interval = defaults.heartbeat_interval;
@@ -109,13 +123,16 @@ impl TestCluster {
     }
 
     pub async fn in_memory(count: usize) -> Self {
-        Self::start(count, Wires::Memory(Memory::default()), false).await
+        Self::start(count, Transport::Memory(Memory::default()), false).await
     }
 
-    /// The places of `count` founding members, none of which is up.
-    pub async fn prepare(count: usize, wires: Wires, on_disk: bool) -> Self {
-        let files = on_disk.then(|| tempfile::tempdir().expect("a temporary directory"));
-        let mut cluster = Self { wires, members: Vec::new(), files };
+    /// A cluster of `count` initial members, none of which is started.
+    pub async fn prepare(count: usize, wires: Transport, on_disk: bool) -> Self {
+        let files = on_disk.then(crate::scratch::in_memory);
+        // Threads of their own would not hold up a paused clock.
+        let single = Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread;
+        let in_line = (on_disk && single).then(|| InLine::begin(DISK_WRITE));
+        let mut cluster = Self { wires, members: Vec::new(), files, _in_line: in_line };
         let places: Vec<_> = (0..count).map(|number| cluster.place(number)).collect();
         let initial: Vec<InitialMember> = places.iter().map(TestMember::named).collect();
         cluster.members = places;
@@ -127,18 +144,21 @@ impl TestCluster {
 
     fn place(&self, number: usize) -> TestMember {
         let (url, listener) = match &self.wires {
-            Wires::Memory(_) => (format!("http://member-{number}:2380"), None),
-            Wires::Sockets => {
+            Transport::Memory(_) => (format!("http://member-{number}:2380"), None),
+            Transport::Sockets => {
                 let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
                 listener.set_nonblocking(true).expect("a socket can be non-blocking");
                 let address = listener.local_addr().expect("a bound listener has an address");
                 (format!("https://{address}"), Some(listener))
             }
+            Transport::Unix(sockets) => {
+                (format!("unixs://{}/{number}", sockets.path().display()), None)
+            }
         };
         let cluster = ClusterConfig {
             heartbeat_interval: HEARTBEAT,
             election_timeout: ELECTION,
-            peer_tls: matches!(self.wires, Wires::Sockets).then(|| client_tls(false)),
+            peer_tls: (!matches!(self.wires, Transport::Memory(_))).then(|| client_tls(false)),
             ..ClusterConfig::default()
         };
         let config = Config {
@@ -175,22 +195,29 @@ impl TestCluster {
         let wires = self.wires.clone();
         let member = &mut self.members[number];
         let store = match &wires {
-            Wires::Memory(memory) => {
+            Transport::Memory(memory) => {
                 let network = memory.from(&member.url);
                 let store = Embedded::open_over(member.config.clone(), network).await?;
-                memory.plug(&member.url, &store);
+                memory.add(&member.url, &store);
                 store
             }
-            Wires::Sockets => {
+            Transport::Sockets => {
                 let store = Embedded::open(member.config.clone()).await?;
                 let listener = match member.listener.take() {
                     Some(listener) => listener,
                     None => rebind(&member.url).await,
                 };
                 let listener = TcpListener::from_std(listener).expect("the runtime takes it");
-                let stop = CancellationToken::new();
-                let serving = serve_peers(store.clone(), listener, server_tls(), stop.clone());
-                member.server = Some((stop, tokio::spawn(serving)));
+                member.serve(&store, listener);
+                store
+            }
+            Transport::Unix(_) => {
+                let store = Embedded::open(member.config.clone()).await?;
+                let path = member.url.strip_prefix("unixs://").expect("members have such URLs");
+                // Left by a member that was stopped.
+                let _ = std::fs::remove_file(path);
+                let listener = UnixListener::bind(path).expect("the socket is free");
+                member.serve(&store, listener);
                 store
             }
         };
@@ -198,11 +225,11 @@ impl TestCluster {
         Ok(())
     }
 
-    /// Takes a member down in order.
+    /// Stops a member in order.
     pub async fn stop(&mut self, number: usize) {
         let member = &mut self.members[number];
-        if let Wires::Memory(memory) = &self.wires {
-            memory.unplug(&member.url);
+        if let Transport::Memory(memory) = &self.wires {
+            memory.remove(&member.url);
         }
         if let Some(store) = member.store.take() {
             store.shutdown().await;
@@ -210,11 +237,11 @@ impl TestCluster {
         member.stop_serving().await;
     }
 
-    /// Takes a member down as a crash would: nothing is finished.
+    /// Stops a member as a crash would.
     pub async fn kill(&mut self, number: usize) {
         let member = &mut self.members[number];
-        if let Wires::Memory(memory) = &self.wires {
-            memory.unplug(&member.url);
+        if let Transport::Memory(memory) = &self.wires {
+            memory.remove(&member.url);
         }
         member.stop_serving().await;
         if let Some(store) = member.store.take() {
@@ -222,14 +249,14 @@ impl TestCluster {
         }
     }
 
-    /// Takes the whole cluster down in order.
+    /// Stops the whole cluster in order.
     pub async fn stop_all(&mut self) {
         for number in 0..self.members.len() {
             self.stop(number).await;
         }
     }
 
-    /// Adds a place that joins the running cluster; it must have been added to it.
+    /// Prepares a member that joins the running cluster, to which it must have been added.
     pub fn add_place(&mut self, initial: Vec<InitialMember>) -> usize {
         let number = self.members.len();
         let mut place = self.place(number);
@@ -249,7 +276,7 @@ impl TestCluster {
         self.store(number).published.identity.member_id
     }
 
-    /// The member that leads, once one does.
+    /// Waits for a leader and returns its number.
     pub async fn leader(&self) -> usize {
         eventually("a leader", || {
             (0..self.members.len()).find(|number| {
@@ -277,10 +304,16 @@ impl TestMember {
         let store = self.store.as_ref().expect("the member is up");
         let mut ready = store.ready();
         let waiting = ready.wait_for(|ready| *ready);
-        tokio::time::timeout(PATIENCE, waiting)
+        tokio::time::timeout(TIMEOUT, waiting)
             .await
             .expect("the member becomes part of the cluster")
             .expect("the member runs");
+    }
+
+    fn serve(&mut self, store: &Arc<Embedded>, listener: impl Into<Listener> + Send + 'static) {
+        let stop = CancellationToken::new();
+        let serving = serve_peers(Arc::clone(store), listener, server_tls(), stop.clone());
+        self.server = Some((stop, tokio::spawn(serving)));
     }
 
     async fn stop_serving(&mut self) {
@@ -292,7 +325,7 @@ impl TestMember {
     }
 }
 
-/// Binds an address again that was given up a moment ago.
+/// Binds an address that was just released.
 async fn rebind(url: &str) -> std::net::TcpListener {
     let address = url.strip_prefix("https://").expect("members have https URLs");
     let listener = eventually("the port", || std::net::TcpListener::bind(address).ok()).await;
@@ -300,14 +333,14 @@ async fn rebind(url: &str) -> std::net::TcpListener {
     listener
 }
 
-/// Waits until `found` finds something.
+/// Polls `found` until it returns a value.
 pub(crate) async fn eventually<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
     let start = tokio::time::Instant::now();
     loop {
         if let Some(found) = found() {
             return found;
         }
-        assert!(start.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
+        assert!(start.elapsed() < TIMEOUT, "{what}: not within {TIMEOUT:?}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Raft's terms as messages and back.
+//! Conversion between Raft's types and protobuf messages.
 
 use bytes::Bytes;
 use openraft::EntryPayload;
@@ -14,7 +14,7 @@ use tonic::Status;
 
 use crate::raft::types::*;
 
-/// A message without the part that gives it meaning, from a member of another version.
+/// The error for a message with a missing part, from a member of another version.
 fn malformed(what: &str) -> Status {
     Status::invalid_argument(format!("the message has no readable {what}"))
 }
@@ -64,8 +64,8 @@ fn put_entry(entry: Entry) -> pb::Entry {
     pb::Entry { term, index, payload: Some(payload) }
 }
 
-/// Commands are copied out of the message that brought them: one of their values may live for
-/// years, and would keep the whole message in memory.
+/// Commands are copied out of their message: one of their values may live for years, and would keep
+/// the whole message in memory.
 fn take_entry(entry: pb::Entry) -> Result<Entry, Status> {
     let payload = match entry.payload.ok_or_else(|| malformed("entry"))? {
         pb::entry::Payload::Blank(pb::Blank {}) => EntryPayload::Blank,
@@ -183,12 +183,14 @@ pub(crate) fn put_handover_answer(
     }
 }
 
-/// What the member said to a handover that `request` asked of it.
+/// Reads a member's answer to the leadership transfer `request`.
 pub(crate) fn take_handover_answer(
     request: &TransferLeaderRequest<TypeConfig>,
     answer: pb::Answer,
 ) -> Result<TransferLeaderResponse<TypeConfig>, Status> {
-    let Some(Answer::HandOver(answer)) = answer.answer else { return Err(malformed("answer")) };
+    let Some(Answer::HandOver(answer)) = answer.answer else {
+        return Err(malformed("answer"));
+    };
     if answer.refusal.is_empty() {
         return Ok(Ok(()));
     }
@@ -204,7 +206,7 @@ pub(crate) fn take_handover_answer(
     }))
 }
 
-/// Takes the one kind of answer that a question can have.
+/// Unwraps the kind of answer that a question has.
 macro_rules! expect_answer {
     ($answer:expr, $kind:ident) => {
         match $answer.answer {

@@ -17,8 +17,8 @@ use openraft::{EntryPayload, OptionalSend};
 use super::types::*;
 use crate::wal::{Done, FlushedCallback, Record, Wal};
 
-/// Bytes of commands that are read at once for a member that lacks them, as etcd's largest message;
-/// one entry is always read.
+/// Bytes of commands that are read at once for a lagging member, as in etcd's largest message; at
+/// least one entry is always read.
 pub const READ_BYTES: usize = 1 << 20;
 
 /// The log of one member. Clones share it.
@@ -29,7 +29,7 @@ pub struct LogStore {
     wal: Option<Wal>,
 }
 
-/// What the log holds.
+/// Content of the log.
 #[derive(Debug, Default)]
 pub struct Log {
     /// Consecutive; the first has the index after `purged`.
@@ -37,12 +37,12 @@ pub struct Log {
     pub purged: Option<LogId>,
     pub vote: Option<Vote>,
     pub committed: Option<LogId>,
-    /// Whether `committed` moved since it last went to the WAL.
+    /// True if `committed` has changed since it was last written to the WAL.
     pub committed_moved: bool,
 }
 
 impl Log {
-    /// Index of the first entry that is there, or that would be the next.
+    /// Index of the first entry, or of the next one if the log is empty.
     fn first_index(&self) -> u64 {
         let next = || self.purged.as_ref().map_or(0, |purged| purged.index + 1);
         self.entries.front().map_or_else(next, |first| first.log_id.index)
@@ -56,14 +56,14 @@ impl Log {
         self.entries.back().map(|entry| entry.log_id).or(self.purged)
     }
 
-    /// Entries of `[from, to)`, as far as they are there.
+    /// Entries of `[from, to)` that the log holds.
     fn read(&self, from: u64, to: u64) -> Vec<Entry> {
         let end = self.position(to).min(self.entries.len());
         let start = self.position(from).min(end);
         self.entries.range(start..end).cloned().collect()
     }
 
-    /// Entries of `[from, to)` until they have `bytes`, but at least one.
+    /// Entries of `[from, to)` up to a total size of `bytes`, but at least one.
     fn read_some(&self, from: u64, to: u64, bytes: usize) -> Vec<Entry> {
         let end = self.position(to).min(self.entries.len());
         let start = self.position(from).min(end);
@@ -76,7 +76,7 @@ impl Log {
         self.entries.range(start..end).take_while(fits).cloned().collect()
     }
 
-    /// Index up to which entries can go if at most `count` of them and `bytes` are to stay.
+    /// Index up to which entries can be purged so that at most `count` entries and `bytes` remain.
     pub fn surplus(&self, count: u64, bytes: usize) -> Option<u64> {
         let (mut kept, mut size) = (0, 0);
         let goes = self.entries.iter().rev().find(|entry| {
@@ -87,8 +87,8 @@ impl Log {
         goes.map(|entry| entry.log_id.index)
     }
 
-    /// Appends one entry, replacing what stood at or after its index. An empty log may begin
-    /// anywhere: a snapshot may have been installed before it.
+    /// Appends one entry, replacing those at or after its index. An empty log may begin at any
+    /// index, since a snapshot may have been installed before it.
     pub fn append(&mut self, entry: Entry) -> io::Result<()> {
         let index = entry.log_id.index;
         let follows = self.entries.is_empty()
@@ -124,7 +124,7 @@ impl Log {
     }
 }
 
-/// Bytes that an entry's command holds.
+/// Size of an entry's command in bytes.
 fn size_of(entry: &Entry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(Proposal(command)) => command.len(),
@@ -133,7 +133,7 @@ fn size_of(entry: &Entry) -> usize {
 }
 
 impl LogStore {
-    /// A log recovered from a WAL, which takes what follows.
+    /// A log recovered from a WAL, which stores the next records.
     pub fn recovered(log: Log, wal: Wal) -> Self {
         Self { shared: Arc::new(Mutex::new(log)), wal: Some(wal) }
     }
@@ -150,7 +150,7 @@ impl LogStore {
         end.saturating_sub(index.max(log.first_index()))
     }
 
-    /// Index up to which entries can go if at most `count` of them and `bytes` are to stay.
+    /// Index up to which entries can be purged so that at most `count` entries and `bytes` remain.
     pub fn surplus(&self, count: u64, bytes: usize) -> Option<u64> {
         self.lock().surplus(count, bytes)
     }
@@ -161,7 +161,7 @@ impl LogStore {
         self.lock().read(index, u64::MAX)
     }
 
-    /// Whether an entry with this id was ever in the log, as far as the log can tell.
+    /// False if the log certainly never contained an entry with this id.
     pub fn may_have_held(&self, log_id: &LogId) -> bool {
         let log = self.lock();
         match log.read(log_id.index, log_id.index + 1).first() {
@@ -180,7 +180,7 @@ impl LogStore {
         (log.last(), membership)
     }
 
-    /// Appends an entry before Raft runs; durable when this returns.
+    /// Appends an entry before Raft starts; durable when this returns.
     pub async fn append_durably(&self, entry: Entry) -> io::Result<()> {
         self.lock().append(entry.clone())?;
         self.write(Record::Entry(entry)).await
@@ -243,7 +243,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         self.lock().vote = Some(*vote);
-        if planted!(VoteNotWritten) {
+        if failpoint!(VoteNotWritten) {
             return Ok(());
         }
         self.write(Record::Vote(*vote)).await

@@ -1,8 +1,8 @@
-//! Hands committed entries to the state machine and publishes what comes of them.
+//! openraft's state machine: applies committed entries and publishes the results.
 //!
 //! Ordering, for each batch of entries: apply all → publish the state → notify watchers → answer
-//! the proposers. So whoever has an answer reads its own write, and finds its event already queued
-//! in every synced watch.
+//! the proposers. So a client that has its answer reads its own write, and every synced watch has
+//! the event queued already.
 
 use std::io;
 use std::path::PathBuf;
@@ -20,19 +20,20 @@ use crate::meters;
 use crate::mvcc::{Applied, Changes, Identity, Machine, State};
 use crate::published::Published;
 use crate::reply::Reply;
-use crate::snapshot::{self, Home, Image};
+use crate::snapshot::{self, Image, SnapshotDir};
 use crate::work;
 
 /// A snapshot is due when this many entries, or as many as the last one held if those are more,
-/// were applied since. So they cost no more than the log does, also while nothing is compacted.
-/// They stay in memory until then.
+/// were applied since. So snapshots cost no more than the log, even without compaction. The entries
+/// stay in memory until then.
 const SNAPSHOT_ENTRIES: u64 = 20_000;
 
 /// A snapshot is due when entries of this many bytes, or as many as the last one had if those are
 /// more, were applied since: so snapshots never write more than the WAL does.
 const SNAPSHOT_BYTES: u64 = 32 << 20;
 
-/// Entries applied before their effect is published. Bounds the wait of the first of a long queue.
+/// Entries applied before their effect is published. Bounds the latency of the first one in a long
+/// queue.
 const PUBLISH_BATCH: usize = 128;
 
 /// openraft's view of the store's state.
@@ -42,16 +43,16 @@ pub struct StateMachine {
     published: Arc<Published>,
     last_applied: Option<LogId>,
     membership: StoredMembership,
-    /// Where snapshots are kept; `None` keeps the last in memory.
-    home: Option<Home>,
-    /// The last snapshot, durable where there is a home.
+    /// The snapshot directory; `None` keeps the last snapshot in memory.
+    snapshots: Option<SnapshotDir>,
+    /// The last snapshot, durable if there is a directory.
     snapshot: Arc<Mutex<Option<Kept>>>,
     since_snapshot: Volume,
-    /// What the state held then.
+    /// Size of the state at the last snapshot.
     at_snapshot: Volume,
 }
 
-/// What a state machine starts from.
+/// Initial state of a state machine.
 #[derive(Debug)]
 pub struct Start {
     pub applied: SnapshotMeta,
@@ -71,7 +72,7 @@ struct Volume {
 }
 
 impl Volume {
-    /// What a snapshot of `state` would write.
+    /// The size of a snapshot of `state`.
     fn of(state: &State) -> Self {
         Self { entries: state.entry_count() as u64, bytes: state.size() }
     }
@@ -85,12 +86,12 @@ fn keep(kept: &Mutex<Option<Kept>>, meta: SnapshotMeta, image: Image) {
     *kept.lock().expect("no code panics while it holds the snapshot") = Some((meta, image));
 }
 
-/// The effects of entries that are applied and not yet published.
+/// Effects of applied entries that are not published yet.
 #[derive(Default)]
 struct Pending {
     changes: Vec<(i64, Arc<Changes>)>,
     answers: Vec<(ApplyResponder<TypeConfig>, Answer)>,
-    /// Answers to proposals that this member forwarded.
+    /// Answers to proposals that this member has forwarded.
     forwarded: Vec<(u64, Result<Reply, crate::Error>)>,
     entries: usize,
 }
@@ -101,17 +102,17 @@ impl StateMachine {
         Self::new(identity, published, State::default(), None)
     }
 
-    /// A state machine that keeps its snapshots in `home` and starts from `start`.
+    /// A state machine that keeps its snapshots in `snapshots` and starts from `start`.
     pub fn on_disk(
         identity: Identity,
         published: Arc<Published>,
-        home: Home,
+        snapshots: SnapshotDir,
         start: Option<Start>,
     ) -> Self {
         let Some(Start { applied, state, snapshot }) = start else {
-            return Self::new(identity, published, State::default(), Some(home));
+            return Self::new(identity, published, State::default(), Some(snapshots));
         };
-        let mut machine = Self::new(identity, published, state, Some(home));
+        let mut machine = Self::new(identity, published, state, Some(snapshots));
         machine.last_applied = applied.last_log_id;
         machine.membership = applied.last_membership;
         if let Some((meta, path)) = snapshot {
@@ -125,7 +126,7 @@ impl StateMachine {
         identity: Identity,
         published: Arc<Published>,
         state: State,
-        home: Option<Home>,
+        snapshots: Option<SnapshotDir>,
     ) -> Self {
         let at_snapshot = Volume::of(&state);
         Self {
@@ -133,14 +134,14 @@ impl StateMachine {
             published,
             last_applied: None,
             membership: StoredMembership::default(),
-            home,
+            snapshots,
             snapshot: Arc::default(),
             since_snapshot: Volume::default(),
             at_snapshot,
         }
     }
 
-    /// The state with what identifies it, for a snapshot that a client asked for.
+    /// The state with its metadata, for a client's snapshot request.
     pub fn capture(&self) -> (snapshot::Meta, State) {
         let state = self.machine.state().clone();
         (snapshot::Meta::new(self.published.identity, &self.meta(), &state), state)
@@ -150,27 +151,27 @@ impl StateMachine {
         SnapshotMeta { last_log_id: self.last_applied, last_membership: self.membership.clone() }
     }
 
-    /// Publishes a state that was replaced as a whole.
+    /// Publishes a state that was replaced by a snapshot.
     fn publish_all(&mut self) {
         #[cfg(feature = "simulation")]
         self.tell_applied(None);
         self.publish(&mut Pending::default());
         let state = self.machine.state();
         self.published.hub.reset(state.revision);
-        self.published.keeper.reset(state);
-        // What was forwarded may be in the new state, or not: nobody here saw it applied.
+        self.published.lessor.reset(state);
+        // The new state may contain forwarded proposals or not: they were not applied here.
         self.published.waiters.abandon();
     }
 
-    /// Frees up to `limit` revisions that compaction has passed, and publishes the state without
-    /// them. Whether there are more.
+    /// Frees up to `limit` compacted revisions and publishes the state without them. Returns true
+    /// if there are more.
     pub fn sweep(&mut self, limit: usize) -> bool {
         self.machine.sweep(limit);
         self.publish(&mut Pending::default());
         !self.machine.state().is_swept()
     }
 
-    /// Asks for a snapshot when enough was applied since the last.
+    /// Requests a snapshot when enough was applied since the last one.
     fn note_volume(&mut self) {
         let state = self.machine.state();
         let now = Volume::of(state);
@@ -224,7 +225,7 @@ impl StateMachine {
         Ok(())
     }
 
-    /// Tells whoever watches over the simulation where this member's state has come to.
+    /// Reports this member's state to the simulation's observer.
     #[cfg(feature = "simulation")]
     fn tell_applied(&self, entry: Option<u32>) {
         let Some(last_applied) = &self.last_applied else { return };
@@ -234,18 +235,21 @@ impl StateMachine {
             index: last_applied.index,
             entry,
             revision: self.machine.state().revision,
-            state: self.machine.state().hash_everything(),
+            state: match last_applied.index % crate::simulation::STATE_INTERVAL {
+                0 => self.machine.state().hash_everything(),
+                _ => 0,
+            },
         });
     }
 
-    /// Applies a command, unless what permitted it has changed since.
+    /// Applies a command, unless its permissions have changed since they were checked.
     fn apply_envelope(
         &mut self,
         log_id: &LogId,
         envelope: Envelope,
         pending: &mut Pending,
     ) -> Result<Reply, crate::Error> {
-        auth::admit(self.machine.state(), &envelope)?;
+        auth::recheck_permission(self.machine.state(), &envelope)?;
         let tokens = auth::Effect::of(&envelope.command, log_id.index);
         let reply = self.apply_command(term_of(log_id), envelope.command, pending)?;
         Ok(match tokens {
@@ -282,11 +286,11 @@ impl StateMachine {
         match (&reply, revoked) {
             (Ok(Reply::LeaseGranted(granted)), _) => {
                 meters::count(&self.published.meters.leases_granted);
-                self.published.keeper.granted(granted.id, granted.ttl);
+                self.published.lessor.granted(granted.id, granted.ttl);
             }
             (Ok(_), Some(id)) => {
                 meters::count(&self.published.meters.leases_revoked);
-                self.published.keeper.revoked(id);
+                self.published.lessor.revoked(id);
             }
             _ => {}
         }
@@ -326,7 +330,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut pending = Pending::default();
         while let Some(item) = entries.next().await {
             let (mut entry, responder) = item?;
-            if planted!(ApplyOutOfOrder)
+            if failpoint!(ApplyOutOfOrder)
                 && let Some(Ok((mut next, next_responder))) = entries.next().await
             {
                 std::mem::swap(&mut entry.payload, &mut next.payload);
@@ -349,7 +353,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             identity: self.published.identity,
             meta: self.meta(),
             state: self.machine.state().clone(),
-            home: self.home.clone(),
+            snapshots: self.snapshots.clone(),
             kept: Arc::clone(&self.snapshot),
         }
     }
@@ -379,13 +383,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 }
 
-/// Builds a snapshot of the state at the moment it was asked for.
+/// Builds a snapshot of the state at the time of the request.
 #[derive(Debug)]
 pub struct Builder {
     identity: Identity,
     meta: SnapshotMeta,
     state: State,
-    home: Option<Home>,
+    snapshots: Option<SnapshotDir>,
     kept: Arc<Mutex<Option<Kept>>>,
 }
 
@@ -394,12 +398,12 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
 
     /// Returns when the snapshot is durable, because Raft purges its log then.
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<TypeConfig, Image>> {
-        let image = match self.home.clone() {
+        let image = match self.snapshots.clone() {
             None => Image::Memory(Box::new(self.state.clone())),
-            Some(home) => {
+            Some(snapshots) => {
                 let meta = snapshot::Meta::new(self.identity, &self.meta, &self.state);
                 let state = self.state.clone();
-                Image::File(work::blocking_io(move || home.write(&meta, &state)).await?)
+                Image::File(work::blocking_io(move || snapshots.write(&meta, &state)).await?)
             }
         };
         keep(&self.kept, self.meta.clone(), image.clone());

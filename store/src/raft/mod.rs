@@ -1,8 +1,8 @@
-//! Everything that knows openraft.
+//! The integration of openraft.
 //!
-//! [`types`] says what is replicated, [`log`] keeps it (in memory, and in the WAL where there is
-//! one), [`machine`] applies it, [`network`] carries it to other members, [`waiters`] answers what
-//! was proposed elsewhere, and [`tuning`] sets the timers. Other modules see only what is re-exported here.
+//! [`types`] defines the replicated types, [`log`] stores entries (in memory, and in the WAL if
+//! there is one), [`machine`] applies them, [`network`] sends them to other members, [`waiters`]
+//! answers forwarded proposals, and [`tuning`] sets the timers.
 
 pub mod log;
 pub mod machine;

@@ -1,8 +1,8 @@
-//! openraft's calls to other members, over [`Links`].
+//! openraft's network: its calls to other members, over [`Links`].
 //!
-//! Appends go through a session: one stream per purpose (replication, heartbeats) and member, kept
-//! from call to call, because openraft opens what it calls a stream for every single heartbeat. A
-//! session whose answers were not all taken is thrown away, since the next would not know its own.
+//! Appends go through a session: one gRPC stream per purpose (replication, heartbeats) and member,
+//! kept between calls, because openraft opens a new logical stream for every single heartbeat. A
+//! session with unread answers is dropped, since the next call could not tell them from its own.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -32,22 +32,22 @@ use super::types::{MemberNode, TypeConfig, Vote};
 use crate::peer::{Links, Responses, send_snapshot, wire};
 use crate::snapshot::Image;
 
-/// Appends under way to one member. Each has at most [`super::log::READ_BYTES`], so this bounds
-/// what a slow member holds of the leader's memory.
+/// Appends in flight to one member. Each has at most [`super::log::READ_BYTES`], so this bounds the
+/// leader's memory for a slow member.
 const WINDOW: usize = 64;
 
-/// Pauses after a member was out of reach: short at first, for most come back at once.
+/// Shortest and longest pause before retrying an unreachable member.
 const BACKOFF_FIRST: Duration = Duration::from_millis(50);
 const BACKOFF_LAST: Duration = Duration::from_millis(500);
 
 type Failure = RPCError<TypeConfig>;
 
-/// Makes the clients that openraft asks for.
+/// Factory of openraft's clients.
 pub struct Cluster {
     pub links: Arc<Links>,
     pub me: u64,
-    /// How long an append or a question may go without an answer.
-    pub patience: Duration,
+    /// Timeout of an append or a question.
+    pub timeout: Duration,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Cluster {
@@ -59,51 +59,58 @@ impl RaftNetworkFactory<TypeConfig> for Cluster {
             me: self.me,
             target,
             urls: node.peer_urls.clone(),
-            patience: self.patience,
+            timeout: self.timeout,
             session: None,
         }
     }
 }
 
-/// openraft's way to one member, for one purpose.
+/// openraft's client of one member, for one purpose.
 pub struct Client {
     links: Arc<Links>,
     me: u64,
     target: u64,
-    /// Where the member was when this client was made.
+    /// The member's URLs when this client was created.
     urls: Vec<String>,
-    patience: Duration,
+    timeout: Duration,
     session: Option<Session>,
 }
 
-/// A stream of appends between calls: nothing is under way.
+/// An idle append stream, kept between calls.
 struct Session {
     requests: mpsc::Sender<pb::AppendRequest>,
-    /// Locked by nobody: what sends it between threads wants to share it as well.
+    /// Never locked. The mutex only makes the stream [`Sync`].
     responses: Mutex<Responses>,
 }
 
 impl Client {
-    /// What openraft should make of a failed call: try again after a pause.
+    /// The error of a failed call, which openraft retries after a pause.
     fn failure(&self, status: &Status) -> Failure {
-        self.links.heed(status);
+        self.links.check_refusal(status);
+        self.links.note_failure(self.target, status);
         RPCError::Unreachable(Unreachable::new(status))
     }
 
     fn timeout(&self, action: RPCTypes) -> Failure {
+        let silent = format!("no answer within {:?}", self.timeout);
+        self.links.note_failure(self.target, &Status::deadline_exceeded(silent));
         RPCError::Timeout(Timeout {
             action,
             id: self.me,
             target: self.target,
-            timeout: self.patience,
+            timeout: self.timeout,
         })
     }
 
     async fn ask(&self, question: Question) -> Result<pb::Answer, Failure> {
         let link = self.links.to(self.target, &self.urls);
-        let asking = link.peer.ask(link.card, wire::question(question));
-        match tokio::time::timeout(self.patience, asking).await {
-            Ok(answer) => answer.map_err(|status| self.failure(&status)),
+        let asking = link.peer.ask(link.caller, wire::question(question));
+        match tokio::time::timeout(self.timeout, asking).await {
+            Ok(Ok(answer)) => {
+                self.links.note_answer(self.target);
+                Ok(answer)
+            }
+            Ok(Err(status)) => Err(self.failure(&status)),
             Err(_) => Err(self.timeout(RPCTypes::Vote)),
         }
     }
@@ -111,8 +118,8 @@ impl Client {
     async fn open(&self) -> Result<Session, Failure> {
         let link = self.links.to(self.target, &self.urls);
         let (requests, receiver) = mpsc::channel(WINDOW);
-        let opening = link.peer.append(link.card, ReceiverStream::new(receiver).boxed());
-        match tokio::time::timeout(self.patience, opening).await {
+        let opening = link.peer.append(link.caller, ReceiverStream::new(receiver).boxed());
+        match tokio::time::timeout(self.timeout, opening).await {
             Ok(Ok(responses)) => Ok(Session { requests, responses: Mutex::new(responses) }),
             Ok(Err(status)) => Err(self.failure(&status)),
             Err(_) => Err(self.timeout(RPCTypes::AppendEntries)),
@@ -126,7 +133,7 @@ struct Exchange<'s, S> {
     session: Session,
     input: S,
     ended: bool,
-    /// When each request that is under way was sent.
+    /// Send times of the requests in flight.
     sent: VecDeque<Instant>,
 }
 
@@ -137,7 +144,7 @@ where
     /// The next answer, `None` when all requests are answered.
     async fn next(&mut self) -> Option<Result<StreamAppendResult<TypeConfig>, Failure>> {
         loop {
-            let deadline = self.sent.front().map(|sent| *sent + self.client.patience);
+            let deadline = self.sent.front().map(|sent| *sent + self.client.timeout);
             let waiting = async {
                 match deadline {
                     Some(deadline) => tokio::time::sleep_until(deadline).await,
@@ -158,7 +165,7 @@ where
                         continue;
                     };
                     self.sent.push_back(Instant::now());
-                    // There is room for all that may be under way; so this fails only where the
+                    // The channel has room for all requests in flight, so this fails only if the
                     // stream broke, and then the answers tell why.
                     let _ = self.session.requests.try_send(wire::put_append(request));
                 }
@@ -176,7 +183,10 @@ where
     ) -> Result<StreamAppendResult<TypeConfig>, Failure> {
         let ended = || Status::unavailable("the member ended the stream of appends");
         let response = response.unwrap_or_else(|| Err(ended()));
-        response.and_then(wire::take_appended).map_err(|status| self.client.failure(&status))
+        let response = response.and_then(wire::take_appended);
+        let outcome = response.map_err(|status| self.client.failure(&status))?;
+        self.client.links.note_answer(self.client.target);
+        Ok(outcome)
     }
 }
 
@@ -208,7 +218,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            // A member that restarted has ended the stream meanwhile.
+            // A restart of the member ends the stream.
             let kept = self.session.take().filter(|session| !session.requests.is_closed());
             let session = match kept {
                 Some(session) => session,
@@ -252,8 +262,8 @@ impl RaftNetworkV2<TypeConfig> for Client {
         wire::take_ballot_answer(answer).map_err(|status| self.failure(&status))
     }
 
-    /// Streams a snapshot; the member takes as long as it needs to install it. A connection that
-    /// dies meanwhile is noticed by its pings.
+    /// Streams a snapshot. There is no timeout for its installation; keep-alive pings detect a
+    /// broken connection.
     async fn full_snapshot(
         &mut self,
         vote: Vote,
@@ -268,13 +278,13 @@ impl RaftNetworkV2<TypeConfig> for Client {
         let unread = |error| StreamingError::Network(NetworkError::new(&error));
         let sending = async {
             let pieces = pieces.await.map_err(unread)?;
-            let answer = link.peer.snapshot(link.card, pieces).await;
+            let answer = link.peer.snapshot(link.caller, pieces).await;
             if let Ok(error) = failure.try_recv() {
                 return Err(unread(error));
             }
             let answer = answer.and_then(|answer| wire::take_vote(answer.vote));
             answer.map(SnapshotResponse::new).map_err(|status| {
-                self.links.heed(&status);
+                self.links.check_refusal(&status);
                 StreamingError::Unreachable(Unreachable::new(&status))
             })
         };

@@ -1,4 +1,4 @@
-//! openraft's own conformance suite for storage, over the log in memory and over the WAL.
+//! openraft's conformance suite for storage, with the log in memory and in the WAL.
 
 use std::sync::Arc;
 
@@ -12,18 +12,18 @@ use super::types::TypeConfig;
 use crate::auth::{DEFAULT_TOKEN_TTL, Tokens};
 use crate::clock::TokioClock;
 use crate::disk::OsDisk;
-use crate::lease::Keeper;
+use crate::lease::Lessor;
 use crate::mvcc::Identity;
 use crate::published::Published;
-use crate::snapshot::Home;
+use crate::snapshot::SnapshotDir;
 use crate::wal;
 
 type Storage<G> = Result<(G, LogStore, StateMachine), StorageError<TypeConfig>>;
 
 fn published() -> Arc<Published> {
-    let keeper = Arc::new(Keeper::new(TokioClock::shared()));
+    let lessor = Arc::new(Lessor::new(TokioClock::shared()));
     let tokens = Tokens::new(TokioClock::shared(), DEFAULT_TOKEN_TTL);
-    Arc::new(Published::new(Identity::default(), keeper, tokens))
+    Arc::new(Published::new(Identity::default(), lessor, tokens))
 }
 
 struct InMemory;
@@ -39,7 +39,7 @@ struct OnDisk;
 
 impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for OnDisk {
     async fn build(&self) -> Storage<tempfile::TempDir> {
-        let dir = tempfile::tempdir().expect("a temporary directory");
+        let dir = crate::scratch::in_memory();
         let options = wal::Options {
             disk: OsDisk::shared(),
             segment_bytes: 4096,
@@ -53,7 +53,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for OnD
         }
         let recovered = wal::recover(&wal, options).expect("an empty log is readable");
         let log = LogStore::recovered(recovered.log, recovered.wal);
-        let home = Home::new(snapshots);
+        let home = SnapshotDir::new(snapshots);
         let machine = StateMachine::on_disk(Identity::default(), published(), home, None);
         Ok((dir, log, machine))
     }

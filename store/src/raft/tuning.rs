@@ -1,21 +1,20 @@
-//! openraft's settings.
+//! openraft's configuration and timers.
 //!
-//! A follower of openraft waits out the lease that its leader's last sign gave it, and then a time
-//! that it draws, before it stands for election. openraft takes the lease from the longest time
-//! that can be drawn. With an election timeout T:
+//! A follower waits for the end of its leader's lease, and then for a random time, before it starts
+//! an election. openraft sets the lease to the longest random time. With an election timeout T:
 //!
 //! ```text
 //!  last sign ──── lease: 3/4 T ────►├──── drawn: 3/8 T to 3/4 T ────► pre-vote, vote, first entry
 //! ```
 //!
-//! That makes 9/8 T to 3/2 T, where etcd draws from T to 2 T: a stall that etcd forgives is
-//! forgiven here, and writes go on within 2 T. A leader that no quorum answered for its lease takes
-//! no writes until one does. Rejected: to draw from T to 2 T, which makes the lease 2 T and a
-//! fail-over 3 T to 4 T; to draw from much less than T/2, which is also how long a member that is
-//! asked for its vote may take to sync it.
+//! The sum is 9/8 T to 3/2 T, where etcd draws from T to 2 T: stalls that etcd tolerates are
+//! tolerated here, and writes continue within 2 T. A leader without answers from a quorum for the
+//! length of its lease accepts no writes. Rejected: drawing from T to 2 T, which makes the lease 2
+//! T and a failover 3 T to 4 T; drawing from much less than T/2, which is also the time that a
+//! voter has to sync its vote.
 //!
-//! Those who see that their leader's process has ended wait for neither:
-//! [`succession`](crate::embedded).
+//! Followers that detect the end of their leader's process wait for neither:
+//! [`fast_failover`](crate::embedded).
 
 use std::time::Duration;
 
@@ -23,41 +22,42 @@ use openraft::{Config, SnapshotPolicy};
 
 use crate::config::Cluster;
 
-/// Entries that may be appended in one batch: what 1000 clients can have in flight, with room.
+/// Entries per append batch: enough for 1000 clients with several requests in flight.
 const APPEND_BATCH: u64 = 4096;
 
 fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// The longest that a follower waits for a sign of its leader before it stands for election.
+/// The longest time without a message of the leader after which a follower starts an election.
 pub fn longest_election_timeout(cluster: &Cluster) -> Duration {
     2 * leader_lease(cluster)
 }
 
-/// For how long a leader takes writes after a quorum answered it last, and for how long a follower
-/// that heard it votes for nobody else.
+/// The leader lease: how long a leader accepts writes after the last answer of a quorum, and how
+/// long a follower grants no votes after the leader's last message.
 pub fn leader_lease(cluster: &Cluster) -> Duration {
     cluster.election_timeout * 3 / 4
 }
 
-/// The settings of a member. It starts without ticks, which are turned on while there are others:
-/// a single voter never needs an election or a heartbeat, so it is woken only by work.
+/// openraft's configuration for a member. Timers start turned off, and are turned on while there
+/// are other members: a single voter needs no elections or heartbeats, so an idle one is never
+/// woken.
 pub fn config(cluster_name: &str, cluster: &Cluster) -> Config {
     let longest = millis(leader_lease(cluster));
     Config {
         cluster_name: cluster_name.to_owned(),
         heartbeat_interval: millis(cluster.heartbeat_interval),
-        // Above a heartbeat, which openraft insists on, for the shortest times that etcd allows.
+        // openraft requires more than a heartbeat, which matters for the shortest times that etcd
+        // allows.
         election_timeout_min: (longest / 2).max(millis(cluster.heartbeat_interval) + 1),
         election_timeout_max: longest,
-        // The lease, and the longest time drawn after it.
+        // The lease, and the longest random time after it.
         quorum_loss_probe_interval: Some(millis(longest_election_timeout(cluster))),
         enable_pre_vote: Some(cluster.pre_vote),
-        // A leader sends entries before its own disk has them, and the others alone may commit
-        // them. If it came back as the leader of the same term, it would give their places to other
-        // entries.
-        enable_leader_restore: Some(planted!(LeaderRestored)),
+        // A leader sends entries before they are on its own disk, and the others may commit them
+        // without it. If it restarted as the leader of the same term, it would overwrite them.
+        enable_leader_restore: Some(failpoint!(LeaderRestored)),
         enable_tick: false,
         enable_heartbeat: false,
         enable_elect: false,

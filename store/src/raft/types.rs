@@ -1,4 +1,4 @@
-//! What is replicated, and in which terms.
+//! Types of the replicated log.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::error::Error;
 use crate::reply::Reply;
 
-/// An encoded [`crate::command::Command`] on its way through the log.
+/// An encoded [`crate::command::Command`] in the log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposal(pub Bytes);
 
@@ -33,12 +33,11 @@ impl fmt::Display for Proposal {
 pub enum Answer {
     /// A blank or membership entry.
     None,
-    /// What the command answered. `Err` is a refusal: the entry is applied all the same.
+    /// The command's answer. `Err` is a refusal: the entry is applied all the same.
     Command(Result<Reply, Error>),
 }
 
-// openraft asks for serde so that answers could be forwarded. Ours stay on the member that
-// proposed, where the client is.
+// openraft requires serde, to forward answers. Ours never leave the proposing member.
 impl Serialize for Answer {
     fn serialize<S: Serializer>(&self, _: S) -> Result<S::Ok, S::Error> {
         Err(S::Error::custom("an answer does not leave its member"))
@@ -57,8 +56,8 @@ pub struct MemberNode {
     pub name: String,
     pub peer_urls: Vec<String>,
     pub client_urls: Vec<String>,
-    /// Added as a voter, and not one yet: it becomes one as soon as it is in sync. So adding a
-    /// member never puts the quorum on one that has not even started.
+    /// Added as a voter, but still a learner until it is in sync. So the quorum never depends on a
+    /// member that has not started.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub joining: bool,
 }

@@ -1,7 +1,7 @@
-//! Who waits for a proposal that another member was asked to make.
+//! Waiters for proposals that were forwarded to the leader.
 //!
-//! The answer comes from this member's own state machine, so whoever has it reads its own write
-//! here, finds its event in this member's watches, and sees this member in the header.
+//! The answer comes from this member's own state machine, so the client reads its own write here,
+//! finds its event in this member's watches, and gets this member's id in the header.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard};
@@ -11,11 +11,11 @@ use tokio::sync::oneshot;
 use crate::error::Error;
 use crate::reply::Reply;
 
-/// Waiters by request id. Bounded by the requests under way.
+/// Waiters by request id. Bounded by the requests in flight.
 #[derive(Debug, Default)]
 pub struct Waiters(Mutex<HashMap<u64, oneshot::Sender<Result<Reply, Error>>>>);
 
-/// One who waits. Leaves when dropped.
+/// A registered waiter. Removed when dropped.
 #[derive(Debug)]
 pub struct Waiter<'a> {
     waiters: &'a Waiters,
@@ -24,7 +24,7 @@ pub struct Waiter<'a> {
 }
 
 impl Waiters {
-    /// Waits for the proposal with this id.
+    /// Registers a waiter for the proposal with this id.
     pub fn register(&self, request_id: u64) -> Waiter<'_> {
         let (sender, answer) = oneshot::channel();
         self.lock().insert(request_id, sender);
@@ -38,12 +38,12 @@ impl Waiters {
     pub fn answer(&self, request_id: u64, reply: Result<Reply, Error>) {
         let waiter = self.lock().remove(&request_id);
         if let Some(waiter) = waiter {
-            // Who does not wait any more needs no answer.
+            // The waiter may have given up.
             let _ = waiter.send(reply);
         }
     }
 
-    /// Lets all go without an answer.
+    /// Releases all waiters without an answer.
     pub fn abandon(&self) {
         self.lock().clear();
     }
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn who_leaves_is_forgotten() {
+    fn dropped_waiters_are_removed() {
         let waiters = Waiters::default();
         drop(waiters.register(1));
         assert!(!waiters.has(1));

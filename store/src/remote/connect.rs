@@ -1,10 +1,11 @@
-//! Reaching an endpoint.
+//! Connection to a remote endpoint.
 
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use http::Uri;
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::cluster_client::ClusterClient;
 use store_proto::etcdserverpb::kv_client::KvClient;
@@ -13,25 +14,28 @@ use store_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use store_proto::etcdserverpb::watch_client::WatchClient;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
-/// etcd answers within its request timeout of 7 s or says that it timed out; this is for the
-/// endpoint that says nothing.
+use crate::config::ClientTls;
+use crate::peer::Connector;
+
+/// Timeout of a request. etcd responds within its own timeout of 7 s; this is for endpoints that do
+/// not respond at all.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// A connection on which nothing moves is asked for a sign of life this often, and given up when
-/// there is none. etcd refuses clients that ask more often than every 5 s.
+/// Interval and timeout of keepalive pings. etcd refuses clients that ping more often than every 5
+/// s.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(30);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// What one stream may have unread. A watch that nobody reads holds this much of the connection.
+/// Flow-control window of a stream: the unread data of a watch that nobody reads.
 const STREAM_WINDOW: u32 = 256 * 1024;
-/// What all streams together may have unread: room for 4096 watches that nobody reads, so that
-/// they never stop the requests beside them.
+/// Flow-control window of the connection: room for 4096 unread watches, so that they never block
+/// other requests.
 const CONNECTION_WINDOW: u32 = 1 << 30;
 
-/// How an endpoint proves itself, and how this client does.
+/// TLS settings: trusted authorities and the client's certificate.
 #[derive(Clone)]
 pub struct Tls {
-    /// PEM certificates of the authorities that are trusted.
+    /// PEM certificates of the trusted authorities.
     pub authorities: String,
-    /// PEM certificate chain and private key to show, where the endpoint asks for one.
+    /// PEM certificate chain and private key of the client, if the endpoint asks for one.
     pub identity: Option<(String, String)>,
 }
 
@@ -45,43 +49,53 @@ impl fmt::Debug for Tls {
 /// Settings of [`Remote::connect`].
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// URLs, `https://host:2379` or `http://…`, of members of one cluster. The first that answers
+    /// URLs (`https://host:2379` or `http://…`) of members of one cluster. The first that responds
     /// is used.
     pub endpoints: Vec<String>,
     /// Needed for `https`.
     pub tls: Option<Tls>,
-    /// Limit on each attempt to connect.
+    /// Timeout of each attempt to connect.
     pub connect_timeout: Duration,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
-    #[error("no endpoint is named")]
+    #[error("no endpoint is given")]
     NoEndpoint,
-    #[error("{endpoint:?} is no endpoint")]
+    #[error("{endpoint:?} is not the URL of an endpoint")]
     Malformed { endpoint: String, source: tonic::transport::Error },
     #[error("unusable certificates for {endpoint}")]
     Certificates { endpoint: String, source: tonic::transport::Error },
     #[error("cannot connect to {endpoint}")]
     Unreachable { endpoint: String, source: tonic::transport::Error },
-    #[error("{endpoint} does not answer as a store: {message}")]
+    #[error("{endpoint} does not respond like an etcd server: {message}")]
     Refused { endpoint: String, message: String },
 }
 
-/// A connected store. Cheap to share behind an [`Arc`]; dropping the last handle disconnects, but
-/// for the watches, each of which lives as long as its receiver.
+fn with_limits(endpoint: Endpoint) -> Endpoint {
+    endpoint
+        .timeout(REQUEST_TIMEOUT)
+        .tcp_nodelay(true)
+        .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
+        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
+        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_connection_window_size(CONNECTION_WINDOW)
+}
+
+/// A connected store. Dropping the last handle disconnects, except for watches, each of which lives
+/// as long as its receiver.
 #[derive(Debug)]
 pub struct Remote {
     channel: Channel,
-    /// The greatest revision that any answer told.
+    /// The greatest revision in any response.
     revision: Arc<AtomicI64>,
 }
 
-/// Largest answer that is read: ranges of a whole store are long.
+/// Largest response: ranges of a whole store are long.
 const MAX_MESSAGE_BYTES: usize = i32::MAX as usize;
 
 impl Remote {
-    /// Connects to the first endpoint that answers, and learns its revision.
+    /// Connects to the first endpoint that responds, and reads its revision.
     pub async fn connect(options: &Options) -> Result<Arc<Self>, ConnectError> {
         let mut last = ConnectError::NoEndpoint;
         for endpoint in &options.endpoints {
@@ -99,14 +113,8 @@ impl Remote {
     async fn connect_one(url: &str, options: &Options) -> Result<Self, ConnectError> {
         let endpoint = || url.to_owned();
         let mut builder = Endpoint::from_shared(endpoint())
-            .map_err(|source| ConnectError::Malformed { endpoint: endpoint(), source })?
-            .connect_timeout(options.connect_timeout)
-            .timeout(REQUEST_TIMEOUT)
-            .tcp_nodelay(true)
-            .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
-            .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
-            .initial_stream_window_size(STREAM_WINDOW)
-            .initial_connection_window_size(CONNECTION_WINDOW);
+            .map_err(|source| ConnectError::Malformed { endpoint: endpoint(), source })?;
+        builder = with_limits(builder).connect_timeout(options.connect_timeout);
         if let Some(tls) = &options.tls {
             let mut config = ClientTlsConfig::new()
                 .ca_certificate(Certificate::from_pem(tls.authorities.as_bytes()));
@@ -121,9 +129,37 @@ impl Remote {
             .connect()
             .await
             .map_err(|source| ConnectError::Unreachable { endpoint: endpoint(), source })?;
+        Self::open(channel, endpoint()).await
+    }
+
+    /// Connects to any of these members of one cluster. If the connection breaks, the next request is
+    /// sent to one that answers, with the certificates as they are then. `tls` is needed for `https`.
+    pub async fn connect_to_any(
+        urls: &[String],
+        tls: Option<ClientTls>,
+    ) -> Result<Arc<Self>, ConnectError> {
+        let Some(first) = urls.first() else { return Err(ConnectError::NoEndpoint) };
+        let endpoint = || urls.join(", ");
+        let malformed = |source| ConnectError::Malformed { endpoint: first.clone(), source };
+        let builder = Endpoint::from_shared(first.clone()).map_err(malformed)?;
+        let origin = builder.uri().clone();
+        let connector = Connector::new(urls, tls);
+        // The connector does TLS, which tonic would refuse to leave to it at an https URL.
+        let builder = with_limits(Endpoint::from(Uri::from_static("http://members")))
+            .origin(origin)
+            .connect_timeout(connector.timeout());
+        let channel = builder
+            .connect_with_connector(connector)
+            .await
+            .map_err(|source| ConnectError::Unreachable { endpoint: endpoint(), source })?;
+        Self::open(channel, endpoint()).await.map(Arc::new)
+    }
+
+    /// Reads the revision of a connected endpoint.
+    async fn open(channel: Channel, endpoint: String) -> Result<Self, ConnectError> {
         let remote = Self { channel, revision: Arc::default() };
         let status = remote.maintenance().status(pb::StatusRequest {}).await.map_err(|status| {
-            ConnectError::Refused { endpoint: endpoint(), message: status.message().to_owned() }
+            ConnectError::Refused { endpoint, message: status.message().to_owned() }
         })?;
         remote.saw(status.into_inner().header.map_or(0, |header| header.revision));
         Ok(remote)
@@ -155,7 +191,7 @@ impl Remote {
         MaintenanceClient::new(self.channel.clone())
     }
 
-    /// The greatest revision seen, for those that see more.
+    /// The counter behind [`Remote::latest_seen`], for watches.
     pub(super) fn seen(&self) -> Arc<AtomicI64> {
         Arc::clone(&self.revision)
     }

@@ -1,4 +1,4 @@
-//! The store's types to messages on the wire and back: the mirror of the server's conversions.
+//! Conversion between the store's types and protobuf messages on the client side.
 
 use std::sync::Arc;
 

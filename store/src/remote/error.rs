@@ -1,4 +1,4 @@
-//! Statuses back into the store's refusals.
+//! Mapping of gRPC statuses to the store's errors.
 
 use tonic::{Code, Status};
 
@@ -6,7 +6,7 @@ use crate::auth::Refusal;
 use crate::error::Error;
 use crate::membership;
 
-/// Every refusal that has words of its own.
+/// Every error with a text of its own.
 const REFUSALS: [Error; 18] = [
     Error::Compacted { compact_revision: 0 },
     Error::FutureRevision { current_revision: 0 },
@@ -28,14 +28,14 @@ const REFUSALS: [Error; 18] = [
     Error::Stopped,
 ];
 
-/// The refusal with this status's code and text, else [`Error::Remote`].
+/// The error with this status's code and text, else [`Error::Remote`].
 pub(crate) fn from_status(status: Status) -> Error {
     let same = |refusal: &&Error| {
         let expected = Status::from(Error::clone(refusal));
         expected.code() == status.code() && expected.message() == status.message()
     };
-    let told = Refusal::TOLD.map(Error::Auth);
-    if let Some(refusal) = REFUSALS.iter().chain(&told).find(same) {
+    let message = Refusal::WITH_STATUS.map(Error::Auth);
+    if let Some(refusal) = REFUSALS.iter().chain(&message).find(same) {
         return refusal.clone();
     }
     let same = |refusal: &&membership::Refusal| {
@@ -45,7 +45,7 @@ pub(crate) fn from_status(status: Status) -> Error {
         return Error::Membership(*refusal);
     }
     match status.code() {
-        // This side's own timeout, or the server's in one of its longer wordings.
+        // This client's own timeout, or a variant of the server's.
         Code::DeadlineExceeded => Error::TimedOut,
         Code::Cancelled if status.message() == "Timeout expired" => Error::TimedOut,
         Code::Unavailable if status.message().starts_with("etcdserver: request timed out") => {
@@ -55,7 +55,7 @@ pub(crate) fn from_status(status: Status) -> Error {
     }
 }
 
-/// An answer without the part that every server fills.
+/// The error for a response without a field that every server sets.
 pub(super) fn malformed(what: &str) -> Error {
     let message = format!("the endpoint answered without {what}");
     Error::Remote { code: Code::Internal.into(), message }
@@ -70,7 +70,7 @@ mod tests {
         for refusal in membership::Refusal::ALL.map(Error::Membership) {
             assert_eq!(from_status(Status::from(refusal.clone())), refusal);
         }
-        for refusal in REFUSALS.into_iter().chain(Refusal::TOLD.map(Error::Auth)) {
+        for refusal in REFUSALS.into_iter().chain(Refusal::WITH_STATUS.map(Error::Auth)) {
             assert_eq!(from_status(Status::from(refusal.clone())), refusal);
         }
     }

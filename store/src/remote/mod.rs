@@ -1,13 +1,12 @@
-//! A store somewhere else: any etcd v3 endpoint behind the [`Store`](crate::Store) face.
+//! Client of any etcd v3 endpoint as a [`Store`](crate::Store).
 //!
-//! Thin by intent. One connection carries everything; it is reconnected when it breaks, to the
-//! endpoint that was chosen at first. Nothing is retried: a write whose answer was lost may or may
-//! not have happened, and only the caller knows whether it may be sent again. A watch that breaks
-//! ends (its channel closes), for the caller must list again anyway when history is gone.
+//! One connection carries everything; if it breaks it is re-established. Only ranges are sent again
+//! then: a write whose response was lost may or may not have been applied, and only the caller knows
+//! if it may be repeated. A watch that breaks ends (its channel closes), because
+//! the caller must list again anyway if history was compacted.
 //!
-//! Refusals come back as the same [`Error`](crate::Error)s the embedded member gives, recognised by
-//! code and text. What the wire does not carry (the revisions in `Compacted` and `FutureRevision`)
-//! is 0.
+//! Errors are the same [`Error`](crate::Error)s that an embedded member returns, recognised by code
+//! and text. The revisions in `Compacted` and `FutureRevision` are not transmitted and are 0.
 
 mod connect;
 mod convert;

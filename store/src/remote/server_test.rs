@@ -1,4 +1,4 @@
-//! The conformance cases through our own server, over gRPC and mutual TLS.
+//! The conformance cases through this crate's own server, over gRPC and mutual TLS.
 
 use std::time::Duration;
 
@@ -6,8 +6,8 @@ use super::*;
 use crate::conformance::{self, wire};
 use crate::server::testing::Served;
 
-/// A case that stands still counts as a difference.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout of a case, which then counts as failed.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_served_store_conforms() {
@@ -29,7 +29,7 @@ async fn the_served_store_conforms_on_the_wire() {
     for case in wire::cases().into_iter().filter(|case| case.name.contains(&wanted)) {
         let served = Served::start().await;
         let holding = case.holds_for(served.connect().await.channel());
-        if !matches!(tokio::time::timeout(PATIENCE, holding).await, Ok(true)) {
+        if !matches!(tokio::time::timeout(TIMEOUT, holding).await, Ok(true)) {
             differ.push(case.name);
         }
         served.stop().await;
@@ -41,7 +41,7 @@ async fn the_served_store_conforms_on_the_wire() {
 async fn an_endpoint_that_is_not_there_is_passed_over() {
     let served = Served::start().await;
     let mut options = served.options();
-    // A port that was just given back.
+    // A port that was just released.
     let gone = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let address = gone.local_addr().expect("a bound listener has an address");
     drop(gone);

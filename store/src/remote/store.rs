@@ -1,15 +1,23 @@
-//! The [`Store`] face of a remote endpoint.
+//! Implementation of [`Store`] for a remote endpoint.
+
+use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::stream;
 use store_proto::etcdserverpb as pb;
+use tonic::Code;
 
 use super::connect::Remote;
 use super::convert;
 use super::error::{from_status, malformed};
 use crate::error::Error;
-use crate::face::{Store, Watcher};
+use crate::store::{Store, Watcher};
 use crate::types::*;
+
+/// Attempts to read over a broken connection, and the pause after the first; later ones are longer.
+/// Together they last about as long as an election.
+const READ_ATTEMPTS: u32 = 5;
+const READ_PAUSE: Duration = Duration::from_millis(100);
 
 impl Remote {
     fn header(&self, header: Option<pb::ResponseHeader>) -> Result<Header, Error> {
@@ -21,9 +29,22 @@ impl Remote {
 
 #[async_trait]
 impl Store for Remote {
+    /// Sent again if the connection breaks, as clientv3 does with reads.
     async fn range(&self, request: RangeRequest) -> Result<RangeResponse, Error> {
         let request = convert::range_request(request);
-        let response = self.kv().range(request).await.map_err(from_status)?.into_inner();
+        let mut attempts = 1;
+        let response = loop {
+            match self.kv().range(request.clone()).await.map_err(from_status) {
+                Ok(response) => break response.into_inner(),
+                Err(Error::Remote { code, .. })
+                    if code == i32::from(Code::Unavailable) && attempts < READ_ATTEMPTS =>
+                {
+                    tokio::time::sleep(READ_PAUSE * attempts).await;
+                    attempts += 1;
+                }
+                Err(error) => return Err(error),
+            }
+        };
         self.header(response.header)?;
         convert::range_response(response)
     }
@@ -75,7 +96,7 @@ impl Store for Remote {
         self.header(response.header)
     }
 
-    /// One stream for each renewal: simple, and as many round trips as a call of its own.
+    /// One stream for each renewal, which costs as many round trips as a unary call.
     async fn lease_keep_alive(&self, id: i64) -> Result<LeaseGranted, Error> {
         let requests = stream::iter([pb::LeaseKeepAliveRequest { id }]);
         let answers = self.lease().lease_keep_alive(requests).await.map_err(from_status)?;

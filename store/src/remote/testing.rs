@@ -8,17 +8,11 @@ use std::time::Duration;
 use super::{Options, Remote};
 use crate::Store;
 
-/// Attempts to reach an etcd that is starting, and the pause between them.
+/// Attempts to connect to an etcd that is starting, and the pause between them.
 const ATTEMPTS: usize = 600;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// The `etcd` of `PATH`.
-pub(crate) fn installed() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|dir| dir.join("etcd")).find(|program| program.is_file())
-}
-
-/// An etcd of one member with nothing in it.
+/// An empty etcd with one member.
 pub(crate) struct Etcd {
     program: PathBuf,
     process: Child,
@@ -49,13 +43,13 @@ impl Etcd {
         Self { program: program.to_owned(), process, endpoint: client, _files: files }
     }
 
-    /// Where it listens for clients, for who speaks HTTP.
+    /// Its client address, for plain HTTP.
     pub fn address(&self) -> std::net::SocketAddr {
         let address = self.endpoint.trim_start_matches("http://");
         address.parse().expect("an endpoint is an address")
     }
 
-    /// Connects once it answers. An etcd that found its port taken is started on another.
+    /// Connects once it responds. An etcd that found its port in use is restarted on another.
     pub async fn connect(&mut self) -> Arc<Remote> {
         let mut options = Options {
             endpoints: vec![self.endpoint.clone()],
@@ -80,7 +74,7 @@ impl Etcd {
 
 impl Drop for Etcd {
     fn drop(&mut self) {
-        // Gone already is as good.
+        // It may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }

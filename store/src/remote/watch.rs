@@ -1,6 +1,6 @@
-//! A watch on a stream of its own.
+//! A remote watch, on a gRPC stream of its own.
 //!
-//! One task per watch moves answers into the watcher's channel. A full channel stops the reading,
+//! One task per watch moves responses into the watcher's channel. A full channel stops reading,
 //! which stops the server's sending: nothing is buffered here. The task ends with the stream, or
 //! when the receiver is dropped.
 
@@ -18,15 +18,15 @@ use super::connect::Remote;
 use super::convert;
 use super::error::{from_status, malformed};
 use crate::error::Error;
-use crate::face::{WATCH_CHANNEL_CAPACITY, Watcher};
+use crate::store::{WATCH_CHANNEL_CAPACITY, Watcher};
 use crate::types::*;
 use crate::watch::Progress;
 
-/// Requests for progress on their way. One answers all that came before it.
+/// Progress requests in flight. One response covers all requests before it.
 const PROGRESS_REQUESTS: usize = 1;
 
 pub(super) async fn open(remote: &Remote, request: WatchRequest) -> Result<Watcher, Error> {
-    // On the wire an empty key means every key; the face refuses it.
+    // In the protocol an empty key means every key; the [`Store`](crate::Store) trait refuses it.
     if request.range.key.is_empty() {
         return Err(Error::EmptyKey);
     }
@@ -44,7 +44,7 @@ pub(super) async fn open(remote: &Remote, request: WatchRequest) -> Result<Watch
     seen.fetch_max(header.revision, Ordering::Relaxed);
     let (sender, items) = mpsc::channel(WATCH_CHANNEL_CAPACITY);
     let progress = Progress::of_remote(progress);
-    // The task holds a handle too, so that the requests' side stays open as long as the watch.
+    // The task holds a handle too, so that the request side stays open as long as the watch.
     let open = progress.clone();
     tokio::spawn(async move {
         tokio::select! {
@@ -53,7 +53,7 @@ pub(super) async fn open(remote: &Remote, request: WatchRequest) -> Result<Watch
         }
         drop(open);
     });
-    Ok(Watcher::with_progress(header.revision, items, progress))
+    Ok(Watcher::with_progress(header.revision, items, progress, None))
 }
 
 fn create(request: WatchRequest) -> pb::WatchRequest {
@@ -72,7 +72,7 @@ fn ask_progress() -> pb::WatchRequest {
     pb::WatchRequest { request_union: Some(RequestUnion::ProgressRequest(ask)) }
 }
 
-/// Moves answers until the watch is over.
+/// Forwards responses until the watch ends.
 async fn relay(
     mut answers: Streaming<pb::WatchResponse>,
     sender: &mpsc::Sender<WatchItem>,
@@ -103,7 +103,7 @@ async fn relay(
     }
 }
 
-/// What one answer tells: events cut into revisions, progress, or the end.
+/// The items of one response: events split by revision, progress, or the end.
 fn items(answer: pb::WatchResponse) -> Result<Vec<WatchItem>, Error> {
     if answer.compact_revision != 0 {
         return Ok(vec![WatchItem::Compacted { compact_revision: answer.compact_revision }]);

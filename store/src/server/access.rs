@@ -1,7 +1,8 @@
-//! The way of every request to the store: permission, a turn, then the store.
+//! Access to the store for all services: permission check, fair queueing, then the call.
 //!
-//! All services go through here, so that none forgets a step, and locks and elections, which are
-//! made of ranges and transactions, are held to the same rules as those who write them by hand.
+//! All services go through [`Access`], so that none forgets a step. Locks and elections, which are
+//! made of ranges and transactions, are held to the same rules as clients that send these
+//! themselves.
 
 use std::sync::Arc;
 
@@ -10,15 +11,15 @@ use store_proto::etcdserverpb as pb;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Request, Status};
 
-use super::admission::{ClientId, ConnectionId, Gate, Limits, Permit};
 use super::auth::{Freshness, Guard};
-use super::range_stream::Pieces;
+use super::fair_queue::{ClientId, ConnectionId, Gate, Limits, Permit};
+use super::range_stream::Chunks;
 use crate::auth::Rights;
 use crate::meters::count;
 use crate::types::*;
 use crate::{Embedded, Store, Watcher};
 
-/// Who asks: what came with a request beside its message.
+/// The caller of a request: its metadata and its connection's extensions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Caller {
     pub metadata: MetadataMap,
@@ -26,20 +27,20 @@ pub(super) struct Caller {
 }
 
 impl Caller {
-    /// Takes a request apart.
+    /// Splits a request into caller and message.
     pub(super) fn of<T>(request: Request<T>) -> (Self, T) {
         let (metadata, extensions, message) = request.into_parts();
         (Self { metadata, extensions }, message)
     }
 
-    /// Whose turn this caller waits for. Callers in process share one.
+    /// The client's id in the fair queue. All callers in process share one.
     fn client(&self) -> ClientId {
         let connection = self.extensions.get::<ConnectionId>();
         connection.map_or(ClientId(0), |connection| (*connection).into())
     }
 }
 
-/// What services share. Clones are handles to the same.
+/// State shared by all services. Clones are handles to the same.
 #[derive(Clone)]
 pub(super) struct Access {
     pub store: Arc<Embedded>,
@@ -47,10 +48,10 @@ pub(super) struct Access {
     gate: Arc<Gate>,
 }
 
-/// What a message may have beside the request in it, as in etcd.
+/// Allowance of a message beyond the largest request, as in etcd.
 const MESSAGE_OVERHEAD_BYTES: usize = 512 * 1024;
 
-/// What a request costs beside its keys and values, about.
+/// Estimated overhead of a request beside its keys and values.
 const REQUEST_BYTES: usize = 64;
 
 impl Access {
@@ -59,18 +60,18 @@ impl Access {
         Self { store, guard, gate: Gate::new(Limits::default()) }
     }
 
-    /// With other bounds than the default ones.
+    /// Like [`Access::new`], with other limits of the queue.
     #[cfg(test)]
     pub(super) fn with_limits(store: Arc<Embedded>, limits: Limits) -> Self {
         Self { gate: Gate::new(limits), ..Self::new(store) }
     }
 
-    /// The largest message of a client, in bytes, and of an answer that is cut into several.
+    /// Largest message of a client, and of a fragment of a watch response, in bytes.
     pub(super) fn message_bytes(&self) -> usize {
         self.store.config.max_request_bytes.saturating_add(MESSAGE_OVERHEAD_BYTES)
     }
 
-    /// Writes that wait for their turn.
+    /// Number of queued writes.
     pub(super) fn waiting(&self) -> usize {
         self.gate.waiting()
     }
@@ -90,12 +91,12 @@ impl Access {
         Ok(self.guard.read(caller, freshness(&request), check, run).await?)
     }
 
-    /// A range told in pieces. The caller has checked that it can be.
-    pub(super) async fn pieces(
+    /// Serves a range as a stream. The caller has run [`super::range_stream::check`].
+    pub(super) async fn chunks(
         &self,
         caller: &Caller,
         request: RangeRequest,
-    ) -> Result<Pieces, Status> {
+    ) -> Result<Chunks, Status> {
         count(&self.store.published.meters.ranges);
         let check = |rights: &Rights<'_>| rights.range(&request.range);
         let run = || async {
@@ -105,9 +106,8 @@ impl Access {
                 self.store.linearize().await?;
             }
             let state = self.store.published.state.load_full();
-            state.check_revision(request.revision)?;
             let header = self.store.published.header(state.revision);
-            Ok(Pieces::of(state, header, request.clone()))
+            Chunks::of(state, header, request.clone())
         };
         Ok(self.guard.read(caller, freshness(&request), check, run).await?)
     }
@@ -136,7 +136,9 @@ impl Access {
         let check = |rights: &Rights<'_>| rights.txn(&txn);
         let run = || self.store.txn(txn.clone());
         let Some(bytes) = written_bytes(&txn) else {
-            return Ok(self.guard.read(caller, Freshness::Latest, check, run).await?);
+            let freshness =
+                if txn.is_serializable() { Freshness::Local } else { Freshness::Latest };
+            return Ok(self.guard.read(caller, freshness, check, run).await?);
         };
         let _turn = self.turn(caller, bytes).await?;
         Ok(self.guard.write(caller, check, run).await?)
@@ -159,7 +161,7 @@ impl Access {
         let _turn = self.turn(caller, 0).await?;
         Ok(self
             .guard
-            .write(caller, |rights| rights.known(), || self.store.lease_grant(id, ttl))
+            .write(caller, |rights| rights.authenticated(), || self.store.lease_grant(id, ttl))
             .await?)
     }
 
@@ -192,7 +194,7 @@ impl Access {
     ) -> Result<LeaseStatus, Status> {
         let check = |rights: &Rights<'_>| match with_keys {
             true => rights.see_lease(id),
-            false => rights.known(),
+            false => rights.authenticated(),
         };
         let run = || self.store.lease_time_to_live(id, with_keys);
         Ok(self.guard.read(caller, Freshness::Latest, check, run).await?)
@@ -203,7 +205,7 @@ impl Access {
         Ok(self.guard.read(caller, Freshness::Latest, |rights| rights.list_leases(), run).await?)
     }
 
-    /// A watch of one of the caller's own requests.
+    /// Opens a watch with the caller's permissions.
     pub(super) async fn watch(
         &self,
         caller: &Caller,
@@ -214,18 +216,18 @@ impl Access {
         Ok(self.guard.read(caller, Freshness::Local, check, run).await?)
     }
 
-    /// The header of an answer that reads nothing.
+    /// The header of a response that reads nothing.
     pub(super) async fn header(&self) -> Result<Option<pb::ResponseHeader>, Status> {
         Ok(super::convert::header(self.store.status().await?.header))
     }
 }
 
-/// A serializable read is permitted, as it is read, by what this member knows.
+/// Serializable reads are checked against this member's own state, as they are read.
 fn freshness(request: &RangeRequest) -> Freshness {
     if request.serializable { Freshness::Local } else { Freshness::Latest }
 }
 
-/// Keys and values that a transaction may write; `None` when it only reads.
+/// Bytes of keys and values that a transaction may write; `None` if it only reads.
 fn written_bytes(txn: &Txn) -> Option<usize> {
     let size = |key: &Bytes, value: &Bytes| Some(key.len() + value.len());
     let sizes = txn.success.iter().chain(&txn.failure).filter_map(|op| match op {
@@ -251,7 +253,7 @@ mod tests {
         caller
     }
 
-    /// A client with a thousand puts under way, and another with one.
+    /// One client with a thousand puts in flight, another with one.
     #[tokio::test]
     async fn a_busy_client_does_not_starve_another() {
         let store = Embedded::open(Config::default()).await.expect("a store opens");
@@ -261,14 +263,14 @@ mod tests {
         let (busy, quiet) = (caller(), caller());
         let mut puts: FuturesUnordered<_> =
             (0..1000).map(|at| access.put(&busy, put(format!("busy{at}")))).collect();
-        // All are under way or wait.
+        // All are in flight or queued.
         assert!(futures::poll!(puts.next()).is_pending());
         assert_eq!(access.waiting(), 996);
         let alone = access.put(&quiet, put("quiet".into()));
         let drain = puts.by_ref().for_each(|outcome| async { drop(outcome.expect("accepted")) });
         let (alone, ()) = futures::join!(alone, drain);
         let revision = alone.expect("the put is accepted").header.revision;
-        // Behind those that were under way, and those that may be while its turn comes.
+        // After those in flight, and those started until its turn comes.
         assert!(revision <= 1 + 4 + 4 + 1, "the quiet client waited until {revision}");
         assert_eq!(store.current_revision(), 1002);
         assert_eq!(access.waiting(), 0);
@@ -276,7 +278,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn reads_do_not_wait_for_a_turn() {
+    async fn reads_bypass_the_fair_queue() {
         let store = Embedded::open(Config::default()).await.expect("a store opens");
         let none = Limits { in_flight: 1, waiting: 0, ..Limits::default() };
         let access = Access::with_limits(store.clone(), none);
@@ -284,8 +286,8 @@ mod tests {
         let turn = access.turn(&client, 0).await.expect("there is room");
         let put = PutRequest { key: "a".into(), ..PutRequest::default() };
         let refused = access.put(&client, put.clone()).await.expect_err("there is no room");
-        let told = (refused.code(), refused.message());
-        assert_eq!(told, (tonic::Code::ResourceExhausted, "etcdserver: too many requests"));
+        let actual = (refused.code(), refused.message());
+        assert_eq!(actual, (tonic::Code::ResourceExhausted, "etcdserver: too many requests"));
         let range = RangeRequest { range: KeyRange::single("a"), ..RangeRequest::default() };
         access.range(&client, range.clone()).await.expect("reads go on");
         let read_only = Txn { success: vec![RequestOp::Range(range)], ..Txn::default() };
@@ -296,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn what_writes_is_told_from_what_reads() {
+    fn writing_transactions_are_recognised() {
         let read = RequestOp::Range(RangeRequest::default());
         let put = |bytes: usize| {
             let value = vec![0; bytes].into();

@@ -1,4 +1,4 @@
-//! `etcdserverpb.Cluster`: members are listed, added, removed, updated and promoted.
+//! The `etcdserverpb.Cluster` service: listing, adding, removing, updating and promoting members.
 
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::cluster_server::Cluster;
@@ -11,7 +11,7 @@ use crate::{Member, Store as _};
 pub(super) struct ClusterService(pub Access);
 
 impl ClusterService {
-    /// As in etcd, the headers of this service tell no revision.
+    /// As in etcd, the headers of this service have no revision.
     async fn header(&self) -> Result<Option<pb::ResponseHeader>, Status> {
         let header = self.0.store.status().await?.header;
         Ok(convert::header(crate::Header { revision: 0, ..header }))
@@ -29,7 +29,7 @@ impl Cluster for ClusterService {
         request: Request<pb::MemberListRequest>,
     ) -> Result<Response<pb::MemberListResponse>, Status> {
         let (caller, request) = Caller::of(request);
-        self.0.guard.known(&caller).await?;
+        self.0.guard.authenticated(&caller).await?;
         let members = self.0.store.member_list(request.linearizable).await?;
         let header = self.header().await?;
         Ok(Response::new(pb::MemberListResponse { header, members: all(members) }))

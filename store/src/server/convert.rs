@@ -1,4 +1,4 @@
-//! Messages on the wire to the store's types and back. Parsing happens here and nowhere else.
+//! Conversion between protobuf messages and the store's types, with validation of requests.
 
 use store_proto::etcdserverpb as pb;
 use store_proto::mvccpb;
@@ -18,7 +18,7 @@ fn unknown(field: &str, value: i32) -> Status {
     Status::invalid_argument(format!("etcdserver: unknown {field} {value}"))
 }
 
-/// etcd's words for an order or target it does not know.
+/// etcd's error text for an unknown sort order or target.
 const INVALID_SORT_OPTION: &str = "etcdserver: invalid sort option";
 
 pub(super) fn range_request(request: pb::RangeRequest) -> Result<RangeRequest, Status> {
@@ -83,7 +83,7 @@ pub(super) fn delete_request(
     Ok(DeleteRangeRequest { range, prev_kv: request.prev_kv })
 }
 
-/// Transactions nested deeper than this are refused: parsing recurses.
+/// Deepest nesting of transactions: parsing recurses.
 const MAX_TXN_DEPTH: usize = 16;
 
 pub(super) fn txn_request(request: pb::TxnRequest) -> Result<Txn, Status> {
@@ -113,7 +113,7 @@ fn request_op(op: pb::RequestOp, depth: usize) -> Result<RequestOp, Status> {
             Ok(RequestOp::DeleteRange(delete_request(request)?))
         }
         Some(Request::RequestTxn(request)) => Ok(RequestOp::Txn(txn_at_depth(request, depth + 1)?)),
-        // As etcd words an operation that names nothing.
+        // etcd's error for an operation without a request.
         None => Err(Error::KeyNotFound.into()),
     }
 }
@@ -130,7 +130,7 @@ fn compare(compare: pb::Compare) -> Result<Compare, Status> {
     let Ok(target) = PbTarget::try_from(compare.target) else {
         return Err(unknown("compare target", compare.target));
     };
-    // An absent operand is the zero of its type, as in any proto3 message.
+    // A missing operand is the zero value of its type, as in any proto3 message.
     let target = match (target, compare.target_union) {
         (PbTarget::Version, Some(TargetUnion::Version(value))) => CompareTarget::Version(value),
         (PbTarget::Version, _) => CompareTarget::Version(0),
@@ -197,7 +197,7 @@ pub(super) fn txn_response(response: TxnResponse) -> pb::TxnResponse {
     }
 }
 
-/// Answers inside a transaction carry a header with nothing but the revision, as etcd's do.
+/// Responses inside a transaction have a header with the revision alone, as in etcd.
 fn inner_header(header: Option<pb::ResponseHeader>) -> Option<pb::ResponseHeader> {
     let revision = header.map(|header| header.revision).unwrap_or_default();
     Some(pb::ResponseHeader { revision, ..Default::default() })
@@ -223,7 +223,7 @@ fn response_op(response: ResponseOp) -> pb::ResponseOp {
         }
         ResponseOp::Txn(response) => {
             let mut response = txn_response(response);
-            // As in etcd, a nested transaction's own header tells nothing at all.
+            // As in etcd, the header of a nested transaction is empty.
             response.header = Some(pb::ResponseHeader::default());
             Response::ResponseTxn(response)
         }
@@ -241,7 +241,7 @@ pub(super) fn member(member: Member) -> pb::Member {
     }
 }
 
-/// An event as a client asked for it: etcd leaves out what a tombstone does not know.
+/// An event as a client receives it. `prev_kv` is left out unless requested.
 pub(super) fn event(event: &Event, with_prev_kv: bool) -> mvccpb::Event {
     let event_type = match event.event_type {
         EventType::Put => mvccpb::event::EventType::Put,

@@ -1,13 +1,13 @@
-//! Downgrades: which are possible, and which is under way.
+//! Validation of cluster downgrades.
 //!
-//! As in etcd, one step of the minor version at a time. Enabling notes the target for all members
-//! to see until it is cancelled; the members go on as they are until they are replaced.
+//! As in etcd, one minor version at a time. Enabling records the target version for all members
+//! until it is cancelled; members keep running until they are replaced.
 
 use tonic::Status;
 
 use super::http::cluster_version;
 
-/// A version as far as clusters tell it.
+/// A major and minor version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Minor {
     major: u64,
@@ -15,7 +15,7 @@ struct Minor {
 }
 
 impl Minor {
-    /// `3.5`, or a whole version of which the rest is ignored.
+    /// Parses `3.5`, or a full version whose remainder is ignored.
     fn parse(text: &str) -> Option<Self> {
         let (release, suffix) = match text.split_once(['-', '+']) {
             Some((release, suffix)) => (release, Some(suffix)),
@@ -40,8 +40,8 @@ impl Minor {
     }
 }
 
-/// The target that a request names, as clusters write it (`3.5.0`), if members of `current` can be
-/// replaced by members of it.
+/// The requested target version in the form `3.5.0`, if a cluster of version `current` can be
+/// downgraded to it.
 fn target(current: &str, requested: &str, under_way: bool) -> Result<Box<str>, Status> {
     let wrong_format = "etcdserver: wrong downgrade target version format";
     let requested =
@@ -51,17 +51,17 @@ fn target(current: &str, requested: &str, under_way: bool) -> Result<Box<str>, S
         Some(Minor { major: current.major, minor: current.minor.checked_sub(1)? })
     });
     if lower != Some(requested) {
-        let told = "etcdserver: invalid downgrade target version";
-        return Err(Status::invalid_argument(told));
+        let text = "etcdserver: invalid downgrade target version";
+        return Err(Status::invalid_argument(text));
     }
     if under_way {
-        let told = "etcdserver: cluster has a downgrade job in progress";
-        return Err(Status::failed_precondition(told));
+        let text = "etcdserver: cluster has a downgrade job in progress";
+        return Err(Status::failed_precondition(text));
     }
     Ok(format!("{}.{}.0", requested.major, requested.minor).into())
 }
 
-/// As [`target`], from the version that is served.
+/// As [`target`], for the version that this server reports.
 pub(super) fn check(requested: &str, under_way: bool) -> Result<Box<str>, Status> {
     target(&cluster_version(), requested, under_way)
 }
@@ -96,9 +96,9 @@ mod tests {
             ("v3.5", false, wrong),
         ];
         for (requested, under_way, expected) in cases {
-            let told = target("3.6.0", requested, under_way);
-            let told = told.as_deref().map_err(|status| (status.code(), status.message()));
-            assert_eq!(told, expected, "{requested}");
+            let actual = target("3.6.0", requested, under_way);
+            let actual = actual.as_deref().map_err(|status| (status.code(), status.message()));
+            assert_eq!(actual, expected, "{requested}");
         }
     }
 }

@@ -1,21 +1,22 @@
-//! Stock etcdctl against the served store, where it is installed.
+//! Tests of the served store with stock etcdctl.
 
+use std::path::PathBuf;
 use std::process::{Output, Stdio};
 
 use tokio::process::Command;
 
 use super::testing::Served;
 
-/// `etcdctl` with the certificates of a client, `None` when it is not installed.
+/// `etcdctl` with the certificates of a client, `None` if it is not installed.
 pub(super) struct Etcdctl {
+    program: PathBuf,
     endpoint: String,
     files: tempfile::TempDir,
 }
 
 impl Etcdctl {
     pub(super) fn of(served: &Served) -> Option<Self> {
-        let path = std::env::var_os("PATH")?;
-        std::env::split_paths(&path).find(|dir| dir.join("etcdctl").is_file())?;
+        let program = tests::find_tool(&["etcdctl"])?;
         let files = tempfile::tempdir().expect("a directory is made");
         let options = served.options();
         let tls = options.tls.expect("the server wants TLS");
@@ -23,12 +24,12 @@ impl Etcdctl {
         for (name, pem) in [("ca", tls.authorities), ("crt", certificate), ("key", key)] {
             std::fs::write(files.path().join(name), pem).expect("a file is written");
         }
-        Some(Self { endpoint: options.endpoints[0].clone(), files })
+        Some(Self { program, endpoint: options.endpoints[0].clone(), files })
     }
 
     pub(super) fn command(&self, arguments: &[&str]) -> Command {
         let file = |name| self.files.path().join(name);
-        let mut command = Command::new("etcdctl");
+        let mut command = Command::new(&self.program);
         command
             .env("ETCDCTL_API", "3")
             .args(["--endpoints", &self.endpoint])
@@ -44,7 +45,7 @@ impl Etcdctl {
         command
     }
 
-    /// What the command prints, which must succeed.
+    /// Runs a command that must succeed, and returns its output.
     async fn run(&self, arguments: &[&str]) -> String {
         let Output { status, stdout, stderr } =
             self.command(arguments).output().await.expect("etcdctl runs");
@@ -56,10 +57,9 @@ impl Etcdctl {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn etcdctl_does_its_work() {
+async fn etcdctl_commands_work() {
     let served = Served::start().await;
     let Some(etcdctl) = Etcdctl::of(&served) else {
-        eprintln!("SKIPPED: no etcdctl in PATH");
         return served.stop().await;
     };
     assert_eq!(etcdctl.run(&["put", "a", "1"]).await, "OK\n");
@@ -73,11 +73,11 @@ async fn etcdctl_does_its_work() {
     assert!(status.contains("\"Revision\" : 3"), "{status}");
     assert!(etcdctl.run(&["compaction", "2"]).await.contains("compacted revision 2"));
     let old = etcdctl.command(&["get", "a", "--rev=1"]).output().await.expect("etcdctl runs");
-    let told = String::from_utf8_lossy(&old.stderr).into_owned();
-    assert!(told.contains("mvcc: required revision has been compacted"), "{told}");
+    let actual = String::from_utf8_lossy(&old.stderr).into_owned();
+    assert!(actual.contains("mvcc: required revision has been compacted"), "{actual}");
     assert_eq!(etcdctl.run(&["alarm", "list"]).await, "");
     let lease = etcdctl.run(&["lease", "grant", "60"]).await;
-    let id = lease.split(' ').nth(1).expect("the id is told").to_owned();
+    let id = lease.split(' ').nth(1).expect("the id is returned").to_owned();
     etcdctl.run(&["put", "c", "3", "--lease", &id]).await;
     let keys = etcdctl.run(&["lease", "timetolive", &id, "--keys"]).await;
     assert!(keys.contains("attached keys([c])"), "{keys}");

@@ -1,7 +1,7 @@
-//! `grpc.health.v1.Health`: serving while the member is well.
+//! The `grpc.health.v1.Health` service.
 //!
-//! As in etcd, there is one service, which has no name and stands for all. Unlike etcd's, it does
-//! not stop while space is given back, for requests go on meanwhile.
+//! As in etcd, there is one service, with an empty name, that stands for all. Unlike etcd's it
+//! stays `SERVING` during defragmentation, because requests are still served.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ impl HealthService {
     }
 }
 
-fn told(status: ServingStatus) -> pb::HealthCheckResponse {
+fn response(status: ServingStatus) -> pb::HealthCheckResponse {
     pb::HealthCheckResponse { status: status.into() }
 }
 
@@ -48,39 +48,39 @@ impl Health for HealthService {
         if !request.get_ref().service.is_empty() {
             return Err(Status::not_found("unknown service"));
         }
-        Ok(Response::new(told(self.serving().await)))
+        Ok(Response::new(response(self.serving().await)))
     }
 
     type WatchStream = Pin<Box<dyn Stream<Item = Result<pb::HealthCheckResponse, Status>> + Send>>;
 
-    /// The status now, and when it changes: a member that has failed or stops does not serve. An
-    /// unknown service is told to be that, and nothing more.
+    /// Sends the current status, then `NOT_SERVING` when the member fails or stops. An unknown
+    /// service gets `SERVICE_UNKNOWN` and nothing more.
     async fn watch(
         &self,
         request: Request<pb::HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         if !request.get_ref().service.is_empty() {
-            let unknown = stream::once(async { Ok(told(ServingStatus::ServiceUnknown)) });
+            let unknown = stream::once(async { Ok(response(ServingStatus::ServiceUnknown)) });
             return Ok(Response::new(Box::pin(unknown.chain(stream::pending()))));
         }
         let now = self.serving().await;
-        let first = stream::once(async move { Ok(told(now)) });
+        let first = stream::once(async move { Ok(response(now)) });
         if now != ServingStatus::Serving {
             return Ok(Response::new(Box::pin(first)));
         }
         let end = not_serving(self.store.failed(), self.shutdown.clone());
         let last = stream::once(async move {
             end.await;
-            Ok(told(ServingStatus::NotServing))
+            Ok(response(ServingStatus::NotServing))
         });
         Ok(Response::new(Box::pin(first.chain(last))))
     }
 }
 
-/// Waits until the member has failed for good, or stops.
+/// Waits until the member fails or stops.
 async fn not_serving(mut failed: watch::Receiver<Option<String>>, shutdown: CancellationToken) {
     tokio::select! {
-        // An error says that the member is gone, which is no better.
+        // An error means that the member is gone.
         _ = failed.wait_for(Option::is_some) => {}
         () = shutdown.cancelled() => {}
     }

@@ -1,4 +1,4 @@
-//! `etcdserverpb.KV`.
+//! The `etcdserverpb.KV` service: range, put, delete, transactions, compaction.
 
 use std::pin::Pin;
 
@@ -26,7 +26,7 @@ impl Kv for KvService {
     type RangeStreamStream =
         Pin<Box<dyn Stream<Item = Result<pb::RangeStreamResponse, Status>> + Send>>;
 
-    /// One read of one revision, told in pieces.
+    /// One read of one revision, sent in several messages.
     async fn range_stream(
         &self,
         request: Request<pb::RangeRequest>,
@@ -34,8 +34,8 @@ impl Kv for KvService {
         let (caller, request) = Caller::of(request);
         let request = convert::range_request(request)?;
         range_stream::check(&request)?;
-        let pieces = self.0.pieces(&caller, request).await?;
-        Ok(Response::new(Box::pin(futures::stream::iter(pieces.map(Ok)))))
+        let chunks = self.0.chunks(&caller, request).await?;
+        Ok(Response::new(Box::pin(futures::stream::iter(chunks.map(Ok)))))
     }
 
     async fn put(
@@ -65,8 +65,8 @@ impl Kv for KvService {
         Ok(Response::new(convert::txn_response(self.0.txn(&caller, request).await?)))
     }
 
-    /// `physical` asks to wait until the space is free; here compaction has done so when it
-    /// answers, asked or not.
+    /// `physical` asks to wait until the space is freed. Here compaction always has done so when it
+    /// returns.
     async fn compact(
         &self,
         request: Request<pb::CompactionRequest>,

@@ -1,4 +1,4 @@
-//! `etcdserverpb.Lease`.
+//! The `etcdserverpb.Lease` service.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::access::{Access, Caller};
 use super::convert;
 
-/// Renewals of one stream that are under way at once.
+/// Renewals of one stream in flight at once.
 const RENEWALS_IN_FLIGHT: usize = 64;
 
 pub(super) struct LeaseService(pub Access);
@@ -44,7 +44,7 @@ impl Lease for LeaseService {
     type LeaseKeepAliveStream =
         Pin<Box<dyn Stream<Item = Result<pb::LeaseKeepAliveResponse, Status>> + Send>>;
 
-    /// Answers each request in turn; an unknown lease is answered with TTL 0, not with an error.
+    /// Responds to each request in order; an unknown lease gets TTL 0, not an error.
     async fn lease_keep_alive(
         &self,
         request: Request<Streaming<pb::LeaseKeepAliveRequest>>,
@@ -64,7 +64,7 @@ impl Lease for LeaseService {
                 })
             }
         });
-        // In their order. Renewals that wait together share one look at who leads.
+        // Responses stay in order. Concurrent renewals share one confirmation of leadership.
         Ok(Response::new(Box::pin(answers.buffered(RENEWALS_IN_FLIGHT))))
     }
 

@@ -1,4 +1,5 @@
-//! `etcdserverpb.Maintenance`: status, alarms, snapshots, fingerprints, leadership, downgrades.
+//! The `etcdserverpb.Maintenance` service: status, alarms, snapshots, hashes, leadership transfer,
+//! downgrades.
 
 use std::pin::Pin;
 
@@ -16,7 +17,7 @@ use crate::{Alarm, AlarmKind, Store as _};
 
 pub(super) struct MaintenanceService(pub Access);
 
-/// What an alarm is on the wire.
+/// An alarm as a protobuf message.
 fn alarm_member(alarm: Alarm) -> pb::AlarmMember {
     let kind = match alarm.kind {
         AlarmKind::NoSpace => pb::AlarmType::Nospace,
@@ -25,26 +26,26 @@ fn alarm_member(alarm: Alarm) -> pb::AlarmMember {
     pb::AlarmMember { member_id: alarm.member_id, alarm: kind.into() }
 }
 
-/// An alarm among the errors of a status, as etcd prints its message.
+/// An alarm in the error list of a status, formatted as etcd prints its protobuf message.
 fn alarm_text(alarm: Alarm) -> String {
     let kind = match alarm.kind {
         AlarmKind::NoSpace => "NOSPACE",
         AlarmKind::Corrupt => "CORRUPT",
     };
-    // As printed there, a field that is zero is left out, and each field is followed by a space.
+    // Zero fields are left out, and each field is followed by a space.
     match alarm.member_id {
         0 => format!("alarm:{kind} "),
         id => format!("memberID:{id} alarm:{kind} "),
     }
 }
 
-/// The kind that a request names; `None` for "any".
+/// The alarm type of a request; `None` for all types.
 fn alarm_kind(request: &pb::AlarmRequest) -> Result<Option<AlarmKind>, Status> {
     match pb::AlarmType::try_from(request.alarm) {
         Ok(pb::AlarmType::None) => Ok(None),
         Ok(pb::AlarmType::Nospace) => Ok(Some(AlarmKind::NoSpace)),
         Ok(pb::AlarmType::Corrupt) => Ok(Some(AlarmKind::Corrupt)),
-        // etcd takes any number here, and keeps an alarm that nobody can name.
+        // etcd accepts any number here and stores an alarm that cannot be named.
         Err(_) => Err(Status::invalid_argument("etcdserver: unknown alarm")),
     }
 }
@@ -60,7 +61,7 @@ impl Maintenance for MaintenanceService {
         request: Request<pb::StatusRequest>,
     ) -> Result<Response<pb::StatusResponse>, Status> {
         let (caller, _) = Caller::of(request);
-        self.0.guard.known(&caller).await?;
+        self.0.guard.authenticated(&caller).await?;
         let store = &self.0.store;
         let status = store.status().await?;
         let state = store.published.state.load_full();
@@ -70,9 +71,9 @@ impl Maintenance for MaintenanceService {
         }
         errors.extend(state.side.alarms.iter().map(alarm_text));
         let target = state.side.downgrade.as_deref();
-        let care = &store.config.care;
-        // As in etcd, a quota that is off is told as it was set: less than 0.
-        let quota = care.quota().map_or(care.quota_bytes, |quota| quota as i64);
+        let settings = &store.config.maintenance;
+        // As in etcd, a disabled quota is reported as it was set: below 0.
+        let quota = settings.quota().map_or(settings.quota_bytes, |quota| quota as i64);
         Ok(Response::new(pb::StatusResponse {
             header: convert::header(status.header),
             version: status.version,
@@ -96,7 +97,7 @@ impl Maintenance for MaintenanceService {
 
     type SnapshotStream = Pin<Box<dyn Stream<Item = Result<pb::SnapshotResponse, Status>> + Send>>;
 
-    /// Streams a consistent snapshot in blobs, its sha256 last.
+    /// Streams a consistent snapshot in chunks, followed by its sha256.
     async fn snapshot(
         &self,
         request: Request<pb::SnapshotRequest>,
@@ -109,8 +110,8 @@ impl Maintenance for MaintenanceService {
         Ok(Response::new(Box::pin(super::snapshot::blobs(snapshot, header))))
     }
 
-    /// As in etcd: an alarm of no kind is neither raised nor disarmed, without a word; who raises
-    /// or disarms one is told which that was.
+    /// As in etcd, raising or disarming an alarm of type `NONE` does nothing and is no error;
+    /// otherwise the response lists the alarm concerned.
     async fn alarm(
         &self,
         request: Request<pb::AlarmRequest>,
@@ -119,7 +120,7 @@ impl Maintenance for MaintenanceService {
         let (caller, request) = Caller::of(request);
         let action = AlarmAction::try_from(request.action).map_err(|_| unknown_method())?;
         match action {
-            AlarmAction::Get => self.0.guard.known(&caller).await?,
+            AlarmAction::Get => self.0.guard.authenticated(&caller).await?,
             AlarmAction::Activate | AlarmAction::Deactivate => self.0.guard.root(&caller).await?,
         };
         let store = &self.0.store;
@@ -144,7 +145,7 @@ impl Maintenance for MaintenanceService {
         let (caller, _) = Caller::of(request);
         self.0.guard.root(&caller).await?;
         self.0.store.defragment().await?;
-        // As in etcd, this answer has no header.
+        // As in etcd, this response has no header.
         Ok(Response::new(pb::DefragmentResponse { header: None }))
     }
 
@@ -173,7 +174,7 @@ impl Maintenance for MaintenanceService {
         }))
     }
 
-    /// Only the leader gives leadership away.
+    /// Only the leader can transfer leadership.
     async fn move_leader(
         &self,
         request: Request<pb::MoveLeaderRequest>,
@@ -185,7 +186,7 @@ impl Maintenance for MaintenanceService {
         Ok(Response::new(pb::MoveLeaderResponse { header: None }))
     }
 
-    /// As in etcd, cancelling what is not under way is no error.
+    /// As in etcd, cancelling when no downgrade is in progress is no error.
     async fn downgrade(
         &self,
         request: Request<pb::DowngradeRequest>,

@@ -1,48 +1,50 @@
-//! etcd v3 over gRPC: the store's services for stock etcd clients.
+//! The etcd v3 server: gRPC services, JSON gateway and HTTP endpoints of a member.
 //!
-//! Thin by intent: [`convert`] parses messages into the store's own types at the edge, each service
-//! calls the [`Store`](crate::Store) face, [`status`] words the refusals. What this version does
-//! not serve yet answers `Unimplemented`.
+//! A thin layer: [`convert`] validates messages and converts them to the store's types, each
+//! service calls the [`Store`](crate::Store) trait, [`status`] maps errors to gRPC codes. Methods
+//! that are not supported return `Unimplemented`.
 
 mod access;
-mod admission;
 mod auth;
 mod calls;
 mod cluster;
 mod concurrency;
-mod connection;
 mod convert;
 mod downgrade;
 #[cfg(test)]
 mod etcdctl_test;
-mod express;
+mod fair_queue;
+mod fast_path;
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) mod fuzz_targets;
 mod gateway;
 mod health;
-#[cfg(any(test, feature = "fuzzing"))]
-pub(crate) mod hostile;
 mod http;
 mod kv;
 mod lease;
 mod listener;
 mod maintenance;
 mod metrics;
+#[cfg(test)]
+mod quota_test;
 mod range_stream;
 mod routes;
 #[cfg(test)]
 mod routes_test;
 #[cfg(test)]
 mod services_test;
+#[cfg(test)]
+mod shutdown_test;
 mod snapshot;
 mod status;
 #[cfg(test)]
 pub(crate) mod testing;
+mod unsent;
 mod watch;
 
-pub use admission::ConnectionId;
-pub use express::Front;
+pub use fair_queue::ConnectionId;
+pub use fast_path::Front;
 pub use http::Origins;
-pub use listener::{
-    Checked, ConnectionLimits, Keepalive, Listener, PeerCertificates, PeerCheck, Security, serve,
-    serve_clients, serve_peers,
-};
+pub use http_server::{Checked, Keepalive, Listener, PeerCertificates, PeerCheck, Security};
+pub use listener::{ConnectionLimits, serve, serve_clients, serve_peers};
 pub use routes::ClientRoutes;

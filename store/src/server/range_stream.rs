@@ -1,8 +1,8 @@
-//! A range's answer in pieces: merged, they are what `Range` answers.
+//! `RangeStream`: the response of `Range` in several messages, which merge into the same message.
 //!
-//! Each piece is read from one state of the store when the client is ready for it, so a stream
-//! costs one piece however large the range is. What it keeps alive meanwhile is what writers have
-//! replaced since its start.
+//! Each message is read from the same state of the store when the client is ready for it, so a
+//! stream needs memory for one message however large the range is. Besides that it keeps alive what
+//! writers have replaced since its start.
 
 use std::sync::Arc;
 
@@ -11,14 +11,15 @@ use store_proto::etcdserverpb as pb;
 use tonic::Status;
 
 use super::convert;
-use crate::mvcc::State;
+use crate::error::Error;
+use crate::mvcc::{State, read_range};
 use crate::types::*;
 
-/// A piece is closed once it holds this many bytes, as etcd's are.
-const PIECE_BYTES: usize = 3 * 512 * 1024;
+/// Bytes of keys and values after which a message is sent, as in etcd.
+const CHUNK_BYTES: usize = 3 * 512 * 1024;
 
-/// What etcd refuses to stream, in its words: other orders and bounds on revisions, which need
-/// everything before the first piece.
+/// Refuses requests that etcd does not stream: sort orders and revision filters, which need the
+/// whole range before the first message.
 pub(super) fn check(request: &RangeRequest) -> Result<(), Status> {
     let by_key = request.sort_target == SortTarget::Key;
     let ordered = match request.sort_order {
@@ -41,24 +42,89 @@ pub(super) fn check(request: &RangeRequest) -> Result<(), Status> {
     Ok(())
 }
 
-/// The pieces, each made when it is asked for.
-pub(super) struct Pieces {
+/// The messages of a stream.
+pub(super) enum Chunks {
+    ByKey(KeyChunks),
+    Sorted(SortedChunks),
+}
+
+impl Chunks {
+    /// `request` has passed [`check`].
+    ///
+    /// A sort target without an order sorts ascending, as in `Range`. That needs the whole range
+    /// before the first message. (etcd sorts each message by itself, and loses keys between them.)
+    pub(super) fn of(
+        state: Arc<State>,
+        header: Header,
+        request: RangeRequest,
+    ) -> Result<Self, Error> {
+        if request.sort_target != SortTarget::Key && request.sort_order == SortOrder::None {
+            let RangeResponse { header, kvs, more, count } = read_range(&state, header, &request)?;
+            let last =
+                pb::RangeResponse { header: convert::header(header), more, count, kvs: vec![] };
+            return Ok(Self::Sorted(SortedChunks { kvs: kvs.into_iter(), last: Some(last) }));
+        }
+        state.check_revision(request.revision)?;
+        Ok(Self::ByKey(KeyChunks::of(state, header, request)))
+    }
+}
+
+impl Iterator for Chunks {
+    type Item = pb::RangeStreamResponse;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        match self {
+            Self::ByKey(chunks) => chunks.next(),
+            Self::Sorted(chunks) => chunks.next(),
+        }
+    }
+}
+
+/// A sorted range, read at once and sent in several messages.
+pub(super) struct SortedChunks {
+    kvs: std::vec::IntoIter<KeyValue>,
+    /// The last message without its keys; `None` once it is sent.
+    last: Option<pb::RangeResponse>,
+}
+
+impl Iterator for SortedChunks {
+    type Item = pb::RangeStreamResponse;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let (mut chunk, mut bytes) = (Vec::new(), 0);
+        while bytes < CHUNK_BYTES
+            && let Some(kv) = self.kvs.next()
+        {
+            bytes += kv.key.len() + kv.value.len();
+            chunk.push(convert::key_value(kv));
+        }
+        let mut response = match self.kvs.len() {
+            0 => self.last.take()?,
+            _ => pb::RangeResponse::default(),
+        };
+        response.kvs = chunk;
+        Some(pb::RangeStreamResponse { range_response: Some(response) })
+    }
+}
+
+/// The messages of a range in key order, each built when it is polled.
+pub(super) struct KeyChunks {
     state: Arc<State>,
-    /// What the last piece tells besides keys.
+    /// Header of the last message.
     header: Header,
-    /// What is left of the range; `None` after the last piece.
+    /// The rest of the range; `None` after the last message.
     rest: Option<KeyRange>,
-    /// `None` for the present.
+    /// `None` for the current revision.
     revision: Option<i64>,
     keys_only: bool,
-    /// How many keys may still be told.
+    /// Keys left until the request's limit.
     room: usize,
     count: i64,
 }
 
-impl Pieces {
-    /// `request` has passed [`check`], and its revision that of `state`.
-    pub(super) fn of(state: Arc<State>, header: Header, request: RangeRequest) -> Self {
+impl KeyChunks {
+    /// The revision of `request` is valid in `state`.
+    fn of(state: Arc<State>, header: Header, request: RangeRequest) -> Self {
         let historical = request.revision > 0 && request.revision < state.revision;
         let limit = usize::try_from(request.limit).unwrap_or(0);
         let room = match (request.count_only, limit) {
@@ -77,13 +143,13 @@ impl Pieces {
         }
     }
 
-    /// Fills a piece from `keys`, the rest of the range. Answers the piece, and whether anything
-    /// is left for another.
+    /// Takes keys for one message from `keys`, the rest of the range. Returns them, and true if
+    /// more are left for another message.
     fn fill(&mut self, keys: impl Iterator<Item = KeyValue>) -> (Vec<KeyValue>, bool) {
         let mut keys = keys.peekable();
-        let (mut piece, mut bytes) = (Vec::new(), 0);
+        let (mut chunk, mut bytes) = (Vec::new(), 0);
         while self.room > 0
-            && bytes < PIECE_BYTES
+            && bytes < CHUNK_BYTES
             && let Some(mut kv) = keys.next()
         {
             if self.keys_only {
@@ -92,46 +158,46 @@ impl Pieces {
             bytes += kv.key.len() + kv.value.len();
             self.room -= 1;
             self.count += 1;
-            piece.push(kv);
+            chunk.push(kv);
         }
         if self.room == 0 {
-            // The limit is reached; what lies beyond is counted alone.
+            // The limit is reached; the remaining keys are only counted.
             self.count += keys.count() as i64;
-            return (piece, false);
+            return (chunk, false);
         }
         let left = keys.peek().is_some();
-        (piece, left)
+        (chunk, left)
     }
 }
 
-impl Iterator for Pieces {
+impl Iterator for KeyChunks {
     type Item = pb::RangeStreamResponse;
 
     fn next(&mut self) -> Option<Self::Item> {
         let range = self.rest.take()?;
-        let told = self.count;
+        let sent = self.count;
         let state = Arc::clone(&self.state);
-        let (piece, left) = match self.revision {
+        let (chunk, left) = match self.revision {
             Some(revision) => self.fill(state.at(&range, revision)),
             None => self.fill(state.live(&range).map(|kv| KeyValue::clone(kv))),
         };
         let mut response = pb::RangeResponse::default();
-        if left && let Some(last) = piece.last() {
+        if left && let Some(last) = chunk.last() {
             self.rest = Some(KeyRange { key: after(&last.key), end: range.end });
         } else {
-            // Only the last piece says how the whole is.
+            // Only the last message has header, count and `more`.
             response.header = convert::header(self.header);
             response.count = self.count;
-            // A count alone is never cut.
-            let told = told + piece.len() as i64;
-            response.more = told > 0 && self.count > told;
+            // `more` is never set for a count-only request.
+            let sent = sent + chunk.len() as i64;
+            response.more = sent > 0 && self.count > sent;
         }
-        response.kvs = piece.into_iter().map(convert::key_value).collect();
+        response.kvs = chunk.into_iter().map(convert::key_value).collect();
         Some(pb::RangeStreamResponse { range_response: Some(response) })
     }
 }
 
-/// The first key behind `key`.
+/// The smallest key greater than `key`.
 fn after(key: &[u8]) -> Bytes {
     let mut next = BytesMut::with_capacity(key.len() + 1);
     next.put_slice(key);
@@ -139,14 +205,14 @@ fn after(key: &[u8]) -> Bytes {
     next.freeze()
 }
 
-/// Whether a merged stream is what the answer at once would be.
+/// Merges a stream into one response.
 #[cfg(test)]
-pub(super) fn merged(pieces: impl Iterator<Item = pb::RangeStreamResponse>) -> pb::RangeResponse {
+pub(super) fn merged(chunks: impl Iterator<Item = pb::RangeStreamResponse>) -> pb::RangeResponse {
     use prost::Message;
     let mut whole = pb::RangeResponse::default();
-    for piece in pieces {
-        let piece = piece.range_response.expect("a piece holds an answer").encode_to_vec();
-        whole.merge(piece.as_slice()).expect("pieces merge");
+    for chunk in chunks {
+        let chunk = chunk.range_response.expect("a chunk holds an answer").encode_to_vec();
+        whole.merge(chunk.as_slice()).expect("chunks merge");
     }
     whole
 }
@@ -155,7 +221,7 @@ pub(super) fn merged(pieces: impl Iterator<Item = pb::RangeStreamResponse>) -> p
 mod tests {
     use super::*;
     use crate::command::Command;
-    use crate::mvcc::{Identity, Machine, read_range};
+    use crate::mvcc::{Identity, Machine};
 
     fn state(sizes: &[usize]) -> Arc<State> {
         let mut machine = Machine::new(Identity::default(), State::default());
@@ -178,19 +244,20 @@ mod tests {
         let cases: [(&[usize], &[usize]); 5] = [
             (&[1], &[0]),
             (&[1, 10, 10], &[2]),
-            (&[1, PIECE_BYTES], &[1]),
-            (&[1, PIECE_BYTES, 1], &[1, 1]),
-            (&[1, PIECE_BYTES / 2, PIECE_BYTES, PIECE_BYTES, 5], &[2, 1, 1]),
+            (&[1, CHUNK_BYTES], &[1]),
+            (&[1, CHUNK_BYTES, 1], &[1, 1]),
+            (&[1, CHUNK_BYTES / 2, CHUNK_BYTES, CHUNK_BYTES, 5], &[2, 1, 1]),
         ];
         for (sizes, expected) in cases {
             let header = Header { revision: 7, ..Header::default() };
-            let pieces: Vec<_> = Pieces::of(state(sizes), header, everything())
-                .map(|piece| piece.range_response.expect("a piece holds an answer"))
+            let chunks: Vec<_> = Chunks::of(state(sizes), header, everything())
+                .expect("it is read")
+                .map(|chunk| chunk.range_response.expect("a chunk holds an answer"))
                 .collect();
-            let lengths: Vec<_> = pieces.iter().map(|piece| piece.kvs.len()).collect();
+            let lengths: Vec<_> = chunks.iter().map(|chunk| chunk.kvs.len()).collect();
             assert_eq!(lengths, expected);
-            let (last, before) = pieces.split_last().expect("there is always a last piece");
-            assert!(before.iter().all(|piece| piece.header.is_none() && piece.count == 0));
+            let (last, before) = chunks.split_last().expect("there is always a last chunk");
+            assert!(before.iter().all(|chunk| chunk.header.is_none() && chunk.count == 0));
             let count = expected.iter().sum::<usize>() as i64;
             assert_eq!((last.count, last.more, last.header.is_some()), (count, false, true));
         }
@@ -198,7 +265,7 @@ mod tests {
 
     #[test]
     fn merged_they_are_the_answer_at_once() {
-        let state = state(&[9, PIECE_BYTES, 5, 5, PIECE_BYTES / 2, PIECE_BYTES / 2, 5]);
+        let state = state(&[9, CHUNK_BYTES, 5, 5, CHUNK_BYTES / 2, CHUNK_BYTES / 2, 5]);
         let single = RangeRequest { range: KeyRange::single("k002"), ..everything() };
         let open_end = KeyRange { key: "k".into(), end: Bytes::from_static(b"\0") };
         let requests = [
@@ -209,6 +276,10 @@ mod tests {
             RangeRequest { count_only: true, ..everything() },
             RangeRequest { keys_only: true, ..everything() },
             RangeRequest { revision: 4, ..everything() },
+            RangeRequest { sort_target: SortTarget::Value, ..everything() },
+            RangeRequest { sort_target: SortTarget::Value, limit: 4, ..everything() },
+            RangeRequest { sort_target: SortTarget::Value, count_only: true, ..everything() },
+            RangeRequest { sort_target: SortTarget::ModRevision, revision: 4, ..everything() },
             RangeRequest { revision: 7, limit: 3, ..everything() },
             RangeRequest { range: open_end, ..everything() },
             RangeRequest { range: KeyRange::single("nothing"), ..everything() },
@@ -217,13 +288,14 @@ mod tests {
         for request in requests {
             let header = Header { revision: state.revision, ..Header::default() };
             let at_once = read_range(&state, header, &request).expect("it is read");
-            let streamed = merged(Pieces::of(Arc::clone(&state), header, request.clone()));
+            let chunks = Chunks::of(Arc::clone(&state), header, request.clone());
+            let streamed = merged(chunks.expect("it is read"));
             assert_eq!(streamed, convert::range_response(at_once), "{request:?}");
         }
     }
 
     #[test]
-    fn what_needs_everything_first_is_refused() {
+    fn sorting_and_filters_are_refused() {
         let filtered = RangeRequest { min_mod_revision: 1, ..everything() };
         let sorted =
             |sort_order, sort_target| RangeRequest { sort_order, sort_target, ..everything() };

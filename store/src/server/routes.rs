@@ -1,5 +1,5 @@
-//! What the client port answers: every gRPC service and the HTTP paths beside them, made once for
-//! all listeners of a member, so that they share their counts and their queues.
+//! Routes of the client port: every gRPC service and the HTTP endpoints, built once for all
+//! listeners of a member, so that they share metrics and queues.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use super::auth::AuthService;
 use super::calls::{CallCounts, CallLayer, unknown};
 use super::cluster::ClusterService;
 use super::concurrency::{ElectionService, LockService};
-use super::express::{Express, Front};
+use super::fast_path::{FastPath, Front};
 use super::gateway;
 use super::health::HealthService;
 use super::http::{self, HealthCounts, Origins};
@@ -39,20 +39,21 @@ pub struct ClientRoutes {
     gateway: Router,
     health: Router,
     origins: Origins,
-    express: Express,
+    fast_path: FastPath,
 }
 
 impl ClientRoutes {
-    /// `shutdown` ends watches, which would otherwise hold a listener's connections.
+    /// `shutdown` ends long-lived streams, which would otherwise keep a listener's connections
+    /// open.
     pub fn new(store: Arc<Embedded>, shutdown: CancellationToken) -> Self {
         let access = Access::new(store.clone());
-        // Messages are held to their limit by the layer, in gRPC's own words.
+        // The size limit is enforced by [`CallLayer`], with grpc-go's error text.
         let unlimited = usize::MAX;
         let routes = Routes::new(
             KvServer::new(KvService(access.clone())).max_decoding_message_size(unlimited),
         )
         .add_service(
-            WatchServer::new(WatchService::new(access.clone(), shutdown.clone()))
+            WatchServer::new(WatchService::new(access.clone()))
                 .max_decoding_message_size(unlimited),
         )
         .add_service(
@@ -68,33 +69,35 @@ impl ClientRoutes {
         .add_service(AuthServer::new(AuthService::new(access.clone())))
         .add_service(ClusterServer::new(ClusterService(access.clone())))
         .add_service(MaintenanceServer::new(MaintenanceService(access.clone())))
-        .add_service(HealthServer::new(HealthService::new(store.clone(), shutdown)));
+        .add_service(HealthServer::new(HealthService::new(store.clone(), shutdown.clone())));
         let message_bytes = access.message_bytes();
         let meters = Meters {
-            calls: Arc::new(CallCounts::new(store.config.care.warning_unary_request_duration)),
+            calls: Arc::new(CallCounts::new(
+                store.config.maintenance.warning_unary_request_duration,
+            )),
             health: Arc::new(HealthCounts::default()),
             access: access.clone(),
         };
-        let layer = CallLayer::new(store.clone(), meters.calls.clone(), message_bytes);
-        let express = Express::new(KvService(access.clone()), layer.clone());
+        let layer = CallLayer::new(store.clone(), meters.calls.clone(), message_bytes, shutdown);
+        let fast_path = FastPath::new(KvService(access.clone()), layer.clone());
         let grpc = routes.into_axum_router().layer(layer).fallback(unknown);
         Self {
             gateway: gateway::router(grpc.clone(), access),
             health: http::health_router(store, meters),
             grpc,
-            express,
+            fast_path,
             origins: Origins::default(),
         }
     }
 
-    /// Lets the pages of these origins alone read what HTTP answers: etcd's `--cors`.
+    /// Restricts cross-origin HTTP requests to these origins: etcd's `--cors`.
     #[must_use]
     pub fn with_origins(mut self, origins: Origins) -> Self {
         self.origins = origins;
         self
     }
 
-    /// Leaves the JSON gateway out: etcd's `--enable-grpc-gateway=false`.
+    /// Disables the JSON gateway: etcd's `--enable-grpc-gateway=false`.
     #[must_use]
     pub fn without_gateway(mut self) -> Self {
         self.gateway = Router::new();
@@ -103,10 +106,10 @@ impl ClientRoutes {
 
     /// gRPC and HTTP on one socket.
     pub fn all(&self) -> Front {
-        Front::new(self.express.clone(), self.grpc.clone().merge(self.http_routes()))
+        Front::new(self.fast_path.clone(), self.grpc.clone().merge(self.http_routes()))
     }
 
-    /// As [`ClientRoutes::all`], the general way alone, for calls without a socket.
+    /// As [`ClientRoutes::all`] without the fast path, for calls without a socket.
     #[cfg(test)]
     pub(super) fn general(&self) -> Router {
         self.grpc.clone().merge(self.http_routes())
@@ -114,7 +117,7 @@ impl ClientRoutes {
 
     /// For `--listen-client-urls` beside `--listen-client-http-urls`.
     pub fn grpc(&self) -> Front {
-        Front::new(self.express.clone(), self.grpc.clone())
+        Front::new(self.fast_path.clone(), self.grpc.clone())
     }
 
     /// For `--listen-client-http-urls`.
@@ -127,7 +130,7 @@ impl ClientRoutes {
         http::allow_origins(routes, self.origins.clone())
     }
 
-    /// For `--listen-metrics-urls`: measures and health alone.
+    /// For `--listen-metrics-urls`: metrics and health alone.
     pub fn metrics(&self) -> Router {
         self.health.clone().fallback(unknown)
     }

@@ -1,4 +1,4 @@
-//! What all services have in common, through the routes and without a socket.
+//! Tests of behaviour common to all services, without a socket.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -28,7 +28,7 @@ async fn open(config: Config) -> (Arc<Embedded>, CancellationToken, ClientRoutes
     (store.clone(), stop.clone(), ClientRoutes::new(store, stop))
 }
 
-/// What a gRPC request without a message is refused with.
+/// The error for a gRPC request without a message.
 async fn refusal(routes: Router, path: &str, headers: &[(&str, &str)]) -> (Code, String) {
     let mut request = Request::post(path).header("content-type", "application/grpc");
     for (name, value) in headers {
@@ -42,7 +42,7 @@ async fn refusal(routes: Router, path: &str, headers: &[(&str, &str)]) -> (Code,
 }
 
 #[tokio::test]
-async fn what_is_refused_whatever_its_message() {
+async fn calls_refused_by_their_headers() {
     let (store, _, routes) = open(Config::default()).await;
     type Case = (&'static str, &'static [(&'static str, &'static str)], Code, &'static str);
     let cases: [Case; 5] = [
@@ -68,8 +68,8 @@ async fn what_is_refused_whatever_its_message() {
         ),
     ];
     for (path, headers, code, text) in cases {
-        let told = refusal(routes.general(), path, headers).await;
-        assert_eq!(told, (code, text.to_owned()), "{path} {headers:?}");
+        let actual = refusal(routes.general(), path, headers).await;
+        assert_eq!(actual, (code, text.to_owned()), "{path} {headers:?}");
     }
     let http = Request::get("/a.B/C").body(Body::empty()).expect("the request is well-formed");
     let response = routes.general().oneshot(http).await.expect("routes do not fail");
@@ -78,30 +78,30 @@ async fn what_is_refused_whatever_its_message() {
 }
 
 #[tokio::test]
-async fn health_is_told_and_told_again_when_it_changes() {
+async fn health_watch_reports_changes() {
     let (store, stop, routes) = open(Config::default()).await;
     let mut health = HealthClient::new(routes.general());
     let of = |service: &str| health_pb::HealthCheckRequest { service: service.to_owned() };
-    let answer = health.check(of("")).await.expect("it is told").into_inner();
+    let answer = health.check(of("")).await.expect("it is returned").into_inner();
     assert_eq!(answer.status(), ServingStatus::Serving);
     let refused = health.check(of("etcdserverpb.KV")).await.expect_err("it has no name");
     assert_eq!((refused.code(), refused.message()), (Code::NotFound, "unknown service"));
     let mut unknown = health.watch(of("x")).await.expect("it is watched").into_inner();
-    let told = unknown.message().await.expect("it goes on").expect("it goes on");
-    assert_eq!(told.status(), ServingStatus::ServiceUnknown);
+    let actual = unknown.message().await.expect("it goes on").expect("it goes on");
+    assert_eq!(actual.status(), ServingStatus::ServiceUnknown);
     let mut watched = health.watch(of("")).await.expect("it is watched").into_inner();
-    let told = watched.message().await.expect("it goes on").expect("it goes on");
-    assert_eq!(told.status(), ServingStatus::Serving);
+    let actual = watched.message().await.expect("it goes on").expect("it goes on");
+    assert_eq!(actual.status(), ServingStatus::Serving);
     stop.cancel();
-    let told = watched.message().await.expect("it goes on").expect("it goes on");
-    assert_eq!(told.status(), ServingStatus::NotServing);
-    let answer = health.check(of("")).await.expect("it is told").into_inner();
+    let actual = watched.message().await.expect("it goes on").expect("it goes on");
+    assert_eq!(actual.status(), ServingStatus::NotServing);
+    let answer = health.check(of("")).await.expect("it is returned").into_inner();
     assert_eq!(answer.status(), ServingStatus::NotServing);
     store.shutdown().await;
 }
 
 #[tokio::test]
-async fn a_quiet_watch_is_told_the_revision_as_often_as_configured() {
+async fn a_quiet_watch_gets_progress_at_the_configured_interval() {
     let watch_progress_notify_interval = Duration::from_millis(100);
     let (store, _, routes) =
         open(Config { watch_progress_notify_interval, ..Config::default() }).await;
@@ -111,8 +111,8 @@ async fn a_quiet_watch_is_told_the_revision_as_often_as_configured() {
         let union = pb::watch_request::RequestUnion::CreateRequest(create);
         pb::WatchRequest { request_union: Some(union) }
     };
-    // The client has no more to ask, and is answered on.
-    let requests = stream::iter([create("told", true), create("not", false)]);
+    // The client has finished its requests and still gets responses.
+    let requests = stream::iter([create("notified", true), create("not", false)]);
     let mut watches = WatchClient::new(routes.general());
     let mut answers = watches.watch(requests).await.expect("it opens").into_inner();
     let mut next = async || answers.message().await.expect("it goes on").expect("it goes on");
@@ -155,9 +155,9 @@ async fn the_gateway_and_origins_are_as_configured() {
     store.shutdown().await;
 }
 
-/// While certificates name users, the gateway serves nobody who shows one.
+/// While certificates identify users, the gateway refuses clients with a certificate.
 #[tokio::test]
-async fn the_gateway_refuses_whom_a_certificate_names() {
+async fn the_gateway_refuses_clients_named_by_certificate() {
     let config = Config { client_cert_auth: true, bcrypt_cost: 4, ..Config::default() };
     let served = Served::with(config).await;
     assert_eq!(served.get("/v3/kv/range").await.0, 501);
@@ -169,9 +169,9 @@ async fn the_gateway_refuses_whom_a_certificate_names() {
     auth.user_grant_role(grant).await.expect("the role is granted");
     auth.auth_enable(pb::AuthEnableRequest {}).await.expect("users matter now");
     let (status, body) = served.get("/v3/kv/range").await;
-    let told = "CommonName of client sending a request against gateway will be ignored and not \
+    let actual = "CommonName of client sending a request against gateway will be ignored and not \
                 used as expected\n";
-    assert_eq!((status, body.as_str()), (400, told));
+    assert_eq!((status, body.as_str()), (400, actual));
     assert_eq!(served.get("/health").await.0, 200);
     served.stop().await;
 }

@@ -1,4 +1,4 @@
-//! What the `Store` face does not show: services and refusals on the wire, and plain HTTP.
+//! Tests of gRPC services, error texts and HTTP endpoints that the [`Store`] trait does not cover.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ fn everything() -> pb::RangeRequest {
     pb::RangeRequest { key, range_end, ..Default::default() }
 }
 
-/// The pieces of a streamed range.
+/// The messages of a streamed range.
 async fn streamed(remote: &Remote, request: pb::RangeRequest) -> Vec<pb::RangeResponse> {
     let answer = remote.kv().range_stream(request).await.expect("the range is answered");
     let mut stream = answer.into_inner();
@@ -62,22 +62,22 @@ async fn a_streamed_range_merges_to_the_range() {
 }
 
 #[tokio::test]
-async fn malformed_messages_are_refused_in_etcds_words() {
+async fn malformed_messages_are_refused_with_etcds_texts() {
     let served = Served::start().await;
     let remote = served.connect().await;
     let empty_op =
         pb::TxnRequest { success: vec![pb::RequestOp { request: None }], ..Default::default() };
     let refused = remote.kv().txn(empty_op).await.expect_err("an empty operation is refused");
-    let told = (refused.code(), refused.message());
-    assert_eq!(told, (Code::InvalidArgument, "etcdserver: key not found"));
+    let actual = (refused.code(), refused.message());
+    assert_eq!(actual, (Code::InvalidArgument, "etcdserver: key not found"));
     for request in [
         pb::RangeRequest { sort_order: 3, ..everything() },
         pb::RangeRequest { sort_target: 5, ..everything() },
         pb::RangeRequest { sort_target: -1, ..everything() },
     ] {
         let refused = remote.kv().range(request).await.expect_err("the order is unknown");
-        let told = (refused.code(), refused.message());
-        assert_eq!(told, (Code::InvalidArgument, "etcdserver: invalid sort option"));
+        let actual = (refused.code(), refused.message());
+        assert_eq!(actual, (Code::InvalidArgument, "etcdserver: invalid sort option"));
     }
     served.stop().await;
 }
@@ -109,8 +109,8 @@ async fn headers_inside_a_transaction_tell_the_revision_alone() {
             Response::ResponseDeleteRange(delete) => delete.header,
         })
         .collect();
-    let told = |revision| Some(pb::ResponseHeader { revision, ..Default::default() });
-    assert_eq!(headers, [told(2), told(2), told(0)]);
+    let actual = |revision| Some(pb::ResponseHeader { revision, ..Default::default() });
+    assert_eq!(headers, [actual(2), actual(2), actual(0)]);
     served.stop().await;
 }
 
@@ -137,8 +137,8 @@ async fn equal_stores_hash_alike_at_every_revision() {
     for revision in 9..=21 {
         let first = hash_kv(&remotes[0], revision).await.expect("it is hashed");
         let second = hash_kv(&remotes[1], revision).await.expect("it is hashed");
-        let told = (first.hash, first.compact_revision, first.hash_revision);
-        assert_eq!(told, (second.hash, 9, revision));
+        let actual = (first.hash, first.compact_revision, first.hash_revision);
+        assert_eq!(actual, (second.hash, 9, revision));
         hashes.push(first.hash);
     }
     let latest = hash_kv(&remotes[0], 0).await.expect("it is hashed");
@@ -174,7 +174,7 @@ async fn hashes_outlive_defragmentation_and_a_restart() {
     let answer = remote.maintenance().defragment(pb::DefragmentRequest {}).await;
     assert_eq!(answer.expect("it is defragmented").into_inner().header, None);
     assert_eq!(hash(&remote).await, before);
-    // With nothing new there is nothing to do, and that is said at once.
+    // Without new changes the response is immediate.
     remote.maintenance().defragment(pb::DefragmentRequest {}).await.expect("again");
     drop(remote);
     served.stop().await;
@@ -188,14 +188,15 @@ async fn hashes_outlive_defragmentation_and_a_restart() {
 }
 
 #[tokio::test]
-async fn refusals_about_members_are_worded_as_etcd_does() {
+async fn membership_errors_have_etcds_texts() {
     let served = Served::start().await;
     let remote = served.connect().await;
     let add = pb::MemberAddRequest::default();
     let refused = remote.cluster().member_add(add).await.expect_err("it is refused");
     let text = "etcdserver: given member URLs are invalid";
     assert_eq!((refused.code(), refused.message()), (Code::InvalidArgument, text));
-    let remove = pb::MemberRemoveRequest { id: served.store.status().await.expect("told").leader };
+    let remove =
+        pb::MemberRemoveRequest { id: served.store.status().await.expect("status is read").leader };
     let refused = remote.cluster().member_remove(remove).await.expect_err("it is refused");
     let text = "etcdserver: re-configuration failed due to not enough started members";
     assert_eq!((refused.code(), refused.message()), (Code::FailedPrecondition, text));
@@ -216,8 +217,9 @@ async fn downgrades_are_noted_until_they_are_cancelled() {
         answer.map(|answer| answer.into_inner().version)
     };
     let noted = async || {
-        let status = remote.maintenance().status(pb::StatusRequest {}).await.expect("it is told");
-        let info = status.into_inner().downgrade_info.expect("it is told");
+        let status =
+            remote.maintenance().status(pb::StatusRequest {}).await.expect("it is returned");
+        let info = status.into_inner().downgrade_info.expect("it is returned");
         (info.enabled, info.target_version)
     };
     assert_eq!(ask(0, "3.5").await.expect("it is possible"), "3.6");
@@ -225,9 +227,9 @@ async fn downgrades_are_noted_until_they_are_cancelled() {
     assert_eq!(ask(1, "3.5.4").await.expect("it is possible"), "3.6");
     assert_eq!(noted().await, (true, "3.5.0".to_owned()));
     let refused = ask(1, "3.5").await.expect_err("one at a time");
-    let told = (refused.code(), refused.message());
+    let actual = (refused.code(), refused.message());
     let expected = "etcdserver: cluster has a downgrade job in progress";
-    assert_eq!(told, (Code::FailedPrecondition, expected));
+    assert_eq!(actual, (Code::FailedPrecondition, expected));
     for _ in 0..2 {
         assert_eq!(ask(2, "").await.expect("it is cancelled"), "3.6");
         assert_eq!(noted().await, (false, String::new()));
@@ -236,20 +238,20 @@ async fn downgrades_are_noted_until_they_are_cancelled() {
 }
 
 #[tokio::test]
-async fn a_message_over_the_limit_is_refused_in_grpcs_words() {
+async fn a_message_over_the_limit_is_refused_with_grpcs_text() {
     let served = Served::start().await;
     let remote = served.connect().await;
     let huge =
         pb::PutRequest { key: "a".into(), value: vec![0; 3 << 20].into(), ..Default::default() };
     let refused = remote.kv().put(huge).await.expect_err("it is too large");
-    let told = (refused.code(), refused.message());
+    let actual = (refused.code(), refused.message());
     let expected = "grpc: received message larger than max (3145736 vs. 2097152)";
-    assert_eq!(told, (Code::ResourceExhausted, expected));
+    assert_eq!(actual, (Code::ResourceExhausted, expected));
     let large =
         pb::PutRequest { key: "a".into(), value: vec![0; 1600 << 10].into(), ..Default::default() };
     let refused = remote.kv().put(large).await.expect_err("it is too large");
-    let told = (refused.code(), refused.message());
-    assert_eq!(told, (Code::InvalidArgument, "etcdserver: request is too large"));
+    let actual = (refused.code(), refused.message());
+    assert_eq!(actual, (Code::InvalidArgument, "etcdserver: request is too large"));
     served.stop().await;
 }
 
@@ -301,11 +303,11 @@ async fn probes_and_version_over_http() {
 async fn an_alarm_is_a_matter_of_health() {
     let served = Served::start().await;
     let remote = served.connect().await;
-    // Not that of space, which the store takes back by itself.
+    // Not the `NOSPACE` alarm, which the store disarms by itself.
     let request = |action| pb::AlarmRequest { action, member_id: 7, alarm: 2 };
     remote.maintenance().alarm(request(1)).await.expect("the alarm is raised");
-    let told = "{\"health\":\"false\",\"reason\":\"ALARM CORRUPT\"}\n";
-    assert_eq!(served.get("/health").await, (503, told.to_owned()));
+    let actual = "{\"health\":\"false\",\"reason\":\"ALARM CORRUPT\"}\n";
+    assert_eq!(served.get("/health").await, (503, actual.to_owned()));
     assert_eq!(served.get("/health?exclude=CORRUPT&exclude=NOSPACE").await.0, 200);
     assert_eq!(served.get("/health?exclude=NOSPACE").await.0, 503);
     let (status, body) = served.get("/readyz").await;
@@ -313,7 +315,7 @@ async fn an_alarm_is_a_matter_of_health() {
     assert!(body.contains("[-]data_corruption failed: alarm activated: CORRUPT\n"), "{body}");
     assert_eq!(served.get("/readyz?exclude=data_corruption").await.0, 200);
     assert_eq!(served.get("/livez").await.0, 200);
-    let status = remote.maintenance().status(pb::StatusRequest {}).await.expect("it is told");
+    let status = remote.maintenance().status(pb::StatusRequest {}).await.expect("it is returned");
     assert_eq!(status.into_inner().errors, ["memberID:7 alarm:CORRUPT "]);
     remote.maintenance().alarm(request(2)).await.expect("the alarm is disarmed");
     assert_eq!(served.get("/health").await.0, 200);
@@ -321,7 +323,7 @@ async fn an_alarm_is_a_matter_of_health() {
 }
 
 #[tokio::test]
-async fn metrics_tell_what_happened() {
+async fn metrics_count_events() {
     let files = tempfile::tempdir().expect("a directory is made");
     let config = Config { data_dir: Some(files.path().to_owned()), ..Config::default() };
     let served = Served::with(config).await;

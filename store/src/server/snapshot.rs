@@ -1,4 +1,4 @@
-//! A snapshot as etcd streams it: blobs, each with the bytes that remain after it.
+//! The snapshot stream of `Maintenance.Snapshot`: chunks, each with the number of bytes remaining.
 
 use futures::{Stream, StreamExt};
 use store_proto::etcdserverpb as pb;
@@ -7,8 +7,7 @@ use tonic::metadata::MetadataMap;
 
 use crate::snapshot::{SnapshotFormat, SnapshotReader};
 
-/// Metadata of a request that asks for a format by name. Stock clients do not know it, and get what
-/// they know: etcd's file.
+/// Metadata that selects the snapshot format. Stock clients do not send it and get etcd's format.
 const FORMAT: &str = "coracle-snapshot-format";
 
 pub(super) fn format_asked(metadata: &MetadataMap) -> Result<SnapshotFormat, Status> {

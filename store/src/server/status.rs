@@ -1,4 +1,4 @@
-//! Refusals of the store as gRPC statuses. Clients match code and text.
+//! Mapping of the store's errors to gRPC statuses. Clients match code and text.
 
 use tonic::{Code, Status};
 
@@ -36,7 +36,7 @@ impl From<Error> for Status {
     }
 }
 
-/// As in etcd, where what has no code of its own is unknown.
+/// As in etcd, where errors without a code of their own are `Unknown`.
 fn auth_code(refusal: Refusal) -> Code {
     match refusal {
         Refusal::RootUserNotExist

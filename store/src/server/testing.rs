@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use crate::remote::{Options, Remote, Tls};
 use crate::{Config, Embedded};
 
-/// One authority for all tests of the process: keys cost time.
+/// One certificate authority for all tests of the process: generating keys is slow.
 struct Pki {
     authority: String,
     server: certs::Pair,
@@ -53,8 +53,19 @@ impl Served {
         Self::with(Config::default()).await
     }
 
-    pub async fn with(mut config: Config) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+    pub async fn with(config: Config) -> Self {
+        Self::at(config, SocketAddr::from(([127, 0, 0, 1], 0))).await
+    }
+
+    /// Stops the member in order, and starts it again from its files at the same address.
+    pub async fn restart(self) -> Self {
+        let (config, address) = (self.store.config.clone(), self.address);
+        self.stop().await;
+        Self::at(config, address).await
+    }
+
+    async fn at(mut config: Config, address: SocketAddr) -> Self {
+        let listener = TcpListener::bind(address).await.expect("the port is free");
         let address = listener.local_addr().expect("a bound listener has an address");
         config.client_urls = vec![format!("https://{address}")];
         config.peer_urls = vec!["https://127.0.0.1:2380".into()];
@@ -86,7 +97,7 @@ impl Served {
         Remote::connect(&self.options()).await.expect("the server answers")
     }
 
-    /// The status and body that a path answers over HTTP/1.1.
+    /// Status and body of a GET request over HTTP/1.1.
     pub async fn get(&self, path: &str) -> (u16, String) {
         let pki = pki();
         let tls = certs::client_config(&pki.authority, Some(&pki.client))
@@ -99,7 +110,7 @@ impl Served {
             format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await.expect("the request is sent");
         let mut answer = Vec::new();
-        // The server may close without a farewell, after a whole answer.
+        // The server may close without a TLS `close_notify` after a whole response.
         let _ = stream.read_to_end(&mut answer).await;
         let answer = String::from_utf8(answer).expect("the answer is text");
         let (head, body) = answer.split_once("\r\n\r\n").expect("the answer has a head");
@@ -107,7 +118,7 @@ impl Served {
         (status.parse().expect("a status is a number"), body.to_owned())
     }
 
-    /// Ends the server, then the store.
+    /// Stops the server, then the store.
     pub async fn stop(self) {
         self.stop.cancel();
         self.server.await.expect("the server ends in order");
@@ -115,7 +126,7 @@ impl Served {
     }
 }
 
-/// What a server answers over plain HTTP/1.1.
+/// A response over plain HTTP/1.1.
 #[derive(Debug)]
 pub(crate) struct HttpAnswer {
     pub status: u16,
@@ -123,7 +134,7 @@ pub(crate) struct HttpAnswer {
     pub body: String,
 }
 
-/// An open answer of a stream.
+/// An open streaming response.
 pub(crate) struct HttpStream {
     socket: TcpStream,
     received: Vec<u8>,
@@ -149,7 +160,7 @@ async fn send(
     socket
 }
 
-/// Takes chunks apart, as far as they have come.
+/// Decodes chunked transfer encoding, as far as it has arrived.
 fn unchunked(mut body: &str) -> String {
     let mut whole = String::new();
     while let Some((length, rest)) = body.split_once("\r\n") {
@@ -172,7 +183,7 @@ impl HttpAnswer {
     }
 }
 
-/// Asks over plain HTTP/1.1 and waits for the whole answer.
+/// Sends a request over plain HTTP/1.1 and waits for the whole response.
 pub(crate) async fn ask(
     address: SocketAddr,
     method: &str,
@@ -191,13 +202,13 @@ impl HttpStream {
         Self { socket: send(address, "POST", path, &[], body).await, received: Vec::new() }
     }
 
-    /// The whole answer, once it ends.
+    /// Waits for the whole response.
     pub async fn whole(mut self) -> HttpAnswer {
         self.socket.read_to_end(&mut self.received).await.expect("the answer comes");
         HttpAnswer::of(&String::from_utf8_lossy(&self.received)).expect("the answer has a head")
     }
 
-    /// The first lines of the answer, once so many have come.
+    /// Waits for the first `count` lines of the response.
     pub async fn lines(&mut self, count: usize) -> Vec<String> {
         loop {
             let text = String::from_utf8_lossy(&self.received).into_owned();

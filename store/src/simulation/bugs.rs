@@ -1,52 +1,54 @@
-//! Deliberate bugs. A simulation that does not find each of them proves nothing.
+//! Deliberate bugs, each of which the simulation must find.
 
 use std::cell::Cell;
 
-/// What may be made wrong.
+/// The bugs that can be enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
-    /// The log says that records are durable before it has written them.
+    /// The log reports records as durable before it has written them.
     AcknowledgeBeforeSync,
-    /// A leader that starts leads on in the term in which it stopped.
+    /// A leader that restarts continues to lead in its old term.
     LeaderRestored,
-    /// What an earlier process wrote and did not sync is taken for durable.
+    /// Unsynced data of an earlier process is taken for durable.
     CacheBelieved,
-    /// Segments of the log are removed without seeing to it that each is gone before the next.
+    /// Log segments are removed without syncing the directory after each.
     SegmentsRemovedTogether,
-    /// A vote is given without being written down.
+    /// A vote is granted without being persisted.
     VoteNotWritten,
     /// The log is purged up to a snapshot that is not synced.
     SnapshotNotSynced,
     /// A snapshot's name is not synced before the log is purged.
     SnapshotNameNotSynced,
-    /// A record of the log is believed without a look at its checksum.
+    /// Checksums of log records are not verified.
     TornRecordBelieved,
-    /// Two entries of one batch change places in the state machine.
+    /// Two entries of one batch are applied in the wrong order.
     ApplyOutOfOrder,
     /// A watcher that catches up while the store is compacted misses events.
     EventsLostToCompaction,
-    /// A watcher that resumes begins one revision late.
+    /// A resumed watcher starts one revision late.
     ResumeOneLate,
-    /// A leader answers reads without asking anyone whether it still leads.
+    /// A watch is told of progress before its start revision.
+    ProgressBeforeStart,
+    /// A leader answers reads without confirming its leadership.
     StaleLeaderRead,
-    /// A follower answers a linearizable read from what it has applied.
+    /// A follower answers a linearizable read from its applied state.
     StaleFollowerRead,
-    /// A member does not wait until it has applied what the leader had committed.
+    /// A member does not wait until it has applied the read index.
     ReadIndexNotAwaited,
     /// Members that do not lead revoke leases by their own clock.
     FollowerExpiresLeases,
     /// A forwarded proposal of unknown outcome is proposed again.
     ProposedTwice,
-    /// A snapshot that is installed does not carry the leases.
+    /// An installed snapshot lacks the leases.
     SnapshotWithoutLeases,
-    /// A compaction frees values that are still in force.
+    /// A compaction frees live values.
     CompactionTooEager,
-    /// What applying a put does depends on the member's own chance.
+    /// Applying a put depends on the member's own random numbers.
     ApplyByChance,
 }
 
 impl Bug {
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 20] = [
         Self::AcknowledgeBeforeSync,
         Self::LeaderRestored,
         Self::CacheBelieved,
@@ -58,6 +60,7 @@ impl Bug {
         Self::ApplyOutOfOrder,
         Self::EventsLostToCompaction,
         Self::ResumeOneLate,
+        Self::ProgressBeforeStart,
         Self::StaleLeaderRead,
         Self::StaleFollowerRead,
         Self::ReadIndexNotAwaited,
@@ -70,14 +73,14 @@ impl Bug {
 }
 
 thread_local! {
-    static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
+    static ENABLED: Cell<Option<Bug>> = const { Cell::new(None) };
 }
 
-/// From now on every member of this thread has the bug.
-pub fn plant(bug: Bug) {
-    PLANTED.set(Some(bug));
+/// Enables the bug for every member of this thread.
+pub fn enable(bug: Bug) {
+    ENABLED.set(Some(bug));
 }
 
-pub(crate) fn is_planted(bug: Bug) -> bool {
-    PLANTED.get() == Some(bug)
+pub(crate) fn is_enabled(bug: Bug) -> bool {
+    ENABLED.get() == Some(bug)
 }

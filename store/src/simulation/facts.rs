@@ -1,4 +1,4 @@
-//! A member's Raft state, laid open.
+//! A member's Raft state, for the simulation's invariants.
 
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{EntryPayload, ServerState};
@@ -6,12 +6,12 @@ use openraft::{EntryPayload, ServerState};
 use crate::Embedded;
 use crate::raft::types::{Entry, Proposal, term_of};
 
-/// What a member holds true at a moment.
+/// A member's Raft state at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Facts {
     pub member_id: u64,
     pub term: u64,
-    /// Whether it leads in that term, by its own word.
+    /// True if it considers itself the leader of that term.
     pub leads: bool,
     pub last_log_index: u64,
     pub applied_index: u64,
@@ -26,7 +26,7 @@ pub struct Facts {
 pub struct LoggedEntry {
     pub term: u64,
     pub index: u64,
-    /// The same checksum as [`super::Applied`] has.
+    /// The same checksum as in [`super::Applied`].
     pub entry: u32,
 }
 
@@ -45,7 +45,7 @@ pub(crate) fn checksum(
 }
 
 impl Embedded {
-    /// This member's state at this moment.
+    /// This member's current Raft state.
     pub fn facts(&self) -> Facts {
         let (term, leads, last_log_index) = {
             let metrics = self.raft.metrics();

@@ -1,4 +1,4 @@
-//! Snapshot files of either kind: which one a file is, and what it holds.
+//! Snapshot files of either format: detection, status and loading.
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use super::progress::OnProgress;
 use crate::mvcc::Side;
 use crate::raft::types::{MemberNode, Membership, StoredMembership};
 
-/// How a snapshot is laid out.
+/// Snapshot file formats.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SnapshotFormat {
     /// This store's own: a checksum for each piece, and smaller.
@@ -20,23 +20,23 @@ pub enum SnapshotFormat {
     Etcd,
 }
 
-/// What `snapshot status` tells.
+/// The result of `snapshot status`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotStatus {
     pub format: SnapshotFormat,
-    /// CRC32C of the content; of etcd's format the one that etcdutl shows.
+    /// CRC32C of the content; for etcd's format the value that etcdutl shows.
     pub hash: u32,
     pub revision: i64,
     /// Live keys.
     pub total_keys: i64,
     /// Bytes of the file, for etcd's format of its pages.
     pub total_size: i64,
-    /// The etcd version whose behaviour the writer served, or whose layout the file has; empty
-    /// before etcd 3.6.
+    /// The etcd version that the writer is compatible with, or the storage version of an etcd file;
+    /// empty before etcd 3.6.
     pub version: String,
 }
 
-/// Which format a file begins like. What is in it is not looked at.
+/// Detects the format by the beginning of the file. The content is not checked.
 pub fn format_of(path: impl AsRef<Path>) -> Result<SnapshotFormat, SnapshotError> {
     match DatabaseFile::open(path.as_ref())? {
         Some(_) => Ok(SnapshotFormat::Etcd),
@@ -44,7 +44,7 @@ pub fn format_of(path: impl AsRef<Path>) -> Result<SnapshotFormat, SnapshotError
     }
 }
 
-/// Checks the whole file and tells what it holds. Keeps no more of it than the names of its keys.
+/// Verifies the whole file and summarizes it. Keeps only the keys in memory.
 pub fn status(path: impl AsRef<Path>) -> Result<SnapshotStatus, SnapshotError> {
     let path = path.as_ref();
     let Some(file) = DatabaseFile::open(path)? else {
@@ -70,8 +70,8 @@ pub fn status(path: impl AsRef<Path>) -> Result<SnapshotStatus, SnapshotError> {
     })
 }
 
-/// Reads a file of either kind. Without `check_hash` its own hash may be missing or wrong; what it
-/// holds is checked all the same.
+/// Reads a file of either format. Without `check_hash` its sha256 may be missing or wrong; the
+/// content is still checked.
 pub(super) fn load_any(
     path: &Path,
     check_hash: bool,
@@ -95,7 +95,7 @@ pub(super) fn load_any(
     }));
     let (term, index) = imported.last_log;
     let meta = Meta {
-        // etcd's file does not tell.
+        // etcd's file has no cluster id.
         cluster_id: 0,
         member_id: 0,
         last_log: index.checked_sub(1).map(|index| (term, index)),
@@ -109,7 +109,7 @@ pub(super) fn load_any(
     Ok(Loaded { meta, state: imported.state })
 }
 
-/// A membership for the record; nobody votes by it.
+/// The membership of the snapshot, for information only.
 fn membership(members: impl Iterator<Item = (u64, bool, MemberNode)>) -> StoredMembership {
     let (mut voters, mut nodes) = (Vec::new(), std::collections::BTreeMap::new());
     for (id, is_learner, node) in members {

@@ -1,11 +1,11 @@
-//! The cluster that a restored member founds: read from `--initial-cluster` and checked as etcdutl
-//! checks it.
+//! The new cluster of a restored member: parsing and validation of `--initial-cluster`, as in
+//! etcdutl.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::config::InitialMember;
 
-/// Why no cluster can be founded so. In etcd's words.
+/// Errors in the cluster configuration, in etcd's words.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BootstrapError {
     #[error("no valid URLs given")]
@@ -34,7 +34,7 @@ pub enum BootstrapError {
     NotInCluster { surplus: String, advertised: String },
 }
 
-/// Reads `a=http://10.0.0.1:2380,a=http://10.0.1.1:2380,b=…`. Members come in order of their names.
+/// Parses `a=http://10.0.0.1:2380,a=http://10.0.1.1:2380,b=…`. Returns the members sorted by name.
 pub fn parse_initial_cluster(text: &str) -> Result<Vec<InitialMember>, BootstrapError> {
     let mut members: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for pair in text.split(',').filter(|pair| !pair.is_empty()) {
@@ -47,7 +47,7 @@ pub fn parse_initial_cluster(text: &str) -> Result<Vec<InitialMember>, Bootstrap
     members.into_iter().map(member).collect()
 }
 
-/// Checks peer URLs and sorts them.
+/// Validates peer URLs and sorts them.
 pub fn check_urls(urls: &[String]) -> Result<Vec<String>, BootstrapError> {
     if urls.is_empty() {
         return Err(BootstrapError::NoUrls);
@@ -82,7 +82,7 @@ fn is_host_port(address: &str) -> bool {
     port.bytes().all(|byte| byte.is_ascii_digit()) && (bracketed || !host.contains(':'))
 }
 
-/// Whether member `name`, which advertises `peer_urls`, may found the cluster of `members`.
+/// Checks that member `name` with `peer_urls` is part of the cluster of `members`.
 pub(super) fn verify(
     name: &str,
     peer_urls: &[String],

@@ -1,4 +1,4 @@
-//! A snapshot file in the other format.
+//! Conversion of snapshot files between the two formats.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use super::output::write_file;
 use super::progress::OnProgress;
 use crate::disk::OsDisk;
 
-/// Why no file was written.
+/// Errors of a conversion.
 #[derive(Debug, thiserror::Error)]
 pub enum ConvertError {
     #[error(transparent)]

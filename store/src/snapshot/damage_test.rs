@@ -1,4 +1,4 @@
-//! Snapshots damaged in every way: refused with file, offset and the way out, never loaded.
+//! Tests of damaged snapshots: they are refused with file, offset and advice, and never loaded.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -36,9 +36,9 @@ fn only_file(dir: &Path) -> PathBuf {
     file
 }
 
-/// What a start makes of the snapshots in a directory.
+/// Opens the snapshots in a directory as a start does.
 fn begin(dir: &Path) -> Result<(), OpenError> {
-    if let Some((path, _)) = Home::new(dir.to_owned()).newest()? {
+    if let Some((path, _)) = SnapshotDir::new(dir.to_owned()).newest()? {
         load(&path, true)?;
     }
     Ok(())
@@ -111,7 +111,7 @@ async fn opened(data_dir: &Path, read_from_entries: u64) -> Result<(), OpenError
     Ok(())
 }
 
-/// Even one that holds all the same in sled: the log alone is not enough, and sled is no truth.
+/// Even if sled has the same data: the log alone is not enough, and sled is not authoritative.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_does_not_start_with_a_damaged_one() {
     let (dir, file) = member(20, 100).await;

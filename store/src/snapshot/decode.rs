@@ -1,4 +1,4 @@
-//! Reads a snapshot back, trusting nothing.
+//! Decoder of the store's own snapshot format. Input is untrusted.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};
@@ -18,11 +18,11 @@ pub(crate) struct Loaded {
     pub(crate) state: State,
 }
 
-/// What a file says of itself, checked but not kept.
+/// Summary of a verified file.
 #[derive(Debug)]
 pub(crate) struct Checked {
     pub(super) meta: Meta,
-    /// CRC32C over all items, a short name for the content.
+    /// CRC32C over all items, as a short content id.
     pub(super) hash: u32,
     /// Bytes of the file.
     pub(super) size: u64,
@@ -34,7 +34,7 @@ pub(crate) fn load(path: &Path, check_hash: bool) -> Result<Loaded, SnapshotErro
     load_telling(path, check_hash, &|_| {})
 }
 
-/// As [`load`], and tells how far it is.
+/// Like [`load`], and reports progress.
 pub(super) fn load_telling(
     path: &Path,
     check_hash: bool,
@@ -55,12 +55,12 @@ pub(super) fn load_telling(
     Ok(Loaded { meta: checked.meta, state: rebuild.finish() })
 }
 
-/// Reads all of `path` and keeps nothing of it.
+/// Verifies all of `path` without keeping its content.
 pub(crate) fn check(path: &Path) -> Result<Checked, SnapshotError> {
     read(path, true, &|_| {}, |_, _| {})
 }
 
-/// Hands each item to `take`, the first time without one.
+/// Passes each item to `take`; the first call has none.
 fn read(
     path: &Path,
     check_hash: bool,
@@ -102,7 +102,7 @@ fn read(
     Ok(Checked { meta: *meta, hash: content, size: input.length })
 }
 
-/// Reads what the snapshot says of itself, and no more.
+/// Reads only the metadata at the beginning.
 pub(crate) fn peek(path: &Path) -> Result<Meta, SnapshotError> {
     let mut input = Input::open(path)?;
     input.header()?;
@@ -117,7 +117,7 @@ struct Input<'p> {
     path: &'p Path,
     file: BufReader<File>,
     offset: u64,
-    /// Where the part begins that is being read.
+    /// Offset of the part that is being read.
     part: u64,
     length: u64,
     hash: Sha256,
@@ -177,7 +177,8 @@ impl<'p> Input<'p> {
         match self.number()? {
             FORMAT => self.number().map(drop),
             format => {
-                // Damage is not another version's work, whose files end in their hash as well.
+                // Tells damage from a file of another version, which ends with a valid hash as
+                // well.
                 self.part = MAGIC.len() as u64;
                 self.rest()?;
                 Err(SnapshotError::UnknownFormat { path: self.path.to_owned(), format })
@@ -185,7 +186,7 @@ impl<'p> Input<'p> {
         }
     }
 
-    /// Reads everything up to the hash at the end, and checks that.
+    /// Reads the rest of the file and checks the hash at its end.
     fn rest(&mut self) -> Result<(), SnapshotError> {
         let mut piece = vec![0; FRAME_BYTES];
         let end = self.length - HASH as u64;
@@ -222,7 +223,7 @@ impl<'p> Input<'p> {
         Ok(Some(frame))
     }
 
-    /// Checks what follows the frames.
+    /// Checks the padding and the hash after the frames.
     fn hash(&mut self, check: bool) -> Result<(), SnapshotError> {
         let block = BLOCK as u64;
         let mut padding = vec![0; (self.offset.next_multiple_of(block) - self.offset) as usize];

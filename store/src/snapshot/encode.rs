@@ -1,4 +1,4 @@
-//! Writes a snapshot to any sink, piece by piece.
+//! Encoder of the store's own snapshot format.
 
 use std::io;
 
@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 use super::format::*;
 use crate::mvcc::State;
 
-/// Where the bytes go, in order.
+/// Output of the encoder.
 pub(super) trait Sink {
     fn take(&mut self, bytes: &[u8]) -> io::Result<()>;
 }
@@ -19,7 +19,7 @@ impl<F: FnMut(&[u8]) -> io::Result<()>> Sink for F {
     }
 }
 
-/// The size that [`encode`] gives `state`, found without keeping anything.
+/// The size of the file that [`encode`] writes for `state`.
 pub(super) fn size(meta: &Meta, state: &State) -> u64 {
     let mut size = 0;
     let mut count = |bytes: &[u8]| {
@@ -54,7 +54,7 @@ fn frames(meta: &Meta, state: &State, sink: &mut dyn Sink) -> io::Result<()> {
     sink.take(&header)?;
     let mut frame = Frame { sink, bytes: Vec::with_capacity(2 * FRAME_BYTES), items: 0 };
     frame.add(|out| put_meta(out, meta))?;
-    for (id, lease) in state.leases().filter(|_| !planted!(SnapshotWithoutLeases)) {
+    for (id, lease) in state.leases().filter(|_| !failpoint!(SnapshotWithoutLeases)) {
         frame.add(|out| put_lease(out, id, lease.ttl, lease.remaining_ttl))?;
     }
     for kv in state.base() {

@@ -1,4 +1,4 @@
-//! A state that is about to be written in one of the two formats.
+//! A state to be written as a snapshot in either format.
 
 use std::io;
 
@@ -8,7 +8,7 @@ use super::etcd::Export;
 use super::format::Meta;
 use crate::mvcc::State;
 
-/// Knows how large it will be.
+/// A state with its target format.
 #[derive(Debug)]
 pub(super) enum Encoding {
     Coracle { meta: Box<Meta>, state: Box<State> },
@@ -30,7 +30,7 @@ impl Encoding {
         Self::Coracle { meta: Box::new(meta), state: Box::new(state) }
     }
 
-    /// Bytes of the whole, found without keeping anything.
+    /// Size of the whole file in bytes.
     pub(super) fn size(&self) -> u64 {
         match self {
             Self::Coracle { meta, state } => encode::size(meta, state),

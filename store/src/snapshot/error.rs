@@ -1,4 +1,4 @@
-//! Why a file was not read as a snapshot.
+//! Errors of reading snapshot files.
 
 use std::io;
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ pub enum SnapshotError {
         path = .path.display()
     )]
     Corrupt { path: PathBuf, offset: u64, reason: String },
-    /// All of its parts are what they say, and yet not together.
+    /// Each part is valid, but the parts do not fit together.
     #[error(
         "snapshot {path} does not match its checksum (sha256) at offset {offset}; it is damaged or \
          incomplete",
@@ -28,14 +28,14 @@ pub enum SnapshotError {
     WrongHash { path: PathBuf, offset: u64 },
     #[error("snapshot {path} is that of another member", path = .path.display())]
     OtherMember { path: PathBuf },
-    /// Begins as etcdutl says it.
+    /// Begins with etcdutl's text.
     #[error(
         "snapshot missing hash but --skip-hash-check=false: {path} does not end in its checksum; is \
          it a file out of a data directory, or cut short?",
         path = .path.display()
     )]
     MissingHash { path: PathBuf },
-    /// Begins as etcdutl says it.
+    /// Begins with etcdutl's text.
     #[error(
         "expected sha256 {}, got {}: {path} is damaged or incomplete",
         go_bytes(.expected),
@@ -45,7 +45,7 @@ pub enum SnapshotError {
     OtherHash { path: PathBuf, expected: [u8; 32], found: [u8; 32] },
 }
 
-/// Bytes as Go prints them.
+/// Formats bytes as Go does.
 fn go_bytes(bytes: &[u8]) -> String {
     let numbers: Vec<_> = bytes.iter().map(u8::to_string).collect();
     format!("[{}]", numbers.join(" "))

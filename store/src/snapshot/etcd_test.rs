@@ -1,4 +1,4 @@
-//! States written as etcd's file and read back.
+//! Tests of etcd's format: states are written and read back.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ pub(super) fn write(path: &std::path::Path, state: &State, format: SnapshotForma
 }
 
 fn through_etcd(state: &State) -> (Meta, State) {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let file = dir.path().join("db");
     write(&file, state, SnapshotFormat::Etcd);
     let told = status(&file).expect("the file is whole");
@@ -49,7 +49,7 @@ fn through_etcd(state: &State) -> (Meta, State) {
     (loaded.meta, loaded.state)
 }
 
-/// Everything that anyone can ask of a state.
+/// Everything that can be read from a state.
 #[derive(Debug, PartialEq)]
 struct Everything {
     revision: i64,
@@ -83,7 +83,7 @@ fn everything(state: &State) -> Everything {
 fn applied(commands: Vec<Command>) -> State {
     let mut machine = Machine::new(Identity::default(), State::default());
     for command in commands {
-        // A refusal is as good.
+        // Refusals are fine.
         let _ = machine.apply(1, command);
     }
     machine.state().clone()
@@ -170,7 +170,7 @@ fn what_a_lease_has_left_survives_in_both_formats() {
     let checkpoint = Command::LeaseCheckpoint(vec![LeaseCheckpoint { id: 5, remaining_ttl: 61 }]);
     let state = applied(vec![Command::LeaseGrant { id: 5, ttl: 100 }, checkpoint]);
     assert_eq!(state.lease(5).expect("it was granted").remaining_ttl, 61);
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     for format in [SnapshotFormat::Coracle, SnapshotFormat::Etcd] {
         let file = dir.path().join("file");
         write(&file, &state, format);
@@ -181,7 +181,7 @@ fn what_a_lease_has_left_survives_in_both_formats() {
 
 #[test]
 fn converting_there_and_back_changes_nothing() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let path = |name: &str| dir.path().join(name);
     let state = applied(
         (0..300)
@@ -204,7 +204,7 @@ fn converting_there_and_back_changes_nothing() {
 
 #[test]
 fn hashes_of_both_formats_tell_histories_apart() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let file = dir.path().join("file");
     let history = |value: &str| {
         applied(vec![
@@ -234,7 +234,7 @@ fn hashes_of_both_formats_tell_histories_apart() {
 #[test]
 fn damage_anywhere_in_etcds_file_is_refused_by_its_hash_and_never_panics_without() {
     let state = applied((0..60).map(|at| Command::Put(put(&format!("k{at}"), "v", 0))).collect());
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let file = dir.path().join("file");
     write(&file, &state, SnapshotFormat::Etcd);
     let whole = std::fs::read(&file).expect("the file is there");
@@ -243,7 +243,7 @@ fn damage_anywhere_in_etcds_file_is_refused_by_its_hash_and_never_panics_without
         bytes[at] ^= 0x41;
         std::fs::write(&file, &bytes).expect("the file is written");
         assert!(load_any(&file, true, &|_| {}).is_err(), "byte {at}");
-        // Whatever it finds, it finds it in an orderly way.
+        // Any result is fine, as long as it does not panic.
         let _ = load_any(&file, false, &|_| {});
     }
     std::fs::write(&file, &whole[..whole.len() - 32]).expect("the file is written");

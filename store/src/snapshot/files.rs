@@ -1,4 +1,4 @@
-//! The member's own snapshot files.
+//! The snapshot directory of a member.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,12 +15,12 @@ use crate::mvcc::State;
 
 /// The directory that keeps the member's snapshots: normally one.
 #[derive(Clone, Debug)]
-pub(crate) struct Home {
+pub(crate) struct SnapshotDir {
     dir: PathBuf,
     disk: Arc<dyn Disk>,
 }
 
-impl Home {
+impl SnapshotDir {
     /// On the machine's own disk.
     pub(crate) fn new(dir: PathBuf) -> Self {
         Self::on(OsDisk::shared(), dir)
@@ -30,8 +30,8 @@ impl Home {
         Self { dir, disk }
     }
 
-    /// The newest snapshot and what it says of itself; its other parts are not looked at. Removes
-    /// what an interrupted write left behind.
+    /// Returns the newest snapshot and its metadata, without checking the rest. Removes files of
+    /// interrupted writes.
     pub(crate) fn newest(&self) -> Result<Option<(PathBuf, Meta)>, SnapshotError> {
         let io = |source| SnapshotError::Io { action: "list", path: self.dir.clone(), source };
         let mut newest: Option<(u64, PathBuf)> = None;
@@ -51,7 +51,7 @@ impl Home {
             SnapshotError::Corrupt { path, offset: 0, reason }
         };
         let meta = peek(&path).map_err(|error| match error {
-            // It lies where only we write.
+            // Only this program writes to this directory.
             SnapshotError::NotASnapshot { path } => damaged(path, "it does not begin as one"),
             error => error,
         })?;
@@ -66,7 +66,7 @@ impl Home {
         self.write_telling(meta, state, &|_| {})
     }
 
-    /// As [`Home::write`], and tells how far it is.
+    /// Like [`SnapshotDir::write`], and reports progress.
     pub(super) fn write_telling(
         &self,
         meta: &Meta,
@@ -98,7 +98,7 @@ impl Home {
     }
 }
 
-/// The log index that a file name stands for.
+/// The log index in a file name.
 fn index_of(path: &Path) -> Option<u64> {
     let name = path.file_name()?.to_str()?.strip_suffix(".snap")?;
     (name.len() == 16).then(|| u64::from_str_radix(name, 16).ok()).flatten()

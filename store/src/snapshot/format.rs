@@ -1,4 +1,4 @@
-//! The items of a snapshot and their bytes.
+//! Items of the store's own snapshot format, and their encoding.
 
 use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ pub(crate) const FRAME_BYTES: usize = 64 << 10;
 /// revision's changes.
 pub(crate) const MAX_FRAME_BYTES: usize = 1 << 30;
 
-/// What the first item tells of the whole.
+/// The metadata in the first item.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Meta {
     pub(crate) cluster_id: u64,
@@ -33,7 +33,7 @@ pub(crate) struct Meta {
     pub(crate) compacted: i64,
     /// Live keys.
     pub(crate) keys: u64,
-    /// The etcd version whose behaviour the writer served.
+    /// The etcd version that the writer is compatible with.
     pub(crate) version: String,
     #[serde(default)]
     pub(crate) side: Side,
@@ -54,7 +54,7 @@ impl Meta {
         }
     }
 
-    /// What files are named after.
+    /// The log index in the file's name.
     pub(super) fn log_index(&self) -> u64 {
         self.last_log.map_or(0, |(_, index)| index)
     }
@@ -96,7 +96,7 @@ pub(crate) fn put_meta(out: &mut Vec<u8>, meta: &Meta) {
     put_bytes(out, &json);
 }
 
-/// A lease that was never checkpointed is written as it always was.
+/// A lease without a checkpoint keeps the older encoding.
 pub(crate) fn put_lease(out: &mut Vec<u8>, id: i64, ttl: i64, remaining_ttl: i64) {
     out.put_u8(if remaining_ttl == 0 { 1 } else { 5 });
     out.put_i64_le(id);

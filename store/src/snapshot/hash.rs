@@ -1,4 +1,4 @@
-//! The hash of a file's history: `hashkv`.
+//! `hashkv` for snapshot files.
 
 use std::path::Path;
 
@@ -7,7 +7,7 @@ use super::error::SnapshotError;
 use super::etcd::DatabaseFile;
 use crate::error::Error;
 
-/// What `hashkv` tells of a file.
+/// The result of `hashkv`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileHash {
     pub hash: u32,
@@ -25,9 +25,9 @@ pub enum FileHashError {
     Revision(#[from] Error),
 }
 
-/// Hashes the history in a file up to `revision` (0: the latest). Of etcd's file this is what
-/// etcdutl and an etcd that has the same history tell; of the store's own what `endpoint hashkv` of
-/// a member does.
+/// Hashes the history in a file up to `revision` (0: the latest). For etcd's format the result
+/// equals that of etcdutl and of an etcd with the same history; for the store's own format that of
+/// `endpoint hashkv` on a member.
 pub fn hash_kv(path: impl AsRef<Path>, revision: i64) -> Result<FileHash, FileHashError> {
     let path = path.as_ref();
     let Some(file) = DatabaseFile::open(path)? else {

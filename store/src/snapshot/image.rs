@@ -1,4 +1,4 @@
-//! A state on its way into the state machine.
+//! Content of a snapshot that Raft transfers or installs.
 
 use std::path::PathBuf;
 

@@ -1,12 +1,12 @@
 //! Snapshots: the whole state in one checksummed file.
 //!
-//! Two formats. etcd's database file ([`SnapshotFormat::Etcd`], see [`etcd`]) is how data moves in
-//! and out: what a client of etcd's gets from `snapshot save`, and what `restore` takes. The
-//! store's own ([`SnapshotFormat::Coracle`]) is described here. Both are made from a state and read
-//! into one; nothing works on the files themselves.
+//! Two formats. etcd's database file ([`SnapshotFormat::Etcd`], see [`etcd`]) is for exchange with
+//! etcd: clients get it from `snapshot save`, and `restore` takes it. The store's own
+//! ([`SnapshotFormat::Coracle`]) is described here. Both are written from a state and read into
+//! one.
 //!
-//! The same own format is the member's own durable snapshot (what the WAL is purged up to), what
-//! goes to a member that lags, and what a client may ask for. Values are written once each: the
+//! The store's own format is used for durable snapshots (up to which the WAL is purged), for
+//! transfer to lagging members, and for clients that request it. Each value is written once: the
 //! state at the compact revision, then the changes since (see [`crate::mvcc::Rebuild`]).
 //!
 //! ```text
@@ -30,9 +30,9 @@ mod error;
 mod etcd;
 mod files;
 pub(crate) mod format;
-mod hash;
 #[cfg(any(test, feature = "fuzzing"))]
-pub(crate) mod hostile;
+pub(crate) mod fuzz_targets;
+mod hash;
 mod image;
 mod output;
 mod progress;
@@ -51,7 +51,7 @@ pub use restoring::is_unfinished;
 pub use stream::SnapshotReader;
 
 pub(crate) use decode::{Loaded, check, load};
-pub(crate) use files::Home;
+pub(crate) use files::SnapshotDir;
 pub(crate) use format::Meta;
 pub(crate) use image::Image;
 pub(crate) use stream::start as stream;

@@ -1,4 +1,4 @@
-//! A whole file or none.
+//! Atomic file output.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -7,10 +7,10 @@ use super::encoding::Encoding;
 use super::progress::{OnProgress, Phase, Progress};
 use crate::disk::{Disk, DiskFile};
 
-/// Writes are handed to the system in pieces of this size.
+/// Size of writes to the file.
 const WRITE_BYTES: usize = 1 << 20;
 
-/// Writes beside `path` and renames: under its own name the file is whole, and durable when this
+/// Writes to a temporary file and renames it to `path`: the file is complete, and durable when this
 /// returns. After an error nothing is left.
 pub(super) fn write_file(
     disk: &dyn Disk,
@@ -21,12 +21,12 @@ pub(super) fn write_file(
     let temporary = path.with_extension("tmp");
     let outcome = write(disk, &temporary, encoding, on_progress)
         .and_then(|()| disk.rename(&temporary, path))
-        .and_then(|()| match planted!(SnapshotNameNotSynced) {
+        .and_then(|()| match failpoint!(SnapshotNameNotSynced) {
             true => Ok(()),
             false => disk.sync_dir(&directory_of(path)),
         });
     if outcome.is_err() {
-        // The error is what matters; the file may not even be there.
+        // The first error is reported; the file may not exist.
         let _ = disk.remove(&temporary);
     }
     outcome
@@ -50,10 +50,10 @@ fn write(
         Ok(())
     })?;
     let end = file.into_inner()?;
-    if planted!(SnapshotNotSynced) { Ok(()) } else { end.file.sync() }
+    if failpoint!(SnapshotNotSynced) { Ok(()) } else { end.file.sync() }
 }
 
-/// Where a file that is being written ends.
+/// Writer that appends to the end of a file.
 struct End {
     file: Box<dyn DiskFile>,
     offset: u64,

@@ -1,4 +1,4 @@
-//! Data moved out of and into a real etcd, with the tools that it comes with.
+//! Interoperation tests with a real etcd and its tools: data is moved in both directions.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,7 +13,7 @@ use crate::*;
 const ATTEMPTS: usize = 600;
 const PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
 
-/// A real etcd on a directory that is there.
+/// A real etcd on an existing data directory.
 struct Restored {
     process: std::process::Child,
     endpoint: String,
@@ -58,18 +58,13 @@ impl Restored {
 
 impl Drop for Restored {
     fn drop(&mut self) {
-        // Gone already is as good.
+        // It may have ended already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-fn installed(program: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|dir| dir.join(program)).find(|program| program.is_file())
-}
-
-/// The programs of one etcd version. Before 3.5 etcdctl does what etcdutl does since.
+/// etcd's programs.
 struct Tools {
     etcd: PathBuf,
     etcdctl: PathBuf,
@@ -78,9 +73,8 @@ struct Tools {
 
 impl Tools {
     fn find() -> Option<Self> {
-        let etcdctl = installed("etcdctl")?;
-        let etcdutl = installed("etcdutl").unwrap_or_else(|| etcdctl.clone());
-        Some(Self { etcd: installed("etcd")?, etcdctl, etcdutl })
+        let find = ::tests::find_etcd;
+        Some(Self { etcd: find("etcd")?, etcdctl: find("etcdctl")?, etcdutl: find("etcdutl")? })
     }
 }
 
@@ -193,10 +187,7 @@ fn restored_by_etcd(tools: &Tools, file: &Path, dir: &Path) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn data_moves_into_etcd_and_back() {
-    let Some(tools) = Tools::find() else {
-        eprintln!("SKIPPED: no etcd with etcdctl in PATH, so no data were moved in and out");
-        return;
-    };
+    let Some(tools) = Tools::find() else { return };
     let files = tempfile::tempdir().expect("a temporary directory");
     let path = |name: &str| files.path().join(name);
     // Etcd's own history into a store of ours.
@@ -232,13 +223,10 @@ async fn data_moves_into_etcd_and_back() {
     assert_eq!(revision, before.revision + 1);
 }
 
-/// etcdutl tells of our file what we tell of it, and of its own.
+/// etcdutl and we agree on our file and on its own.
 #[test]
-fn etcdutl_tells_the_same_of_a_file() {
-    let Some(etcdutl) = installed("etcdutl") else {
-        eprintln!("SKIPPED: no etcdutl in PATH, so no file was shown to it");
-        return;
-    };
+fn etcdutl_reports_the_same_status() {
+    let Some(etcdutl) = ::tests::find_etcd("etcdutl") else { return };
     let files = tempfile::tempdir().expect("a temporary directory");
     let file = files.path().join("db");
     let mut machine = crate::mvcc::Machine::new(Default::default(), Default::default());
@@ -262,16 +250,8 @@ fn etcdutl_tells_the_same_of_a_file() {
     assert_eq!(theirs["hash"], ours.hash);
     assert_eq!(theirs["revision"], ours.revision);
     assert_eq!(theirs["totalSize"], ours.total_size);
-    let is_3_5 = theirs.get("version").is_none();
-    if !is_3_5 {
-        // 3.5 counts records of all buckets.
-        assert_eq!(theirs["totalKey"], ours.total_keys);
-        assert_eq!(theirs["version"], ours.version);
-    }
-    if is_3_5 {
-        eprintln!("SKIPPED: this etcdutl has no hashkv");
-        return;
-    }
+    assert_eq!(theirs["totalKey"], ours.total_keys);
+    assert_eq!(theirs["version"], ours.version);
     // hashkv changes what it reads: on a copy, without the sha256.
     let bytes = std::fs::read(&file).expect("the file is there");
     let copy = files.path().join("copy");

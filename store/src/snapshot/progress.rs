@@ -1,6 +1,6 @@
-//! How far long work on a file has come.
+//! Progress reports of long file operations.
 
-/// What is being done.
+/// The current phase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     /// The file's hash.
@@ -17,5 +17,5 @@ pub struct Progress {
     pub total: u64,
 }
 
-/// Who is told, often.
+/// The progress callback. Called often.
 pub type OnProgress<'a> = &'a dyn Fn(Progress);

@@ -1,4 +1,4 @@
-//! A member's data directory from a snapshot file.
+//! Restore: creates a member's data directory from a snapshot file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -9,9 +9,9 @@ use std::sync::Arc;
 use super::any::load_any;
 use super::bootstrap::{self, BootstrapError};
 use super::error::SnapshotError;
-use super::files::Home;
+use super::files::SnapshotDir;
 use super::progress::OnProgress;
-use super::restoring::{self, Restoring, Site};
+use super::restoring::{self, Restoring, TargetState};
 use crate::alarm::Alarms;
 use crate::config::InitialMember;
 use crate::disk::sync_above;
@@ -20,26 +20,26 @@ use crate::mvcc::{Identity, Side, State};
 use crate::open_error::OpenError;
 use crate::raft::types::{MemberNode, Membership, StoredMembership, log_id};
 
-/// How to restore: what etcdutl's flags of the same names say.
+/// Options of a restore, as etcdutl's flags of the same names.
 #[derive(Clone, Debug)]
 pub struct RestoreOptions {
-    /// Accept a file whose sha256 is missing or wrong. What it holds is still checked.
+    /// Accept a file whose sha256 is missing or wrong. The content is still checked.
     pub skip_hash_check: bool,
     pub name: String,
-    /// Shown until the member, once started, tells its own.
+    /// Shown until the started member publishes its own.
     pub client_urls: Vec<String>,
     /// `--initial-advertise-peer-urls`.
     pub peer_urls: Vec<String>,
-    /// The members that found the new cluster together, each restored from the same file. Empty:
-    /// this one alone, in a cluster whose ids are drawn at random.
+    /// The initial members of the new cluster, each restored from the same file. Empty: this one
+    /// alone, in a cluster with random ids.
     pub initial_cluster: Vec<InitialMember>,
     /// `--initial-cluster-token`.
     pub token: String,
-    /// `--wal-dir`: made, and must not be there yet. The member is started with the same. `None`
-    /// keeps the log in the data directory.
+    /// `--wal-dir`: created, must not exist yet. The member must be started with the same option.
+    /// `None` keeps the log in the data directory.
     pub wal_dir: Option<PathBuf>,
-    /// How far to raise the latest revision, so that no client sees it decrease. All history
-    /// counts as compacted then (`--mark-compacted`), and watchers start anew.
+    /// Amount to add to the latest revision, so that no client sees it decrease. All history counts
+    /// as compacted then (`--mark-compacted`), and watchers start anew.
     pub bump_revision: u64,
 }
 
@@ -58,7 +58,7 @@ impl Default for RestoreOptions {
     }
 }
 
-/// What a restore made.
+/// The result of a restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Restored {
     pub cluster_id: u64,
@@ -67,13 +67,13 @@ pub struct Restored {
     pub keys: u64,
 }
 
-/// Why nothing was restored.
+/// Errors of a restore.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// As etcdutl says it.
+    /// etcdutl's text.
     #[error("data-dir {dir:?} not empty or could not be read")]
     NotEmpty { dir: PathBuf },
-    /// As etcdutl says it.
+    /// etcdutl's text.
     #[error("wal-dir {dir:?} exists")]
     WalExists { dir: PathBuf },
     #[error("another process restores into {dir}; wait for it, or end it", dir = .dir.display())]
@@ -113,11 +113,11 @@ pub fn restore(
     on_progress: OnProgress<'_>,
 ) -> Result<Restored, RestoreError> {
     let data_dir = data_dir.as_ref();
-    let (identity, membership) = founders(&options)?;
-    let site = restoring::look_at(data_dir)?;
+    let (identity, membership) = initial_members(&options)?;
+    let site = restoring::inspect(data_dir)?;
     if let Some(dir) = options.wal_dir.as_ref().filter(|dir| dir.exists()) {
-        // One that was cut off may have made it, and put nothing into it.
-        let made = site == Site::Unfinished
+        // An interrupted restore may have created it and left it empty.
+        let made = site == TargetState::Unfinished
             && std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_none());
         if !made {
             return Err(RestoreError::WalExists { dir: dir.clone() });
@@ -140,7 +140,7 @@ pub fn restore(
     let wal_dir = options.wal_dir.as_deref();
     let outcome = Restoring::begin(data_dir).and_then(|restoring| {
         make_wal_dir(wal_dir)?;
-        // Else a loss of power could take the directory, with all that is put into it.
+        // Otherwise a power loss could remove the directory with all its content.
         sync_above(data_dir).map_err(|source| RestoreError::Io {
             action: "sync the directories above",
             path: data_dir.to_owned(),
@@ -150,7 +150,7 @@ pub fn restore(
         restoring.finish(identity)
     });
     if outcome.is_err() {
-        // It was made here, and nothing was put into it.
+        // It was created here and is empty.
         let _ = wal_dir.map(std::fs::remove_dir);
     }
     outcome?;
@@ -162,9 +162,9 @@ pub fn restore(
     })
 }
 
-/// Who the member is and with whom it founds its cluster. All members of that cluster arrive at the
+/// The identity of the member and the membership of its new cluster. All its members compute the
 /// same.
-fn founders(options: &RestoreOptions) -> Result<(Identity, Membership), BootstrapError> {
+fn initial_members(options: &RestoreOptions) -> Result<(Identity, Membership), BootstrapError> {
     let node = |name: &str, peer_urls: &[String], client_urls: &[String]| MemberNode {
         name: name.to_owned(),
         peer_urls: peer_urls.to_owned(),
@@ -182,7 +182,7 @@ fn founders(options: &RestoreOptions) -> Result<(Identity, Membership), Bootstra
     let mut nodes = BTreeMap::new();
     for member in &options.initial_cluster {
         let id = id(&member.peer_urls);
-        // Client URLs are each member's own affair, and told by it when it starts.
+        // Each member publishes its client URLs when it starts.
         let node = node(&member.name, &member.peer_urls, &[]);
         if nodes.insert(id, node).is_some() {
             return Err(BootstrapError::SameId(id));
@@ -193,7 +193,7 @@ fn founders(options: &RestoreOptions) -> Result<(Identity, Membership), Bootstra
     Ok((identity, voters(nodes)))
 }
 
-/// Ids that nobody else has.
+/// Random ids.
 fn new_identity() -> Identity {
     let id = || rand::random::<u64>().max(1); // 0 means "none".
     Identity { cluster_id: id(), member_id: id() }
@@ -210,7 +210,7 @@ fn voters(nodes: BTreeMap<u64, MemberNode>) -> Membership {
 fn bump(state: &mut State, by: u64) -> Result<(), RestoreError> {
     let revision = state.revision;
     let raised = i64::try_from(by).ok().and_then(|by| revision.checked_add(by));
-    // One is left, for the first write.
+    // Leaves one revision for the first write.
     let raised = raised.filter(|raised| *raised < i64::MAX);
     state.revision = raised.ok_or(RestoreError::Revision { revision, by })?;
     if by > 0 {
@@ -223,7 +223,7 @@ fn forget_alarms(state: &mut State) {
     Arc::make_mut(&mut state.side).alarms = Alarms::default();
 }
 
-/// The new cluster's log is empty: its first entries are the member's own to write.
+/// Creates the empty log directory of the new cluster.
 fn make_wal_dir(dir: Option<&Path>) -> Result<(), RestoreError> {
     let Some(dir) = dir else { return Ok(()) };
     make_private(dir).and_then(|()| sync_above(dir)).map_err(|source| RestoreError::Io {
@@ -233,7 +233,7 @@ fn make_wal_dir(dir: Option<&Path>) -> Result<(), RestoreError> {
     })
 }
 
-/// What is kept is everyone's secrets.
+/// The data may contain secrets.
 pub(super) fn make_private(dir: &Path) -> io::Result<()> {
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir)
 }
@@ -244,7 +244,7 @@ fn write(
     state: &State,
     on_progress: OnProgress<'_>,
 ) -> Result<(), RestoreError> {
-    let home = Home::new(snapshots.to_owned());
+    let home = SnapshotDir::new(snapshots.to_owned());
     home.write_telling(meta, state, on_progress).map(drop).map_err(|source| RestoreError::Io {
         action: "write a snapshot into",
         path: snapshots.to_owned(),

@@ -1,4 +1,4 @@
-//! Members made from snapshots with etcdutl's options.
+//! Tests of restores with etcdutl's options.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::peer::memory::Memory;
-use crate::peer::testing::{TestCluster, Wires};
+use crate::peer::testing::{TestCluster, Transport};
 use crate::*;
 
 /// A store of its own with a little history, saved in `format`.
@@ -47,9 +47,9 @@ pub(super) async fn get(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_restored_apart_from_one_file_form_a_cluster() {
-    let files = tempfile::tempdir().expect("a temporary directory");
+    let files = crate::scratch::in_memory();
     let file = saved(files.path(), SnapshotFormat::Etcd).await;
-    let mut cluster = TestCluster::prepare(3, Wires::Memory(Memory::default()), true).await;
+    let mut cluster = TestCluster::prepare(3, Transport::Memory(Memory::default()), true).await;
     let mut restored = Vec::new();
     for member in &cluster.members {
         let options = RestoreOptions {
@@ -86,9 +86,9 @@ async fn members_restored_apart_from_one_file_form_a_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_raised_revision_is_the_oldest_there_is() {
+async fn a_bumped_revision_compacts_all_older_ones() {
     for format in [SnapshotFormat::Coracle, SnapshotFormat::Etcd] {
-        let files = tempfile::tempdir().expect("a temporary directory");
+        let files = crate::scratch::in_memory();
         let file = saved(files.path(), format).await;
         let dir = files.path().join("m");
         let options = RestoreOptions { bump_revision: 1_000_000_000, ..RestoreOptions::default() };
@@ -120,7 +120,7 @@ async fn a_raised_revision_is_the_oldest_there_is() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_revision_is_not_raised_beyond_all_numbers() {
-    let files = tempfile::tempdir().expect("a temporary directory");
+    let files = crate::scratch::in_memory();
     let file = saved(files.path(), SnapshotFormat::Etcd).await;
     let dir = files.path().join("m");
     for bump_revision in [i64::MAX as u64, u64::MAX] {
@@ -133,7 +133,7 @@ async fn a_revision_is_not_raised_beyond_all_numbers() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn alarms_of_the_old_cluster_stay_behind_and_files_are_private() {
-    let files = tempfile::tempdir().expect("a temporary directory");
+    let files = crate::scratch::in_memory();
     let file = saved(files.path(), SnapshotFormat::Etcd).await;
     let dir = files.path().join("m");
     restore(&file, &dir, RestoreOptions::default(), &|_| {}).expect("it is restored");
@@ -151,7 +151,7 @@ async fn alarms_of_the_old_cluster_stay_behind_and_files_are_private() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_is_left_when_writing_fails() {
-    let files = tempfile::tempdir().expect("a temporary directory");
+    let files = crate::scratch::in_memory();
     let file = saved(files.path(), SnapshotFormat::Etcd).await;
     // A file where the directory would have to be.
     let blocked = files.path().join("blocked");
@@ -168,7 +168,7 @@ async fn nothing_is_left_when_writing_fails() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_log_may_get_a_directory_of_its_own() {
-    let files = tempfile::tempdir().expect("a temporary directory");
+    let files = crate::scratch::in_memory();
     let file = saved(files.path(), SnapshotFormat::Etcd).await;
     let (dir, wal_dir) = (files.path().join("m"), files.path().join("log"));
     let options = RestoreOptions { wal_dir: Some(wal_dir.clone()), ..RestoreOptions::default() };

@@ -1,4 +1,4 @@
-//! Where a restore works until all of it is there.
+//! Atomic creation of a restored data directory.
 //!
 //! ```text
 //!  <data-dir>/restoring/                flocked by the process that restores
@@ -6,10 +6,10 @@
 //!             restoring/member.json     ─► moved last: now it is a member's directory
 //! ```
 //!
-//! A restore that is cut off, by SIGKILL or by a power loss, leaves a directory that no member
-//! starts in, and that the next restore takes over. Rejected: a sibling that is renamed to the data
-//! directory, which cannot be done where that is a mount, and after which a member whose restore
-//! was cut off would start as a new and empty one.
+//! A restore that is interrupted by SIGKILL or a power loss leaves a directory in which no member
+//! starts, and which the next restore takes over. Rejected: a sibling that is renamed to the data
+//! directory, which cannot be done where that is a mount, and after whose interruption a member
+//! would start as a new and empty one.
 
 use std::fs::File;
 use std::io;
@@ -22,22 +22,22 @@ use crate::data_dir::{self, RESTORING};
 use crate::mvcc::Identity;
 use crate::open_error::OpenError;
 
-/// What a directory to restore into holds.
+/// State of the target directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Site {
-    /// Nothing, or it is not there.
+pub(super) enum TargetState {
+    /// Empty or missing.
     Empty,
-    /// What a restore left that was cut off.
+    /// Left by an interrupted restore.
     Unfinished,
 }
 
-/// Looks at `dir`, and refuses one that holds anything else.
-pub(super) fn look_at(dir: &Path) -> Result<Site, RestoreError> {
+/// Inspects `dir`. Fails if it contains anything else.
+pub(super) fn inspect(dir: &Path) -> Result<TargetState, RestoreError> {
     let unreadable =
         |source| RestoreError::Io { action: "read directory", path: dir.to_owned(), source };
     let entries = match std::fs::read_dir(dir) {
         Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Site::Empty),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(TargetState::Empty),
         Err(error) => return Err(unreadable(error)),
     };
     let (mut unfinished, mut other, mut empty) = (false, false, true);
@@ -49,18 +49,18 @@ pub(super) fn look_at(dir: &Path) -> Result<Site, RestoreError> {
         other |= entry.file_name() != RESTORING && entry.path() != snapshots;
     }
     match (empty, unfinished && !other) {
-        (true, _) => Ok(Site::Empty),
-        (false, true) => Ok(Site::Unfinished),
+        (true, _) => Ok(TargetState::Empty),
+        (false, true) => Ok(TargetState::Unfinished),
         (false, false) => Err(RestoreError::NotEmpty { dir: dir.to_owned() }),
     }
 }
 
-/// Whether `dir` holds what a restore left that was cut off, and nothing else.
+/// True if `dir` contains only the remains of an interrupted restore.
 pub fn is_unfinished(dir: impl AsRef<Path>) -> bool {
-    matches!(look_at(dir.as_ref()), Ok(Site::Unfinished))
+    matches!(inspect(dir.as_ref()), Ok(TargetState::Unfinished))
 }
 
-/// A restore under way. Dropped before it is finished, it takes back all that it made.
+/// A restore in progress. If dropped before it is finished, it removes everything that it created.
 pub(super) struct Restoring {
     data_dir: PathBuf,
     existed: bool,
@@ -70,17 +70,17 @@ pub(super) struct Restoring {
 }
 
 impl Restoring {
-    /// Begins in a directory that was [looked at](look_at).
+    /// Begins in a directory that was [inspected](inspect).
     pub fn begin(data_dir: &Path) -> Result<Self, RestoreError> {
         let existed = data_dir.exists();
-        let workshop = data_dir.join(RESTORING);
+        let work_dir = data_dir.join(RESTORING);
         let failed = |source| RestoreError::Io {
             action: "create directory",
-            path: workshop.clone(),
+            path: work_dir.clone(),
             source,
         };
-        make_private(&workshop).map_err(failed)?;
-        let lock = File::open(&workshop).map_err(failed)?;
+        make_private(&work_dir).map_err(failed)?;
+        let lock = File::open(&work_dir).map_err(failed)?;
         match rustix::fs::flock(&lock, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => {}
             Err(rustix::io::Errno::WOULDBLOCK) => {
@@ -106,37 +106,38 @@ impl Restoring {
         Ok(restoring)
     }
 
-    /// Where snapshots are written, and synced, before this is finished.
+    /// Directory in which snapshots are written and synced before the restore is finished.
     pub fn snapshots(&self) -> PathBuf {
-        data_dir::snapshots_in(&self.workshop())
+        data_dir::snapshots_in(&self.work_dir())
     }
 
-    fn workshop(&self) -> PathBuf {
+    fn work_dir(&self) -> PathBuf {
         self.data_dir.join(RESTORING)
     }
 
-    /// Makes the directory the member's.
+    /// Completes the data directory.
     pub fn finish(mut self, identity: Identity) -> Result<(), RestoreError> {
-        let workshop = self.workshop();
-        data_dir::write_member(&workshop, identity)?;
+        let work_dir = self.work_dir();
+        data_dir::write_member(&work_dir, identity)?;
         self.move_up().map_err(|source| OpenError::Io {
             action: "finish a restore in",
             path: self.data_dir.clone(),
             source,
         })?;
         self.finished = true;
+        data_dir::guard_from_etcd(&self.data_dir);
         // Empty now; a member that starts removes it as well.
-        let _ = std::fs::remove_dir(workshop);
+        let _ = std::fs::remove_dir(work_dir);
         Ok(())
     }
 
     fn move_up(&self) -> io::Result<()> {
-        let workshop = self.workshop();
+        let work_dir = self.work_dir();
         let (from, to) = (self.snapshots(), data_dir::snapshots_in(&self.data_dir));
         sync_dir(&from)?;
         std::fs::rename(from, to)?;
         sync_dir(&self.data_dir)?;
-        std::fs::rename(data_dir::member_in(&workshop), data_dir::member_in(&self.data_dir))?;
+        std::fs::rename(data_dir::member_in(&work_dir), data_dir::member_in(&self.data_dir))?;
         sync_dir(&self.data_dir)?;
         match self.data_dir.parent().filter(|parent| !parent.as_os_str().is_empty()) {
             Some(parent) if !self.existed => sync_dir(parent),
@@ -146,15 +147,14 @@ impl Restoring {
 }
 
 impl Drop for Restoring {
-    /// What cannot be removed stays, and is known for what it is; the error that led here is what
-    /// is told.
+    /// Files that cannot be removed stay, and are recognized later; the original error is reported.
     fn drop(&mut self) {
         if self.finished {
             return;
         }
         if self.existed {
             let _ = std::fs::remove_dir_all(data_dir::snapshots_in(&self.data_dir));
-            let _ = std::fs::remove_dir_all(self.workshop());
+            let _ = std::fs::remove_dir_all(self.work_dir());
         } else {
             let _ = std::fs::remove_dir_all(&self.data_dir);
         }

@@ -1,4 +1,4 @@
-//! Restores that were cut off.
+//! Tests of interrupted restores.
 
 use std::path::{Path, PathBuf};
 
@@ -29,7 +29,7 @@ fn make(dir: &Path, paths: &[&str]) {
     }
 }
 
-/// Directories as restores leave them that were cut off, one after each step.
+/// Directories left by interrupted restores, one for each step.
 fn cut_off(files: &Path) -> Vec<PathBuf> {
     let stages: [&[&str]; 4] = [
         &["restoring/snap/0000000000000000.snap.tmp"],
@@ -48,7 +48,7 @@ fn cut_off(files: &Path) -> Vec<PathBuf> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restore_that_was_cut_off_starts_no_member_and_is_started_over() {
-    let files = tempfile::tempdir().expect("a temporary directory");
+    let files = crate::scratch::in_memory();
     let file = saved(files.path(), SnapshotFormat::Coracle).await;
     for dir in cut_off(files.path()) {
         let refusal = open(&dir).await.expect_err("nothing whole is there");
@@ -62,7 +62,7 @@ async fn a_restore_that_was_cut_off_starts_no_member_and_is_started_over() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_log_directory_that_was_made_by_it_is_taken_over() {
-    let files = tempfile::tempdir().expect("a temporary directory");
+    let files = crate::scratch::in_memory();
     let file = saved(files.path(), SnapshotFormat::Coracle).await;
     let (dir, wal) = (files.path().join("data"), files.path().join("wal"));
     std::fs::create_dir_all(dir.join("restoring")).expect("made");
@@ -77,13 +77,13 @@ async fn a_log_directory_that_was_made_by_it_is_taken_over() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_finished_or_has_more_in_it_is_left_alone() {
-    let files = tempfile::tempdir().expect("a temporary directory");
+    let files = crate::scratch::in_memory();
     let file = saved(files.path(), SnapshotFormat::Coracle).await;
     let refused = |dir: &Path| match restore_into(&file, dir) {
         Err(RestoreError::NotEmpty { .. }) => {}
         outcome => panic!("{}: {outcome:?}", dir.display()),
     };
-    // Cut off when all was done.
+    // Interrupted after the last step.
     let dir = files.path().join("done");
     restore_into(&file, &dir).expect("it is restored");
     std::fs::create_dir(dir.join("restoring")).expect("made");
@@ -100,7 +100,7 @@ async fn what_is_finished_or_has_more_in_it_is_left_alone() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_restores_do_not_meet_in_one_directory() {
-    let files = tempfile::tempdir().expect("a temporary directory");
+    let files = crate::scratch::in_memory();
     let file = saved(files.path(), SnapshotFormat::Coracle).await;
     let dir = files.path().join("data");
     let first = restoring::Restoring::begin(&dir).expect("it begins");

@@ -1,4 +1,4 @@
-//! Snapshots: taken, read, refused, restored, and started from.
+//! Tests of snapshots: taking, reading, refusing, restoring, and starting from them.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -36,7 +36,7 @@ async fn fill(store: &Embedded) {
     store.compact(60).await.expect("a compaction is accepted");
 }
 
-/// Everything that can be read: each revision, each change, the leases.
+/// All readable data: each revision, each change, the leases.
 #[derive(Debug, PartialEq)]
 struct World {
     revision: i64,
@@ -88,7 +88,7 @@ async fn a_store_restored_from_etcds_format_answers_as_the_old_one_did() {
 }
 
 async fn restored_answers_as_before(format: SnapshotFormat) {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let file = dir.path().join("backup.db");
     let store = open(None).await;
     fill(&store).await;
@@ -123,7 +123,7 @@ async fn restored_answers_as_before(format: SnapshotFormat) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_empty_store_can_be_saved_and_restored() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let file = dir.path().join("backup.db");
     let store = open(None).await;
     save(&store, &file).await;
@@ -138,7 +138,7 @@ async fn an_empty_store_can_be_saved_and_restored() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damage_anywhere_is_refused_and_nothing_is_restored() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let file = dir.path().join("backup.db");
     let store = open(None).await;
     for at in 0..5 {
@@ -174,7 +174,7 @@ async fn damage_anywhere_is_refused_and_nothing_is_restored() {
 
 #[test]
 fn a_directory_with_anything_in_it_is_refused() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     std::fs::write(dir.path().join("x"), "").expect("the file is written");
     let outcome = restore(dir.path().join("any"), dir.path(), RestoreOptions::default(), &|_| {});
     assert!(matches!(outcome, Err(RestoreError::NotEmpty { .. })), "{outcome:?}");
@@ -182,7 +182,7 @@ fn a_directory_with_anything_in_it_is_refused() {
 
 #[test]
 fn a_file_of_something_else_is_refused() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let file = dir.path().join("letter.txt");
     std::fs::write(&file, "Dear Sir or Madam, ".repeat(20)).expect("the file is written");
     assert!(matches!(status(&file), Err(SnapshotError::NotASnapshot { .. })));
@@ -206,7 +206,7 @@ fn segments(data_dir: &Path) -> usize {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_snapshot_replaces_the_log_before_it() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let data_dir = dir.path().join("store");
     let store = open(Some(data_dir.clone())).await;
     fill(&store).await;

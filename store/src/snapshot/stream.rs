@@ -14,21 +14,21 @@ use super::format::Meta;
 use crate::mvcc::State;
 use crate::work::{self, TakePiece};
 
-/// Size of a piece, as etcd's.
+/// Size of a piece, as in etcd.
 const PIECE_BYTES: usize = 32 << 10;
 
 /// Pieces that may wait for a slow reader.
 const QUEUE: usize = 8;
 
-/// A consistent snapshot on its way to a reader. The state stays as it was when the snapshot was
-/// asked for, however long reading takes. The last 32 bytes are the sha256 of those before.
+/// A stream of a consistent snapshot. Later changes do not affect it, however long reading takes.
+/// The last 32 bytes are the sha256 of those before.
 #[derive(Debug)]
 pub struct SnapshotReader {
     /// Bytes of all pieces together.
     pub total_size: u64,
-    /// The revision that the snapshot holds.
+    /// The snapshot's latest revision.
     pub revision: i64,
-    /// The etcd version whose behaviour is served.
+    /// The etcd version that the store is compatible with.
     pub version: String,
     pieces: mpsc::Receiver<io::Result<Bytes>>,
 }

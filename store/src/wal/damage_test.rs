@@ -1,5 +1,4 @@
-//! Logs damaged in every way: refused with file, offset and the way out, or read as if nothing had
-//! happened.
+//! Tests of damaged logs: each is refused with file, offset and advice, or read without loss.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,7 +16,7 @@ use crate::raft::log::Log;
 use crate::raft::types::*;
 use crate::scratch::in_memory;
 
-/// A log on disk that was closed in order, and what it holds.
+/// A log on disk that was closed in order, and its content.
 struct Sample {
     root: tempfile::TempDir,
     files: BTreeMap<PathBuf, Vec<u8>>,
@@ -122,7 +121,7 @@ impl Sample {
         std::fs::write(path, bytes).expect("the file is written");
     }
 
-    /// Reads the log with `bytes` in the place of what `path` holds. Whether it was refused.
+    /// Reads the log with `bytes` as the content of `path`. Returns true if it was refused.
     fn with(&self, path: &Path, bytes: &[u8], what: &dyn Fn() -> String) -> bool {
         self.write(path, bytes);
         let refused = self.is_refused(what);
@@ -130,7 +129,7 @@ impl Sample {
         refused
     }
 
-    /// Whether the log is refused as it should be. If not, it must be what it was.
+    /// True if the log is refused with a complete error. Otherwise its content must be unchanged.
     fn is_refused(&self, what: &dyn Fn() -> String) -> bool {
         match self.read() {
             Ok(facts) => {
@@ -150,7 +149,7 @@ impl Sample {
     }
 }
 
-/// Where the last record ends, padding aside.
+/// End of the last record, without padding.
 fn used(bytes: &[u8]) -> usize {
     bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
 }
@@ -162,7 +161,7 @@ async fn any_flipped_bit_is_refused_or_harmless() {
     let mut refused = 0;
     for (path, whole) in &sample.files {
         for at in 0..whole.len() {
-            // All bits of what was written last, where damage is the hardest to tell.
+            // All bits of the last records, where damage is hardest to detect.
             let every = *path == last && (used(whole) - 500..used(whole)).contains(&at);
             let masks: Vec<u8> = match every {
                 true => (0..8).map(|bit| 1 << bit).collect(),
@@ -176,7 +175,7 @@ async fn any_flipped_bit_is_refused_or_harmless() {
             }
         }
     }
-    // Nearly all of what was written is covered by a checksum; the rest is padding and zeros.
+    // Checksums cover nearly all written bytes; the rest is padding and zeros.
     let written: usize = sample.segments().iter().map(|path| used(&sample.files[path])).sum();
     assert!(refused > (written + 7 * 500) * 9 / 10, "{refused} of {written} bytes");
 }
@@ -217,7 +216,7 @@ async fn files_in_the_wrong_place_are_refused() {
             let what = || format!("segment {from} as {at}");
             assert!(sample.with(path, &sample.files[elsewhere], &what), "{}", what());
         }
-        // The same place in a log that holds the very same.
+        // The same position in another log with equal content.
         let same = &other.files[&other.segments()[at]];
         assert!(sample.with(path, same, &|| format!("another log's segment {at}")), "{at}");
     }
@@ -225,7 +224,7 @@ async fn files_in_the_wrong_place_are_refused() {
     sample.write(&next, &sample.files[&segments[segments.len() - 1]]);
     assert!(sample.is_refused(&|| "a segment twice".into()));
     std::fs::remove_file(&next).expect("the file is removed");
-    // A mark of another log, and a log that is gone as a whole.
+    // The mark of another log, and a log without any segment.
     assert!(sample.with(&sample.mark(), &other.files[&other.mark()], &|| "another's mark".into()));
     for path in &segments {
         std::fs::remove_file(path).expect("the file is removed");
@@ -233,7 +232,7 @@ async fn files_in_the_wrong_place_are_refused() {
     assert!(sample.is_refused(&|| "no log at all".into()));
 }
 
-/// What a power loss may do: the mark is thrown back or gone, the last write is torn.
+/// Effects of a power loss: the mark is outdated or missing, the last write is torn.
 #[tokio::test]
 async fn what_a_power_loss_leaves_is_no_damage() {
     let sample = Sample::small().await;

@@ -1,14 +1,14 @@
-//! How far the log is known to be synced, told from outside the log.
+//! The sync mark: a small file beside the log that records how far the log is synced.
 //!
-//! From within, a torn tail and damage to the last group look alike: the group ends early and
-//! nothing follows it. So after each sync, and before anyone hears of it, the writer notes in a
-//! small file beside the log where the synced records end. A log that ends before its mark has lost
-//! what was acknowledged, and is refused.
+//! From the log alone, a torn tail and damage to the last group look the same: the group ends early
+//! and nothing follows it. So after each sync, and before it acknowledges anything, the writer
+//! records the end of the synced records in the mark. A log that ends before its mark has lost
+//! acknowledged records, and is refused.
 //!
-//! The mark itself is not synced with each group. It needs no sync to be true: it is written once
-//! what it claims is on disk, so a mark that a power loss has thrown back only claims less. It
-//! reaches the disk when the system writes it out, and at the latest when the log is closed. What
-//! it does not cover is told in [adr/0011](../../../docs/adr/0011-what-was-synced-is-marked.md).
+//! The mark itself is not synced with each group, and need not be: it is written after the records
+//! are on disk, so an outdated mark after a power loss only covers less. It reaches the disk when
+//! the system writes it back, and at the latest when the log is closed. Its limits are described in
+//! [adr/0011](../../../docs/adr/0011-what-was-synced-is-marked.md).
 //!
 //! ```text
 //!   slot 0 at 0, slot 1 at 512; written in turn, so that a torn write leaves the mark before it
@@ -37,16 +37,16 @@ const SLOTS: u64 = 2;
 
 /// Everything up to `offset` of segment `sequence` was synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Claim {
+pub(super) struct SyncedPosition {
     pub(super) sequence: u64,
     pub(super) salt: u64,
     pub(super) offset: usize,
 }
 
-/// A claim, and which of the two slots comes next.
+/// A synced position, and the slot to write next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Found {
-    pub(super) claim: Claim,
+    pub(super) synced: SyncedPosition,
     turn: u64,
 }
 
@@ -67,10 +67,10 @@ impl Mark {
         Ok(Self { file, turn: found.map_or(0, |found| found.turn) })
     }
 
-    /// Notes what has been synced. Not durable, and need not be.
-    pub(super) fn set(&mut self, claim: Claim) -> io::Result<()> {
+    /// Records what has been synced. Not durable, and need not be.
+    pub(super) fn set(&mut self, synced: SyncedPosition) -> io::Result<()> {
         self.turn += 1;
-        self.file.write_at(&encode(claim, self.turn), (self.turn % SLOTS) * SLOT)
+        self.file.write_at(&encode(synced, self.turn), (self.turn % SLOTS) * SLOT)
     }
 
     pub(super) fn sync(&self) -> io::Result<()> {
@@ -78,8 +78,8 @@ impl Mark {
     }
 }
 
-/// Reads the mark in `path`. `None` if there is none: of a log that was just begun, or was kept
-/// without syncs. A damaged slot claims nothing.
+/// Reads the mark in `path`. `None` if there is none: the log is new, or was written without syncs.
+/// Damaged slots are ignored.
 pub(super) fn read(path: &Path) -> io::Result<Option<Found>> {
     match std::fs::read(path) {
         Ok(bytes) => Ok(newest(&bytes)),
@@ -92,10 +92,10 @@ fn newest(bytes: &[u8]) -> Option<Found> {
     bytes.chunks(SLOT as usize).filter_map(decode).max_by_key(|found| found.turn)
 }
 
-fn encode(claim: Claim, turn: u64) -> Vec<u8> {
+fn encode(synced: SyncedPosition, turn: u64) -> Vec<u8> {
     let mut out = Vec::with_capacity(CHECKED + 4);
     out.put_slice(MAGIC);
-    for number in [turn, claim.sequence, claim.salt, claim.offset as u64] {
+    for number in [turn, synced.sequence, synced.salt, synced.offset as u64] {
         out.put_u64_le(number);
     }
     let checksum = crc32c::crc32c(&out);
@@ -112,7 +112,7 @@ fn decode(slot: &[u8]) -> Option<Found> {
     let turn = input.get_u64_le();
     let (sequence, salt) = (input.get_u64_le(), input.get_u64_le());
     let offset = usize::try_from(input.get_u64_le()).ok()?;
-    Some(Found { claim: Claim { sequence, salt, offset }, turn })
+    Some(Found { synced: SyncedPosition { sequence, salt, offset }, turn })
 }
 
 #[cfg(test)]
@@ -120,22 +120,22 @@ mod tests {
     use super::*;
     use crate::disk::OsDisk;
 
-    fn claim(offset: usize) -> Claim {
-        Claim { sequence: 3, salt: u64::MAX, offset }
+    fn synced(offset: usize) -> SyncedPosition {
+        SyncedPosition { sequence: 3, salt: u64::MAX, offset }
     }
 
     #[test]
     fn the_newest_whole_slot_counts() {
-        let dir = tempfile::tempdir().expect("a temporary directory");
+        let dir = crate::scratch::in_memory();
         let path = dir.path().join("mark");
         assert_eq!(read(&path).expect("it is readable"), None);
         let mut mark = Mark::open(&OsDisk, &path, None).expect("it is created");
         assert_eq!(read(&path).expect("it is readable"), None);
         for offset in [64, 128, 192] {
-            mark.set(claim(offset)).expect("it is written");
+            mark.set(synced(offset)).expect("it is written");
             let found = read(&path).expect("it is readable").expect("it is there");
-            assert_eq!(found.claim, claim(offset));
-            // Opened again it goes on where it was.
+            assert_eq!(found.synced, synced(offset));
+            // A reopened mark continues with the next slot.
             mark = Mark::open(&OsDisk, &path, Some(found)).expect("it is opened");
         }
         let whole = std::fs::read(&path).expect("it is readable");
@@ -143,16 +143,16 @@ mod tests {
             for bit in 0..8 {
                 let mut bytes = whole.clone();
                 bytes[at] ^= 1 << bit;
-                let claimed = newest(&bytes).expect("one slot is whole").claim;
-                // A damaged mark claims what the one before it did, never anything else.
+                let claimed = newest(&bytes).expect("one slot is whole").synced;
+                // With one damaged slot, the previous position counts.
                 let newer = (SLOT as usize..).contains(&at) && at < SLOT as usize + CHECKED + 4;
-                let expected = if newer { claim(128) } else { claim(192) };
+                let expected = if newer { synced(128) } else { synced(192) };
                 assert_eq!(claimed, expected, "bit {bit} of byte {at}");
             }
         }
         for length in 0..whole.len() {
-            let claimed = newest(&whole[..length]).map(|found| found.claim);
-            assert!([None, Some(claim(128)), Some(claim(192))].contains(&claimed), "{length}");
+            let claimed = newest(&whole[..length]).map(|found| found.synced);
+            assert!([None, Some(synced(128)), Some(synced(192))].contains(&claimed), "{length}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The write-ahead log: one ordered stream of Raft's durable facts.
+//! The write-ahead log: one ordered stream of Raft's durable records.
 //!
 //! ```text
 //!  append ──► queue ──► writer thread:  drain → encode → one pwrite → one fdatasync → callbacks
@@ -13,15 +13,15 @@
 //! Files: `wal/<sequence>.wal`, preallocated, with zeros written ahead of the records. Each record
 //! carries a checksum of its header and one of its body, both salted with the segment's own random
 //! number and the record's offset, so that a left-over byte never validates, and the offset at
-//! which its group began. A segment tells the random number of the one before, so that files of two
-//! logs do not mix. Beside the log a small [`mark`] tells how far it is synced. These tell a torn
-//! write from damage: see [`recovery`].
+//! which its group began. A segment contains the random number of the one before, so that files of
+//! two logs cannot be mixed. A small [`mark`] beside the log records how far it is synced. With
+//! these, recovery can tell a torn write from damage: see [`recovery`].
 //!
 //! Rejected: raft-engine (72 crates), a log on sled (a tenth of the speed), growing files (a
 //! journal commit with each sync).
 
 #[cfg(any(test, feature = "fuzzing"))]
-pub(crate) mod hostile;
+pub(crate) mod fuzz_targets;
 mod mark;
 mod probe;
 mod record;

@@ -1,4 +1,4 @@
-//! The log on its own, for measuring what it can take at most.
+//! The write-ahead log alone, for benchmarks.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,7 +11,7 @@ use super::{Options, Record, SEGMENT_BYTES, Wal, WalError, recover};
 use crate::disk::OsDisk;
 use crate::raft::types::{Entry, Proposal, log_id};
 
-/// A write-ahead log with nothing above it. Entries are written and synced as a member's are.
+/// A write-ahead log without a member. Entries are written and synced as a member's are.
 #[derive(Debug)]
 pub struct WalProbe {
     wal: Wal,

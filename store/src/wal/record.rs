@@ -1,4 +1,4 @@
-//! Records: what one is, and how it looks on disk.
+//! Log records and their encoding.
 //!
 //! ```text
 //!   0  u32  length of the body
@@ -20,7 +20,7 @@ pub(super) const HEADER: usize = 20;
 /// Records begin at multiples of this.
 pub(super) const ALIGNMENT: usize = 8;
 
-/// One durable fact.
+/// A log record.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Record {
     Entry(Entry),
@@ -29,7 +29,7 @@ pub enum Record {
     TruncateAfter(Option<u64>),
     /// Entries up to this one are gone, because a snapshot covers them.
     Purge(LogId),
-    /// A lower bound of what is committed.
+    /// A lower bound of the commit index.
     Committed(LogId),
     /// The last record of a segment that has a successor.
     Seal,
@@ -37,7 +37,7 @@ pub enum Record {
     Follows(u64),
 }
 
-/// Where a record stands: what its checksums are salted with.
+/// Position of a record, with which its checksums are salted.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Place {
     pub(super) salt: u64,
@@ -52,7 +52,7 @@ impl Place {
     }
 }
 
-/// A record's header whose checksum is right.
+/// A record header with a valid checksum.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Header {
     pub(super) length: usize,
@@ -72,7 +72,7 @@ impl Header {
         let group = input.get_u32_le() as usize;
         let body_checksum = input.get_u32_le();
         let checksum = input.get_u32_le();
-        // A run of zeros is no record, whatever its checksum.
+        // Zeros are no record, whatever their checksum.
         (kind != 0 && checksum == place.checksum(&header[..HEADER - 4])).then_some(Self {
             length,
             kind,
@@ -85,10 +85,11 @@ impl Header {
     pub(super) fn body<'s>(&self, segment: &'s [u8], place: Place) -> Option<&'s [u8]> {
         let start = place.offset + HEADER;
         let body = segment.get(start..start.checked_add(self.length)?)?;
-        (self.body_checksum == place.checksum(body) || planted!(TornRecordBelieved)).then_some(body)
+        (self.body_checksum == place.checksum(body) || failpoint!(TornRecordBelieved))
+            .then_some(body)
     }
 
-    /// Bytes that the record takes.
+    /// Size of the record in bytes.
     pub(super) fn size(&self) -> usize {
         (HEADER + self.length).next_multiple_of(ALIGNMENT)
     }
@@ -99,7 +100,7 @@ pub(super) fn encode(record: &Record, salt: u64, start: usize, group: usize, out
     encode_body(salt, start, group, out, |out| body(record, out));
 }
 
-/// As [`encode`], with whatever body and kind `write` gives the record.
+/// Like [`encode`], for a record whose body and kind `write` produces.
 pub(super) fn encode_body(
     salt: u64,
     start: usize,
@@ -197,7 +198,7 @@ fn body(record: &Record, out: &mut Vec<u8>) -> u8 {
     }
 }
 
-/// Reads a body whose checksum is right. `None` if this version did not write it.
+/// Decodes a body with a valid checksum. `None` if this version does not know it.
 pub(super) fn decode(kind: u8, mut body: &[u8]) -> Option<Record> {
     let log_id = |input: &mut &[u8]| {
         let (term, index) = (input.try_get_u64_le().ok()?, input.try_get_u64_le().ok()?);

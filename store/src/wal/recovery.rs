@@ -1,6 +1,6 @@
-//! Reads the WAL back at start.
+//! Recovery of the write-ahead log at start.
 //!
-//! A write that was under way when the machine stopped leaves a *torn tail*: records of the last
+//! A write that was in progress when the machine stopped leaves a *torn tail*: records of the last
 //! group, some of them damaged. None of that group was acknowledged, so the log ends before the
 //! first damaged record. Damage anywhere else is refused, since what follows it was acknowledged:
 //! - in a segment that has a successor, because a successor is only begun once its predecessor is
@@ -10,13 +10,13 @@
 //! - anywhere before the [mark](super::mark), because that is only set once what is before it is
 //!   synced. This is what finds damage to the last group, and a log that ends early or is gone.
 //!
-//! What is read may never have been synced: a process that is killed leaves it to the system to
-//! write. So the last segment is synced before it is read.
+//! The last records may never have been synced: a killed process leaves them in the page cache. So
+//! the last segment is synced before it is read.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use super::mark::{self, Claim, Found, Mark};
+use super::mark::{self, Found, Mark, SyncedPosition};
 use super::record::{self, ALIGNMENT, Place, Record};
 use super::replay::Replay;
 use super::segment::{self, BadHeader};
@@ -25,7 +25,7 @@ use crate::disk::DiskFile;
 use crate::open_error::WAY_OUT;
 use crate::raft::log::Log;
 
-/// Why a WAL was not read.
+/// Errors of reading a WAL.
 #[derive(Debug, thiserror::Error)]
 pub enum WalError {
     #[error("cannot {action} {path}: {source}", path = .path.display())]
@@ -48,7 +48,7 @@ pub enum WalError {
     UnknownFormat { path: PathBuf, format: u8 },
 }
 
-/// A WAL read back and ready to be written on.
+/// A recovered WAL, open for writing.
 #[derive(Debug)]
 pub struct Recovered {
     pub log: Log,
@@ -61,8 +61,8 @@ pub struct Recovered {
 /// Reads the WAL in `dir` (which exists), and opens it for writing. An empty directory is an empty
 /// log.
 pub fn recover(dir: &Path, options: Options) -> Result<Recovered, WalError> {
-    if let Some(last) = list(dir)?.last().filter(|_| !planted!(CacheBelieved)) {
-        // Nothing may be taken for durable that an earlier process wrote and did not sync.
+    if let Some(last) = list(dir)?.last().filter(|_| !failpoint!(CacheBelieved)) {
+        // Unsynced data of an earlier process must not be taken for durable.
         let path = segment::path(dir, *last);
         options.disk.settle(&path).map_err(io_error("sync", &path))?;
     }
@@ -82,8 +82,9 @@ pub fn recover(dir: &Path, options: Options) -> Result<Recovered, WalError> {
     if let (Some((segment, end)), Some(info)) = (&read.last, read.segments.last()) {
         let file = reopen(segment, end, &options)?;
         if let Some(mark) = &mut mark {
-            let claim = Claim { sequence: info.sequence, salt: info.salt, offset: end.offset };
-            mark.set(claim).map_err(io_error("write", &options.mark))?;
+            let synced =
+                SyncedPosition { sequence: info.sequence, salt: info.salt, offset: end.offset };
+            mark.set(synced).map_err(io_error("write", &options.mark))?;
         }
         torn_bytes = end.torn_bytes;
         position = (!end.sealed).then(|| Position {
@@ -91,7 +92,7 @@ pub fn recover(dir: &Path, options: Options) -> Result<Recovered, WalError> {
             salt: segment.header.salt,
             offset: end.offset,
             length: segment.bytes.len(),
-            // As far as can be known: zeros look the same whether written or reserved.
+            // A lower bound: written and reserved zeros look the same.
             written: end.offset,
         });
     }
@@ -105,25 +106,25 @@ pub fn recover(dir: &Path, options: Options) -> Result<Recovered, WalError> {
     Ok(Recovered { log, wal, torn_bytes })
 }
 
-/// What the files hold.
+/// Content of the log files.
 pub(super) struct ReadBack {
     pub(super) log: Log,
     segments: Vec<SegmentInfo>,
     last: Option<(Segment, End)>,
-    /// A last segment that nothing was ever put into.
+    /// A last segment that was created but never used.
     unfinished: Option<PathBuf>,
     mark: Option<Found>,
 }
 
-/// Reads the WAL in `dir` and changes nothing.
+/// Reads the WAL in `dir` without changing anything.
 pub(super) fn read_back(dir: &Path, mark: &Path) -> Result<ReadBack, WalError> {
     let mark = mark::read(mark).map_err(io_error("read", mark))?;
-    let claim = mark.map(|found| found.claim);
+    let synced = mark.map(|found| found.synced);
     let mut sequences = list(dir)?;
-    check_sequences(dir, &sequences, claim)?;
+    check_sequences(dir, &sequences, synced)?;
     let mut unfinished = None;
     if let Some(last) = sequences.last().copied()
-        && claim.is_none_or(|claim| claim.sequence < last)
+        && synced.is_none_or(|synced| synced.sequence < last)
     {
         unfinished = find_unfinished(dir, last)?;
         sequences.truncate(sequences.len() - usize::from(unfinished.is_some()));
@@ -136,8 +137,8 @@ pub(super) fn read_back(dir: &Path, mark: &Path) -> Result<ReadBack, WalError> {
         let segment = Segment::read(segment::path(dir, *sequence), *sequence)?;
         let previous = segments.last().map(|previous| previous.salt);
         let end = segment.replay(previous, is_last, &mut replay)?;
-        if let Some(claim) = claim.filter(|claim| claim.sequence == *sequence) {
-            segment.check_claim(claim, &end)?;
+        if let Some(synced) = synced.filter(|synced| synced.sequence == *sequence) {
+            segment.check_synced(synced, &end)?;
         }
         let (salt, last_index) = (segment.header.salt, end.last_index);
         segments.push(SegmentInfo { sequence: *sequence, salt, last_index });
@@ -147,8 +148,12 @@ pub(super) fn read_back(dir: &Path, mark: &Path) -> Result<ReadBack, WalError> {
     Ok(ReadBack { log: replay.finish(&first)?, segments, last, unfinished, mark })
 }
 
-/// Segments follow each other, up to the one that the mark names.
-fn check_sequences(dir: &Path, sequences: &[u64], claim: Option<Claim>) -> Result<(), WalError> {
+/// Checks that the segments are consecutive and reach the one in the mark.
+fn check_sequences(
+    dir: &Path,
+    sequences: &[u64],
+    synced: Option<SyncedPosition>,
+) -> Result<(), WalError> {
     let missing = |sequence| WalError::Corrupt {
         path: segment::path(dir, sequence),
         offset: 0,
@@ -157,9 +162,9 @@ fn check_sequences(dir: &Path, sequences: &[u64], claim: Option<Claim>) -> Resul
     if let Some(pair) = sequences.windows(2).find(|pair| pair[0] + 1 != pair[1]) {
         return Err(missing(pair[0] + 1));
     }
-    match (sequences.last(), claim) {
-        (Some(last), Some(claim)) if *last < claim.sequence => Err(missing(last + 1)),
-        (None, Some(claim)) => Err(missing(claim.sequence)),
+    match (sequences.last(), synced) {
+        (Some(last), Some(synced)) if *last < synced.sequence => Err(missing(last + 1)),
+        (None, Some(synced)) => Err(missing(synced.sequence)),
         _ => Ok(()),
     }
 }
@@ -183,8 +188,7 @@ fn list(dir: &Path) -> Result<Vec<u64>, WalError> {
     Ok(sequences)
 }
 
-/// A last segment that was being created when the machine stopped: nothing in it was ever
-/// acknowledged.
+/// Finds a last segment whose creation was interrupted: nothing in it was ever acknowledged.
 fn find_unfinished(dir: &Path, sequence: u64) -> Result<Option<PathBuf>, WalError> {
     let path = segment::path(dir, sequence);
     let file = std::fs::File::open(&path).map_err(io_error("open", &path))?;
@@ -226,7 +230,7 @@ pub(super) struct Segment {
     bytes: Vec<u8>,
 }
 
-/// Where a segment's records end.
+/// End of a segment's records.
 pub(super) struct End {
     offset: usize,
     sealed: bool,
@@ -240,7 +244,7 @@ impl Segment {
         Self::of(path, sequence, bytes)
     }
 
-    /// The segment that `bytes` are, if they are the one that they should be.
+    /// Checks that `bytes` are the segment with this sequence.
     pub(super) fn of(path: PathBuf, sequence: u64, bytes: Vec<u8>) -> Result<Self, WalError> {
         let corrupt = |reason: &str| WalError::Corrupt {
             path: path.clone(),
@@ -302,20 +306,20 @@ impl Segment {
         }
     }
 
-    /// Holds the segment to what was marked as synced.
-    fn check_claim(&self, claim: Claim, end: &End) -> Result<(), WalError> {
-        if claim.salt != self.header.salt {
+    /// Checks that the segment reaches the mark.
+    fn check_synced(&self, synced: SyncedPosition, end: &End) -> Result<(), WalError> {
+        if synced.salt != self.header.salt {
             return Err(self.corrupt(0, "the segment is another log's"));
         }
-        if end.offset < claim.offset {
-            let marked = claim.offset;
+        if end.offset < synced.offset {
+            let marked = synced.offset;
             let reason = format!("no record is readable here, and the log was synced to {marked}");
             return Err(self.corrupt(end.offset, reason));
         }
         Ok(())
     }
 
-    /// Decides what the bytes from `end` on are: nothing, a torn tail (its length), or damage.
+    /// Checks the bytes from `end` on. Returns the length of a torn tail, or an error for damage.
     fn check_tail(&self, end: usize, is_last: bool) -> Result<usize, WalError> {
         if !is_last {
             return Err(self.corrupt(end, "a record is damaged and later segments follow"));
@@ -335,11 +339,11 @@ impl Segment {
     }
 }
 
-/// Bytes looked at together when a segment is read.
+/// Size of the chunks in which a segment is read.
 const READ_CHUNK: usize = 64 << 10;
 
-/// Reads a whole file of which most is zeros, as a segment with room is. Memory that would only
-/// hold zeros stays untouched, so a member that starts anew holds no more than one that was made.
+/// Reads a whole file that is mostly zeros, such as a preallocated segment. Memory for zeros stays
+/// untouched, so a restarted member uses no more memory than a new one.
 fn read_mostly_zeros(path: &Path) -> io::Result<Vec<u8>> {
     let mut file = std::fs::File::open(path)?;
     let length = usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?;

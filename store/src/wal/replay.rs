@@ -1,4 +1,4 @@
-//! What the records of a log add up to.
+//! Replay of log records into Raft's log.
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -9,7 +9,7 @@ use super::segment;
 use crate::raft::log::Log;
 use crate::raft::types::*;
 
-/// The facts read so far.
+/// State after the records read so far.
 #[derive(Default)]
 pub(super) struct Replay {
     entries: VecDeque<Entry>,
@@ -36,7 +36,7 @@ impl Replay {
                 self.purged = self.purged.take().max(Some(upto));
             }
             Record::Committed(log_id) => self.committed = Some(log_id),
-            // Of the segments, and looked at when they are read.
+            // Belong to the segments and are checked when those are read.
             Record::Follows(_) | Record::Seal => {}
         }
         Ok(())

@@ -11,7 +11,7 @@ const MAGIC: &[u8; 7] = b"CORWAL\n";
 const FORMAT: u8 = 1;
 const CHECKED: usize = 24;
 
-/// What a segment says of itself.
+/// A segment header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) sequence: u64,
@@ -19,7 +19,7 @@ pub(super) struct Header {
     pub(super) salt: u64,
 }
 
-/// Why a segment header was not read.
+/// Errors of reading a segment header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BadHeader {
     /// Not written, or not by us.
@@ -48,7 +48,7 @@ impl Header {
         }
         let mut input = &header[MAGIC.len() + 1..];
         let found = Self { sequence: input.get_u64_le(), salt: input.get_u64_le() };
-        // First, so that damage is not taken for another version's work: every format has this.
+        // Checked first, to tell damage from another version: every format has this checksum.
         if input.get_u32_le() != crc32c::crc32c(&header[..CHECKED]) {
             return Err(BadHeader::Damaged);
         }
@@ -64,7 +64,7 @@ pub(super) fn path(dir: &Path, sequence: u64) -> PathBuf {
     dir.join(format!("{sequence:016x}.wal"))
 }
 
-/// The sequence that a file name stands for, `None` for a file that is no segment.
+/// The sequence in a file name, `None` for a file that is no segment.
 pub(super) fn sequence_of(path: &Path) -> Option<u64> {
     let name = path.file_name()?.to_str()?.strip_suffix(".wal")?;
     (name.len() == 16).then(|| u64::from_str_radix(name, 16).ok()).flatten()

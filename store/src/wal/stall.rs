@@ -1,17 +1,17 @@
-//! How long the disk has been at the write that is under way, for whoever watches it.
+//! Duration of the current disk write, for the detection of stalled disks.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// A handle to the watch. Clones share it.
+/// A handle to the measurement. Clones share it.
 #[derive(Clone, Debug)]
 pub struct DiskWatch(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
     start: Instant,
-    /// Microseconds after `start` at which the write began, and one; 0 while none is under way.
+    /// Start of the current write in microseconds after `start`, plus one; 0 while there is none.
     began: AtomicU64,
 }
 
@@ -26,13 +26,13 @@ impl DiskWatch {
         u64::try_from(self.0.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// A write is under way until the guard is dropped.
-    pub(super) fn begin(&self) -> UnderWay {
+    /// Marks a write as in progress until the guard is dropped.
+    pub(super) fn begin(&self) -> InProgress {
         self.0.began.store(self.micros().saturating_add(1), Ordering::Relaxed);
-        UnderWay(self.clone())
+        InProgress(self.clone())
     }
 
-    /// How long the write has taken that is under way, `None` while there is none.
+    /// Duration of the current write, `None` while there is none.
     pub fn busy_for(&self) -> Option<Duration> {
         let began = self.0.began.load(Ordering::Relaxed);
         (began > 0).then(|| Duration::from_micros((self.micros() + 1).saturating_sub(began)))
@@ -40,9 +40,9 @@ impl DiskWatch {
 }
 
 #[derive(Debug)]
-pub(super) struct UnderWay(DiskWatch);
+pub(super) struct InProgress(DiskWatch);
 
-impl Drop for UnderWay {
+impl Drop for InProgress {
     fn drop(&mut self) {
         self.0.0.began.store(0, Ordering::Relaxed);
     }
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_write_under_way_takes_time() {
+    fn only_a_write_in_progress_has_a_duration() {
         let watch = DiskWatch::default();
         assert_eq!(watch.busy_for(), None);
         let write = watch.begin();

@@ -1,4 +1,4 @@
-//! How long syncs took, as a histogram that the writer fills and anyone reads.
+//! Histogram of sync durations.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +13,7 @@ pub struct SyncTimes(Arc<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// The last is for what lies beyond every bound.
+    /// The last bucket is for values above all bounds.
     buckets: [AtomicU64; BOUNDS + 1],
     total_micros: AtomicU64,
 }
@@ -30,7 +30,7 @@ impl SyncTimes {
         self.0.total_micros.fetch_add(micros, Ordering::Relaxed);
     }
 
-    /// Each bound in seconds with the number of syncs within it, those of lesser bounds included.
+    /// Each bound in seconds with the cumulative number of syncs up to it.
     pub fn cumulative(&self) -> Vec<(f64, u64)> {
         let mut sum = 0;
         (0..BOUNDS)

@@ -1,4 +1,4 @@
-//! The WAL alone: what it reads back, and what it refuses.
+//! Tests of the WAL alone.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,7 +16,7 @@ use super::{record, segment};
 use crate::disk::{Disk, DiskFile, OsDisk};
 use crate::raft::types::*;
 
-/// A directory for a log, with a place beside it for the mark.
+/// A directory for a log, with the mark beside it.
 struct LogDir {
     path: PathBuf,
     _root: tempfile::TempDir,
@@ -24,7 +24,7 @@ struct LogDir {
 
 impl LogDir {
     fn new() -> Self {
-        let root = tempfile::tempdir().expect("a temporary directory");
+        let root = crate::scratch::in_memory();
         let path = root.path().join("wal");
         std::fs::create_dir(&path).expect("the directory is created");
         Self { path, _root: root }
@@ -142,7 +142,7 @@ async fn three_groups(dir: &Path) -> Vec<usize> {
     (0..=5).map(|at| segment::HEADER + at * size).collect()
 }
 
-/// Without the mark that lies beside it. With it nothing is cut: see `damage_test`.
+/// Without the mark. With it nothing is truncated: see `damage_test`.
 #[tokio::test]
 async fn a_flipped_byte_cuts_the_last_group_and_is_refused_before_it() {
     let original = LogDir::new();
@@ -157,7 +157,7 @@ async fn a_flipped_byte_cuts_the_last_group_and_is_refused_before_it() {
         std::fs::write(&path, &damaged).expect("the segment is written");
         let outcome = recover(dir.path(), options(dir.path()));
         let record = offsets.iter().rposition(|offset| *offset <= at);
-        // The zeros that fill up a record to its alignment say nothing.
+        // Padding after a record is not checked.
         let size = offsets[1] - offsets[0];
         let padding = record.is_some_and(|_| (at - segment::HEADER) % size >= HEADER + 17 + 50);
         // The rest of the segment header is zeros as well.
@@ -310,7 +310,7 @@ async fn a_failed_sync_is_final() {
     write(&wal, vec![entry(1, 1, 10)]).await;
     assert_eq!(*failed.borrow(), None);
     assert!(wal.write(vec![entry(1, 2, 10)]).await.is_err());
-    // A later sync may succeed without what the failed one lost, so there is no later one.
+    // A later sync could succeed although the failed one lost data, so there is no later one.
     syncs_left.store(100, Ordering::Relaxed);
     assert!(wal.write(vec![entry(1, 3, 10)]).await.is_err());
     let reason = failed.borrow().clone().expect("the failure is told");
@@ -318,8 +318,8 @@ async fn a_failed_sync_is_final() {
     wal.stop().await;
 }
 
-/// A process that is killed may leave records that were written and never synced. Whoever reads
-/// them acts on them, so they must be on disk first.
+/// A killed process may leave records that were written but not synced. Recovery relies on them, so
+/// it must sync them first.
 #[tokio::test]
 async fn what_was_read_is_synced_before_it_is_used() {
     let dir = LogDir::new();
@@ -333,7 +333,7 @@ async fn what_was_read_is_synced_before_it_is_used() {
 
 #[tokio::test]
 async fn a_member_whose_disk_fails_says_so_and_stops_writing() {
-    let dir = tempfile::tempdir().expect("a temporary directory");
+    let dir = crate::scratch::in_memory();
     let syncs_left = Arc::new(AtomicI64::new(1000));
     let disk = Arc::new(FailingDisk { syncs_left: Arc::clone(&syncs_left) });
     let config =

@@ -1,4 +1,4 @@
-//! The writer thread: groups what is queued, writes it once, syncs it once.
+//! The WAL writer thread: group commit of queued records.
 
 use std::io;
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::mark::{Claim, Mark};
+use super::mark::{Mark, SyncedPosition};
 use super::record::{self, Record};
 use super::segment;
 use super::stall::DiskWatch;
@@ -16,19 +16,18 @@ use super::sync_times::SyncTimes;
 use crate::disk::{Disk, DiskFile};
 use crate::raft::log::Log;
 use crate::raft::types::*;
-#[cfg(feature = "simulation")]
+#[cfg(any(test, feature = "simulation"))]
 use crate::work;
 
-/// Jobs that may wait for the writer. Raft's core waits when it is full.
+/// Capacity of the writer's queue. Raft's core waits when it is full.
 const QUEUE: usize = 1024;
 
 /// A group closes when it holds this many bytes: more would only add latency.
 const GROUP_BYTES: usize = 4 << 20;
 
-/// Zeros written ahead of a small group that reaches where the file was never written. Reserved
-/// space is only turned into data by the first write to it, for which the file system keeps a
-/// journal that every sync would have to wait for; so it is done for many groups at once. A group
-/// of this size pays for itself.
+/// Zeros written ahead when a small group reaches unwritten space. The first write to reserved
+/// space changes the file system's metadata, and the sync must wait for its journal; so this is
+/// done for many groups at once. Larger groups need no zeros ahead.
 const AHEAD_BYTES: usize = 128 << 10;
 
 /// Default size of a segment. Small enough that purging gives space back soon on a small machine.
@@ -39,15 +38,15 @@ pub const SEGMENT_BYTES: usize = 16 << 20;
 pub struct Options {
     pub disk: Arc<dyn Disk>,
     pub segment_bytes: usize,
-    /// Whether to sync. Off, a crash of the machine (not of the process) loses data.
+    /// Sync each group. If off, a crash of the machine (not of the process) loses data.
     pub fsync: bool,
-    /// The file that tells how far the log is synced. Not written without syncs.
+    /// The file that records how far the log is synced. Not written without syncs.
     pub mark: PathBuf,
-    /// Told the reason when the WAL fails for good.
+    /// Set to the reason when the WAL fails permanently.
     pub failed: watch::Sender<Option<String>>,
 }
 
-/// Whom to tell when a job is durable.
+/// Receiver of the notification that a job is durable.
 #[derive(Debug)]
 pub enum Done {
     Flushed(FlushedCallback),
@@ -67,7 +66,7 @@ impl Done {
     fn tell(self, result: io::Result<()>) {
         match self {
             Self::Flushed(FlushedCallback(callback)) => callback.io_completed(result),
-            // A caller that went away needs no answer.
+            // The caller may have gone away.
             Self::Caller(caller) => drop(caller.send(result)),
         }
     }
@@ -95,14 +94,14 @@ pub(super) struct SegmentInfo {
     pub(super) last_index: Option<u64>,
 }
 
-/// Where the next record goes.
+/// Write position of the next record.
 #[derive(Debug)]
 pub(super) struct Position {
     pub(super) file: Box<dyn DiskFile>,
     pub(super) salt: u64,
     pub(super) offset: usize,
     pub(super) length: usize,
-    /// Up to here the file was written, with records or with zeros.
+    /// End of the written part of the file, records or zeros.
     pub(super) written: usize,
 }
 
@@ -149,9 +148,9 @@ impl Wal {
         Ok(Self { jobs, bytes, sync_times, disk_watch, thread })
     }
 
-    /// Queues records. `done` is told when they are durable, in the order of submission.
+    /// Queues records. `done` is notified when they are durable, in the order of submission.
     pub async fn submit(&self, records: Vec<Record>, done: Done) {
-        let done = if planted!(AcknowledgeBeforeSync) {
+        let done = if failpoint!(AcknowledgeBeforeSync) {
             done.tell(Ok(()));
             Done::Caller(oneshot::channel().0)
         } else {
@@ -175,12 +174,12 @@ impl Wal {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// How long syncs took so far.
+    /// Histogram of sync durations.
     pub fn sync_times(&self) -> SyncTimes {
         self.sync_times.clone()
     }
 
-    /// Tells how long the disk has been at one write.
+    /// Measures the duration of the current write.
     pub fn disk_watch(&self) -> DiskWatch {
         self.disk_watch.clone()
     }
@@ -189,6 +188,7 @@ impl Wal {
     pub async fn stop(&self) {
         // An error means that the writer has ended already.
         let _ = self.jobs.send(Message::Stop).await;
+        self.jobs.closed().await;
         let thread = self.thread.lock().expect("no code panics while it holds the handle").take();
         if let Some(thread) = thread {
             let joined = tokio::task::spawn_blocking(move || thread.join()).await;
@@ -203,7 +203,7 @@ fn stopped() -> io::Error {
     io::Error::new(io::ErrorKind::BrokenPipe, "the write-ahead log is closed")
 }
 
-/// What a new segment must repeat, because the old ones may be removed.
+/// Records that each new segment repeats, because old segments may be removed.
 #[derive(Debug, Default)]
 struct Checkpoint {
     vote: Option<Vote>,
@@ -249,9 +249,9 @@ struct Writer {
 }
 
 impl Writer {
-    /// Starts working off `queue`: in a thread, or where all is done in line, in a task.
+    /// Starts processing `queue`: in a thread, or in a task if work is done in line.
     fn spawn(self, queue: mpsc::Receiver<Message>) -> io::Result<Option<JoinHandle<()>>> {
-        #[cfg(feature = "simulation")]
+        #[cfg(any(test, feature = "simulation"))]
         if work::is_in_line() {
             tokio::spawn(self.run_in_line(queue));
             return Ok(None);
@@ -269,13 +269,13 @@ impl Writer {
         self.close();
     }
 
-    #[cfg(feature = "simulation")]
+    #[cfg(any(test, feature = "simulation"))]
     async fn run_in_line(mut self, mut queue: mpsc::Receiver<Message>) {
         let mut running = true;
         while running {
             let Some(Message::Write(job)) = queue.recv().await else { break };
             let _under_way = self.disk_watch.begin();
-            // What comes in meanwhile shares the write. Blocking work would take the state along.
+            // Records that arrive meanwhile share the write.
             if work::blocking(|| ()).await.is_err() {
                 return;
             }
@@ -284,7 +284,7 @@ impl Writer {
         self.close();
     }
 
-    /// A log that was closed in order vouches for all of itself, whatever happens to the machine.
+    /// Syncs the mark, so that it covers the whole log after an orderly stop.
     fn close(&self) {
         if let Some(mark) = &self.mark
             && let Err(error) = mark.sync()
@@ -294,7 +294,7 @@ impl Writer {
         }
     }
 
-    /// Writes `job` and what has queued up behind it as one group. Whether to go on.
+    /// Writes `job` and the jobs queued after it as one group. Returns false after a failure.
     fn write_with(&mut self, job: Job, queue: &mut mpsc::Receiver<Message>) -> bool {
         let mut running = true;
         let mut bytes = size_of_job(&job);
@@ -317,7 +317,7 @@ impl Writer {
         running
     }
 
-    /// Tells everyone in the group, then removes what a purge has made superfluous.
+    /// Notifies the callers of the group, then removes purged segments.
     fn finish(&mut self, group: Vec<Job>, result: io::Result<()>) {
         let mut purges = false;
         if let Err(error) = &result
@@ -384,7 +384,11 @@ impl Writer {
         }
         position.offset = end;
         if let (Some(mark), Some(segment)) = (&mut self.mark, self.segments.last()) {
-            mark.set(Claim { sequence: segment.sequence, salt: position.salt, offset: end })?;
+            mark.set(SyncedPosition {
+                sequence: segment.sequence,
+                salt: position.salt,
+                offset: end,
+            })?;
         }
         if self.buffer.capacity() > 2 * GROUP_BYTES {
             self.buffer = Vec::new();
@@ -392,7 +396,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Sees to it that `size` bytes and a seal fit into the current segment.
+    /// Starts a new segment unless `size` bytes and a seal fit into the current one.
     fn make_room(&mut self, size: usize) -> io::Result<()> {
         let seal = record::size(&Record::Seal);
         if let Some(position) = &self.position {
@@ -433,8 +437,8 @@ impl Writer {
         self.write_buffer()
     }
 
-    /// Removes the oldest segments as long as all their entries are purged. Each is gone for good
-    /// before the next goes: if a crash could bring back one without the one behind it, the log
+    /// Removes the oldest segments whose entries are all purged. Each removal is durable before the
+    /// next one: otherwise a crash could bring back a segment without its successor, and the log
     /// would have a hole.
     fn remove_purged(&mut self) {
         let Some(purged) = self.checkpoint.purged.as_ref().map(|purged| purged.index) else {
@@ -446,7 +450,7 @@ impl Writer {
             let path = segment::path(&self.dir, self.segments[0].sequence);
             let disk = &self.options.disk;
             let removed =
-                disk.remove(&path).and_then(|()| match planted!(SegmentsRemovedTogether) {
+                disk.remove(&path).and_then(|()| match failpoint!(SegmentsRemovedTogether) {
                     true => Ok(()),
                     false => disk.sync_dir(&self.dir),
                 });

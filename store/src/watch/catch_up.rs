@@ -1,4 +1,4 @@
-//! Feeds one watcher from history until it is level with the hub.
+//! Feeds a slow or historical watcher from history until it is synced with the hub.
 
 use std::sync::Weak;
 
@@ -8,15 +8,15 @@ use super::hub::{Attach, Hub, item};
 use super::index::WatcherId;
 use crate::types::*;
 
-/// Revisions taken from one published state before a newer one is looked at. Bounds how long an
-/// old state is kept alive by a slow watcher.
+/// Revisions read from one published state before the newest one is loaded. Bounds the time that a
+/// slow watcher keeps an old state in memory.
 const REVISIONS_PER_STATE: usize = 256;
 
 pub(super) struct CatchUp {
     pub(super) hub: Weak<Hub>,
     pub(super) id: WatcherId,
     pub(super) range: KeyRange,
-    /// First revision that the watcher has not been given.
+    /// First revision not sent yet.
     pub(super) next: i64,
     pub(super) sender: mpsc::Sender<WatchItem>,
 }
@@ -28,13 +28,13 @@ enum Step {
 }
 
 impl CatchUp {
-    /// Runs until the watcher is synced, gone, or overtaken by compaction.
+    /// Runs until the watcher is synced or dropped, or its next revision is compacted.
     pub(super) async fn run(mut self) {
         loop {
             let items = match self.step() {
                 Step::Done => return,
                 Step::Compacted(compact_revision) => {
-                    // The receiver may be gone already, which ends the watch just as well.
+                    // The receiver may be dropped already.
                     let _ = self.sender.send(WatchItem::Compacted { compact_revision }).await;
                     if let Some(hub) = self.hub.upgrade() {
                         hub.end(self.id);
@@ -54,11 +54,11 @@ impl CatchUp {
         }
     }
 
-    /// What to send next. Holds neither lock nor state when it returns.
+    /// Reads the next items. Holds neither lock nor state when it returns.
     fn step(&mut self) -> Step {
         let Some(hub) = self.hub.upgrade() else { return Step::Done };
         let state = hub.state();
-        if planted!(EventsLostToCompaction) {
+        if failpoint!(EventsLostToCompaction) {
             self.next = self.next.max(state.compacted);
         }
         if self.next < state.compacted {
@@ -80,7 +80,7 @@ impl CatchUp {
         match hub.try_attach(self.id, self.next) {
             Attach::Done => Step::Done,
             Attach::Progress(revision) => Step::Send(vec![WatchItem::Progress { revision }]),
-            // A newer state is published before the hub hears of it, so the next look sees more.
+            // A state is published before the hub is notified, so the next step reads more.
             Attach::Behind => Step::Send(Vec::new()),
         }
     }

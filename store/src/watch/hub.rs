@@ -1,8 +1,8 @@
-//! The hub: who watches what, and the delivery of each revision.
+//! The watch hub: registered watchers, and the delivery of each revision to them.
 //!
-//! Ordering: a revision's state is published before the hub hears of it, and a watcher becomes
-//! synced only under the hub's lock, when it has been given everything up to the hub's revision.
-//! So each watcher sees each revision once, in order.
+//! Ordering: a revision's state is published before the hub is notified of it, and a watcher
+//! becomes synced only under the hub's lock, when it has received everything up to the hub's
+//! revision. So each watcher receives each revision once, in order.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};
@@ -15,14 +15,11 @@ use tokio::sync::mpsc::error::TrySendError;
 use super::catch_up::CatchUp;
 use super::index::{Index, WatcherId};
 use super::progress::Progress;
-use crate::face::{WATCH_CHANNEL_CAPACITY, Watcher};
 use crate::mvcc::{Changes, State};
+use crate::store::{WATCH_CHANNEL_CAPACITY, Watcher};
 use crate::types::*;
 
-/// Registrations between two sweeps for watchers whose receiver is gone.
-const SWEEP_INTERVAL: usize = 256;
-
-/// Hashes ids, which this module hands out itself: nobody can choose them to collide.
+/// Hasher for watcher ids. This module assigns them, so nobody can choose colliding ones.
 #[derive(Debug, Default)]
 struct IdHasher(u64);
 
@@ -51,12 +48,11 @@ pub struct Hub {
 
 #[derive(Debug, Default)]
 struct Inner {
-    /// The last revision handed to synced watchers.
+    /// The last revision delivered to synced watchers.
     revision: i64,
     next_id: WatcherId,
     watchers: HashMap<WatcherId, Entry, BuildHasherDefault<IdHasher>>,
     index: Index,
-    registrations: usize,
     closed: bool,
     scratch: Vec<WatcherId>,
 }
@@ -68,11 +64,11 @@ struct Entry {
     /// Revisions below this are not delivered.
     first: i64,
     synced: bool,
-    /// A progress item is owed as soon as the watcher has caught up.
+    /// A progress item is pending until the watcher has caught up.
     owes_progress: bool,
 }
 
-/// Events of one revision as a watch item, cut to `range`. `None` when nothing is in it.
+/// The events of one revision inside `range` as a watch item; `None` if there are none.
 pub(super) fn item(range: &KeyRange, revision: i64, changes: &Changes) -> Option<WatchItem> {
     let inside = |event: &&Event| range.contains(&event.kv.key);
     let matching = changes.events.iter().filter(inside).count();
@@ -103,10 +99,9 @@ impl Hub {
     pub fn watch(&self, request: WatchRequest) -> Watcher {
         let (sender, items) = mpsc::channel(WATCH_CHANNEL_CAPACITY);
         let mut inner = self.lock();
-        inner.sweep_closed();
         let current = self.published.load().revision.max(inner.revision);
         let first = if request.start_revision > 0 { request.start_revision } else { current + 1 };
-        let first = first + i64::from(planted!(ResumeOneLate) && first <= current);
+        let first = first + i64::from(failpoint!(ResumeOneLate) && first <= current);
         let synced = first > inner.revision;
         let id = inner.next_id;
         inner.next_id += 1;
@@ -121,7 +116,8 @@ impl Hub {
             inner.watchers.insert(id, entry);
         }
         let progress = Progress::of_hub(Weak::clone(&self.me), id);
-        Watcher::with_progress(current, items, progress)
+        let registration = Registration { hub: Weak::clone(&self.me), id };
+        Watcher::with_progress(current, items, progress, Some(registration))
     }
 
     fn spawn_catch_up(
@@ -135,7 +131,7 @@ impl Hub {
         tokio::spawn(CatchUp { hub, id, range, next, sender }.run());
     }
 
-    /// Hands a published revision to the synced watchers of its keys. Never waits.
+    /// Delivers a published revision to the synced watchers of its keys. Never waits.
     pub fn notify(&self, revision: i64, changes: &Changes) {
         let mut inner = self.lock();
         inner.revision = revision;
@@ -167,7 +163,7 @@ impl Hub {
         }
     }
 
-    /// Moves a watcher whose channel is full to catching up from `next`.
+    /// Makes a watcher catch up from `next`, because its channel is full.
     fn fall_behind(&self, inner: &mut Inner, id: WatcherId, next: i64) {
         let Some(entry) = inner.watchers.get_mut(&id) else { return };
         entry.synced = false;
@@ -184,11 +180,12 @@ impl Hub {
             entry.owes_progress = true;
             return;
         }
-        if entry.first > published.max(revision) + 1 {
-            return; // The start is in the future.
+        let in_future = entry.first > published.max(revision) + 1;
+        if in_future && !failpoint!(ProgressBeforeStart) {
+            return;
         }
-        if entry.first > revision + 1 {
-            // It starts at a revision that is published and of which the hub is yet to hear.
+        if entry.first > revision + 1 && !in_future {
+            // Its start revision is published, but the hub has not been notified of it yet.
             entry.owes_progress = true;
             let first = entry.first;
             return self.fall_behind(&mut inner, id, first);
@@ -203,9 +200,8 @@ impl Hub {
         }
     }
 
-    /// Makes a watcher synced that has been given everything before `next`. Answers whether it is
-    /// done: if not, there is more to catch up on, or a progress item to send (the revision in
-    /// the error).
+    /// Makes a watcher synced that has received everything before `next`, unless there is more to
+    /// read or a progress item to send first.
     pub(super) fn try_attach(&self, id: WatcherId, next: i64) -> Attach {
         let mut inner = self.lock();
         let revision = inner.revision;
@@ -223,19 +219,19 @@ impl Hub {
         Attach::Done
     }
 
-    /// How many watchers there are, and how many of them are catching up.
+    /// Number of watchers, and how many of them are not synced.
     pub fn watchers(&self) -> (usize, usize) {
         let inner = self.lock();
         let slow = inner.watchers.values().filter(|entry| !entry.synced).count();
         (inner.watchers.len(), slow)
     }
 
-    /// Forgets a watcher.
+    /// Removes a watcher.
     pub(super) fn end(&self, id: WatcherId) {
         self.lock().remove(id);
     }
 
-    /// Ends every watch: their channels close once drained.
+    /// Ends every watch: the channels close once drained.
     pub fn close(&self) {
         let mut inner = self.lock();
         inner.closed = true;
@@ -257,7 +253,22 @@ impl Hub {
     }
 }
 
-/// What [`Hub::try_attach`] found.
+/// A watcher's place in the hub, removed when this is dropped.
+#[derive(Debug)]
+pub struct Registration {
+    hub: Weak<Hub>,
+    id: WatcherId,
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        if let Some(hub) = self.hub.upgrade() {
+            hub.end(self.id);
+        }
+    }
+}
+
+/// Result of [`Hub::try_attach`].
 pub(super) enum Attach {
     Done,
     Behind,
@@ -270,21 +281,6 @@ impl Inner {
             && entry.synced
         {
             self.index.remove(&entry.range, id);
-        }
-    }
-
-    /// Now and then forgets watchers whose receiver is gone and whose keys never change.
-    fn sweep_closed(&mut self) {
-        self.registrations += 1;
-        if self.registrations < SWEEP_INTERVAL.max(self.watchers.len()) {
-            return;
-        }
-        self.registrations = 0;
-        let gone = |entry: &Entry| entry.sender.is_closed();
-        let ids: Vec<WatcherId> =
-            self.watchers.iter().filter(|(_, entry)| gone(entry)).map(|(id, _)| *id).collect();
-        for id in ids {
-            self.remove(id);
         }
     }
 }

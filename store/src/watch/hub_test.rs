@@ -1,4 +1,4 @@
-//! What tests of the whole store reach only by chance.
+//! Races in the watch hub that tests of the whole store reach only by chance.
 
 use std::sync::Arc;
 
@@ -9,9 +9,9 @@ use crate::command::Command;
 use crate::mvcc::{Identity, Machine, State};
 use crate::types::*;
 
-/// A watch that begins between a revision's publication and the hub's hearing of it.
+/// A watch registered between a revision's publication and the hub's notification.
 #[tokio::test]
-async fn progress_is_owed_also_before_the_hub_hears_of_a_revision() {
+async fn progress_follows_a_revision_the_hub_has_not_seen() {
     let published = Arc::new(ArcSwap::from_pointee(State::default()));
     let hub = Hub::new(Arc::clone(&published));
     let mut machine = Machine::new(Identity::default(), State::default());
@@ -23,7 +23,7 @@ async fn progress_is_owed_also_before_the_hub_hears_of_a_revision() {
     assert_eq!(watcher.created_revision, 2);
     watcher.progress().expect("a hub gives progress").request();
     assert_eq!(watcher.items.recv().await, Some(WatchItem::Progress { revision: 2 }));
-    // What the hub hears late is nothing new to this watch, which goes on with what follows.
+    // The late notification is not delivered to this watch; later ones are.
     hub.notify(2, &applied.changes.expect("a put changes something"));
     let put = PutRequest { key: "a".into(), ..PutRequest::default() };
     let applied = machine.apply(1, Command::Put(put));
@@ -34,7 +34,7 @@ async fn progress_is_owed_also_before_the_hub_hears_of_a_revision() {
 }
 
 #[tokio::test]
-async fn a_future_start_is_told_no_progress() {
+async fn a_future_start_gets_no_progress() {
     let hub = Hub::new(Arc::new(ArcSwap::from_pointee(State::default())));
     let range = KeyRange::prefix("a");
     let mut watcher = hub.watch(WatchRequest { range, start_revision: 3 });

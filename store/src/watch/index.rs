@@ -1,9 +1,9 @@
-//! Finds the watchers of a key.
+//! Index of watchers by key, prefix and range.
 //!
-//! Nearly all watchers watch one key or one prefix. Both are found by hash: a key is looked up
-//! once as itself, and once for each distinct prefix length that is watched (a handful). Ranges
-//! that are no prefix are scanned. Rejected: an interval tree, which costs more on every change
-//! for the sake of ranges that hardly anyone watches.
+//! Nearly all watchers watch a single key or a prefix. Both are found by hash: one lookup for the
+//! key itself, and one for each distinct length of watched prefixes (a handful). Other ranges are
+//! scanned. Rejected: an interval tree, which makes every change slower for ranges that are rarely
+//! watched.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -17,7 +17,7 @@ pub(super) type WatcherId = u64;
 pub(super) struct Index {
     keys: HashMap<Bytes, Vec<WatcherId>>,
     prefixes: HashMap<Bytes, Vec<WatcherId>>,
-    /// Watched prefixes by length.
+    /// Number of watched prefixes by length.
     lengths: BTreeMap<usize, usize>,
     ranges: Vec<(KeyRange, WatcherId)>,
 }

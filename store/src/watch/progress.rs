@@ -1,4 +1,4 @@
-//! How the holder of a watch asks where it stands.
+//! Handle that requests progress notifications on a watch.
 
 use std::sync::Weak;
 
@@ -17,7 +17,7 @@ enum Source {
         hub: Weak<Hub>,
         id: WatcherId,
     },
-    /// The task that keeps a remote watch.
+    /// The task of a remote watch.
     Remote(mpsc::Sender<()>),
 }
 
@@ -26,13 +26,13 @@ impl Progress {
         Self(Source::Hub { hub, id })
     }
 
-    /// Each message asks once; when the channel is full enough was asked already.
+    /// Each message is one request; if the channel is full, one is in flight already.
     pub(crate) fn of_remote(requests: mpsc::Sender<()>) -> Self {
         Self(Source::Remote(requests))
     }
 
-    /// A progress item follows behind all events up to the revision at this moment; before a
-    /// watch's future start revision nothing is sent.
+    /// Requests a progress item, sent after all events up to the current revision. Before a watch's
+    /// future start revision nothing is sent.
     pub fn request(&self) {
         match &self.0 {
             Source::Hub { hub, id } => {

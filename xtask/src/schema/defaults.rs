@@ -1,4 +1,5 @@
-//! The hand-written defaults: what upstream's defaulting code sets and no schema tells.
+//! Parser of the hand-written defaults: values that upstream's defaulting code sets and no schema
+//! contains.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +42,7 @@ impl Defaults {
         self.0.remove(&(definition.to_owned(), field.to_owned()))
     }
 
-    /// What no definition asked for: misspelt, or gone from the sources.
+    /// Defaults that match no definition: misspelt, or removed from the sources.
     pub fn unused(&self) -> impl Iterator<Item = String> {
         self.0.keys().map(|(definition, field)| format!("{definition} {field}"))
     }

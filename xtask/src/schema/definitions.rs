@@ -1,4 +1,4 @@
-//! Reads the JSON schema definitions.
+//! Parser of the JSON schema definitions.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -51,7 +51,7 @@ pub struct Property {
     pub merge_key: Option<String>,
 }
 
-/// `"string"`, or `["string", "null"]` for what may be left out.
+/// The schema's `type`: `"string"`, or `["string", "null"]` for an optional value.
 #[derive(Deserialize)]
 #[serde(untagged)]
 pub enum TypeName {

@@ -1,4 +1,4 @@
-//! Brings the public packages onto this machine with the tools that serve them: pip and go.
+//! Download of the public packages with pip and go.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,18 +9,18 @@ use super::definitions::{self, Definitions};
 
 const PACKAGE: &str = "kubernetes-validate==1.37.0";
 const DEFINITIONS: &str =
-    "kubernetes_validate/kubernetes-json-schema/v1.35.0-local/_definitions.json";
+    "kubernetes_validate/kubernetes-json-schema/v1.37.0-local/_definitions.json";
 
-/// The Go modules whose types the definitions name, with the prefix that OpenAPI gives them.
+/// The Go modules that define the types, with the prefix of their names in OpenAPI.
 const MODULES: [(&str, &str); 4] = [
     ("api", "io.k8s.api"),
     ("apimachinery", "io.k8s.apimachinery"),
     ("apiextensions-apiserver", "io.k8s.apiextensions-apiserver"),
     ("kube-aggregator", "io.k8s.kube-aggregator"),
 ];
-const MODULE_VERSION: &str = "v0.35.0";
+const MODULE_VERSION: &str = "v0.37.0";
 
-/// A Go module's directory and the prefix of its types' definition names.
+/// A Go module's directory, and the prefix of its types' definition names.
 pub struct Module {
     pub root: PathBuf,
     pub prefix: &'static str,

@@ -1,7 +1,7 @@
-//! Reads the struct tags of Go's API types: what the JSON schema does not say of a field.
+//! Parser of the struct tags in Go's API types, for field properties that the JSON schema lacks.
 //!
-//! A line-based reader suffices, because gofmt gives these files one shape: a field a line, its
-//! tags between backquotes, its markers in the comment above.
+//! A line-based parser suffices, because gofmt gives these files one form: one field per line, its
+//! tags in backquotes, its markers in the comment above.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -15,8 +15,8 @@ pub struct Field {
     pub pointer: bool,
     pub omit_empty: bool,
     pub omit_zero: bool,
-    /// Protobuf numbers from the message down to the field: more than one when Go embeds a struct
-    /// that JSON flattens and protobuf nests. Empty when the field has no protobuf form.
+    /// Protobuf numbers from the message down to the field: more than one if Go embeds a struct
+    /// that JSON flattens and protobuf nests. Empty if the field has no protobuf form.
     pub numbers: Vec<u32>,
     /// The literal of a `+default=` marker.
     pub default: Option<String>,
@@ -27,7 +27,7 @@ enum Member {
         json_name: String,
         field: Field,
     },
-    /// A struct whose fields JSON shows as the outer struct's own.
+    /// An embedded struct whose fields appear in JSON as those of the outer struct.
     Inline {
         go_type: String,
         number: Option<u32>,
@@ -43,7 +43,7 @@ enum Declaration {
     Like(String),
 }
 
-/// Struct nesting by embedding is two deep upstream.
+/// Maximum depth of embedded structs; upstream has two levels.
 const MAX_EMBEDDING: usize = 4;
 
 impl Structs {
@@ -118,7 +118,7 @@ impl Structs {
     }
 }
 
-/// `kind` and `apiVersion` travel in protobuf's envelope, not in the message.
+/// `kind` and `apiVersion` are part of protobuf's envelope, not of the message.
 fn type_meta_field() -> Field {
     Field {
         go_type: "string".into(),
@@ -174,7 +174,8 @@ fn parse_member(line: &str, default: Option<String>) -> anyhow::Result<Option<Me
     };
     let mut words = declaration.split_whitespace();
     let first = words.next().context("no name")?;
-    let go_type = words.next().unwrap_or(first); // An embedded struct is named as its type.
+    let named = words.next();
+    let go_type = named.unwrap_or(first); // An embedded struct is named as its type.
     let Some(json) = tag(tags, "json") else { return Ok(None) };
     let mut options = json.split(',');
     let json_name = options.next().unwrap_or_default();
@@ -189,7 +190,7 @@ fn parse_member(line: &str, default: Option<String>) -> anyhow::Result<Option<Me
     if json_name == "-" {
         return Ok(None);
     }
-    if options.contains(&"inline") {
+    if options.contains(&"inline") || (named.is_none() && json_name.is_empty()) {
         return Ok(Some(Member::Inline { go_type: go_type.to_owned(), number }));
     }
     Ok(Some(Member::Field {

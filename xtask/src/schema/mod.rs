@@ -1,17 +1,16 @@
-//! Generates `api/src/schema/v1_35.txt`, the facts about every built-in kind.
+//! Generator of `api/src/schema/v1_37.txt`, the table of all built-in kinds and their fields.
 //!
-//! No single public source has them all, so three are joined by definition and field name:
+//! No single public source is complete, so three are joined by definition and field name:
 //!
 //! - the JSON schema of PyPI's `kubernetes-validate`: which fields a kind has, their types, list
 //!   types, merge keys, what is required, which group/version/kind a definition serves;
 //! - the Go struct tags of `k8s.io/api` and its siblings: whether a field is a pointer, which zero
 //!   values its JSON leaves out, its protobuf number, its `+default` marker;
-//! - the `generated.proto` files: a second opinion on every protobuf number and wire type.
+//! - the `generated.proto` files: a check of every protobuf number and wire type.
 //!
-//! The defaults that live only in upstream's defaulting code are a hand-written table,
-//! `defaults.txt`. Where two sources disagree, or a field of one is missing from another,
-//! generation fails: a silent gap would become a field that is dropped or decoded wrongly.
-//! Descriptions are not carried over.
+//! Defaults that exist only in upstream's defaulting code are in a hand-written table,
+//! `defaults.txt`. If two sources disagree, or a field of one is missing from another, generation
+//! fails: otherwise that field would be dropped or decoded wrongly. Descriptions are not included.
 
 mod defaults;
 mod definitions;

@@ -1,4 +1,4 @@
-//! Reads the `generated.proto` files: the second opinion on protobuf numbers and wire types.
+//! Parser of the `generated.proto` files, used to check protobuf numbers and wire types.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ impl Messages {
         Ok(Messages(messages))
     }
 
-    /// The written type of the field reached by `numbers` from the definition's message.
+    /// The declared type of the field reached by `numbers` from the definition's message.
     pub fn wire_type(&self, definition: &str, numbers: &[u32]) -> Option<&str> {
         let (first, rest) = numbers.split_first()?;
         let written = self.0.get(definition)?.get(first)?;
@@ -77,7 +77,7 @@ fn parse(text: &str) -> anyhow::Result<Vec<(String, Message)>> {
     Ok(messages)
 }
 
-/// Every file below `root` with this extension.
+/// All files below `root` with this extension.
 pub fn files(root: &Path, extension: &str) -> anyhow::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     let mut pending = vec![root.to_path_buf()];

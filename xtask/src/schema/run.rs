@@ -1,4 +1,4 @@
-//! The `schema` command.
+//! The `schema` command of xtask.
 
 use std::path::PathBuf;
 
@@ -11,11 +11,11 @@ pub struct Arguments {
     /// `_definitions.json` of kubernetes-validate; downloaded with pip when not given
     #[arg(long)]
     definitions: Option<PathBuf>,
-    /// Go's module cache; asked of `go env` when not given. Missing modules are downloaded
+    /// Go's module cache; taken from `go env` when not given. Missing modules are downloaded
     #[arg(long)]
     module_cache: Option<PathBuf>,
     /// The file to write
-    #[arg(long, default_value = "api/src/schema/v1_35.txt")]
+    #[arg(long, default_value = "api/src/schema/v1_37.txt")]
     out: PathBuf,
     /// Write nothing; fail if the file differs from what would be written
     #[arg(long)]

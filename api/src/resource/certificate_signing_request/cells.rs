@@ -1,4 +1,4 @@
-//! The row that `kubectl get csr` prints.
+//! Table cells of CertificateSigningRequests (`kubectl get csr`).
 
 use serde_json::Value;
 

@@ -1,5 +1,5 @@
-//! `status.conditions`: what a request came to. Approved and Denied exclude each other, and what
-//! has been said is not taken back.
+//! Conditions of a CertificateSigningRequest. Approved and Denied exclude each other, and neither
+//! can be removed.
 
 use serde_json::Value;
 
@@ -12,7 +12,7 @@ pub const FAILED: &str = "Failed";
 
 const FIELD: &str = "status.conditions";
 
-/// The condition of that type.
+/// The condition of type `kind`.
 pub fn find<'a>(csr: &'a Value, kind: &str) -> Option<&'a Value> {
     all(csr).iter().find(|condition| text(condition, "type") == kind)
 }
@@ -31,7 +31,7 @@ pub fn validate(csr: &Value) -> Vec<FieldError> {
         }
         let allowed: &[&str] = match kind {
             APPROVED | DENIED | FAILED => &["True"],
-            _ => &["True", "False", "Unknown"],
+            _ => &["False", "True", "Unknown"],
         };
         match text(condition, "status") {
             "" => errors.push(FieldError::required(format!("{path}.status"), "")),
@@ -48,10 +48,12 @@ pub fn validate(csr: &Value) -> Vec<FieldError> {
             _ => false,
         };
         if contradicts {
+            let of = |kind| format!("conditions[{{\"type\": \"{kind}\"}}]");
+            let (approved, denied) = (of(APPROVED), of(DENIED));
             errors.push(FieldError::invalid(
                 FIELD,
-                kind,
-                "Approved and Denied conditions are mutually exclusive",
+                format!("{{{approved}, {denied}}}"),
+                format!("must specify at most one of: `{approved}`, `{denied}`"),
             ));
         }
         if is_before(kind) {
@@ -61,7 +63,7 @@ pub fn validate(csr: &Value) -> Vec<FieldError> {
     errors
 }
 
-/// What no update may do: take back that a request was approved or denied, or has failed.
+/// Refuses the removal of Approved, Denied and Failed conditions by any update.
 pub fn validate_kept(csr: &Value, old: &Value) -> Vec<FieldError> {
     [APPROVED, DENIED, FAILED]
         .into_iter()
@@ -70,7 +72,7 @@ pub fn validate_kept(csr: &Value, old: &Value) -> Vec<FieldError> {
         .collect()
 }
 
-/// What only `/approval` may do: say that a request is approved or denied.
+/// Refuses Approved and Denied conditions in updates other than `/approval`.
 pub fn validate_undecided(csr: &Value, old: &Value) -> Vec<FieldError> {
     [APPROVED, DENIED]
         .into_iter()
@@ -112,7 +114,8 @@ mod tests {
             (&[("x", "Maybe")], "\"False\", \"True\", \"Unknown\""),
             (
                 &[("Approved", "True"), ("Denied", "True")],
-                "status.conditions: Invalid value: \"Denied\"",
+                "must specify at most one of: `conditions[{\"type\": \"Approved\"}]`, \
+                 `conditions[{\"type\": \"Denied\"}]`",
             ),
             (&[("x", "True"), ("x", "True")], "conditions[1].type: Duplicate value: \"x\""),
         ] {

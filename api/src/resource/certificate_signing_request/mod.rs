@@ -1,7 +1,7 @@
-//! CertificateSigningRequests: who asks, for which signer, and what came of it.
+//! CertificateSigningRequests: row, validation, cells and names of signers.
 //!
-//! What stands inside a request or a certificate is not looked at here: that takes cryptography,
-//! and is the apiserver's part.
+//! The PKCS#10 request and the issued certificate are checked by the apiserver, since that takes
+//! cryptography.
 
 mod cells;
 mod conditions;
@@ -11,15 +11,17 @@ mod strategy;
 pub use conditions::{APPROVED, DENIED, FAILED, find as condition};
 pub use strategy::row;
 
-/// Group and plural, by which the apiserver knows them.
+pub(super) use signer_name::validate as validate_signer_name;
+
+/// Group and plural of the resource.
 pub const GROUP: &str = "certificates.k8s.io";
 pub const PLURAL: &str = "certificatesigningrequests";
 
-/// Signs client certificates of anyone but administrators.
+/// Signer of client certificates for anyone but administrators.
 pub const APISERVER_CLIENT: &str = "kubernetes.io/kube-apiserver-client";
-/// Signs client certificates of kubelets.
+/// Signer of kubelets' client certificates.
 pub const APISERVER_CLIENT_KUBELET: &str = "kubernetes.io/kube-apiserver-client-kubelet";
-/// Signs serving certificates of kubelets.
+/// Signer of kubelets' serving certificates.
 pub const KUBELET_SERVING: &str = "kubernetes.io/kubelet-serving";
-/// Of an older version of the API, which signed anything; not allowed by this one.
+/// Signer of the beta API that signed anything; not allowed in v1.
 pub const LEGACY_UNKNOWN: &str = "kubernetes.io/legacy-unknown";

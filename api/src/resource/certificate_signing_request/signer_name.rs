@@ -1,10 +1,10 @@
-//! The form of `spec.signerName`: a domain, a slash, and a path in that domain.
+//! Validation of `spec.signerName`: a domain, a slash, and a path in that domain.
 
 use super::LEGACY_UNKNOWN;
 use crate::validation::{FieldError, names};
 
 const LABEL_MAX: usize = 63;
-/// A namespace's name, a dot, and a name within it.
+/// A namespace, a dot, and a name in the namespace.
 const PATH_MAX: usize = names::SUBDOMAIN_MAX + LABEL_MAX + 1;
 const NAME_MAX: usize = names::SUBDOMAIN_MAX + PATH_MAX + 1;
 

@@ -1,5 +1,5 @@
-//! What a client may write of a request: the request itself once, its approval by `/approval`, its
-//! certificate and failure by `/status`.
+//! Row and strategy of CertificateSigningRequests: the spec is written once, approval through
+//! `/approval`, certificate and failure through `/status`.
 
 use std::collections::BTreeSet;
 
@@ -8,9 +8,10 @@ use serde_json::Value;
 use super::{GROUP, cells, conditions, signer_name};
 use crate::resource::fields::{at, ensure, items, restore, text};
 use crate::resource::{Resource, Strategy, Verb};
-use crate::validation::{FieldError, names::NameCheck};
+use crate::validation::FieldError;
 
-/// A shorter time would be over before a client with a slow clock believes that it has begun.
+/// Minimum of `spec.expirationSeconds`: with a shorter one, a client with a slow clock might never
+/// see the certificate valid.
 const SHORTEST_SECONDS: i64 = 600;
 
 const USAGES: [&str; 23] = [
@@ -41,6 +42,7 @@ const USAGES: [&str; 23] = [
 
 pub fn row() -> Resource {
     Resource::row("CertificateSigningRequest", super::PLURAL, RequestStrategy)
+        .named_by(|_| Vec::new())
         .in_group(GROUP)
         .cluster_scoped()
         .short_names(&["csr"])
@@ -53,16 +55,7 @@ pub fn row() -> Resource {
 struct RequestStrategy;
 
 impl Strategy for RequestStrategy {
-    fn has_status(&self) -> bool {
-        true
-    }
-
-    /// Any name that can stand in a path, as upstream.
-    fn name_check(&self) -> NameCheck {
-        |_| Vec::new()
-    }
-
-    /// Nothing comes approved. Who asks is set by the apiserver, which knows.
+    /// New requests have no status. The apiserver sets the requesting user.
     fn prepare_for_create(&self, csr: &mut Value) {
         if let Some(csr) = csr.as_object_mut() {
             csr.remove("status");
@@ -77,7 +70,7 @@ impl Strategy for RequestStrategy {
         restore(csr, old, "spec");
     }
 
-    /// Keeps the certificate: `/approval` changes conditions alone.
+    /// Keeps the certificate: `/approval` changes only conditions.
     fn prepare_for_approval(&self, csr: &mut Value, old: &Value) {
         restore(csr, old, "spec");
         let certificate = at(old, "status.certificate").cloned();
@@ -123,12 +116,8 @@ impl Strategy for RequestStrategy {
         errors
     }
 
-    fn selectable_values(&self, csr: &Value) -> Vec<String> {
-        vec![text(csr, "spec.signerName").to_owned()]
-    }
-
-    fn cells(&self, csr: &Value, now: i64) -> Vec<Value> {
-        cells::cells(csr, now)
+    fn cells(&self, csr: &Value, now: i64) -> Option<Vec<Value>> {
+        Some(cells::cells(csr, now))
     }
 }
 

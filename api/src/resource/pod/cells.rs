@@ -1,8 +1,8 @@
-//! What `kubectl get pods` shows of a pod.
+//! Table cells of pods (`kubectl get pods`).
 //!
-//! STATUS is a summary: the phase, overruled by the status' reason, by the first init container
-//! that is not through, by the containers' waiting and termination reasons, and at last by
-//! deletion. The order below is upstream's and decides which of them wins.
+//! STATUS is a summary: the phase, overridden by the status' reason, by the first unfinished init
+//! container, by the containers' waiting and termination reasons, and at last by deletion. The
+//! order below is upstream's and decides which of them wins.
 
 use serde_json::{Value, json};
 
@@ -49,7 +49,7 @@ pub(super) fn cells(pod: &Value, now: i64) -> Vec<Value> {
     ]
 }
 
-/// A finished pod's row says so, so that clients can hide it.
+/// Row conditions that mark a finished pod, so that clients can hide it.
 pub(super) fn row_conditions(pod: &Value) -> Vec<Value> {
     let message = match text(pod, "status.phase") {
         "Succeeded" => "The pod has completed successfully.",
@@ -63,7 +63,7 @@ pub(super) fn row_conditions(pod: &Value) -> Vec<Value> {
 #[derive(Default)]
 struct Restarts<'a> {
     count: i64,
-    /// Unix seconds and text of the latest end of an earlier run.
+    /// Unix seconds and text of the most recent restart.
     last: Option<(i64, &'a str)>,
 }
 
@@ -79,7 +79,7 @@ impl<'a> Restarts<'a> {
     }
 }
 
-/// Init containers that keep running beside the others (sidecars).
+/// True for init containers that keep running (sidecars).
 fn is_restartable_init(container: &Value) -> bool {
     text(container, "restartPolicy") == "Always"
 }
@@ -149,7 +149,7 @@ fn phase_reason(pod: &Value) -> &str {
     }
 }
 
-/// The reason that an init container which is not through gives.
+/// The reason of an unfinished init container.
 fn init_reason(status: &Value, index: usize, total: usize) -> String {
     if let Some(terminated) = at(status, "state.terminated") {
         return format!("Init:{}", termination_reason(terminated));
@@ -168,8 +168,8 @@ fn termination_reason(terminated: &Value) -> String {
     }
 }
 
-/// The containers proper; as upstream from the last to the first, so that the first's reason
-/// stands.
+/// Summarises the regular containers; as upstream from the last to the first, so that the first
+/// one's reason wins.
 fn count_containers<'a>(pod: &'a Value, summary: &mut Summary<'a>) {
     let mut has_running = false;
     let mut error_reason = String::new();
@@ -234,7 +234,7 @@ mod tests {
             "metadata": {"name": "p", "creationTimestamp": "2026-01-01T00:00:00Z"},
             "spec": {"containers": [{"name": "a"}, {"name": "b"}]},
             "status": status});
-        json_patch::merge(&mut pod, &extra);
+        crate::patch::merge_into(&mut pod, &extra);
         let cells = cells(&pod, NOW);
         cells[1..4]
             .iter()

@@ -1,12 +1,12 @@
-//! How long a pod may take to go.
+//! Grace period of a pod's deletion.
 
 use serde_json::Value;
 
 use super::super::Deletion;
 use super::super::fields::{at, text};
 
-/// The client's grace period, else the pod's own; nothing runs of a pod that is bound to no node
-/// or has finished, so those go at once. As upstream, a negative period counts as one second.
+/// The client's grace period, else the pod's own; 0 for pods that are not bound to a node or have
+/// finished. As upstream, a negative period counts as one second.
 pub(super) fn decide(pod: &Value, requested: Option<i64>) -> Deletion {
     let own = at(pod, "spec.terminationGracePeriodSeconds").and_then(Value::as_i64);
     let mut seconds = requested.or(own).unwrap_or(0);

@@ -2,8 +2,15 @@
 
 mod cells;
 mod deletion;
+mod ephemeral;
+mod gated;
+mod label_keys;
 mod qos;
+mod resize;
+mod status;
 mod strategy;
+mod subresource;
 mod update;
+mod validate;
 
 pub(super) use strategy::row;

@@ -1,12 +1,12 @@
-//! The quality of service class of a pod: who goes first when a node runs short.
+//! Quality of service class of a pod.
 
 use serde_json::Value;
 
 use super::super::fields::items;
 use super::super::resources::amount;
 
-/// `Guaranteed` when every container has limits for CPU and memory and asks for just as much,
-/// `BestEffort` when none asks for anything, `Burstable` in between. Zero counts as nothing.
+/// `Guaranteed` if every container has CPU and memory limits and requests equal to them,
+/// `BestEffort` if none has any, else `Burstable`. Zero counts as unset.
 pub fn class(pod: &Value) -> &'static str {
     let containers =
         || items(pod, "spec.containers").iter().chain(items(pod, "spec.initContainers"));
@@ -14,6 +14,23 @@ pub fn class(pod: &Value) -> &'static str {
         amount(container, &format!("resources.{kind}"), name).filter(|amount| !amount.is_zero())
     };
     let compute = ["cpu", "memory"];
+    // Resources of the pod as a whole take the place of its containers'.
+    if !pod["spec"]["resources"].is_null() {
+        let pairs = compute.map(|name| {
+            let limit = amount(&pod["spec"], "limits", name);
+            // A request that is left out defaults to the containers' or, without any, to the limit.
+            let claimed = containers().any(|container| {
+                amount(container, "requests", name).or(amount(container, "limits", name)).is_some()
+            });
+            let request = amount(&pod["spec"], "requests", name);
+            (request.or(limit.filter(|_| !claimed)), limit)
+        });
+        return match pairs {
+            [(None, None), (None, None)] => "BestEffort",
+            [(_, Some(_)), (_, Some(_))] if pairs.iter().all(|(r, l)| r == l) => "Guaranteed",
+            _ => "Burstable",
+        };
+    }
     let asks = |container: &Value| {
         compute.iter().any(|name| {
             amount(container, "requests", name).is_some()
@@ -26,7 +43,7 @@ pub fn class(pod: &Value) -> &'static str {
     let guaranteed = |container: &Value| {
         compute.iter().all(|name| {
             let limit = amount(container, "limits", name);
-            // A request that is left out defaults to the limit.
+            // A missing request defaults to the limit.
             let request = amount(container, "requests", name).or(limit);
             limit.is_some() && request == limit
         })
@@ -64,6 +81,26 @@ mod tests {
             let containers: Vec<Value> =
                 resources.into_iter().map(|resources| json!({"resources": resources})).collect();
             let pod = json!({"spec": {"containers": containers}});
+            assert_eq!(class(&pod), wanted, "{pod}");
+        }
+    }
+
+    #[test]
+    fn resources_of_the_pod_take_precedence() {
+        let cases = [
+            (json!({"limits": {"cpu": "1", "memory": "1Gi"}}), json!({}), "Guaranteed"),
+            (
+                json!({"limits": {"cpu": "1", "memory": "1Gi"}}),
+                json!({"requests": {"cpu": "500m"}}),
+                "Burstable",
+            ),
+            (json!({"limits": {"cpu": "1"}}), json!({}), "Burstable"),
+            (json!({"requests": {"cpu": "1"}}), json!({}), "Burstable"),
+            (json!({}), json!({}), "BestEffort"),
+        ];
+        for (resources, container, wanted) in cases {
+            let pod = json!({"spec": {
+                "resources": resources, "containers": [{"resources": container}]}});
             assert_eq!(class(&pod), wanted, "{pod}");
         }
     }

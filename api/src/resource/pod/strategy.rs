@@ -1,20 +1,28 @@
-//! The row and the strategy of pods.
+//! Row and strategy of pods.
 
 use serde_json::{Value, json};
 
-use super::super::fields::{at, at_mut, ensure, flag, items, restore, set_default, text};
+use super::super::fields::{at_mut, ensure, flag, items, text};
 use super::super::{Deletion, Resource, Strategy, Verb, pod_spec};
-use super::{cells, deletion, qos, update};
+use super::{cells, deletion, label_keys, qos, status, subresource, update, validate};
 use crate::validation::{FieldError, names};
+
+/// Verbs of a subresource that is the pod itself.
+const PART: [Verb; 3] = [Verb::Get, Verb::Patch, Verb::Update];
 
 pub fn row() -> Resource {
     Resource::row("Pod", "pods", PodStrategy)
+        .with_generation()
+        .returning_deleted()
         .short_names(&["po"])
         .in_all()
         .status()
+        .status_keeps(&["ownerReferences"])
         .sub("binding", Some(("", "v1", "Binding")), &[Verb::Create])
+        .sub("ephemeralcontainers", None, &PART)
         .sub("eviction", Some(("policy", "v1", "Eviction")), &[Verb::Create])
         .sub("log", None, &[Verb::Get])
+        .sub("resize", None, &PART)
         .selectable(&[
             "spec.nodeName",
             "spec.restartPolicy",
@@ -32,51 +40,52 @@ pub fn row() -> Resource {
 struct PodStrategy;
 
 impl Strategy for PodStrategy {
-    fn has_generation(&self) -> bool {
-        true
-    }
-
-    fn has_status(&self) -> bool {
-        true
-    }
-
     fn default(&self, pod: &mut Value) {
         ensure(pod, "spec");
-        set_default(pod, "spec", "enableServiceLinks", true);
         if let Some(spec) = at_mut(pod, "spec") {
+            pod_spec::default_pod(spec);
             pod_spec::default_spec(spec);
-            pod_spec::default_requests(spec);
         }
         mirror_ip(pod);
     }
 
     fn prepare_for_create(&self, pod: &mut Value) {
+        if let Some(spec) = at_mut(pod, "spec") {
+            pod_spec::default_pod_requests(spec);
+        }
         pod["status"] = json!({"phase": "Pending", "qosClass": qos::class(pod)});
+        label_keys::merge(pod);
     }
 
-    /// The kubelet writes status; owners and the class are not its to change.
     fn prepare_for_status_update(&self, pod: &mut Value, old: &Value) {
-        restore(pod, old, "spec");
-        if let (Some(metadata), Some(before)) = (pod.get_mut("metadata"), old.get("metadata")) {
-            restore(metadata, before, "ownerReferences");
-        }
-        if let (Some(status), Some(before)) = (pod.get_mut("status"), old.get("status")) {
-            restore(status, before, "qosClass");
-        }
+        status::prepare(pod, old);
     }
 
     fn validate(&self, pod: &Value) -> Vec<FieldError> {
-        let mut errors = validate_spec(pod);
-        if !items(pod, "spec.ephemeralContainers").is_empty() {
-            errors
-                .push(FieldError::forbidden("spec.ephemeralContainers", "cannot be set on create"));
-        }
+        let mut errors = validate::validate(pod);
+        errors.extend(validate::validate_new(pod));
         errors
     }
 
     fn validate_update(&self, pod: &Value, old: &Value) -> Vec<FieldError> {
-        let mut errors = validate_spec(pod);
+        let mut errors = validate::validate(pod);
         errors.extend(update::validate(pod, old));
+        errors
+    }
+
+    fn prepare_for_subresource(&self, name: &str, pod: &mut Value, old: &Value) {
+        subresource::prepare(name, pod, old);
+    }
+
+    fn validate_subresource(&self, name: &str, pod: &Value, old: &Value) -> Vec<FieldError> {
+        let mut errors = validate::validate(pod);
+        errors.extend(subresource::validate(name, pod, old));
+        errors
+    }
+
+    fn validate_status_update(&self, pod: &Value, old: &Value) -> Vec<FieldError> {
+        let mut errors = update::validate_annotations(pod, old);
+        errors.extend(status::validate(pod, old));
         errors
     }
 
@@ -90,7 +99,7 @@ impl Strategy for PodStrategy {
                 faults.join(" ")
             ));
         }
-        warnings.extend(pod_spec::warnings(at(pod, "spec").unwrap_or(&Value::Null), "spec"));
+        warnings.extend(pod_spec::pod_warnings(pod));
         warnings
     }
 
@@ -98,9 +107,13 @@ impl Strategy for PodStrategy {
         deletion::decide(pod, grace_period_seconds)
     }
 
-    fn selectable_values(&self, pod: &Value) -> Vec<String> {
+    fn has_grace_period(&self) -> bool {
+        true
+    }
+
+    fn selectable_values(&self, pod: &Value) -> Option<Vec<String>> {
         let ip = items(pod, "status.podIPs").first().map_or("", |address| text(address, "ip"));
-        vec![
+        Some(vec![
             text(pod, "spec.nodeName").to_owned(),
             text(pod, "spec.restartPolicy").to_owned(),
             text(pod, "spec.schedulerName").to_owned(),
@@ -110,11 +123,11 @@ impl Strategy for PodStrategy {
             ip.to_owned(),
             ip.to_owned(),
             text(pod, "status.nominatedNodeName").to_owned(),
-        ]
+        ])
     }
 
-    fn cells(&self, pod: &Value, now: i64) -> Vec<Value> {
-        cells::cells(pod, now)
+    fn cells(&self, pod: &Value, now: i64) -> Option<Vec<Value>> {
+        Some(cells::cells(pod, now))
     }
 
     fn row_conditions(&self, pod: &Value) -> Vec<Value> {
@@ -122,18 +135,16 @@ impl Strategy for PodStrategy {
     }
 }
 
-fn validate_spec(pod: &Value) -> Vec<FieldError> {
-    pod_spec::validate(at(pod, "spec").unwrap_or(&Value::Null), "spec")
-}
-
-/// `podIP` and the first of `podIPs` are one fact; the one that is there fills in the other.
+/// `podIP` and `podIPs[0]` are the same address. If they differ, the older field counts.
 fn mirror_ip(pod: &mut Value) {
     let single = text(pod, "status.podIP").to_owned();
     let first = items(pod, "status.podIPs").first().map_or("", |address| text(address, "ip"));
-    if single.is_empty() && !first.is_empty() {
-        let first = first.to_owned();
-        set_default(pod, "status", "podIP", first);
-    } else if !single.is_empty() && first.is_empty() {
+    if single == first {
+        return;
+    }
+    if single.is_empty() {
+        pod["status"]["podIP"] = first.to_owned().into();
+    } else {
         pod["status"]["podIPs"] = json!([{"ip": single}]);
     }
 }
@@ -175,8 +186,8 @@ mod tests {
     #[test]
     fn ephemeral_containers_come_later() {
         let mut pod = pod();
-        PodStrategy.default(&mut pod);
         pod["spec"]["ephemeralContainers"] = json!([{"name": "e", "image": "i"}]);
+        PodStrategy.default(&mut pod);
         assert_eq!(
             aggregate(&PodStrategy.validate(&pod)),
             "spec.ephemeralContainers: Forbidden: cannot be set on create"
@@ -185,20 +196,12 @@ mod tests {
     }
 
     #[test]
-    fn a_status_keeps_class_and_addresses_agree() {
-        let old = json!({"spec": {"nodeName": "n"}, "metadata": {},
-                         "status": {"phase": "Pending", "qosClass": "BestEffort"}});
-        let mut new = json!({"metadata": {"ownerReferences": []}, "spec": {"nodeName": "n"},
-                             "status": {"phase": "Running", "podIP": "10.0.0.1"}});
-        PodStrategy.prepare_for_status_update(&mut new, &old);
-        mirror_ip(&mut new);
-        assert_eq!(
-            new,
-            json!({"metadata": {}, "spec": {"nodeName": "n"},
-                "status": {"phase": "Running", "qosClass": "BestEffort", "podIP": "10.0.0.1",
-                           "podIPs": [{"ip": "10.0.0.1"}]}})
-        );
-        let values = PodStrategy.selectable_values(&new);
+    fn addresses_agree() {
+        let mut pod = json!({"spec": {"nodeName": "n"},
+            "status": {"phase": "Running", "podIP": "10.0.0.1"}});
+        PodStrategy.default(&mut pod);
+        assert_eq!(pod["status"]["podIPs"], json!([{"ip": "10.0.0.1"}]));
+        let values = PodStrategy.selectable_values(&pod).expect("values");
         assert_eq!(
             (values[0].as_str(), values[4].as_str(), values[6].as_str()),
             ("n", "false", "10.0.0.1")

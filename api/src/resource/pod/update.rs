@@ -1,31 +1,58 @@
-//! What may change in a pod once it is there: images, a deadline that comes nearer, more
-//! tolerations. Everything else is refused with the fields that differ.
+//! Validation of pod updates: only images, an earlier deadline and more tolerations are allowed.
+//! Anything else is refused with the fields that differ.
 
-use serde_json::Value;
+use std::collections::BTreeSet;
 
-use super::super::fields::{at, items, number, same, same_at, text};
+use serde_json::{Map, Value};
+
+use super::super::fields::{at, items, map, same, text};
+use super::super::pod_spec::{APP_ARMOR, MIRROR};
+use super::gated;
 use crate::validation::FieldError;
+
+const DEADLINE: &str = "spec.activeDeadlineSeconds";
 
 const MAY_CHANGE: &str = "pod updates may not change fields other than \
     `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,\
     `spec.tolerations` (only additions to existing tolerations),\
     `spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
 
+/// Validates a change of a pod that is valid as a whole. As upstream, stops at some errors.
 pub(super) fn validate(pod: &Value, old: &Value) -> Vec<FieldError> {
+    let mut errors = validate_annotations(pod, old);
     for list in ["containers", "initContainers"] {
         let path = format!("spec.{list}");
         if items(pod, &path).len() != items(old, &path).len() {
-            return vec![FieldError::forbidden(
-                path,
-                "pod updates may not add or remove containers",
-            )];
+            let detail = "pod updates may not add or remove containers";
+            errors.push(FieldError::forbidden(path, detail));
+            return errors;
         }
     }
-    let mut errors = Vec::new();
-    errors.extend(validate_deadline(pod, old));
+    let deadline = |pod| at(pod, DEADLINE).and_then(Value::as_i64);
+    match (deadline(old), deadline(pod)) {
+        (_, Some(now)) if !(0..=i64::from(i32::MAX)).contains(&now) => {
+            let detail = "must be between 0 and 2147483647, inclusive";
+            errors.push(FieldError::invalid(DEADLINE, now, detail));
+            return errors;
+        }
+        (Some(before), Some(now)) if now > before => {
+            let detail = "must be less than or equal to previous value";
+            errors.push(FieldError::invalid(DEADLINE, now, detail));
+            return errors;
+        }
+        (Some(_), None) => {
+            let detail = "must not update from a positive integer to nil value";
+            errors.push(FieldError::invalid(DEADLINE, Value::Null, detail));
+        }
+        _ => {}
+    }
     errors.extend(validate_tolerations(pod, old));
     errors.extend(validate_gates(pod, old));
-    let changed = changed_fields(pod, old);
+    let is_gated = !items(old, "spec.schedulingGates").is_empty();
+    if is_gated {
+        errors.extend(gated::validate(pod, old));
+    }
+    let changed = changed_fields(pod, old, is_gated);
     if !changed.is_empty() {
         let differences = changed.join("\n");
         errors.push(FieldError::forbidden("spec", format!("{MAY_CHANGE}\n{differences}")));
@@ -33,23 +60,29 @@ pub(super) fn validate(pod: &Value, old: &Value) -> Vec<FieldError> {
     errors
 }
 
-fn validate_deadline(pod: &Value, old: &Value) -> Option<FieldError> {
-    const PATH: &str = "spec.activeDeadlineSeconds";
-    let deadline = |pod| at(pod, PATH).and_then(Value::as_i64);
-    match (deadline(old), deadline(pod)) {
-        (Some(_), None) => Some(FieldError::invalid(
-            PATH,
-            Value::Null,
-            "must not update from a positive integer to nil value",
-        )),
-        (Some(before), Some(now)) if now > before => {
-            Some(FieldError::invalid(PATH, now, "must be less than or equal to previous value"))
-        }
+/// Some annotations belong to the pod as it was created.
+pub(super) fn validate_annotations(pod: &Value, old: &Value) -> Vec<FieldError> {
+    let none = Map::new();
+    let of = |pod| map(pod, "metadata.annotations").unwrap_or(&none);
+    let (now, before) = (of(pod), of(old));
+    let fixed = |key: &str| match key {
+        MIRROR => Some("mirror pod annotation"),
+        key if key.starts_with(APP_ARMOR) => Some("AppArmor annotations"),
         _ => None,
-    }
+    };
+    let refuse = |key: &String, verb: &str| {
+        let detail = format!("may not {verb} {}", fixed(key)?);
+        Some(FieldError::forbidden(format!("metadata.annotations[{key}]"), detail))
+    };
+    let changed = before.iter().filter(|(key, value)| now.get(*key) != Some(value));
+    let added = now.keys().filter(|key| !before.contains_key(*key));
+    changed
+        .filter_map(|(key, _)| refuse(key, "remove or update"))
+        .chain(added.filter_map(|key| refuse(key, "add")))
+        .collect()
 }
 
-/// Tolerations only come; of those that are there only `tolerationSeconds` may change.
+/// Tolerations can only be added; of existing ones only `tolerationSeconds` may change.
 fn validate_tolerations(pod: &Value, old: &Value) -> Option<FieldError> {
     let alike = |a: &Value, b: &Value| {
         ["key", "operator", "value", "effect"].iter().all(|field| text(a, field) == text(b, field))
@@ -65,32 +98,30 @@ fn validate_tolerations(pod: &Value, old: &Value) -> Option<FieldError> {
     })
 }
 
-/// Gates only go.
-fn validate_gates(pod: &Value, old: &Value) -> Option<FieldError> {
+/// Scheduling gates can only be removed.
+fn validate_gates(pod: &Value, old: &Value) -> Vec<FieldError> {
     let before = items(old, "spec.schedulingGates");
-    let added: Vec<Value> = items(pod, "spec.schedulingGates")
-        .iter()
-        .filter(|gate| !before.contains(gate))
-        .cloned()
-        .collect();
-    if added.is_empty() {
-        return None;
-    }
-    let names: Vec<&str> = added.iter().map(|gate| text(gate, "name")).collect();
-    Some(FieldError::forbidden(
-        "spec.schedulingGates",
-        format!("only deletion is allowed, but found new scheduling gates '{}'", names.join(", ")),
-    ))
+    let is_known = |name: &str| before.iter().any(|gate| text(gate, "name") == name);
+    let gates = items(pod, "spec.schedulingGates").iter().map(|gate| text(gate, "name"));
+    gates
+        .enumerate()
+        .filter(|(_, name)| !is_known(name))
+        .map(|(index, name)| {
+            let detail =
+                format!("only deletion is allowed, but found new scheduling gate '{name}'");
+            FieldError::forbidden(format!("spec.schedulingGates[{index}].name"), detail)
+        })
+        .collect()
 }
 
-/// The fields that differ and may not, each with what was and what would be.
-fn changed_fields(pod: &Value, old: &Value) -> Vec<String> {
-    let empty = serde_json::Map::new();
-    let spec = |pod| at(pod, "spec").and_then(Value::as_object).unwrap_or(&empty);
+/// The fields that differ and may not, each with the old and the new value.
+fn changed_fields(pod: &Value, old: &Value, is_gated: bool) -> Vec<String> {
+    let spec = |pod| {
+        let spec = map(pod, "spec").cloned().unwrap_or_default();
+        if is_gated { gated::without_node_choice(&spec) } else { spec }
+    };
     let (new, before) = (spec(pod), spec(old));
-    let mut fields: Vec<&String> = new.keys().chain(before.keys()).collect();
-    fields.sort_unstable();
-    fields.dedup();
+    let fields: BTreeSet<&String> = new.keys().chain(before.keys()).collect();
     fields
         .into_iter()
         .filter_map(|field| {
@@ -100,9 +131,9 @@ fn changed_fields(pod: &Value, old: &Value) -> Vec<String> {
                 "activeDeadlineSeconds" | "tolerations" | "schedulingGates" => true,
                 "containers" | "initContainers" => same_but_images(a, b),
                 "terminationGracePeriodSeconds" => {
-                    same(a, b) || (number(old, "spec.terminationGracePeriodSeconds") < 0 && *b == 1)
+                    same(a, b) || (a.as_i64().is_some_and(|before| before < 0) && *b == 1)
                 }
-                _ => same_at(pod, old, &format!("spec.{field}")),
+                _ => same(a, b),
             };
             (!allowed).then(|| format!("  spec.{field}: {a} -> {b}"))
         })
@@ -157,6 +188,18 @@ mod tests {
     }
 
     #[test]
+    fn a_gated_pod_can_be_narrowed() {
+        let mut old = pod();
+        old["spec"]["schedulingGates"] = json!([{"name": "g"}]);
+        let mut new = old.clone();
+        new["spec"]["nodeSelector"] = json!({"a": "b"});
+        new["spec"]["affinity"] = json!({"nodeAffinity": {
+            "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [{}]}}});
+        assert_eq!(aggregate(&validate(&new, &old)), "[]");
+        assert!(!validate(&new, &pod()).is_empty());
+    }
+
+    #[test]
     fn refused_changes() {
         assert_eq!(
             check(|spec| spec["containers"] = json!([])),
@@ -178,8 +221,17 @@ mod tests {
         );
         assert_eq!(
             check(|spec| spec["schedulingGates"] = json!([{"name": "g"}])),
-            "spec.schedulingGates: Forbidden: only deletion is allowed, but found new scheduling \
-             gates 'g'"
+            "spec.schedulingGates[0].name: Forbidden: only deletion is allowed, but found new \
+             scheduling gate 'g'"
+        );
+        assert_eq!(
+            aggregate(&validate(
+                &pod(),
+                &json!({"metadata": {"annotations": {MIRROR: "x"}},
+                "spec": pod()["spec"]})
+            )),
+            "metadata.annotations[kubernetes.io/config.mirror]: Forbidden: may not remove or update \
+             mirror pod annotation"
         );
         let mut old = pod();
         old["spec"]["activeDeadlineSeconds"] = json!(5);

@@ -1,14 +1,17 @@
-//! Faults of a container's environment.
+//! Validation of environment variables.
 
 use serde_json::Value;
 
-use super::super::fields::{at, items, text};
-use super::paths::indexed;
-use crate::validation::{FieldError, names};
+use super::super::fields::{at, has, items, text};
+use super::paths::{every_container, indexed};
+use super::references;
+use super::volumes::validate_no_steps_up;
+use crate::validation::{FieldError, names, values};
 
-const SOURCES: [&str; 4] = ["fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef"];
+const SOURCES: [&str; 5] =
+    ["fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef"];
 
-const FIELD_PATHS: [&str; 9] = [
+const FIELDS: [&str; 9] = [
     "metadata.name",
     "metadata.namespace",
     "metadata.uid",
@@ -20,24 +23,21 @@ const FIELD_PATHS: [&str; 9] = [
     "status.podIPs",
 ];
 
+/// Validates `env` and `envFrom` of the container at `path`.
 pub(super) fn validate(container: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for (index, variable) in items(container, "env").iter().enumerate() {
         let here = indexed(path, "env", index);
-        let name = text(variable, "name");
-        if name.is_empty() {
-            errors.push(FieldError::required(format!("{here}.name"), ""));
-        } else {
-            errors.extend(
-                names::env_var_name(name)
-                    .into_iter()
-                    .map(|fault| FieldError::invalid(format!("{here}.name"), name, fault)),
-            );
+        match text(variable, "name") {
+            "" => errors.push(FieldError::required(format!("{here}.name"), "")),
+            name => {
+                errors.extend(values::form(format!("{here}.name"), name, names::env_var_name));
+            }
         }
-        errors.extend(validate_source(variable, &here));
+        errors.extend(validate_source(variable, &format!("{here}.valueFrom")));
     }
     for (index, source) in items(container, "envFrom").iter().enumerate() {
-        errors.extend(validate_bulk_source(source, &indexed(path, "envFrom", index)));
+        errors.extend(validate_bulk_source(source, path, index));
     }
     errors
 }
@@ -45,91 +45,110 @@ pub(super) fn validate(container: &Value, path: &str) -> Vec<FieldError> {
 fn validate_source(variable: &Value, path: &str) -> Vec<FieldError> {
     let Some(source) = at(variable, "valueFrom") else { return Vec::new() };
     let mut errors = Vec::new();
-    let path = format!("{path}.valueFrom");
-    let given: Vec<&str> = SOURCES.into_iter().filter(|kind| at(source, kind).is_some()).collect();
-    if given.is_empty() {
-        let detail = "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef` or \
-                      `secretKeyRef`";
-        errors.push(FieldError::invalid(&path, "", detail));
-    } else if given.len() > 1 {
-        errors.push(FieldError::invalid(
-            &path,
-            "",
-            "may not have more than one field specified at a time",
-        ));
-    } else if !text(variable, "value").is_empty() {
-        errors.push(FieldError::invalid(
-            &path,
-            "",
-            "may not be specified when `value` is not empty",
-        ));
+    let mut count = 0;
+    for kind in SOURCES {
+        let Some(reference) = at(source, kind) else { continue };
+        count += 1;
+        let path = format!("{path}.{kind}");
+        errors.extend(match kind {
+            "fieldRef" => references::validate_field(reference, &FIELDS, &path),
+            "resourceFieldRef" => references::validate_resource(reference, false, &path),
+            "fileKeyRef" => validate_file_key(reference, &path),
+            _ => validate_key(reference, &path),
+        });
     }
-    for kind in ["configMapKeyRef", "secretKeyRef"] {
-        if let Some(reference) = at(source, kind) {
-            errors.extend(validate_key_reference(reference, &format!("{path}.{kind}")));
+    let detail = if count == 0 {
+        "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or \
+         `fileKeyRef`"
+    } else if !text(variable, "value").is_empty() {
+        "may not be specified when `value` is not empty"
+    } else if count > 1 {
+        "may not have more than one field specified at a time"
+    } else {
+        return errors;
+    };
+    errors.push(FieldError::invalid(path, "", detail));
+    errors
+}
+
+/// Validates a key of a ConfigMap or Secret.
+fn validate_key(reference: &Value, path: &str) -> Vec<FieldError> {
+    let name = text(reference, "name");
+    let mut errors = values::form(format!("{path}.name"), name, names::dns1123_subdomain);
+    match text(reference, "key") {
+        "" => errors.push(FieldError::required(format!("{path}.key"), "")),
+        key => errors.extend(values::form(format!("{path}.key"), key, names::config_key)),
+    }
+    errors
+}
+
+/// Validates a key of a file with variables.
+fn validate_file_key(reference: &Value, path: &str) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    let checks: [(&str, names::NameCheck); 2] =
+        [("key", names::env_var_name), ("volumeName", names::dns1123_label)];
+    for (field, check) in checks {
+        let path = format!("{path}.{field}");
+        match text(reference, field) {
+            "" => errors.push(FieldError::required(path, "")),
+            value => errors.extend(values::form(path, value, check)),
         }
     }
-    if let Some(reference) = at(source, "fieldRef") {
-        errors.extend(validate_field_reference(reference, &format!("{path}.fieldRef")));
+    match text(reference, "path") {
+        "" => errors.push(FieldError::required(format!("{path}.path"), "")),
+        file => errors.extend(validate_no_steps_up(file, &format!("{path}.path"))),
     }
     errors
 }
 
-fn validate_key_reference(reference: &Value, path: &str) -> Vec<FieldError> {
+/// Files with variables are in volumes of type `emptyDir`. `path` is that of the spec.
+pub(super) fn validate_file_volumes(spec: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    if text(reference, "name").is_empty() {
-        errors.push(FieldError::required(format!("{path}.name"), ""));
-    }
-    let key = text(reference, "key");
-    if key.is_empty() {
-        errors.push(FieldError::required(format!("{path}.key"), ""));
-    } else {
-        errors.extend(
-            names::config_key(key)
-                .into_iter()
-                .map(|fault| FieldError::invalid(format!("{path}.key"), key, fault)),
-        );
-    }
-    errors
-}
-
-fn validate_field_reference(reference: &Value, path: &str) -> Option<FieldError> {
-    let at = format!("{path}.fieldPath");
-    let field = text(reference, "fieldPath");
-    let subscripted =
-        field.starts_with("metadata.labels['") || field.starts_with("metadata.annotations['");
-    if field.is_empty() {
-        return Some(FieldError::required(at, ""));
-    }
-    if FIELD_PATHS.contains(&field) || (subscripted && field.ends_with("']")) {
-        return None;
-    }
-    Some(FieldError::not_supported(at, field, &FIELD_PATHS))
-}
-
-fn validate_bulk_source(source: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    let given: Vec<&str> = ["configMapRef", "secretRef"]
-        .into_iter()
-        .filter(|kind| at(source, kind).is_some())
-        .collect();
-    match given.as_slice() {
-        [] => errors.push(FieldError::invalid(
-            path,
-            "",
-            "must specify one of: `configMapRef` or `secretRef`",
-        )),
-        [kind] => {
-            if text(source, &format!("{kind}.name")).is_empty() {
-                errors.push(FieldError::required(format!("{path}.{kind}.name"), ""));
+    for (container_path, container) in every_container(spec, path) {
+        for (index, variable) in items(container, "env").iter().enumerate() {
+            let Some(file) = at(variable, "valueFrom.fileKeyRef") else { continue };
+            let name = text(file, "volumeName");
+            let here = indexed(&container_path, "env", index);
+            let here = format!("{here}.valueFrom.fileKeyRef.volumeName");
+            let volume = items(spec, "volumes").iter().rfind(|volume| text(volume, "name") == name);
+            match volume {
+                None => errors.push(FieldError::not_found(here, name)),
+                Some(volume) if !has(volume, "emptyDir") => {
+                    let detail = "referenced volume must be of type emptyDir";
+                    errors.push(FieldError::invalid(here, name, detail));
+                }
+                Some(_) => {}
             }
         }
-        _ => errors.push(FieldError::invalid(
-            path,
-            "",
-            "may not have more than one field specified at a time",
-        )),
     }
+    errors
+}
+
+/// Validates an element of `envFrom` of the container at `path`.
+fn validate_bulk_source(source: &Value, path: &str, index: usize) -> Vec<FieldError> {
+    let here = indexed(path, "envFrom", index);
+    let mut errors = Vec::new();
+    let prefix = text(source, "prefix");
+    if !prefix.is_empty() {
+        errors.extend(values::form(format!("{here}.prefix"), prefix, names::env_var_name));
+    }
+    let mut count = 0;
+    for kind in ["configMapRef", "secretRef"] {
+        let Some(reference) = at(source, kind) else { continue };
+        count += 1;
+        let path = format!("{here}.{kind}.name");
+        match text(reference, "name") {
+            "" => errors.push(FieldError::required(path, "")),
+            name => errors.extend(values::form(path, name, names::dns1123_subdomain)),
+        }
+    }
+    let detail = match count {
+        0 => "must specify one of: `configMapRef` or `secretRef`",
+        1 => return errors,
+        _ => "may not have more than one field specified at a time",
+    };
+    // Upstream names the list in these errors.
+    errors.push(FieldError::invalid(format!("{path}.envFrom"), "", detail));
     errors
 }
 
@@ -141,17 +160,23 @@ mod tests {
     use crate::validation::aggregate;
 
     #[test]
-    fn faults() {
-        let cases = [
+    fn variables() {
+        for (variable, wanted) in [
             (json!({"name": "A", "value": "b"}), "[]"),
             (json!({"value": "b"}), "c.env[0].name: Required value"),
             (
-                json!({"name": "A", "valueFrom": {}}),
-                "c.env[0].valueFrom: Invalid value: \"\": must specify one of: `fieldRef`, \
-                 `resourceFieldRef`, `configMapKeyRef` or `secretKeyRef`",
+                json!({"name": "A=B"}),
+                "c.env[0].name: Invalid value: \"A=B\": a valid environment variable name must \
+                 consist only of printable ASCII characters other than '='",
             ),
             (
-                json!({"name": "A", "value": "x", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}),
+                json!({"name": "A", "valueFrom": {}}),
+                "c.env[0].valueFrom: Invalid value: \"\": must specify one of: `fieldRef`, \
+                 `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`",
+            ),
+            (
+                json!({"name": "A", "value": "x",
+                       "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}),
                 "c.env[0].valueFrom: Invalid value: \"\": may not be specified when `value` is not \
                  empty",
             ),
@@ -160,22 +185,48 @@ mod tests {
                 "c.env[0].valueFrom.secretKeyRef.key: Required value",
             ),
             (
-                json!({"name": "A", "valueFrom": {"fieldRef": {"fieldPath": "metadata.labels['a']"}}}),
-                "[]",
+                json!({"name": "A", "valueFrom": {
+                    "fileKeyRef": {"key": "A", "volumeName": "v", "path": "../a"}}}),
+                "c.env[0].valueFrom.fileKeyRef.path: Invalid value: \"../a\": must not contain '..'",
             ),
-        ];
-        for (variable, wanted) in cases {
+        ] {
             assert_eq!(aggregate(&validate(&json!({"env": [variable]}), "c")), wanted);
         }
-        let unknown =
-            json!({"env": [{"name": "A", "valueFrom": {"fieldRef": {"fieldPath": "x"}}}]});
-        assert!(aggregate(&validate(&unknown, "c")).starts_with(
-            "c.env[0].valueFrom.fieldRef.fieldPath: Unsupported value: \"x\": supported values: \
-             \"metadata.name\", \"metadata.namespace\", \"metadata.uid\", \"spec.nodeName\""
-        ));
+    }
+
+    #[test]
+    fn whole_maps() {
+        for (source, wanted) in [
+            (json!({"configMapRef": {"name": "m"}, "prefix": "A_"}), "[]"),
+            (
+                json!({}),
+                "c.envFrom: Invalid value: \"\": must specify one of: `configMapRef` or \
+                 `secretRef`",
+            ),
+            (json!({"secretRef": {}}), "c.envFrom[0].secretRef.name: Required value"),
+            (
+                json!({"secretRef": {"name": "s"}, "configMapRef": {"name": "m"}}),
+                "c.envFrom: Invalid value: \"\": may not have more than one field specified at a \
+                 time",
+            ),
+        ] {
+            assert_eq!(aggregate(&validate(&json!({"envFrom": [source]}), "c")), wanted);
+        }
+    }
+
+    #[test]
+    fn files_with_variables_are_in_empty_directories() {
+        let spec = |volume: Value| {
+            json!({"volumes": [volume], "containers": [
+                {"env": [{"name": "A", "valueFrom": {"fileKeyRef": {"volumeName": "v"}}}]}]})
+        };
+        let check = |volume| aggregate(&validate_file_volumes(&spec(volume), "s"));
+        const PATH: &str = "s.containers[0].env[0].valueFrom.fileKeyRef.volumeName";
+        assert_eq!(check(json!({"name": "v", "emptyDir": {}})), "[]");
         assert_eq!(
-            aggregate(&validate(&json!({"envFrom": [{}]}), "c")),
-            "c.envFrom[0]: Invalid value: \"\": must specify one of: `configMapRef` or `secretRef`"
+            check(json!({"name": "v", "hostPath": {}})),
+            format!("{PATH}: Invalid value: \"v\": referenced volume must be of type emptyDir")
         );
+        assert_eq!(check(json!({"name": "w"})), format!("{PATH}: Not found: \"v\""));
     }
 }

@@ -1,14 +1,43 @@
-//! The spec of a pod, in pods and in the templates of the kinds that make pods.
+//! PodSpec: defaults, validation and warnings, for pods and pod templates.
 
+mod annotations;
+mod claims;
 mod containers;
+mod context;
 mod defaults;
 mod env;
+mod ephemeral;
+mod files;
+mod handlers;
+mod image;
+mod mounts;
+mod network;
+mod network_volumes;
 mod paths;
+mod pod_resources;
+mod ports;
+mod projected;
+mod references;
+mod requirements;
+mod restart;
 mod scheduling;
+mod security;
+mod signals;
+mod spread;
+mod sysctls;
 mod validate;
+mod volume_defaults;
 mod volumes;
 mod warnings;
+mod windows;
 
-pub(super) use defaults::{default_requests, default_spec, default_template};
-pub(super) use validate::validate;
-pub(super) use warnings::warnings;
+pub(super) use annotations::{
+    APP_ARMOR, MIRROR, SECCOMP, SECCOMP_POD, validate as validate_annotations, validate_profiles,
+};
+pub(super) use containers::validate_image;
+pub(super) use defaults::{default_pod, default_spec, default_template};
+pub(super) use pod_resources::default_pod_requests;
+pub use pod_resources::pod_amounts;
+pub(super) use scheduling::{validate_node_terms, validate_tolerations};
+pub(super) use validate::{validate, validate_template};
+pub(super) use warnings::{pod_warnings, template_warnings};

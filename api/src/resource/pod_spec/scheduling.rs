@@ -1,13 +1,12 @@
-//! Faults of what a spec asks of its node: tolerations and node affinity.
+//! Validation of tolerations and node affinity.
 
 use serde_json::Value;
 
-use super::super::fields::{at, has, items, text};
+use super::super::fields::{at, has, items, number, text};
 use super::paths::indexed;
-use crate::selector::{LabelSelector, LabelSelectorError};
-use crate::validation::{FieldError, names};
+use crate::validation::{FieldError, names, values};
 
-const EFFECTS: [&str; 3] = ["NoExecute", "NoSchedule", "PreferNoSchedule"];
+const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
 pub fn validate_tolerations(tolerations: &[Value], path: &str) -> Vec<FieldError> {
     tolerations
@@ -59,10 +58,16 @@ fn validate_toleration(toleration: &Value, path: &str) -> Vec<FieldError> {
         }
         "Exists" if !value.is_empty() => errors.push(FieldError::invalid(
             format!("{path}.operator"),
-            toleration.clone(),
+            value,
             "value must be empty when `operator` is 'Exists'",
         )),
         "Exists" => {}
+        // Upstream knows these two but has them switched off.
+        "Gt" | "Lt" => errors.push(FieldError::not_supported(
+            format!("{path}.operator"),
+            operator,
+            &["Equal", "Exists", "Lt", "Gt"],
+        )),
         other => errors.push(FieldError::not_supported(
             format!("{path}.operator"),
             other,
@@ -75,97 +80,114 @@ fn validate_toleration(toleration: &Value, path: &str) -> Vec<FieldError> {
     errors
 }
 
+/// Validates the node affinity of the spec at `path`.
 pub(super) fn validate_node_affinity(spec: &Value, path: &str) -> Vec<FieldError> {
+    const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+    const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
     let Some(affinity) = at(spec, "affinity.nodeAffinity") else { return Vec::new() };
     let path = format!("{path}.affinity.nodeAffinity");
     let mut errors = Vec::new();
-    if let Some(required) = at(affinity, "requiredDuringSchedulingIgnoredDuringExecution") {
-        let here = format!("{path}.requiredDuringSchedulingIgnoredDuringExecution");
-        let terms = items(required, "nodeSelectorTerms");
-        if terms.is_empty() {
-            errors.push(FieldError::required(
-                format!("{here}.nodeSelectorTerms"),
-                "must have at least one node selector term",
-            ));
-        }
-        for (index, term) in terms.iter().enumerate() {
-            errors.extend(validate_term(term, &indexed(&here, "nodeSelectorTerms", index)));
-        }
+    if let Some(required) = at(affinity, REQUIRED) {
+        errors.extend(validate_node_terms(required, &format!("{path}.{REQUIRED}")));
     }
-    let preferred = "preferredDuringSchedulingIgnoredDuringExecution";
-    for (index, entry) in items(affinity, preferred).iter().enumerate() {
-        let here = indexed(&path, preferred, index);
-        let weight = super::super::fields::number(entry, "weight");
-        if !(1..=100).contains(&weight) {
-            errors.push(FieldError::invalid(
-                format!("{here}.weight"),
-                weight,
-                "must be in the range 1-100",
-            ));
-        }
-        if let Some(term) = at(entry, "preference") {
-            errors.extend(validate_term(term, &format!("{here}.preference")));
-        }
+    for (index, entry) in items(affinity, PREFERRED).iter().enumerate() {
+        let here = indexed(&path, PREFERRED, index);
+        errors.extend(validate_weight(entry, &here));
+        let term = at(entry, "preference").unwrap_or(&Value::Null);
+        // Upstream only warns about impossible values in preferences.
+        errors.extend(validate_term(term, false, &format!("{here}.preference")));
     }
     errors
 }
 
-fn validate_term(term: &Value, path: &str) -> Vec<FieldError> {
+/// Validates the weight of the preference at `path`.
+pub(super) fn validate_weight(preference: &Value, path: &str) -> Option<FieldError> {
+    let weight = number(preference, "weight");
+    let detail = "must be in the range 1-100";
+    let path = format!("{path}.weight");
+    (!(1..=100).contains(&weight)).then(|| FieldError::invalid(path, weight, detail))
+}
+
+/// Validates the node selector at `path`.
+pub fn validate_node_terms(selector: &Value, path: &str) -> Vec<FieldError> {
+    let terms = items(selector, "nodeSelectorTerms");
+    if terms.is_empty() {
+        let detail = "must have at least one node selector term";
+        return vec![FieldError::required(format!("{path}.nodeSelectorTerms"), detail)];
+    }
+    let terms = terms.iter().enumerate();
+    let path = |index| indexed(path, "nodeSelectorTerms", index);
+    terms.flat_map(|(index, term)| validate_term(term, true, &path(index))).collect()
+}
+
+fn validate_term(term: &Value, checks_values: bool, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for (index, expression) in items(term, "matchExpressions").iter().enumerate() {
         let here = indexed(path, "matchExpressions", index);
-        let parsed = LabelSelector::from_node_expressions(std::slice::from_ref(expression));
-        let values = items(expression, "values");
-        let operator = text(expression, "operator");
-        errors.extend(match (operator, values.len(), parsed) {
-            ("In" | "NotIn", 0, _) => Some(FieldError::required(
-                format!("{here}.values"),
-                "must be specified when `operator` is 'In' or 'NotIn'",
-            )),
-            ("Exists" | "DoesNotExist", 1.., _) => Some(FieldError::forbidden(
-                format!("{here}.values"),
-                "may not be specified when `operator` is 'Exists' or 'DoesNotExist'",
-            )),
-            ("Gt" | "Lt", 0 | 2.., _) => Some(FieldError::required(
-                format!("{here}.values"),
-                "must be specified single value when `operator` is 'Lt' or 'Gt'",
-            )),
-            (_, _, Err(LabelSelectorError::Operator(operator))) => Some(FieldError::invalid(
-                format!("{here}.operator"),
-                operator,
-                "not a valid selector operator",
-            )),
-            (_, _, Err(_)) => Some(FieldError::invalid(
-                format!("{here}.key"),
-                text(expression, "key"),
-                names::qualified_name(text(expression, "key")).join("; "),
-            )),
-            (_, _, Ok(_)) => None,
-        });
+        errors.extend(validate_expression(expression, &here));
+        if checks_values {
+            errors.extend(validate_values(expression, names::label_value, &here));
+        }
     }
     for (index, field) in items(term, "matchFields").iter().enumerate() {
-        let here = indexed(path, "matchFields", index);
-        if text(field, "key") != "metadata.name" {
-            errors.push(FieldError::invalid(
-                format!("{here}.key"),
-                text(field, "key"),
-                "not a valid field selector key",
-            ));
-        }
-        if !matches!(text(field, "operator"), "In" | "NotIn") {
-            errors.push(FieldError::invalid(
-                format!("{here}.operator"),
-                text(field, "operator"),
-                "not a valid selector operator",
-            ));
-        } else if items(field, "values").len() != 1 {
-            errors.push(FieldError::required(
-                format!("{here}.values"),
-                "must be only one value when `operator` is 'In' or 'NotIn' for node field selector",
-            ));
-        }
+        errors.extend(validate_field(field, &indexed(path, "matchFields", index)));
     }
     errors
+}
+
+fn validate_expression(expression: &Value, path: &str) -> Vec<FieldError> {
+    let operator = text(expression, "operator");
+    let values = || format!("{path}.values");
+    let fault = match (operator, items(expression, "values").len()) {
+        ("In" | "NotIn", 0) => {
+            let detail = "must be specified when `operator` is 'In' or 'NotIn'";
+            Some(FieldError::required(values(), detail))
+        }
+        ("Exists" | "DoesNotExist", 1..) => {
+            let detail = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'";
+            Some(FieldError::forbidden(values(), detail))
+        }
+        ("Gt" | "Lt", 0 | 2..) => {
+            let detail = "must be specified single value when `operator` is 'Lt' or 'Gt'";
+            Some(FieldError::required(values(), detail))
+        }
+        ("In" | "NotIn" | "Exists" | "DoesNotExist" | "Gt" | "Lt", _) => None,
+        _ => Some(unknown_operator(operator, path)),
+    };
+    let key = text(expression, "key");
+    let faults = values::form(format!("{path}.key"), key, names::qualified_name);
+    fault.into_iter().chain(faults).collect()
+}
+
+/// Validates a requirement on a field of the node: only its name can be asked for.
+fn validate_field(requirement: &Value, path: &str) -> Vec<FieldError> {
+    let operator = text(requirement, "operator");
+    let mut errors = Vec::new();
+    if !matches!(operator, "In" | "NotIn") {
+        errors.push(unknown_operator(operator, path));
+    } else if items(requirement, "values").len() != 1 {
+        let detail = "must be only one value when `operator` is 'In' or 'NotIn' for node field \
+                      selector";
+        errors.push(FieldError::required(format!("{path}.values"), detail));
+    }
+    let key = text(requirement, "key");
+    if key == "metadata.name" {
+        errors.extend(validate_values(requirement, names::dns1123_subdomain, path));
+    } else {
+        let detail = "not a valid field selector key";
+        errors.push(FieldError::invalid(format!("{path}.key"), key, detail));
+    }
+    errors
+}
+
+fn validate_values(holder: &Value, check: names::NameCheck, path: &str) -> Vec<FieldError> {
+    let texts = items(holder, "values").iter().map(|value| value.as_str().unwrap_or_default());
+    let path = |index| indexed(path, "values", index);
+    texts.enumerate().flat_map(|(index, text)| values::form(path(index), text, check)).collect()
+}
+
+fn unknown_operator(operator: &str, path: &str) -> FieldError {
+    FieldError::invalid(format!("{path}.operator"), operator, "not a valid selector operator")
 }
 
 #[cfg(test)]
@@ -191,9 +213,14 @@ mod tests {
                  `tolerationSeconds` is set",
             ),
             (
+                json!({"key": "a", "operator": "Exists", "value": "b"}),
+                "t[0].operator: Invalid value: \"b\": value must be empty when `operator` is \
+                 'Exists'",
+            ),
+            (
                 json!({"key": "a", "operator": "Exists", "effect": "Never"}),
-                "t[0].effect: Unsupported value: \"Never\": supported values: \"NoExecute\", \
-                 \"NoSchedule\", \"PreferNoSchedule\"",
+                "t[0].effect: Unsupported value: \"Never\": supported values: \"NoSchedule\", \
+                 \"PreferNoSchedule\", \"NoExecute\"",
             ),
         ];
         for (toleration, wanted) in cases {
@@ -222,6 +249,11 @@ mod tests {
             check(json!({"key": "a", "operator": "Like", "values": ["1"]})),
             "r.nodeSelectorTerms[0].matchExpressions[0].operator: Invalid value: \"Like\": not a \
              valid selector operator"
+        );
+        assert_eq!(
+            check(json!({"operator": "In", "values": ["a b"]})).matches("Invalid value").count(),
+            3,
+            "the key is not a name, and the value none of a label"
         );
         let none = json!({"affinity": {"nodeAffinity": {
             "requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": []},

@@ -1,4 +1,4 @@
-//! What `kubectl get services` shows of a service.
+//! Table cells of Services (`kubectl get services`).
 
 use std::collections::BTreeSet;
 
@@ -59,7 +59,8 @@ fn strings<'a>(service: &'a Value, path: &str) -> Vec<&'a str> {
     items(service, path).iter().filter_map(Value::as_str).collect()
 }
 
-/// Sorted, each once. A table has one width for all, so upstream's wide form is used.
+/// Sorted, without duplicates. The table has one width for all clients, so upstream's wide form is
+/// used.
 fn balancer_addresses(service: &Value) -> Vec<&str> {
     let addresses: BTreeSet<&str> = items(service, "status.loadBalancer.ingress")
         .iter()

@@ -1,10 +1,15 @@
-//! Services.
+//! Row, strategy, validation and cells of Services.
 //!
-//! Allocation of cluster IPs and node ports needs the state of the whole cluster and is the
-//! registry's; the strategy says what of an old object is kept and what is wrong in a new one.
+//! Cluster IPs and node ports are allocated by the apiserver's registry, which knows those in use.
 
+mod addresses;
 mod cells;
+mod change;
+mod defaults;
+mod ports;
+mod status;
 mod strategy;
+mod traits;
 mod validate;
 mod warnings;
 

@@ -1,283 +1,303 @@
-//! What is wrong with a service, in upstream's words.
+//! Validation of Services, with upstream's messages and order.
 
-use std::collections::BTreeSet;
+use serde_json::Value;
 
-use serde_json::{Value, json};
-
-use super::super::fields::{at, items, map, number, text};
-use crate::validation::{FieldError, metadata, names};
+use super::super::endpoints::unusable;
+use super::super::fields::{at, entry, has, items, map, number, text};
+use super::ports;
+use super::traits::{is_external, is_headless, needs_health_port};
+use crate::validation::{FieldError, ip, metadata, names, values};
 
 const TYPES: [&str; 4] = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
-const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
+const POLICIES: [&str; 2] = ["Cluster", "Local"];
+const DISTRIBUTIONS: [&str; 3] = ["PreferClose", "PreferSameZone", "PreferSameNode"];
+const RANGES_ANNOTATION: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
+const BALANCERS_ONLY: &str = "may only be used when `type` is 'LoadBalancer'";
+const MAX_AFFINITY_SECONDS: i64 = 86_400;
 
 pub(super) fn validate(service: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let kind = text(service, "spec.type");
-    let headless = text(service, "spec.clusterIP") == "None";
-    let ports = items(service, "spec.ports");
-    if ports.is_empty() && !headless && kind != "ExternalName" {
+    let all_ports = items(service, "spec.ports");
+    if all_ports.is_empty() && !is_headless(service) && kind != "ExternalName" {
         errors.push(FieldError::required("spec.ports", ""));
     }
-    errors.extend(validate_type(service, kind, headless));
-    let mut names_seen = BTreeSet::new();
-    for (index, port) in ports.iter().enumerate() {
-        let path = format!("spec.ports[{index}]");
-        errors.extend(validate_port(port, ports.len() > 1, &mut names_seen, &path));
-        if number(port, "nodePort") != 0 && matches!(kind, "ClusterIP" | "ExternalName") {
-            errors.push(FieldError::forbidden(
-                format!("{path}.nodePort"),
-                format!("may not be used when `type` is '{kind}'"),
-            ));
-        }
-    }
-    errors.extend(duplicate_ports(ports));
+    errors.extend(validate_type(service, kind, all_ports));
+    errors.extend(ports::validate(all_ports));
     if let Some(selector) = map(service, "spec.selector") {
         errors.extend(metadata::validate_labels(selector, "spec.selector"));
     }
-    errors.extend(one_of(service, "spec.sessionAffinity", &["ClientIP", "None"]));
-    if kind != "ExternalName" {
-        errors.extend(one_of(service, "spec.internalTrafficPolicy", &["Cluster", "Local"]));
+    errors.extend(validate_affinity(service));
+    errors.extend(validate_external_ips(service));
+    errors.extend(FieldError::one_of("spec.type", kind, &TYPES));
+    if kind == "ClusterIP" {
+        for (index, port) in all_ports.iter().enumerate() {
+            if number(port, "nodePort") != 0 {
+                let path = format!("spec.ports[{index}].nodePort");
+                let detail = "may not be used when `type` is 'ClusterIP'";
+                errors.push(FieldError::forbidden(path, detail));
+            }
+        }
     }
-    errors.extend(one_of(service, "spec.externalTrafficPolicy", &["Cluster", "Local"]));
-    if at(service, "spec.externalTrafficPolicy").is_some()
-        && !matches!(kind, "NodePort" | "LoadBalancer")
-        && items(service, "spec.externalIPs").is_empty()
-    {
-        errors.push(FieldError::invalid(
-            "spec.externalTrafficPolicy",
-            text(service, "spec.externalTrafficPolicy"),
-            "may only be set for externally-accessible services",
-        ));
-    }
-    for (index, ip) in items(service, "spec.externalIPs").iter().enumerate() {
-        let ip = ip.as_str().unwrap_or_default();
-        let path = format!("spec.externalIPs[{index}]");
-        errors.extend(
-            names::ip_address(ip).into_iter().map(|fault| FieldError::invalid(&path, ip, fault)),
-        );
-    }
-    errors.extend(validate_cluster_ips(service));
+    errors.extend(ports::validate_unique(all_ports));
+    errors.extend(validate_source_ranges(service, kind));
+    errors.extend(validate_balancer_fields(service, kind));
+    errors.extend(validate_policies(service));
     errors
 }
 
-fn one_of(service: &Value, path: &str, supported: &[&str]) -> Option<FieldError> {
-    let value = at(service, path)?.as_str()?;
-    if supported.contains(&value) {
-        return None;
-    }
-    Some(FieldError::not_supported(path, value, supported))
-}
-
-fn validate_type(service: &Value, kind: &str, headless: bool) -> Vec<FieldError> {
+fn validate_type(service: &Value, kind: &str, all_ports: &[Value]) -> Vec<FieldError> {
     let mut errors = Vec::new();
+    if kind == "LoadBalancer" {
+        errors.extend(ports::validate_exposed(all_ports));
+    }
     match kind {
-        "NodePort" | "LoadBalancer" if headless => errors.push(FieldError::invalid(
-            "spec.clusterIPs[0]",
-            "None",
-            format!("may not be set to 'None' for {kind} services"),
-        )),
+        "NodePort" | "LoadBalancer" if is_headless(service) => {
+            let detail = format!("may not be set to 'None' for {kind} services");
+            errors.push(FieldError::invalid("spec.clusterIPs[0]", "None", detail));
+        }
         "ExternalName" => {
-            if at(service, "spec.clusterIPs").is_some() {
-                errors.push(FieldError::forbidden(
-                    "spec.clusterIPs",
-                    "may not be set for ExternalName services",
-                ));
+            for field in ["clusterIPs", "ipFamilies", "ipFamilyPolicy"] {
+                let path = format!("spec.{field}");
+                if has(service, &path) {
+                    let detail = "may not be set for ExternalName services";
+                    errors.push(FieldError::forbidden(path, detail));
+                }
             }
+            // A trailing dot marks an absolute name.
             let name = text(service, "spec.externalName");
-            // A trailing dot makes the name absolute.
-            let bare = name.strip_suffix('.').unwrap_or(name);
-            if bare.is_empty() {
-                errors.push(FieldError::required("spec.externalName", ""));
-            } else {
-                errors.extend(
-                    names::dns1123_subdomain(bare)
-                        .into_iter()
-                        .map(|fault| FieldError::invalid("spec.externalName", name, fault)),
-                );
-            }
-        }
-        "" => errors.push(FieldError::required("spec.type", "")),
-        other if !TYPES.contains(&other) => {
-            errors.push(FieldError::not_supported("spec.type", other, &TYPES));
+            let name = name.strip_suffix('.').unwrap_or(name);
+            errors.extend(match name {
+                "" => vec![FieldError::required("spec.externalName", "")],
+                name => values::form("spec.externalName", name, names::dns1123_subdomain),
+            });
         }
         _ => {}
     }
     errors
 }
 
-fn validate_port<'a>(
-    port: &'a Value,
-    name_required: bool,
-    seen: &mut BTreeSet<&'a str>,
-    path: &str,
-) -> Vec<FieldError> {
+fn validate_affinity(service: &Value) -> Vec<FieldError> {
+    const CONFIG: &str = "spec.sessionAffinityConfig";
+    const TIMEOUT: &str = "spec.sessionAffinityConfig.clientIP.timeoutSeconds";
+    let affinity = text(service, "spec.sessionAffinity");
+    let error = FieldError::one_of("spec.sessionAffinity", affinity, &["ClientIP", "None"]);
+    let seconds = number(service, TIMEOUT);
+    let config_error = match affinity {
+        "ClientIP" if !(1..=MAX_AFFINITY_SECONDS).contains(&seconds) => {
+            let detail = format!("must be greater than 0 and less than {MAX_AFFINITY_SECONDS}");
+            Some(FieldError::invalid(TIMEOUT, seconds, detail))
+        }
+        "None" if has(service, CONFIG) => {
+            let detail = "must not be set when session affinity is None";
+            Some(FieldError::forbidden(CONFIG, detail))
+        }
+        _ => None,
+    };
+    error.into_iter().chain(config_error).collect()
+}
+
+fn validate_external_ips(service: &Value) -> Vec<FieldError> {
+    let ips = items(service, "spec.externalIPs").iter().filter_map(Value::as_str).enumerate();
+    ips.flat_map(|(index, text)| {
+        let mut faults = ip::address(text);
+        if let Ok(address) = text.parse()
+            && faults.is_empty()
+        {
+            faults.extend(unusable(address).map(str::to_owned));
+        }
+        FieldError::each(&format!("spec.externalIPs[{index}]"), text, faults)
+    })
+    .collect()
+}
+
+/// The sources that a load balancer takes clients from, in the field or in its older annotation.
+fn validate_source_ranges(service: &Value, kind: &str) -> Vec<FieldError> {
+    // Upstream's name of the field.
+    const FIELD: &str = "spec.LoadBalancerSourceRanges";
+    let ranges = items(service, "spec.loadBalancerSourceRanges");
+    let annotation = entry(service, "metadata.annotations", RANGES_ANNOTATION);
     let mut errors = Vec::new();
-    let name = text(port, "name");
-    let name_path = format!("{path}.name");
-    if name.is_empty() {
-        if name_required {
-            errors.push(FieldError::required(name_path, ""));
+    let mut forbid = |path: &str| {
+        if kind != "LoadBalancer" {
+            errors.push(FieldError::forbidden(path, BALANCERS_ONLY));
         }
-    } else {
+    };
+    let given: Vec<(String, &str)> = match annotation {
+        _ if !ranges.is_empty() => {
+            forbid(FIELD);
+            let ranges = ranges.iter().filter_map(Value::as_str).enumerate();
+            ranges.map(|(index, range)| (format!("{FIELD}[{index}]"), range)).collect()
+        }
+        Some(list) => {
+            let path = format!("metadata.annotations[{RANGES_ANNOTATION}]");
+            forbid(&path);
+            let ranges = list.split(',').filter(|_| !list.trim().is_empty());
+            ranges.map(|range| (path.clone(), range)).collect()
+        }
+        None => Vec::new(),
+    };
+    for (path, range) in given {
+        let range = range.trim();
         errors.extend(
-            names::dns1123_label(name)
-                .into_iter()
-                .map(|fault| FieldError::invalid(&name_path, name, fault)),
+            ip::parse_cidr(range).err().map(|fault| FieldError::invalid(path, range, fault)),
         );
-        if !seen.insert(name) {
-            errors.push(FieldError::duplicate(name_path, name));
-        }
     }
-    let value = number(port, "port");
-    errors.extend(
-        names::port_number(value)
-            .into_iter()
-            .map(|fault| FieldError::invalid(format!("{path}.port"), value, fault)),
-    );
-    match text(port, "protocol") {
-        "" => errors.push(FieldError::required(format!("{path}.protocol"), "")),
-        protocol if !PROTOCOLS.contains(&protocol) => {
-            errors.push(FieldError::not_supported(format!("{path}.protocol"), protocol, &PROTOCOLS))
-        }
-        _ => {}
+    errors
+}
+
+fn validate_balancer_fields(service: &Value, kind: &str) -> Vec<FieldError> {
+    const CLASS: &str = "spec.loadBalancerClass";
+    let mut errors = Vec::new();
+    if kind != "LoadBalancer" {
+        let fields = ["spec.allocateLoadBalancerNodePorts", CLASS];
+        let given = fields.into_iter().filter(|field| has(service, field));
+        errors.extend(given.map(|field| FieldError::forbidden(field, BALANCERS_ONLY)));
+    } else if let Some(class) = at(service, CLASS).and_then(Value::as_str) {
+        errors.extend(values::form(CLASS, class, names::qualified_name));
     }
-    if let Some(target) = at(port, "targetPort") {
-        let faults = match target.as_str() {
-            Some(name) => names::port_name(name),
-            None => names::port_number(target.as_i64().unwrap_or_default()),
+    errors
+}
+
+fn validate_policies(service: &Value) -> Vec<FieldError> {
+    const EXTERNAL: &str = "spec.externalTrafficPolicy";
+    const HEALTH_PORT: &str = "spec.healthCheckNodePort";
+    let mut errors = Vec::new();
+    let policy = text(service, EXTERNAL);
+    if is_external(service) {
+        errors.extend(FieldError::one_of(EXTERNAL, policy, &POLICIES));
+    } else if !policy.is_empty() {
+        let detail = "may only be set for externally-accessible services";
+        errors.push(FieldError::invalid(EXTERNAL, policy, detail));
+    }
+    // Without a port the Service gets one when it is stored.
+    let port = number(service, HEALTH_PORT);
+    if port != 0 {
+        let faults = if needs_health_port(service) {
+            names::port_number(port)
+        } else {
+            let when = "`type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'";
+            vec![format!("may only be set when {when}")]
         };
-        errors.extend(
-            faults.into_iter().map(|fault| {
-                FieldError::invalid(format!("{path}.targetPort"), target.clone(), fault)
-            }),
-        );
+        errors
+            .extend(faults.into_iter().map(|fault| FieldError::invalid(HEALTH_PORT, port, fault)));
     }
+    errors.extend(values::one_of(service, "spec.internalTrafficPolicy", "", &POLICIES));
+    errors.extend(values::one_of(service, "spec.trafficDistribution", "", &DISTRIBUTIONS));
     errors
-}
-
-fn duplicate_ports(ports: &[Value]) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    let (mut seen, mut node_ports) = (BTreeSet::new(), BTreeSet::new());
-    for (index, port) in ports.iter().enumerate() {
-        let (value, protocol) = (number(port, "port"), text(port, "protocol"));
-        if !seen.insert((value, protocol)) {
-            errors.push(FieldError::duplicate(
-                format!("spec.ports[{index}]"),
-                json!({"port": value, "protocol": protocol}),
-            ));
-        }
-        let node_port = number(port, "nodePort");
-        if node_port != 0 && !node_ports.insert((node_port, protocol)) {
-            errors.push(FieldError::duplicate(format!("spec.ports[{index}].nodePort"), node_port));
-        }
-    }
-    errors
-}
-
-fn validate_cluster_ips(service: &Value) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    let ips = items(service, "spec.clusterIPs");
-    for (index, ip) in ips.iter().enumerate() {
-        let ip = ip.as_str().unwrap_or_default();
-        if index == 0 && ip == "None" {
-            continue;
-        }
-        errors.extend(
-            names::ip_address(ip)
-                .into_iter()
-                .map(|fault| FieldError::invalid(format!("spec.clusterIPs[{index}]"), ip, fault)),
-        );
-    }
-    let first = ips.first().and_then(Value::as_str).unwrap_or_default();
-    let single = text(service, "spec.clusterIP");
-    if !ips.is_empty() && first != single {
-        errors.push(FieldError::invalid(
-            "spec.clusterIPs",
-            Value::from(ips.to_vec()),
-            "first value must match `clusterIP`",
-        ));
-    }
-    errors
-}
-
-/// A cluster IP once given stays while the type needs one.
-pub(super) fn cluster_ip_stays(service: &Value, old: &Value) -> Option<FieldError> {
-    if text(service, "spec.type") == "ExternalName" || text(old, "spec.type") == "ExternalName" {
-        return None;
-    }
-    let before = text(old, "spec.clusterIP");
-    if before.is_empty() || before == text(service, "spec.clusterIP") {
-        return None;
-    }
-    Some(FieldError::invalid(
-        "spec.clusterIPs[0]",
-        Value::from(items(service, "spec.clusterIPs").to_vec()),
-        "may not change once set",
-    ))
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+    use crate::patch::merge;
     use crate::validation::aggregate;
 
-    fn check(spec: Value) -> String {
-        aggregate(&validate(&json!({"spec": spec})))
+    /// The faults of a valid Service with `change` merged into its spec.
+    fn check(change: Value) -> String {
+        let valid = json!({"type": "ClusterIP", "sessionAffinity": "None",
+            "ports": [{"port": 80, "targetPort": 80, "protocol": "TCP"}]});
+        aggregate(&validate(&json!({ "spec": merge(&valid, &change) })))
     }
 
     #[test]
     fn refuses_in_upstreams_words() {
-        let port = json!({"port": 80, "protocol": "TCP"});
-        assert_eq!(check(json!({"type": "ClusterIP", "ports": [port]})), "[]");
-        assert_eq!(check(json!({"type": "ClusterIP"})), "spec.ports: Required value");
-        assert_eq!(
-            check(json!({"type": "ClusterIP", "clusterIP": "None", "clusterIPs": ["None"]})),
-            "[]"
-        );
-        assert_eq!(
-            check(json!({"type": "X", "ports": [port]})),
-            "spec.type: Unsupported value: \"X\": supported values: \"ClusterIP\", \
-             \"ExternalName\", \"LoadBalancer\", \"NodePort\""
-        );
-        assert_eq!(
-            check(
-                json!({"type": "ClusterIP", "ports": [port, {"port": 0, "protocol": "TCP", "name": "a"}]})
+        let only = "Forbidden: may only be used when `type` is 'LoadBalancer'";
+        let balancer = |field: &str, value: Value| {
+            let mut spec = json!({"type": "LoadBalancer", "externalTrafficPolicy": "Cluster"});
+            spec[field] = value;
+            spec
+        };
+        let rows = [
+            (json!({}), "[]".to_owned()),
+            (json!({"ports": null}), "spec.ports: Required value".to_owned()),
+            (json!({"ports": null, "clusterIPs": ["None"]}), "[]".to_owned()),
+            (
+                json!({"type": "X"}),
+                "spec.type: Unsupported value: \"X\": supported values: \"ClusterIP\", \
+                 \"ExternalName\", \"LoadBalancer\", \"NodePort\""
+                    .to_owned(),
             ),
-            "[spec.ports[0].name: Required value, spec.ports[1].port: Invalid value: 0: must be \
-             between 1 and 65535, inclusive]"
-        );
-        assert_eq!(
-            check(json!({"type": "ClusterIP", "ports": [
-                {"port": 1, "protocol": "TCP", "name": "a"},
-                {"port": 1, "protocol": "TCP", "name": "a", "nodePort": 30000}]})),
-            "[spec.ports[1].name: Duplicate value: \"a\", spec.ports[1].nodePort: Forbidden: may \
-             not be used when `type` is 'ClusterIP', spec.ports[1]: Duplicate value: \
-             {\"port\":1,\"protocol\":\"TCP\"}]"
-        );
-        assert_eq!(check(json!({"type": "ExternalName"})), "spec.externalName: Required value");
-        assert_eq!(
-            check(json!({"type": "NodePort", "clusterIP": "None", "clusterIPs": ["None"],
-                "ports": [port]})),
-            "spec.clusterIPs[0]: Invalid value: \"None\": may not be set to 'None' for NodePort \
-             services"
-        );
-        assert_eq!(
-            check(json!({"type": "ClusterIP", "ports": [{"port": 80, "protocol": "TCP",
-                "targetPort": 70000}]})),
-            "spec.ports[0].targetPort: Invalid value: 70000: must be between 1 and 65535, inclusive"
-        );
+            (json!({"type": "ExternalName"}), "spec.externalName: Required value".to_owned()),
+            (
+                json!({"type": "ExternalName", "externalName": "a.b.", "clusterIPs": ["1.2.3.4"]}),
+                "spec.clusterIPs: Forbidden: may not be set for ExternalName services".to_owned(),
+            ),
+            (
+                json!({"type": "NodePort", "externalTrafficPolicy": "Local", "clusterIPs": ["None"]}),
+                "spec.clusterIPs[0]: Invalid value: \"None\": may not be set to 'None' for \
+                 NodePort services"
+                    .to_owned(),
+            ),
+            (
+                json!({"ports": [{"port": 80, "targetPort": 80, "protocol": "TCP", "nodePort": 30000}]}),
+                "spec.ports[0].nodePort: Forbidden: may not be used when `type` is 'ClusterIP'"
+                    .to_owned(),
+            ),
+            (
+                json!({"sessionAffinity": "ClientIP",
+                    "sessionAffinityConfig": {"clientIP": {"timeoutSeconds": 90000}}}),
+                "spec.sessionAffinityConfig.clientIP.timeoutSeconds: Invalid value: 90000: must be \
+                 greater than 0 and less than 86400"
+                    .to_owned(),
+            ),
+            (
+                json!({"externalIPs": ["127.0.0.1", "x"], "externalTrafficPolicy": "Cluster"}),
+                "[spec.externalIPs[0]: Invalid value: \"127.0.0.1\": may not be in the loopback \
+                 range (127.0.0.0/8, ::1/128), spec.externalIPs[1]: Invalid value: \"x\": must be \
+                 a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)]"
+                    .to_owned(),
+            ),
+            (
+                json!({"loadBalancerSourceRanges": ["10.0.0.0/8"]}),
+                format!("spec.LoadBalancerSourceRanges: {only}"),
+            ),
+            (
+                balancer("loadBalancerSourceRanges", json!(["10.0.0.1", " 10.0.0.0/8 "])),
+                "spec.LoadBalancerSourceRanges[0]: Invalid value: \"10.0.0.1\": must be a valid \
+                 CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"
+                    .to_owned(),
+            ),
+            (json!({"loadBalancerClass": "a.b/c"}), format!("spec.loadBalancerClass: {only}")),
+            (
+                json!({"allocateLoadBalancerNodePorts": true}),
+                format!("spec.allocateLoadBalancerNodePorts: {only}"),
+            ),
+            (
+                balancer("healthCheckNodePort", json!(30555)),
+                "spec.healthCheckNodePort: Invalid value: 30555: may only be set when `type` is \
+                 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"
+                    .to_owned(),
+            ),
+            (
+                json!({"externalTrafficPolicy": "Local"}),
+                "spec.externalTrafficPolicy: Invalid value: \"Local\": may only be set for \
+                 externally-accessible services"
+                    .to_owned(),
+            ),
+            (
+                json!({"trafficDistribution": "Close"}),
+                "spec.trafficDistribution: Unsupported value: \"Close\": supported values: \
+                 \"PreferClose\", \"PreferSameZone\", \"PreferSameNode\""
+                    .to_owned(),
+            ),
+        ];
+        for (change, expected) in rows {
+            assert_eq!(check(change.clone()), expected, "{change}");
+        }
     }
 
     #[test]
-    fn the_cluster_ip_stays() {
-        let service =
-            |ip: &str| json!({"spec": {"type": "ClusterIP", "clusterIP": ip, "clusterIPs": [ip]}});
-        assert_eq!(cluster_ip_stays(&service("10.0.0.1"), &service("10.0.0.1")), None);
-        assert_eq!(
-            cluster_ip_stays(&service("10.0.0.2"), &service("10.0.0.1")).map(|e| e.to_string()),
-            Some(
-                "spec.clusterIPs[0]: Invalid value: [\"10.0.0.2\"]: may not change once set".into()
-            )
-        );
+    fn the_older_annotation_has_sources_too() {
+        let service = json!({
+            "metadata": {"annotations": {RANGES_ANNOTATION: "10.0.0.0/8, x"}},
+            "spec": {"type": "LoadBalancer", "sessionAffinity": "None",
+                "externalTrafficPolicy": "Cluster",
+                "ports": [{"port": 80, "targetPort": 80, "protocol": "TCP"}]}});
+        let errors = aggregate(&validate(&service));
+        let path = format!("metadata.annotations[{RANGES_ANNOTATION}]: Invalid value: \"x\"");
+        assert!(errors.starts_with(&path), "{errors}");
     }
 }

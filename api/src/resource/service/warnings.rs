@@ -1,4 +1,4 @@
-//! What a Service may say although nothing heeds it.
+//! Warnings about Service fields that have no effect.
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ use super::super::fields::{entry, items, text};
 const OLD_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
 const HINTS: &str = "service.kubernetes.io/topology-mode";
 
-/// Warnings about a Service, worded as upstream.
+/// Warnings about a Service, with upstream's texts.
 pub(super) fn warnings(service: &Value) -> Vec<String> {
     let mut warnings = Vec::new();
     let mut ignored =
@@ -31,6 +31,16 @@ pub(super) fn warnings(service: &Value) -> Vec<String> {
     }
     if !external_name && !text(service, "spec.externalName").is_empty() {
         ignored("externalName", "when spec.type is not \"ExternalName\"");
+    }
+    if has_external_ips {
+        let warning = "spec.externalIPs is deprecated and may no longer be implemented in some \
+                       clusters";
+        warnings.push(warning.to_owned());
+    }
+    if text(service, "spec.trafficDistribution") == "PreferClose" {
+        let warning = "spec.trafficDistribution: \"PreferClose\" is deprecated; use \
+                       \"PreferSameZone\"";
+        warnings.push(warning.to_owned());
     }
     if entry(service, "metadata.annotations", OLD_HINTS).is_some() {
         let warning = format!("annotation {OLD_HINTS} is deprecated, please use {HINTS} instead");
@@ -60,6 +70,8 @@ mod tests {
                     "spec.loadBalancerIP is ignored for headless services",
                     "spec.externalIPs is ignored for headless services",
                     "spec.SessionAffinity is ignored for headless services",
+                    "spec.externalIPs is deprecated and may no longer be implemented in some \
+                     clusters",
                 ],
             ),
             (
@@ -68,7 +80,18 @@ mod tests {
             ),
             (
                 json!({"type": "ExternalName", "externalName": "a.b", "externalIPs": ["1.2.3.4"]}),
-                vec!["spec.externalIPs is ignored when spec.type is \"ExternalName\""],
+                vec![
+                    "spec.externalIPs is ignored when spec.type is \"ExternalName\"",
+                    "spec.externalIPs is deprecated and may no longer be implemented in some \
+                     clusters",
+                ],
+            ),
+            (
+                json!({"type": "ClusterIP", "trafficDistribution": "PreferClose"}),
+                vec![
+                    "spec.trafficDistribution: \"PreferClose\" is deprecated; use \
+                     \"PreferSameZone\"",
+                ],
             ),
         ];
         for (spec, expected) in rows {

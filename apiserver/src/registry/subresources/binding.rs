@@ -1,17 +1,16 @@
-//! `/binding`: the scheduler's decision, written into the pod.
+//! `pods/binding`: assignment of a pod to a node.
 
 use api::Status;
 use api::resource::fields::{items, items_mut, map, text};
-use api::status::Target;
-use api::validation::FieldError;
+use api::status::{Reason, Target};
+use api::validation::{FieldError, aggregate};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::clock::time_text;
 
-/// The node that a Binding names.
+/// The node named by a Binding.
 pub fn binding_target(binding: &Value) -> Result<String, Status> {
-    let name = text(binding, "metadata.name");
     let kind = text(binding, "target.kind");
     let mut errors = Vec::new();
     if !kind.is_empty() && kind != "Node" {
@@ -23,12 +22,14 @@ pub fn binding_target(binding: &Value) -> Result<String, Status> {
     if errors.is_empty() {
         Ok(text(binding, "target.name").to_owned())
     } else {
-        Err(Status::invalid("", "Binding", name, &errors))
+        // Upstream's code, though the client is at fault.
+        Err(Status::new(500, Reason::Unknown, aggregate(&errors)))
     }
 }
 
-/// Assigns the pod to the Binding's node, as upstream's `setPodHostAndAnnotations`: not while it is
-/// being deleted, not twice, and with the Binding's annotations and labels merged in.
+/// Assigns the pod to the Binding's node, as upstream's `setPodHostAndAnnotations`: refused while
+/// the pod is being deleted or if it already has a node. The Binding's annotations and labels are
+/// merged in.
 pub fn bind(pod: &mut Value, binding: &Value, now: Timestamp) -> Result<(), Status> {
     let node = binding_target(binding)?;
     let name = text(pod, "metadata.name").to_owned();
@@ -128,6 +129,9 @@ mod tests {
             bind(&mut leaving, &binding("n"), now()).unwrap_err().message.contains("being deleted")
         );
         let mut pod = json!({"metadata": {"name": "p"}, "spec": {}});
-        assert_eq!(bind(&mut pod, &binding(""), now()).unwrap_err().code, 422);
+        assert_eq!(
+            bind(&mut pod, &binding(""), now()).unwrap_err().message,
+            "target.name: Required value"
+        );
     }
 }

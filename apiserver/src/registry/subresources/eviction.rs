@@ -1,32 +1,31 @@
-//! `/eviction`: a delete that asks first.
+//! `pods/eviction`: the delete that kubectl drain and the node controller use.
 //!
-//! There are no PodDisruptionBudgets yet, so nothing answers no; the resource exists because drain
-//! and the node controller speak it.
+//! Every eviction is allowed: PodDisruptionBudgets are stored, but no controller counts their pods
+//! yet.
 
 use api::Status;
 use api::resource::fields::{at, text};
 use serde_json::Value;
 
-use crate::registry::{DeleteOptions, Query, delete_options};
+use crate::registry::{DeleteOptions, Query, WriteOptions, delete_options};
 
-/// The options of the delete that an Eviction stands for.
+/// Delete options of an Eviction. A dry run is requested in the Eviction or in the query, which else
+/// has the options of a create.
 pub fn eviction_options(
     eviction: &Value,
     pod: &str,
-    query: &Query,
+    options: &WriteOptions,
 ) -> Result<DeleteOptions, Status> {
     let name = text(eviction, "metadata.name");
     if !name.is_empty() && name != pod {
-        return Err(Status::bad_request(format!(
-            "name in URL does not match name in Eviction object: {pod} is not {name}"
-        )));
+        return Err(Status::bad_request("name in URL does not match name in Eviction object"));
     }
-    let mut options = match at(eviction, "deleteOptions") {
-        Some(options) => delete_options(query, Some(options))?,
+    let mut delete = match at(eviction, "deleteOptions") {
+        Some(options) => delete_options(&Query::default(), Some(options))?,
         None => DeleteOptions::default(),
     };
-    options.dry_run |= delete_options(query, None)?.dry_run;
-    Ok(options)
+    delete.dry_run |= options.dry_run;
+    Ok(delete)
 }
 
 #[cfg(test)]
@@ -39,8 +38,11 @@ mod tests {
     fn an_eviction_carries_delete_options() {
         let eviction =
             json!({"metadata": {"name": "p"}, "deleteOptions": {"gracePeriodSeconds": 3}});
-        let options = eviction_options(&eviction, "p", &Query::default()).unwrap();
-        assert_eq!(options.grace_period_seconds, Some(3));
-        assert_eq!(eviction_options(&eviction, "q", &Query::default()).unwrap_err().code, 400);
+        let wet = WriteOptions::default();
+        let options = eviction_options(&eviction, "p", &wet).unwrap();
+        assert_eq!((options.grace_period_seconds, options.dry_run), (Some(3), false));
+        assert_eq!(eviction_options(&eviction, "q", &wet).unwrap_err().code, 400);
+        let dry = WriteOptions { dry_run: true, ..wet };
+        assert!(eviction_options(&eviction, "p", &dry).unwrap().dry_run);
     }
 }

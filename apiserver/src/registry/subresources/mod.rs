@@ -1,4 +1,4 @@
-//! Subresources that are more than a view of the object.
+//! Subresources with a body or rules of their own.
 
 mod binding;
 mod eviction;
@@ -6,4 +6,4 @@ mod scale;
 
 pub use binding::bind;
 pub use eviction::eviction_options;
-pub use scale::{scale_of, set_replicas};
+pub use scale::{copy_preconditions, scale_fault, scale_of, scale_with, set_replicas};

@@ -1,27 +1,37 @@
-//! `/scale`: an autoscaling/v1 Scale over spec.replicas and status.replicas.
+//! `/scale`: an autoscaling/v1 Scale of spec.replicas and status.replicas.
 
 use api::Status;
+use api::custom_resource::scale::Scaled;
 use api::resource::fields::{at, number, text};
 use api::validation::FieldError;
 use serde_json::{Map, Value, json};
 
-/// The Scale of an object that carries its resourceVersion.
+/// The Scale of an object that has its resourceVersion set.
 pub fn scale_of(object: &Value) -> Value {
+    let scaled = Scaled {
+        replicas: Some(number(object, "spec.replicas")),
+        current_replicas: number(object, "status.replicas"),
+        selector: selector_text(object),
+    };
+    scale_with(object, &scaled)
+}
+
+/// The same for a custom object, whose fields are elsewhere.
+pub fn scale_with(object: &Value, scaled: &Scaled) -> Value {
     let mut metadata = Map::new();
     for field in ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"] {
         if let Some(value) = object["metadata"].get(field) {
             metadata.insert(field.into(), value.clone());
         }
     }
-    let mut status = json!({ "replicas": number(object, "status.replicas") });
-    let selector = selector_text(object);
-    if !selector.is_empty() {
-        status["selector"] = json!(selector);
+    let mut status = json!({ "replicas": scaled.current_replicas });
+    if !scaled.selector.is_empty() {
+        status["selector"] = json!(scaled.selector);
     }
     let mut spec = Map::new();
-    // As upstream: zero is omitted.
-    if number(object, "spec.replicas") != 0 {
-        spec.insert("replicas".into(), json!(number(object, "spec.replicas")));
+    // As upstream, zero is omitted.
+    if let Some(replicas) = scaled.replicas.filter(|replicas| *replicas != 0) {
+        spec.insert("replicas".into(), json!(replicas));
     }
     json!({
         "kind": "Scale",
@@ -32,7 +42,7 @@ pub fn scale_of(object: &Value) -> Value {
     })
 }
 
-/// The pods' selector in its string form. A ReplicationController's is a plain map.
+/// The pods' selector in its string form. That of a ReplicationController is a plain map.
 fn selector_text(object: &Value) -> String {
     let Some(selector) = at(object, "spec.selector") else { return String::new() };
     let plain = selector.as_object().is_some_and(|map| map.values().all(Value::is_string));
@@ -42,8 +52,14 @@ fn selector_text(object: &Value) -> String {
         .unwrap_or_default()
 }
 
-/// Writes a Scale's wish into the object it stands for. The Scale's resourceVersion and uid, where
-/// given, become the object's, so that the update checks them.
+/// The first field of a Scale that has the wrong type, as an error text.
+pub fn scale_fault(scale: &Value) -> Option<String> {
+    let schema = api::schema::lookup("autoscaling", "v1", "Scale")?;
+    schema.check_types(scale).err().map(|error| error.to_string())
+}
+
+/// Sets the replicas of a Scale in the object. The Scale's resourceVersion and uid, if present, are
+/// also copied, so that the update checks them.
 pub fn set_replicas(object: &mut Value, scale: &Value) -> Result<(), Status> {
     let replicas = number(scale, "spec.replicas");
     let name = text(object, "metadata.name").to_owned();
@@ -55,14 +71,19 @@ pub fn set_replicas(object: &mut Value, scale: &Value) -> Result<(), Status> {
     if i32::try_from(replicas).is_err() {
         return Err(Status::bad_request(format!("spec.replicas: {replicas} is no 32-bit number")));
     }
+    copy_preconditions(object, scale);
+    object["spec"]["replicas"] = json!(replicas);
+    Ok(())
+}
+
+/// Takes resourceVersion and uid from a Scale that has them.
+pub fn copy_preconditions(object: &mut Value, scale: &Value) {
     for field in ["resourceVersion", "uid"] {
         let path = format!("metadata.{field}");
         if !text(scale, &path).is_empty() {
             object["metadata"][field] = scale["metadata"][field].clone();
         }
     }
-    object["spec"]["replicas"] = json!(replicas);
-    Ok(())
 }
 
 #[cfg(test)]
@@ -96,6 +117,9 @@ mod tests {
         assert_eq!(object["metadata"]["resourceVersion"], "6");
         let negative = json!({"spec": {"replicas": -1}});
         assert_eq!(set_replicas(&mut object, &negative).unwrap_err().code, 422);
+        assert_eq!(scale_fault(&negative), None);
+        let fault = scale_fault(&json!({"spec": {"replicas": "5"}})).unwrap_or_default();
+        assert!(fault.contains("spec.replicas"), "{fault}");
     }
 
     #[test]

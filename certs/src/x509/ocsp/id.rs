@@ -1,4 +1,4 @@
-//! How OCSP names a certificate: hashes of its issuer's name and key, and its serial number.
+//! OCSP certificate identifiers: hashes of the issuer's name and key, and the serial number.
 
 use aws_lc_rs::digest;
 use yasna::{ASN1Result, BERReader, DERWriter};
@@ -8,8 +8,7 @@ use crate::x509::certificate::Certificate;
 use crate::x509::identifier::{ObjectIdentifier, oid};
 use crate::x509::serial::Serial;
 
-/// With what a name and a key were hashed. SHA-1 is what everybody asks with; nothing rests on its
-/// strength here.
+/// Hash of the issuer's name and key. Most clients use SHA-1; security does not depend on it here.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Hash {
     #[default]
@@ -22,7 +21,7 @@ pub enum Hash {
 const ALL: [Hash; 4] = [Hash::Sha1, Hash::Sha256, Hash::Sha384, Hash::Sha512];
 
 impl Hash {
-    /// By the name that CFSSL's requests have, as `SHA256`.
+    /// By its name in CFSSL's requests, for example `SHA256`.
     pub fn by_name(name: &str) -> Option<Self> {
         match name {
             "SHA1" => Some(Self::Sha1),
@@ -75,7 +74,7 @@ impl CertificateId {
         *self == Self::new(self.hash, issuer, self.serial.clone())
     }
 
-    /// The outer result is about the encoding, the inner about what it says.
+    /// The outer error is one of encoding, the inner one of contents.
     pub(super) fn read(reader: BERReader<'_, '_>) -> ASN1Result<Result<Self, OcspError>> {
         reader.read_sequence(|reader| {
             let algorithm = reader.next().read_sequence(|reader| {

@@ -1,6 +1,6 @@
-//! The online certificate status protocol (RFC 6960): reading requests, signing answers.
+//! Messages of the online certificate status protocol (RFC 6960): parsing requests, signing responses.
 //!
-//! Nothing here knows where a certificate's status is kept, or what carries the messages.
+//! Independent of the storage of certificate states and of the transport.
 
 mod id;
 mod request;
@@ -18,17 +18,17 @@ pub use response::{OcspResponse, Refusal};
 pub enum OcspError {
     #[error("malformed message: {0}")]
     Malformed(String),
-    #[error("{0} is no hash that is spoken here: SHA-1, SHA-256, SHA-384 and SHA-512 are")]
+    #[error("the hash {0} is not supported: use SHA-1, SHA-256, SHA-384 or SHA-512")]
     UnknownHash(String),
-    #[error("the request asks for {found} certificates at once: {limit} are taken")]
+    #[error("the request asks for {found} certificates at once: {limit} are accepted")]
     TooMany { found: usize, limit: usize },
     #[error("the request asks for no certificate")]
     Empty,
-    #[error("a nonce of {0} bytes: 1 to 128 are taken")]
+    #[error("a nonce of {0} bytes: 1 to 128 are accepted")]
     Nonce(usize),
-    #[error("the answer is no basic OCSP response with a certificate's status")]
+    #[error("not a basic OCSP response with the status of a certificate")]
     NoAnswer,
-    #[error("the answer cannot be signed: {0}")]
+    #[error("cannot sign the response: {0}")]
     Sign(#[from] super::error::Error),
     #[error("{0}")]
     Responder(&'static str),

@@ -1,4 +1,4 @@
-//! What a client asks.
+//! OCSP requests.
 
 use yasna::{ASN1Result, BERReader, BERReaderSeq, construct_der, parse_der};
 
@@ -7,10 +7,10 @@ use crate::x509::crl::write_extension;
 use crate::x509::identifier::{ObjectIdentifier, oid};
 use crate::x509::names::context;
 
-/// Certificates that one request may ask for. Clients ask for one, or for a chain.
+/// Maximum number of certificates in a request. Clients ask for one, or for a chain.
 const MAX_CERTIFICATES: usize = 32;
 
-/// Bytes of a nonce that are taken (RFC 9654).
+/// Maximum size of a nonce in bytes (RFC 9654).
 const MAX_NONCE: usize = 128;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,15 +21,15 @@ pub struct OcspRequest {
     pub nonce: Option<Vec<u8>>,
 }
 
-/// As it is encoded, before it is judged.
+/// A decoded request before validation.
 struct Raw {
     ids: Vec<Result<CertificateId, OcspError>>,
-    /// Still in its own encoding.
+    /// Still DER-encoded.
     nonce: Option<Vec<u8>>,
 }
 
 impl OcspRequest {
-    /// A signature of the request is not looked at: answers are for everybody.
+    /// A signature of the request is ignored: anyone may send requests.
     pub fn from_der(bytes: &[u8]) -> Result<Self, OcspError> {
         let raw = parse_der(bytes, read_request)?;
         let found = raw.ids.len();
@@ -79,7 +79,7 @@ fn read_request(reader: BERReader<'_, '_>) -> ASN1Result<Raw> {
     reader.read_sequence(|reader| {
         let raw = reader.next().read_sequence(|reader| {
             skip(reader, 0)?; // The version, of which there is one.
-            skip(reader, 1)?; // Who asks.
+            skip(reader, 1)?; // The requestor's name.
             let mut ids = Vec::new();
             reader.next().read_sequence_of(|reader| {
                 ids.push(reader.read_sequence(|reader| {

@@ -1,14 +1,14 @@
-//! Signing answers, as the authority or as one that it delegated to.
+//! Signing OCSP responses, by the authority or a delegated responder.
 
 use time::OffsetDateTime;
 use yasna::{DERWriter, construct_der};
 
 use super::{CertificateId, OcspError};
+use crate::x509::asn1_time;
 use crate::x509::certificate::Certificate;
 use crate::x509::crl::write_extension;
 use crate::x509::identifier::oid;
 use crate::x509::key::PrivateKey;
-use crate::x509::moment;
 use crate::x509::names::context;
 use crate::x509::reason::Reason;
 use crate::x509::usage::ExtendedKeyUsage;
@@ -20,7 +20,7 @@ pub enum CertificateStatus {
     Unknown,
 }
 
-/// The status of one certificate, and how long it may be believed.
+/// The status of one certificate and the period for which it holds.
 #[derive(Clone, Debug)]
 pub struct Answer {
     pub id: CertificateId,
@@ -29,7 +29,7 @@ pub struct Answer {
     pub next_update: OffsetDateTime,
 }
 
-/// Who signs answers about the certificates of `issuer`.
+/// Signs responses about certificates of `issuer`.
 #[derive(Debug)]
 pub struct Responder {
     issuer: Certificate,
@@ -38,8 +38,8 @@ pub struct Responder {
 }
 
 impl Responder {
-    /// `certificate` is the issuer itself, or one that it signed for OCSP signing: anything else no
-    /// client would believe.
+    /// `certificate` is the issuer itself, or signed by it with the usage "OCSP signing": clients refuse
+    /// all others.
     pub fn new(
         issuer: Certificate,
         certificate: Certificate,
@@ -67,7 +67,7 @@ impl Responder {
         &self.issuer
     }
 
-    /// The DER of an answer, with the responder's certificate when it is not the issuer's.
+    /// DER of a response. It contains the responder's certificate unless that is the issuer's.
     pub fn sign(
         &self,
         answers: &[Answer],
@@ -115,7 +115,7 @@ impl Responder {
             writer.next().write_tagged(context(1), |writer| {
                 self.certificate.subject().write(writer);
             });
-            moment::write_generalized(writer.next(), produced_at);
+            asn1_time::write_generalized(writer.next(), produced_at);
             writer.next().write_sequence(|writer| {
                 answers.iter().for_each(|answer| answer.write(writer.next()));
             });
@@ -136,9 +136,9 @@ impl Answer {
         writer.write_sequence(|writer| {
             self.id.write(writer.next());
             self.status.write(writer.next());
-            moment::write_generalized(writer.next(), self.this_update);
+            asn1_time::write_generalized(writer.next(), self.this_update);
             writer.next().write_tagged(context(0), |writer| {
-                moment::write_generalized(writer, self.next_update);
+                asn1_time::write_generalized(writer, self.next_update);
             });
         });
     }
@@ -152,7 +152,7 @@ impl CertificateStatus {
             Self::Revoked { at, reason } => {
                 writer.write_tagged_implicit(context(1), |writer| {
                     writer.write_sequence(|writer| {
-                        moment::write_generalized(writer.next(), at);
+                        asn1_time::write_generalized(writer.next(), at);
                         writer.next().write_tagged(context(0), |writer| reason.write(writer));
                     });
                 });
@@ -161,7 +161,7 @@ impl CertificateStatus {
     }
 }
 
-/// NULL under a tag: the tag says it all.
+/// Writes NULL with a tag.
 fn write_mark(writer: DERWriter<'_>, tag: u64) {
     writer.write_tagged_implicit(context(tag), |writer| writer.write_null());
 }

@@ -1,4 +1,4 @@
-//! Answers as bytes: refusals, which nobody signs, and what a signed answer says.
+//! OCSP responses: unsigned error responses, and parsing of signed ones.
 
 use time::OffsetDateTime;
 use yasna::{ASN1Result, BERReader, construct_der, parse_der};
@@ -7,13 +7,13 @@ use super::{CertificateId, OcspError};
 use crate::x509::identifier::{ObjectIdentifier, oid};
 use crate::x509::names::context;
 
-/// Why there is no answer.
+/// Error status of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     Malformed,
     InternalError,
     TryLater,
-    /// The responder knows nothing of this certificate, or may not tell.
+    /// The responder has no information about this certificate.
     Unauthorized,
 }
 
@@ -31,16 +31,16 @@ impl Refusal {
     }
 }
 
-/// A signed answer, of which only is read about which certificate it is and until when it holds.
+/// The certificate and expiry of a signed response; other fields are not parsed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OcspResponse {
-    /// The first that it speaks of.
+    /// The first certificate in it.
     pub id: CertificateId,
     pub next_update: Option<OffsetDateTime>,
 }
 
 impl OcspResponse {
-    /// The signature is not verified: the answer came from whom we trust to sign.
+    /// The signature is not verified: the response comes from a trusted source.
     pub fn from_der(bytes: &[u8]) -> Result<Self, OcspError> {
         let basic = parse_der(bytes, read_response)?.ok_or(OcspError::NoAnswer)?;
         let (id, next_update) = parse_der(&basic, read_basic)?.ok_or(OcspError::NoAnswer)?;
@@ -74,8 +74,8 @@ fn read_basic(reader: BERReader<'_, '_>) -> ASN1Result<Option<Single>> {
             reader.read_optional(|reader| {
                 reader.read_tagged(context(0), |reader| reader.read_der())
             })?;
-            reader.next().read_der()?; // Who signed.
-            reader.next().read_generalized_time()?; // When.
+            reader.next().read_der()?; // Responder.
+            reader.next().read_generalized_time()?; // Time of the response.
             let mut first = None;
             reader.next().read_sequence_of(|reader| {
                 let single = read_single(reader)?;

@@ -1,4 +1,4 @@
-//! Requests and answers, there and back. Whether openssl agrees is for other tests to say.
+//! Round trips of OCSP requests and responses. Other tests check them with openssl.
 
 use time::OffsetDateTime;
 
@@ -12,7 +12,7 @@ fn id(serial: &str, hash: Hash) -> (CertificateId, crate::x509::Issuer) {
 }
 
 #[test]
-fn requests_come_back() {
+fn requests_round_trip() {
     for hash in [Hash::Sha1, Hash::Sha256, Hash::Sha384, Hash::Sha512] {
         for nonce in [None, Some(vec![7; 32])] {
             let (id, issuer) = id("65535", hash);
@@ -44,7 +44,7 @@ fn requests_that_are_refused() {
 }
 
 #[test]
-fn answers_tell_of_whom_and_until_when() {
+fn responses_name_the_certificate_and_their_validity() {
     let at = |seconds| OffsetDateTime::from_unix_timestamp(seconds).expect("a time");
     let (id, issuer) = id("77", Hash::Sha1);
     let key = PrivateKey::from_pem(&issuer.key().to_pem().expect("written")).expect("read");
@@ -67,7 +67,7 @@ fn answers_tell_of_whom_and_until_when() {
 }
 
 #[test]
-fn damaged_messages_are_refused_or_read_but_never_more() {
+fn damaged_messages_never_panic() {
     let at = OffsetDateTime::from_unix_timestamp(10).expect("a time");
     let (id, issuer) = id("77", Hash::Sha256);
     let request = OcspRequest { ids: vec![id.clone()], nonce: Some(vec![1; 16]) }.to_der();

@@ -1,25 +1,25 @@
-//! Finds the chains from a certificate to the roots, and chooses one.
+//! Search for certificate chains from a leaf to a trusted root, and the choice of the best one.
 
 use certs::x509::{self, Certificate, KeyUsage, PrivateKey, SignatureAlgorithm};
 use time::OffsetDateTime;
 
 use super::report::Bundle;
 
-/// How many authorities a chain may have: RFC 5280 has no bound, nobody has more.
+/// Maximum number of authorities in a chain. RFC 5280 has no limit; real chains are shorter.
 const MAX_DEPTH: usize = 10;
-/// How many signatures are verified: certificates that all sign each other make no end of paths.
+/// Maximum number of verified signatures: cross-signed certificates have exponentially many paths.
 const MAX_STEPS: usize = 4096;
-/// How many chains are compared. Cross-signed authorities multiply them.
+/// Maximum number of chains to compare, for the same reason.
 const MAX_CHAINS: usize = 64;
 
-/// Which chain is preferred.
+/// Preference among chains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flavor {
-    /// What most clients take: no weak hash where there is a choice, then the shortest.
+    /// The most widely accepted: preferably without weak hashes, then the shortest.
     Ubiquitous,
-    /// The shortest, then the longest lived.
+    /// The shortest, then the one that expires last.
     Optimal,
-    /// The chain as it was given, not looked up.
+    /// The chain as given, without a search.
     Force,
 }
 
@@ -34,7 +34,7 @@ impl Flavor {
     }
 }
 
-/// Where issuers are looked for.
+/// Certificates among which issuers are searched.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pools {
     pub roots: Vec<Certificate>,
@@ -60,7 +60,7 @@ pub(crate) enum Error {
     X509(#[from] x509::Error),
 }
 
-/// Bundles the first of `given`, which may come with its intermediates in either order.
+/// Bundles the leaf in `given`, which may contain its intermediates in either order.
 pub(crate) fn bundle(
     given: &[Certificate],
     key: Option<&PrivateKey>,
@@ -79,7 +79,7 @@ pub(crate) fn bundle(
         Flavor::Ubiquitous | Flavor::Optimal => {
             let mut chain = chosen(&given, pools, flavor, now)?;
             let root = chain.pop().expect("a chain ends in its root");
-            // A client that staples asks the issuer: it gets one with the leaf.
+            // OCSP stapling needs the issuer's certificate besides the leaf.
             if !leaf.ocsp_urls().is_empty() && !leaf.is_authority() && chain.len() == 1 {
                 chain.push(root.clone());
             }
@@ -90,7 +90,7 @@ pub(crate) fn bundle(
     Ok(Bundle::new(chain, root, key, rebundled, now))
 }
 
-/// Leaf first.
+/// Sorts a chain leaf first.
 fn ordered(given: &[Certificate]) -> Vec<Certificate> {
     let mut turned = given.to_vec();
     if !is_chain(given) {
@@ -132,7 +132,7 @@ struct Search<'a> {
     pools: &'a Pools,
     now: OffsetDateTime,
     found: Vec<Vec<Certificate>>,
-    /// The last issuer that was looked for in vain.
+    /// The last issuer that was not found.
     missing: String,
     steps: usize,
 }
@@ -173,7 +173,7 @@ impl Search<'_> {
         }
     }
 
-    /// `below` is how many authorities stand between it and the leaf.
+    /// `below` is the number of authorities between it and the leaf.
     fn may_issue(&self, issuer: &Certificate, below: usize) -> bool {
         let usages = issuer.key_usages();
         issuer.is_authority()
@@ -183,7 +183,7 @@ impl Search<'_> {
     }
 }
 
-/// Smaller is better.
+/// Sort key of a chain: the smallest is the best.
 fn rank(chain: &[Certificate], flavor: Flavor) -> (usize, usize, i64) {
     let weak =
         chain.iter().filter(|link| *link.signature_algorithm() == SignatureAlgorithm::RsaSha1);
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shortest_chain_that_holds_is_chosen() {
+    fn the_shortest_valid_chain_is_chosen() {
         let root = root("root");
         let long = intermediate(&root, "long", 90);
         let issuer = intermediate(&long, "issuer", 90);
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_bundled_says_why() {
+    fn bundle_errors_name_the_reason() {
         let root = root("root");
         let old = intermediate(&root, "old", -1);
         let leaf = leaf(&old);

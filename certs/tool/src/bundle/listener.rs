@@ -1,4 +1,4 @@
-//! The certificates that a live listener shows.
+//! Reading the certificates that a running TLS server presents.
 
 use std::io::Write;
 use std::net::{TcpStream, ToSocketAddrs};
@@ -13,10 +13,10 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, SignatureScheme};
 
 /// As in CFSSL.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 const PORT: u16 = 443;
 
-/// Where to connect, and whom to ask for.
+/// Address and server name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Endpoint {
     name: String,
@@ -25,7 +25,7 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
-    /// `domain` is a host or host:port; `ip` is where it is reached, if not by its name.
+    /// `domain` is a host or host:port; `ip` overrides the address of the host.
     pub fn parse(domain: &str, ip: Option<&str>) -> Self {
         let (host, port) = match domain.rsplit_once(':') {
             // An IPv6 address without brackets has more colons.
@@ -43,20 +43,21 @@ impl Endpoint {
     }
 }
 
-/// All that the listener shows, leaf first. Nothing of it is verified: it is to be looked at.
-pub(crate) fn presented_by(endpoint: &Endpoint) -> anyhow::Result<Vec<Certificate>> {
+/// The chain that the server presents, leaf first. It is not verified.
+pub(crate) fn fetch_chain(endpoint: &Endpoint) -> anyhow::Result<Vec<Certificate>> {
     let Endpoint { name, host, port } = endpoint;
     let reading = || format!("cannot take the certificate of {name} from {host} port {port}");
-    let taken = Arc::new(Onlooker::new());
-    connect(endpoint, Arc::clone(&taken)).with_context(reading)?;
-    let shown = taken.shown.lock().map(|shown| shown.clone()).unwrap_or_default();
-    if shown.is_empty() {
+    let recorder = Arc::new(ChainRecorder::new());
+    connect(endpoint, Arc::clone(&recorder)).with_context(reading)?;
+    let presented =
+        recorder.presented.lock().map(|presented| presented.clone()).unwrap_or_default();
+    if presented.is_empty() {
         bail!("{}: the handshake ended before it showed one", reading());
     }
-    shown.iter().map(|der| Certificate::from_der(der).with_context(reading)).collect()
+    presented.iter().map(|der| Certificate::from_der(der).with_context(reading)).collect()
 }
 
-fn connect(endpoint: &Endpoint, verifier: Arc<Onlooker>) -> anyhow::Result<()> {
+fn connect(endpoint: &Endpoint, verifier: Arc<ChainRecorder>) -> anyhow::Result<()> {
     let config = ClientConfig::builder_with_provider(Arc::new(provider()))
         .with_safe_default_protocol_versions()?
         .dangerous()
@@ -66,15 +67,15 @@ fn connect(endpoint: &Endpoint, verifier: Arc<Onlooker>) -> anyhow::Result<()> {
     let mut client = ClientConnection::new(Arc::new(config), name)?;
     let address = (endpoint.host.as_str(), endpoint.port).to_socket_addrs()?.next();
     let address = address.context("the name has no address")?;
-    let mut socket = TcpStream::connect_timeout(&address, PATIENCE)?;
-    socket.set_read_timeout(Some(PATIENCE))?;
-    socket.set_write_timeout(Some(PATIENCE))?;
+    let mut socket = TcpStream::connect_timeout(&address, TIMEOUT)?;
+    socket.set_read_timeout(Some(TIMEOUT))?;
+    socket.set_write_timeout(Some(TIMEOUT))?;
     while client.is_handshaking() {
         let done = client.complete_io(&mut socket);
-        // A listener that wants a client certificate breaks off after it has shown its own.
-        let shown = verifier.shown.lock().is_ok_and(|shown| !shown.is_empty());
+        // A server that requires a client certificate aborts after it has presented its own.
+        let presented = verifier.presented.lock().is_ok_and(|presented| !presented.is_empty());
         match done {
-            Err(_) if shown => return Ok(()),
+            Err(_) if presented => return Ok(()),
             Err(error) => return Err(error.into()),
             Ok(_) => {}
         }
@@ -88,21 +89,21 @@ fn provider() -> CryptoProvider {
     rustls::crypto::aws_lc_rs::default_provider()
 }
 
-/// Keeps what is shown and takes everything.
+/// Records the presented chain and accepts everything.
 #[derive(Debug)]
-struct Onlooker {
-    shown: Mutex<Vec<CertificateDer<'static>>>,
+struct ChainRecorder {
+    presented: Mutex<Vec<CertificateDer<'static>>>,
     schemes: Vec<SignatureScheme>,
 }
 
-impl Onlooker {
+impl ChainRecorder {
     fn new() -> Self {
         let schemes = provider().signature_verification_algorithms.supported_schemes();
-        Self { shown: Mutex::default(), schemes }
+        Self { presented: Mutex::default(), schemes }
     }
 }
 
-impl ServerCertVerifier for Onlooker {
+impl ServerCertVerifier for ChainRecorder {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -111,8 +112,8 @@ impl ServerCertVerifier for Onlooker {
         _ocsp_response: &[u8],
         _now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        if let Ok(mut shown) = self.shown.lock() {
-            *shown = std::iter::once(end_entity)
+        if let Ok(mut presented) = self.presented.lock() {
+            *presented = std::iter::once(end_entity)
                 .chain(intermediates)
                 .map(|certificate| certificate.clone().into_owned())
                 .collect();

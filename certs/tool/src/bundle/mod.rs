@@ -1,8 +1,8 @@
-//! Bundles: a certificate with what stands between it and a root that is trusted.
+//! Certificate bundles: a certificate with its chain to a trusted root.
 
 mod chains;
 mod listener;
 mod report;
 
 pub(crate) use chains::{Flavor, Pools, bundle};
-pub(crate) use listener::{Endpoint, presented_by};
+pub(crate) use listener::{Endpoint, fetch_chain};

@@ -1,4 +1,4 @@
-//! A bundle, and CFSSL's JSON of it.
+//! A bundle and its JSON form in CFSSL.
 
 use certs::x509::{Certificate, PrivateKey, SignatureAlgorithm};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use time::{Duration, OffsetDateTime};
 
 use crate::describe::{slashed, time_text};
 
-/// What ends sooner is told.
+/// Certificates that expire sooner are reported.
 const EXPIRING: Duration = Duration::days(30);
 
 /// Bits of the status code.
@@ -14,10 +14,10 @@ const EXPIRING_BIT: u8 = 1;
 const NOT_UBIQUITOUS_BIT: u8 = 2;
 
 pub(crate) struct Bundle {
-    /// Leaf first, without the root unless it serves.
+    /// Leaf first, without the root unless OCSP stapling needs it.
     pub chain: Vec<Certificate>,
     pub root: Option<Certificate>,
-    /// In PEM; the empty text when none was given.
+    /// PEM; empty if none was given.
     key: String,
     rebundled: bool,
     now: OffsetDateTime,

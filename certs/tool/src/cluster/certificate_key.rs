@@ -1,6 +1,6 @@
-//! `certificate-key`: a random key, as `kubeadm init --certificate-key` takes it.
+//! `certificate-key`: prints a random key for `kubeadm init --certificate-key`.
 
-use super::{refuse_arguments, refuse_foreign_flags};
+use super::{refuse_arguments, refuse_unsupported_flags};
 use crate::command::{Call, Command, Group};
 use crate::flag::Order;
 use crate::output::print_line;
@@ -10,8 +10,8 @@ pub(super) const COMMAND: Command = Command {
     group: Group::Cluster,
     summary: "Print a random key for the encryption of certificates in a cluster",
     usage: &[""],
-    help: "32 random bytes in hexadecimal, as kubeadm's --certificate-key and an encryption\n\
-           configuration take them (the latter in base64).\n\n\
+    help: "32 random bytes in hexadecimal, for kubeadm's --certificate-key or, in base64, for an\n\
+           encryption configuration.\n\n\
            Example:\n  {name} certificate-key",
     flags: &[],
     order: Order::Anywhere,
@@ -19,7 +19,7 @@ pub(super) const COMMAND: Command = Command {
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_foreign_flags(call)?;
+    refuse_unsupported_flags(call)?;
     refuse_arguments(call)?;
     print_line(&certs::cluster::certificate_key()?)
 }

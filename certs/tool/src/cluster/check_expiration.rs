@@ -1,14 +1,14 @@
-//! `check-expiration`: how long everything lasts.
+//! `check-expiration`: lists the certificates of a cluster with their expiry.
 
 use anyhow::bail;
 use certs::cluster::{AuthorityKind, Condition, Expiration, Expirations, expirations};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 
-use super::human::{date, residual, timestamp};
-use super::place::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, existing};
+use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, existing};
 use super::table::aligned;
-use super::{refuse_arguments, refuse_foreign_flags, tell};
+use super::times::{date, residual, timestamp};
+use super::{print_best_effort, refuse_arguments, refuse_unsupported_flags};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::{Flag, Order};
@@ -20,12 +20,12 @@ const O: Flag = Flag::text("o", "the same as -output");
 pub(super) const COMMAND: Command = Command {
     name: "check-expiration",
     group: Group::Cluster,
-    summary: "Tell how long the certificates of a cluster last",
+    summary: "List when the certificates of a cluster expire",
     usage: &["[--data-dir DIR | --cert-dir DIR] [-o text|json|yaml]"],
-    help: "Lists certificates and authorities with kubeadm's names, in kubeadm's columns. EXTERNALLY\n\
-           MANAGED is what has an authority without its key here. Nothing is written, and no cluster\n\
-           need run. It fails (exit code 1) when something is missing, expired or otherwise unusable,\n\
-           which standard error tells.\n\n\
+    help: "Lists certificates and authorities with kubeadm's names and columns. EXTERNALLY MANAGED means\n\
+           that the authority's key is not here. Nothing is written, and the cluster need not run.\n\
+           Exits with code 1 if a certificate is missing, expired or otherwise unusable; standard error\n\
+           lists these.\n\n\
            Example:\n  {name} check-expiration --cert-dir /etc/kubernetes/pki",
     flags: &[DATA_DIR, CERT_DIR, KUBECONFIG_DIR, OUTPUT, O],
     order: Order::Anywhere,
@@ -33,7 +33,7 @@ pub(super) const COMMAND: Command = Command {
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_foreign_flags(call)?;
+    refuse_unsupported_flags(call)?;
     refuse_arguments(call)?;
     let format = call.flags.text(O).or(call.flags.text(OUTPUT)).unwrap_or_default();
     let print = match format {
@@ -46,15 +46,15 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     };
     let now = OffsetDateTime::now_utc();
     let all = expirations(&existing(call)?, now);
-    tell(print(&all, now).trim_end());
+    print_best_effort(print(&all, now).trim_end());
     let faults = all.faults().count();
     for fault in all.faults() {
         log::warning!("{} {}", fault.name, fault.condition);
     }
     match faults {
         0 => Ok(()),
-        1 => bail!("one of them cannot be used"),
-        _ => bail!("{faults} of them cannot be used"),
+        1 => bail!("one certificate cannot be used"),
+        _ => bail!("{faults} certificates cannot be used"),
     }
 }
 
@@ -112,7 +112,7 @@ fn member(one: &Expiration, now: OffsetDateTime) -> Value {
     member
 }
 
-/// The same object; all its scalars are plain in YAML but for the times.
+/// The same object as YAML. JSON scalars are valid YAML.
 fn yaml(all: &Expirations, now: OffsetDateTime) -> String {
     let object = object(all, now);
     let mut text = String::new();
@@ -150,14 +150,14 @@ mod tests {
         };
         Expirations {
             leaves: vec![
-                leaf("apiserver-etcd-client", Condition::Serves, Some(364)),
+                leaf("apiserver-etcd-client", Condition::Valid, Some(364)),
                 leaf("etcd-server", Condition::Expired, Some(-1)),
                 leaf("etcd-peer", Condition::Missing, None),
             ],
             authorities: vec![Expiration {
                 authority: None,
                 external: true,
-                ..leaf("etcd-ca", Condition::Serves, Some(3649))
+                ..leaf("etcd-ca", Condition::Valid, Some(3649))
             }],
         }
     }

@@ -1,11 +1,12 @@
-//! `generate-csr`: keys and requests for everything, to be signed elsewhere.
+//! `generate-csr`: writes keys and requests for all certificates, to be signed elsewhere.
 
 use certs::cluster::{Settings, write_all_requests};
 
+use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, layout};
 use super::names::{ADVERTISE_ADDRESS, NODE_NAME, SERVICE_CIDR, host_names, server_of};
-use super::place::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, layout};
 use super::{
-    FORCE, KEY_ALGORITHM, SERVER, key_algorithm, refuse_arguments, refuse_foreign_flags, tell,
+    FORCE, KEY_ALGORITHM, SERVER, key_algorithm, print_best_effort, refuse_arguments,
+    refuse_unsupported_flags,
 };
 use crate::command::{Call, Command, Group};
 use crate::flag::Order;
@@ -15,12 +16,12 @@ pub(super) const COMMAND: Command = Command {
     group: Group::Cluster,
     summary: "Write keys and requests for all certificates of a cluster",
     usage: &["[--cert-dir DIR] [--kubeconfig-dir DIR] [--key-algorithm ALGORITHM] [--force]"],
-    help: "For a cluster whose authority is elsewhere. Writes NAME.key and NAME.csr into the PKI\n\
-           directory, and for each kubeconfig one with the key inside and its NAME.conf.csr beside it.\n\
-           Have the requests signed; put each certificate beside its key as NAME.crt, or base64-encoded\n\
-           as client-certificate-data into its kubeconfig; put the authorities' certificates there as\n\
-           ca.crt, front-proxy-ca.crt and etcd/ca.crt. `coracle up` then starts on them, and says what\n\
-           is still missing. Nothing is overwritten without --force. Prints the requests.\n\n\
+    help: "For a cluster with an external authority. Writes NAME.key and NAME.csr to the PKI directory,\n\
+           and for each kubeconfig one that contains the key, with NAME.conf.csr beside it. Have the\n\
+           requests signed; put each certificate beside its key as NAME.crt, or base64-encoded as\n\
+           client-certificate-data into its kubeconfig; put the authorities' certificates there as\n\
+           ca.crt, front-proxy-ca.crt and etcd/ca.crt. `coracle up` then uses them, and lists what is\n\
+           still missing. Nothing is overwritten without --force. Prints the paths of the requests.\n\n\
            Example:\n  {name} generate-csr --cert-dir ./pki --kubeconfig-dir . --node-name node-1",
     flags: &[
         DATA_DIR,
@@ -38,7 +39,7 @@ pub(super) const COMMAND: Command = Command {
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_foreign_flags(call)?;
+    refuse_unsupported_flags(call)?;
     refuse_arguments(call)?;
     let host = host_names(call)?;
     let server = call.flags.text(SERVER).map_or_else(|| server_of(&host), str::to_owned);
@@ -49,7 +50,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     };
     let force = call.flags.is_on(FORCE);
     for path in write_all_requests(&layout(call)?, &host, &server, &settings, force)? {
-        tell(&path.display().to_string());
+        print_best_effort(&path.display().to_string());
     }
     Ok(())
 }

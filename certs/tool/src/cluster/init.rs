@@ -1,4 +1,4 @@
-//! `init`: the whole PKI of a cluster, without starting it.
+//! `init`: generates the PKI of a cluster without starting it.
 
 use std::path::Path;
 
@@ -7,18 +7,16 @@ use certs::cluster::{LEAVES, Place, Settings};
 use certs::rotation::round;
 use time::OffsetDateTime;
 
+use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, layout};
 use super::names::{ADVERTISE_ADDRESS, NODE_NAME, SERVICE_CIDR, host_names, server_of};
-use super::place::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, layout};
 use super::{
-    KEY_ALGORITHM, SERVER, key_algorithm, lifetime, refuse_arguments, refuse_foreign_flags, tell,
+    KEY_ALGORITHM, SERVER, VALIDITY_PERIOD, key_algorithm, lifetime, print_best_effort,
+    refuse_arguments, refuse_unsupported_flags,
 };
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::{Flag, Kind, Order};
 
-const VALIDITY_PERIOD: Flag = Flag::text("validity-period", "how long certificates are valid")
-    .of_kind(Kind::Duration)
-    .with_default("8760h");
 const CA_VALIDITY_PERIOD: Flag =
     Flag::text("ca-validity-period", "how long new authorities are valid")
         .of_kind(Kind::Duration)
@@ -32,10 +30,10 @@ pub(super) const COMMAND: Command = Command {
         "[--data-dir DIR | --cert-dir DIR] [--kubeconfig-dir DIR] [--key-algorithm ALGORITHM]",
     ],
     help: "As `kubeadm init phase certs all`: authorities, certificates and the service-account key,\n\
-           with kubeadm's names, subjects and usages. What is there and serves stays as it is, so an\n\
-           authority of your own that lies there as ca.crt and ca.key is the one that signs; so may\n\
-           front-proxy-ca and etcd/ca. With --kubeconfig-dir the kubeconfigs are written too, as by\n\
-           `kubeadm init phase kubeconfig all`. `coracle up` makes all this by itself.\n\n\
+           with kubeadm's names, subjects and usages. Existing valid files are kept, so an authority of\n\
+           your own in ca.crt and ca.key signs the certificates; the same holds for front-proxy-ca and\n\
+           etcd/ca. With --kubeconfig-dir the kubeconfigs are written too, as by `kubeadm init phase\n\
+           kubeconfig all`. `coracle up` does all this automatically.\n\n\
            Example:\n  {name} init --cert-dir ./pki --key-algorithm RSA-2048 --node-name node-1",
     flags: &[
         DATA_DIR,
@@ -54,11 +52,11 @@ pub(super) const COMMAND: Command = Command {
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_foreign_flags(call)?;
+    refuse_unsupported_flags(call)?;
     refuse_arguments(call)?;
     let kubeconfigs = call.flags.text(KUBECONFIG_DIR).map(Path::new);
     if kubeconfigs.is_none() && call.flags.is_given(SERVER) {
-        return Err(Usage::error("--server is for kubeconfigs: say --kubeconfig-dir too"));
+        return Err(Usage::error("--server is for kubeconfigs: it needs --kubeconfig-dir"));
     }
     let (layout, host, defaults) = (layout(call)?, host_names(call)?, Settings::default());
     let settings = Settings {
@@ -68,17 +66,17 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
             .unwrap_or(defaults.authority_lifetime),
         ..defaults
     };
-    // As a start does it: a running cluster is not in the way.
+    // The round locks the directory, so a running cluster does not interfere.
     let round = round(&layout.pki, &host, &settings, OffsetDateTime::now_utc());
     let pki = round.context("the PKI is not complete")?.pki;
-    tell(&format!("the PKI is complete: {}", layout.pki.display()));
+    print_best_effort(&format!("the PKI is complete: {}", layout.pki.display()));
     let Some(directory) = kubeconfigs else { return Ok(()) };
     let server = call.flags.text(SERVER).map_or_else(|| server_of(&host), str::to_owned);
     for spec in &LEAVES {
         if let Place::Kubeconfig(name) = spec.place {
             let path = directory.join(name);
             pki.ensure_kubeconfig(spec, &path, &server)?;
-            tell(&path.display().to_string());
+            print_best_effort(&path.display().to_string());
         }
     }
     Ok(())

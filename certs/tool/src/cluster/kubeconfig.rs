@@ -1,11 +1,13 @@
-//! `kubeconfig user`: a kubeconfig for one more user.
+//! `kubeconfig user`: prints a kubeconfig for an additional user.
 
 use anyhow::{Context, bail};
 use certs::cluster::{AuthorityKind, ClusterAuthority, Layout, LeafSpec, Settings};
 use certs::{Credentials, Embedded, Kubeconfig};
 
-use super::place::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, existing};
-use super::{KEY_ALGORITHM, SERVER, key_algorithm, lifetime, refuse_foreign_flags};
+use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, existing};
+use super::{
+    KEY_ALGORITHM, SERVER, VALIDITY_PERIOD, key_algorithm, lifetime, refuse_unsupported_flags,
+};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::{Flag, Kind, Order};
@@ -19,18 +21,14 @@ const ORG: Flag = Flag::text(
 )
 .of_kind(Kind::List);
 const TOKEN: Flag = Flag::text("token", "bearer token, instead of a certificate");
-const VALIDITY_PERIOD: Flag = Flag::text("validity-period", "how long the certificate is valid")
-    .of_kind(Kind::Duration)
-    .with_default("8760h");
 
 pub(super) const COMMAND: Command = Command {
     name: "kubeconfig",
     group: Group::Cluster,
     summary: "Print a kubeconfig for an additional user",
     usage: &["user --client-name NAME [--org GROUP,…] [--validity-period 24h] [--token TOKEN]"],
-    help: "The certificate is signed by the cluster's own authority and says NAME and the groups;\n\
-           what they may do is for the API to say. The server is that of the administrator's\n\
-           kubeconfig unless --server names another.\n\n\
+    help: "The cluster's authority signs a certificate for NAME with the groups; permissions are granted\n\
+           by RBAC. The server is that of the administrator's kubeconfig unless --server is given.\n\n\
            Example:\n  {name} kubeconfig user --client-name jane --org developers > jane.kubeconfig",
     flags: &[
         CLIENT_NAME,
@@ -48,16 +46,16 @@ pub(super) const COMMAND: Command = Command {
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_foreign_flags(call)?;
+    refuse_unsupported_flags(call)?;
     match call.arguments.as_slice() {
         [word] if word == "user" => {}
-        _ => return Err(Usage::error("`kubeconfig user` is what there is: say user")),
+        _ => return Err(Usage::error("the only subcommand is user: `kubeconfig user`")),
     }
     let name = call.flags.text(CLIENT_NAME);
     let name = name.ok_or_else(|| Usage::error("--client-name NAME is needed"))?;
     let token = call.flags.text(TOKEN);
     if token.is_some() && call.flags.is_given(ORG) {
-        return Err(Usage::error("--org is what a certificate says: --token has none"));
+        return Err(Usage::error("--org is for certificates and cannot be used with --token"));
     }
     let layout = existing(call)?;
     let defaults = Settings::default();
@@ -95,11 +93,11 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     print_line(kubeconfig.render().trim_end())
 }
 
-/// As the administrator's kubeconfig has it.
+/// The server in the administrator's kubeconfig.
 fn server_of(layout: &Layout) -> anyhow::Result<String> {
     let path = layout.kubeconfig(LeafSpec::admin().name);
-    let needed = || format!("which server? {} does not tell: say --server URL", path.display());
-    let text = std::fs::read_to_string(&path).with_context(needed)?;
+    let needed = || format!("no server found in {}: use --server URL", path.display());
+    let text = textfile::read(&path).with_context(needed)?;
     let embedded = Embedded::parse(&text).map_err(anyhow::Error::msg).with_context(needed)?;
     Ok(embedded.server)
 }

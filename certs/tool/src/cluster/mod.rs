@@ -1,26 +1,25 @@
-//! kubeadm's commands for the PKI of a cluster, by kubeadm's names and flags.
+//! kubeadm's commands for the PKI of a cluster, with kubeadm's names and flags.
 //!
-//! What there is, what is wrong with it and what becomes of it is decided in `certs::cluster`; here
-//! it is asked for and told.
+//! The logic is in `certs::cluster` and `certs::rotation`; this module parses flags and prints.
 
 mod certificate_key;
 mod check_expiration;
+mod directories;
 mod generate_csr;
-mod human;
 mod init;
 mod kubeconfig;
 mod names;
-mod place;
 mod renew;
 mod revoke;
 mod rotate_ca;
 mod table;
+mod times;
 
 use std::io::Write;
 
 use crate::command::{Call, Command};
 use crate::failure::Usage;
-use crate::flag::{Flag, catalog};
+use crate::flag::{Flag, Kind, catalog};
 
 pub(crate) const COMMANDS: [&Command; 8] = [
     &init::COMMAND,
@@ -36,19 +35,23 @@ pub(crate) const COMMANDS: [&Command; 8] = [
 const KEY_ALGORITHM: Flag =
     Flag::text("key-algorithm", "RSA-2048, RSA-3072, RSA-4096, ECDSA-P256 or ECDSA-P384");
 const SERVER: Flag = Flag::text("server", "URL of the Kubernetes API, for kubeconfigs");
+const VALIDITY_PERIOD: Flag = Flag::text("validity-period", "validity period of new certificates")
+    .of_kind(Kind::Duration)
+    .with_default("8760h");
 const FORCE: Flag = Flag::switch("force", "overwrite files that are there already");
 
-/// CFSSL's flags are read before any command; here one that would do nothing is a mistake.
-fn refuse_foreign_flags(call: &Call<'_>) -> anyhow::Result<()> {
+/// Fails for flags of CFSSL that these commands do not support. The parser accepts them for all
+/// commands.
+fn refuse_unsupported_flags(call: &Call<'_>) -> anyhow::Result<()> {
     let honoured = |name: &str| {
         name == catalog::LOGLEVEL.name || call.command.flags.iter().any(|flag| flag.name == name)
     };
     match call.flags.names().find(|name| !honoured(name)) {
         None => Ok(()),
         Some("config") => Err(Usage::error(
-            "--config: kubeadm's configuration files are not read; say what it would say by flags",
+            "--config: kubeadm's configuration files are not supported; use flags instead",
         )),
-        Some(name) => Err(Usage::error(format!("--{name} is no flag of {}", call.command.name))),
+        Some(name) => Err(Usage::error(format!("{} has no flag --{name}", call.command.name))),
     }
 }
 
@@ -61,9 +64,8 @@ fn refuse_arguments(call: &Call<'_>) -> anyhow::Result<()> {
     }
 }
 
-/// Tells what was done, or what there is. That nobody listens any more (`| head`) must not leave
-/// the rest undone.
-fn tell(text: &str) {
+/// Prints a line. A closed pipe (`| head`) is ignored, so that the command completes its work.
+fn print_best_effort(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
 }
 
@@ -72,7 +74,7 @@ fn key_algorithm(call: &Call<'_>) -> anyhow::Result<Option<certs::x509::KeyAlgor
     given.map_err(|error| Usage::error(format!("--key-algorithm: {error}")))
 }
 
-/// A duration that must be one.
+/// A duration of at least a second.
 fn lifetime(call: &Call<'_>, flag: Flag) -> anyhow::Result<Option<time::Duration>> {
     match call.flags.duration(flag) {
         Some(lifetime) if lifetime < time::Duration::SECOND => {

@@ -1,5 +1,4 @@
-//! Flags that say under which names and addresses the cluster is reached, by the names of
-//! `kubeadm init`.
+//! Flags of `kubeadm init` for the names and addresses of the cluster.
 
 use std::net::IpAddr;
 
@@ -40,7 +39,7 @@ pub(super) fn host_names(call: &Call<'_>) -> anyhow::Result<HostNames> {
     })
 }
 
-/// The API under its first address, as kubeconfigs name it.
+/// URL of the API at the host's first address, for kubeconfigs.
 pub(super) fn server_of(host: &HostNames) -> String {
     const PORT: u16 = 6443;
     match host.addresses.first() {
@@ -65,7 +64,7 @@ fn address(flag: Flag, text: &str) -> anyhow::Result<IpAddr> {
         .map_err(|_| Usage::error(format!("--{} {text}: an address is expected", flag.name)))
 }
 
-/// The address after that of the range itself, which is the Service `default/kubernetes`.
+/// The first address of the range, which the Service `default/kubernetes` has.
 fn first_address(cidr: &str) -> anyhow::Result<IpAddr> {
     let refuse =
         || Usage::error(format!("--service-cidr {cidr}: a range like 10.96.0.0/12 is expected"));

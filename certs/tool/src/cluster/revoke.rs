@@ -1,4 +1,4 @@
-//! `revoke-certificate`: someone's certificate is refused before it ends.
+//! `revoke-certificate`: revokes a certificate that the cluster signed.
 
 use std::path::Path;
 
@@ -9,8 +9,8 @@ use certs::rotation::{REVOCATION_LISTS, revoke, revoke_serial};
 use certs::x509::{Certificate, Reason, Serial};
 use time::OffsetDateTime;
 
-use super::place::{CERT_DIR, DATA_DIR, existing};
-use super::refuse_foreign_flags;
+use super::directories::{CERT_DIR, DATA_DIR, existing};
+use super::refuse_unsupported_flags;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::{Flag, Order};
@@ -25,15 +25,15 @@ const REASON: Flag =
 pub(super) const COMMAND: Command = Command {
     name: "revoke-certificate",
     group: Group::Cluster,
-    summary: "Have a cluster refuse a certificate that it signed",
+    summary: "Revoke a certificate that the cluster signed",
     usage: &[
         "FILE [--data-dir DIR | --cert-dir DIR] [--reason REASON]",
         "--serial N --authority NAME [--data-dir DIR | --cert-dir DIR]",
     ],
     help: "FILE is a certificate, or a kubeconfig with one inside. The authority's key signs a list in\n\
            crl.pem, in the PKI directory. A running cluster reads it within two seconds: the API, the\n\
-           kubelet and the store refuse new connections and end those that exist, watches too. What was\n\
-           revoked stays so; a certificate of the cluster's own is issued anew with `renew`.\n\n\
+           kubelet and the store refuse new connections and close existing ones, including watches. A\n\
+           revocation is permanent; replace a certificate of the cluster itself with `renew`.\n\n\
            Examples:\n  {name} revoke-certificate leaked.kubeconfig --reason keyCompromise\n  {name} revoke-certificate --serial 1234 --authority etcd-ca",
     flags: &[DATA_DIR, CERT_DIR, SERIAL, AUTHORITY, REASON],
     order: Order::Anywhere,
@@ -41,7 +41,7 @@ pub(super) const COMMAND: Command = Command {
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_foreign_flags(call)?;
+    refuse_unsupported_flags(call)?;
     let reason = call.flags.text(REASON).unwrap_or_default();
     let reason =
         Reason::parse(reason).map_err(|error| Usage::error(format!("--reason: {error}")))?;
@@ -71,7 +71,7 @@ fn target(call: &Call<'_>) -> anyhow::Result<Target> {
     let authority = call.flags.text(AUTHORITY);
     match (call.arguments.as_slice(), call.flags.text(SERIAL)) {
         ([file], None) if authority.is_none() => Ok(Target::File(file.clone())),
-        ([_], None) => Err(Usage::error("--authority goes with --serial: a file says who signed")),
+        ([_], None) => Err(Usage::error("--authority is only for --serial")),
         ([], Some(serial)) => {
             let serial =
                 serial.parse().map_err(|error| Usage::error(format!("--serial: {error}")))?;
@@ -80,13 +80,12 @@ fn target(call: &Call<'_>) -> anyhow::Result<Target> {
                 Usage::error("--serial needs --authority: ca, etcd-ca or front-proxy-ca")
             })
         }
-        _ => Err(Usage::error("say what to revoke: one file, or --serial with --authority")),
+        _ => Err(Usage::error("name what to revoke: one file, or --serial with --authority")),
     }
 }
 
 fn read(path: &Path) -> anyhow::Result<Certificate> {
-    let text =
-        std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let text = textfile::read(path)?;
     if text.contains("-----BEGIN CERTIFICATE-----") {
         return Certificate::from_pem(&text)
             .with_context(|| format!("{} holds no certificate", path.display()));

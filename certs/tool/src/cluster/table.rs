@@ -1,15 +1,15 @@
-//! Columns as kubeadm aligns them.
+//! Text tables with kubeadm's column alignment.
 
-const LEAST_WIDTH: usize = 10;
+const MIN_WIDTH: usize = 10;
 const PADDING: usize = 3;
 
-/// Each column as wide as its widest cell and three more; the last is not padded.
+/// Pads each column to its widest cell plus three, except the last.
 pub(super) fn aligned(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or_default();
     let width = |column: usize| {
         let cells = rows.iter().filter_map(|row| row.get(column));
         let widest = cells.map(|cell| cell.chars().count()).max().unwrap_or_default();
-        (widest + PADDING).max(LEAST_WIDTH)
+        (widest + PADDING).max(MIN_WIDTH)
     };
     let widths: Vec<usize> = (0..columns).map(width).collect();
     let mut text = String::new();

@@ -1,4 +1,4 @@
-//! `bundle`.
+//! `bundle`: builds the certificate chain of a certificate.
 
 use std::fs;
 
@@ -6,18 +6,18 @@ use anyhow::Context;
 use certs::x509::Certificate;
 use time::OffsetDateTime;
 
-use crate::bundle::{Endpoint, Flavor, Pools, bundle, presented_by};
+use crate::bundle::{Endpoint, Flavor, Pools, bundle, fetch_chain};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::{Flag, Order, catalog};
 use crate::output::print_line;
 use crate::{input, log};
 
-/// Where systems keep the roots that they trust.
+/// Paths of the system's trusted roots.
 const SYSTEM_ROOTS: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
 
-/// Flags of CFSSL's that change its result, and what there is instead.
+/// Unsupported flags of CFSSL that would change the result, with the alternative.
 const REFUSED: [(Flag, &str); 2] = [
     (catalog::METADATA, "which platforms trust a root is not known here: leave it out"),
     (
@@ -67,7 +67,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     let flavor = Flavor::named(text).ok_or_else(unknown)?;
     let given = match (flags.text(catalog::CERT), flags.text(catalog::DOMAIN)) {
         (Some(file), _) => input::read_certificates(file)?,
-        (None, Some(domain)) => presented_by(&Endpoint::parse(domain, flags.text(catalog::IP)))?,
+        (None, Some(domain)) => fetch_chain(&Endpoint::parse(domain, flags.text(catalog::IP)))?,
         (None, None) => return Err(Usage::error("say what to bundle: -cert or -domain")),
     };
     let key = flags.text(catalog::KEY).map(input::read_key).transpose()?;
@@ -82,7 +82,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     print_line(&made.to_json().to_string())
 }
 
-/// The roots and intermediates that the call names.
+/// Reads the roots and intermediates of the call's flags.
 pub(crate) fn pools(call: &Call<'_>) -> anyhow::Result<Pools> {
     let roots = match call.flags.text(catalog::CA_BUNDLE) {
         Some(file) => input::read_certificates(file)?,
@@ -104,7 +104,7 @@ pub(crate) fn pools(call: &Call<'_>) -> anyhow::Result<Pools> {
     Ok(Pools { roots, intermediates })
 }
 
-/// Roots that cannot be read are skipped: a system's store may hold old ones.
+/// Unreadable roots are skipped: the system's store may contain old ones.
 fn system_roots() -> anyhow::Result<Vec<Certificate>> {
     let found = SYSTEM_ROOTS.iter().find_map(|file| fs::read_to_string(file).ok());
     let text = found.context("this system has no root store that is known: name -ca-bundle")?;

@@ -1,8 +1,8 @@
-//! `certinfo`.
+//! `certinfo`: prints the contents of a certificate or request.
 
 use anyhow::{Context, bail};
 
-use crate::bundle::{Endpoint, presented_by};
+use crate::bundle::{Endpoint, fetch_chain};
 use crate::command::{Call, Command, Group};
 use crate::database::Key;
 use crate::describe::{CertificateInfo, request_info};
@@ -15,15 +15,15 @@ use crate::runtime::block_on;
 pub(crate) const COMMAND: Command = Command {
     name: "certinfo",
     group: Group::Inspect,
-    summary: "Tell what a certificate or a request says",
+    summary: "Print the contents of a certificate or request",
     usage: &[
         "-cert FILE",
         "-csr FILE",
         "-domain HOST[:PORT]",
         "-serial NUMBER -aki KEYID -db-config FILE",
     ],
-    help: "FILE - is standard input. -domain takes the certificate that a live listener shows, whether\n\
-           it can be trusted or not. Prints JSON.\n\n\
+    help: "FILE - is standard input. -domain reads the certificate that a running server presents, whether\n\
+           it is trusted or not. Prints JSON.\n\n\
            Example:\n  {name} certinfo -domain 127.0.0.1:6443",
     flags: &[
         catalog::CERT,
@@ -55,7 +55,7 @@ fn certificate(call: &Call<'_>) -> anyhow::Result<certs::x509::Certificate> {
         return certificates.into_iter().next().context("nothing is in it");
     }
     if let Some(domain) = flags.text(catalog::DOMAIN) {
-        let shown = presented_by(&Endpoint::parse(domain, None))?;
+        let shown = fetch_chain(&Endpoint::parse(domain, None))?;
         return shown.into_iter().next().context("nothing was shown");
     }
     let (Some(serial), Some(aki)) = (flags.text(catalog::SERIAL), flags.text(catalog::AKI)) else {

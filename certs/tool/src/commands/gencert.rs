@@ -1,9 +1,9 @@
-//! `gencert`.
+//! `gencert`: makes a key and a signed certificate, or an authority.
 
 use anyhow::{Context, bail};
 use time::OffsetDateTime;
 
-use super::signer::{open, sign, warn_of_missing_hosts, with_signing};
+use super::signer::{issue, open, warn_of_missing_hosts, with_signing};
 use super::spec;
 use crate::authority;
 use crate::command::{Call, Command, Group};
@@ -27,10 +27,9 @@ pub(crate) const COMMAND: Command = Command {
     ],
     help: "CSRJSON is a file with the request, - is standard input; print-defaults csr shows one.\n\
            Prints JSON with cert, csr and key, which {json} -bare writes to files.\n\n\
-           -initca makes an authority that signs itself, with -ca-key by a key that exists.\n\
-           -renewca renews an authority: same key, same subject, for as long as it had.\n\
-           A profile that the configuration does not have is an error here; CFSSL takes the\n\
-           default one in its place.\n\n\
+           -initca makes a self-signed authority, with -ca-key from an existing key.\n\
+           -renewca renews an authority with the same key, subject and lifetime.\n\
+           An unknown profile is an error here; CFSSL uses the default one instead.\n\n\
            Examples:\n  \
            {name} gencert -initca ca-csr.json | {json} -bare ca\n  \
            {name} gencert -ca ca.pem -ca-key ca-key.pem -config config.json -profile server \\\n      \
@@ -98,22 +97,22 @@ fn certify(call: &Call<'_>, mut spec: RequestSpec) -> anyhow::Result<()> {
     if let Some(hosts) = &hosts {
         spec.set_hosts(hosts.clone()).context("-hostname")?;
     }
-    // Everything that can be wrong is looked at before a key is made.
+    // Checks everything before a key is generated.
     let signer = open(call)?;
     log::info!("generate received request");
     let (key, request) = spec.generate()?;
-    let ask = SignRequest {
+    let sign_request = SignRequest {
         hosts,
         profile: call.flags.text(catalog::PROFILE).unwrap_or_default().to_owned(),
         label: call.flags.text(catalog::LABEL).unwrap_or_default().to_owned(),
         crl_url: call.flags.text(catalog::CRL).or(spec.crl_url.as_deref()).map(str::to_owned),
         ..SignRequest::new(request)
     };
-    let certificate = sign(&signer, &ask)?;
+    let certificate = issue(&signer, &sign_request)?;
     warn_of_missing_hosts(spec.hosts().is_empty());
     Material {
         certificate: Some(certificate),
-        request: Some(ask.request.to_pem()),
+        request: Some(sign_request.csr.to_pem()),
         key: Some(key.to_pem()?),
     }
     .print()

@@ -1,4 +1,4 @@
-//! `genkey`.
+//! `genkey`: makes a key and a request.
 
 use anyhow::bail;
 use time::OffsetDateTime;
@@ -15,7 +15,7 @@ pub(crate) const COMMAND: Command = Command {
     summary: "Make a key and a request for a certificate",
     usage: &["[-initca] CSRJSON"],
     help: "CSRJSON is a file with the request, - is standard input; print-defaults csr shows one.\n\
-           Prints JSON with csr and key; with -initca also cert, an authority by that key.\n\n\
+           Prints JSON with csr and key; with -initca also cert, a self-signed authority.\n\n\
            Example:\n  {name} genkey csr.json | {json} -bare server",
     flags: &[catalog::INITCA],
     order: Order::FlagsFirst,

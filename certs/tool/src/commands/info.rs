@@ -1,4 +1,4 @@
-//! `info`.
+//! `info`: asks a server for its authority and a profile.
 
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
@@ -10,12 +10,12 @@ use crate::signer::Signer;
 pub(crate) const COMMAND: Command = Command {
     name: "info",
     group: Group::Inspect,
-    summary: "Ask a server for its authority and what a profile signs",
+    summary: "Print a server's authority certificate, and usages and expiry of a profile",
     usage: &[
         "-remote HOST:PORT [-label LABEL] [-profile NAME]",
         "-config FILE [-profile NAME] [-ca CERT -ca-key KEY]",
     ],
-    help: "With -config the profile's own server is asked, or, when it has none, -ca is told.\n\
+    help: "With -config the profile's own server is asked; if it has none, -ca is printed.\n\
            Prints JSON with certificate, usages and expiry.\n\n\
            Example:\n  {name} info -remote ca.example:8888 -profile client",
     flags: &[
@@ -37,7 +37,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     call.no_arguments()?;
     let text = |flag| call.flags.text(flag).unwrap_or_default();
     if text(catalog::REMOTE).is_empty() && text(catalog::CONFIG).is_empty() {
-        return Err(Usage::error("say whom to ask: -remote or -config"));
+        return Err(Usage::error("-remote or -config is required"));
     }
     let signer = Signer::from_flags(&call.flags, None)?;
     let (label, profile) = (text(catalog::LABEL), text(catalog::PROFILE));

@@ -1,4 +1,4 @@
-//! `json`, also the program `cfssljson`: from the JSON that the other commands print to files.
+//! `json`, which is also the program `cfssljson`: writes the JSON output of other commands to files.
 
 use std::path::PathBuf;
 
@@ -13,25 +13,27 @@ use crate::flag::{Flag, Order};
 use crate::input;
 use crate::json::{Document, Error, Node};
 use crate::output::{Existing, NewFile, print_line, write_all};
+use crate::{Program, log};
 
 const BARE: Flag =
     Flag::switch("bare", "the input is what a command printed, not a server's answer");
 const FILE: Flag = Flag::text("f", "JSON input, - is standard input").with_default("-");
 const STDOUT: Flag = Flag::switch("stdout", "print the contents instead of writing files");
 const VERSION: Flag = Flag::switch("version", "print the version and exit");
-const FORCE: Flag = Flag::switch("force", "replace files that exist");
+const JSON: Flag = Flag::switch("json", "print a JSON object with the contents by file name");
+const FORCE: Flag = Flag::switch("force", "replace existing files; always on as cfssljson");
 
 pub(crate) const COMMAND: Command = Command {
     name: "json",
     group: Group::Make,
     summary: "Write the JSON that the other commands print to PEM files",
-    usage: &["[-bare] [-f FILE] [-stdout] [-force] [NAME]"],
+    usage: &["[-bare] [-f FILE] [-stdout|-json] [-force] [NAME]"],
     help: "Writes NAME.pem, NAME-key.pem (only its owner can read it) and NAME.csr, whichever the\n\
            input has; also NAME-bundle.pem, NAME-root.pem and NAME-response.der. NAME is cert unless\n\
-           told otherwise. Unlike CFSSL's, it replaces no file that exists unless told -force, and\n\
-           writes all files or none. This is the program cfssljson.\n\n\
+           given. Existing files are only replaced with -force; called as cfssljson it always replaces\n\
+           them, as CFSSL's does, and logs which. All files are written or none.\n\n\
            Example:\n  {name} gencert -initca csr.json | {json} -bare ca",
-    flags: &[BARE, FILE, STDOUT, VERSION, FORCE],
+    flags: &[BARE, FILE, STDOUT, JSON, VERSION, FORCE],
     order: Order::FlagsFirst,
     run,
 };
@@ -62,12 +64,29 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     if call.flags.is_on(STDOUT) {
         return outputs.iter().try_for_each(|output| print_line(&output.printed()));
     }
+    if call.flags.is_on(JSON) {
+        let members = outputs.iter().map(|output| {
+            (format!("{name}{}", output.suffix), serde_json::Value::from(output.printed()))
+        });
+        return print_line(&serde_json::Value::Object(members.collect()).to_string());
+    }
     let files: Vec<NewFile> = outputs.into_iter().map(|output| output.file(name)).collect();
-    let existing = if call.flags.is_on(FORCE) { Existing::Replace } else { Existing::Keep };
-    write_all(&files, existing)
+    // Scripts and guides run cfssljson repeatedly over the same files.
+    let replaces = call.program == Program::CfsslJson || call.flags.is_on(FORCE);
+    let existing = if replaces { Existing::Replace } else { Existing::Keep };
+    let replaced: Vec<String> = files
+        .iter()
+        .filter(|file| file.path.exists())
+        .map(|file| file.path.display().to_string())
+        .collect();
+    write_all(&files, existing)?;
+    if !replaced.is_empty() {
+        log::info!("replaced {}", replaced.join(", "));
+    }
+    Ok(())
 }
 
-/// The result inside a server's answer.
+/// The result inside a server's response.
 fn answer<'a>(root: &Node<'a>) -> anyhow::Result<Node<'a>> {
     let Some(success) = root.field("success")? else {
         return Err(root
@@ -152,7 +171,7 @@ fn outputs(material: &Node<'_>) -> Result<Vec<Output>, Error> {
     Ok(outputs)
 }
 
-/// What a server adds to a certificate that it was asked to bundle.
+/// The bundle that a server returns with a certificate on request.
 fn bundle(material: &Node<'_>) -> Result<Option<[Output; 2]>, Error> {
     let Some(result) = material.field("result")? else { return Ok(None) };
     let Some(bundle) = result.field("bundle")? else { return Ok(None) };
@@ -200,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_refuses_says_why() {
+    fn an_error_response_is_reported() {
         let rows = [
             (r#"{"success":false,"errors":[{"code":1,"message":"no"}]}"#, "refused: no"),
             (r#"{"cert":"c"}"#, "-bare"),

@@ -1,4 +1,4 @@
-//! The commands. Each file holds one, with its help; this table holds them all.
+//! Table of all commands. Each has a file of its own, with its help.
 
 pub(crate) mod bundle;
 mod certinfo;
@@ -23,7 +23,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Command> {
     ALL.iter().chain(cluster::COMMANDS)
 }
 
-/// In the order in which the help tells them.
+/// In the order of the help.
 pub(crate) const ALL: &[Command] = &[
     print_defaults::COMMAND,
     gencert::COMMAND,

@@ -1,4 +1,4 @@
-//! `print-defaults`: files to begin with.
+//! `print-defaults`: prints example files.
 
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;

@@ -1,4 +1,4 @@
-//! `selfsign`.
+//! `selfsign`: makes a key and a self-signed certificate for tests.
 
 use anyhow::Context;
 use time::OffsetDateTime;
@@ -16,11 +16,11 @@ use crate::sign::split_hosts;
 pub(crate) const COMMAND: Command = Command {
     name: "selfsign",
     group: Group::Sign,
-    summary: "Make a key and a certificate that it signs itself, for tests",
+    summary: "Make a key and a self-signed certificate, for tests",
     usage: &["[-config FILE] [-profile NAME] HOSTNAME CSRJSON"],
-    help: "Nobody vouches for such a certificate: do not use it where it matters. HOSTNAME, or a\n\
-           list with commas between, is added to the names when CSRJSON has no hosts. It is valid\n\
-           for three months unless the configuration says otherwise.\n\n\
+    help: "Do not use self-signed certificates in production. HOSTNAME, or a comma-separated list, is\n\
+           used if CSRJSON has no hosts. The certificate is valid for three months unless the\n\
+           configuration has another expiry.\n\n\
            Example:\n  {name} selfsign test.example csr.json | {json} -bare test",
     flags: &[catalog::CONFIG, catalog::PROFILE, catalog::HOSTNAME],
     order: Order::FlagsFirst,
@@ -47,7 +47,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     log::info!("generate received request");
     let (key, request) = spec.generate()?;
     let certificate = self_signing::certify(&spec, &key, &profile, OffsetDateTime::now_utc())?;
-    log::warning!("a self-signed certificate proves nothing: use it for tests only");
+    log::warning!("self-signed certificates are for tests only: clients cannot verify them");
     Material {
         certificate: Some(certificate.to_pem()),
         request: Some(request.to_pem()),

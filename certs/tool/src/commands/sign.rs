@@ -1,6 +1,6 @@
-//! `sign`.
+//! `sign`: signs a request.
 
-use super::signer::{open, sign, with_signing};
+use super::signer::{issue, open, with_signing};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::{Flag, Order, catalog};
@@ -8,7 +8,7 @@ use crate::input;
 use crate::output::Material;
 use crate::sign::{SignRequest, SubjectOverride, split_hosts};
 
-/// What CFSSL's usage text promises for the argument.
+/// A flag of CFSSL's usage text, for the second argument.
 const SUBJECT: Flag = Flag::text("subject", "file with the subject to use, as JSON");
 
 pub(crate) const COMMAND: Command = Command {
@@ -20,7 +20,7 @@ pub(crate) const COMMAND: Command = Command {
         "-remote HOST:PORT [-config FILE] [-profile NAME] [-label LABEL] CSR [SUBJECT]",
     ],
     help: "CSR is a request in PEM, - is standard input; -csr may name it as well. SUBJECT is a JSON\n\
-           file with CN, names and SerialNumber: what it has replaces that of the request.\n\
+           file with CN, names and SerialNumber, which replace those of the request.\n\
            -hostname replaces the names of the request. Prints JSON with cert and csr.\n\n\
            Example:\n  \
            {name} sign -ca ca.pem -ca-key ca-key.pem -profile client -config config.json a.csr |\n      \
@@ -52,7 +52,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         subject.get_or_insert_default().common_name = name.to_owned();
     }
     let text = input::read(file)?;
-    let ask = SignRequest {
+    let sign_request = SignRequest {
         hosts: call.flags.text(catalog::HOSTNAME).map(split_hosts),
         subject,
         profile: call.flags.text(catalog::PROFILE).unwrap_or_default().to_owned(),
@@ -60,6 +60,6 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         crl_url: call.flags.text(catalog::CRL).map(str::to_owned),
         ..SignRequest::new(input::parse_request(file, &text)?)
     };
-    let certificate = sign(&open(call)?, &ask)?;
+    let certificate = issue(&open(call)?, &sign_request)?;
     Material { certificate: Some(certificate), request: Some(text), key: None }.print()
 }

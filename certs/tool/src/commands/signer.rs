@@ -1,4 +1,4 @@
-//! Who signs for a command: an authority in files here, or a server elsewhere.
+//! The signer of a command: a local authority or a remote server.
 
 use anyhow::Context;
 use time::OffsetDateTime;
@@ -12,7 +12,7 @@ use crate::sign::{SignRequest, check_issuer};
 use crate::signer::Signer;
 use crate::{input, log};
 
-/// What every command that signs honours.
+/// Flags of all commands that sign.
 pub(super) const FLAGS: [Flag; 12] = [
     catalog::CA,
     catalog::CA_KEY,
@@ -28,7 +28,7 @@ pub(super) const FLAGS: [Flag; 12] = [
     catalog::DB_CONFIG,
 ];
 
-/// The flags of [`FLAGS`] after those that a command has of its own. `ALL` is their number.
+/// A command's own flags followed by [`FLAGS`]. `ALL` is their number.
 pub(super) const fn with_signing<const OWN: usize, const ALL: usize>(
     own: [Flag; OWN],
 ) -> [Flag; ALL] {
@@ -49,8 +49,8 @@ pub(super) fn config(call: &Call<'_>) -> anyhow::Result<SigningConfig> {
     }
 }
 
-/// Who signs by the profile that the call names: `-remote` first, then the profile's remote, then
-/// `-ca` and `-ca-key`. What is wrong with them is told here, before a key is made in vain.
+/// The signer for the call's profile: `-remote`, then the profile's remote, then `-ca` and `-ca-key`.
+/// Errors are found here, before a key is generated.
 pub(super) fn open(call: &Call<'_>) -> anyhow::Result<Signer> {
     let database = match call.flags.text(catalog::DB_CONFIG) {
         Some(_) => Some(block_on(call.database())?),
@@ -72,17 +72,17 @@ pub(super) fn open(call: &Call<'_>) -> anyhow::Result<Signer> {
     Ok(signer)
 }
 
-/// The certificate in PEM; recorded where `-db-config` says.
-pub(super) fn sign(signer: &Signer, ask: &SignRequest) -> anyhow::Result<String> {
-    block_on(async { Ok(signer.sign(ask, OffsetDateTime::now_utc()).await?) })
+/// Issues a certificate and returns its PEM. It is recorded in the database of `-db-config`.
+pub(super) fn issue(signer: &Signer, sign_request: &SignRequest) -> anyhow::Result<String> {
+    block_on(async { Ok(signer.issue(sign_request, OffsetDateTime::now_utc()).await?) })
 }
 
-/// CFSSL's warning, in other words.
+/// Warns of a certificate without hosts, as CFSSL does.
 pub(super) fn warn_of_missing_hosts(no_hosts: bool) {
     if no_hosts {
         log::warning!(
-            "This certificate lacks a \"hosts\" field: no client will take it for a server's. \
-             (CA/Browser Forum's Baseline Requirements, section 10.2.3, want a name or an address.)"
+            "This certificate lacks a \"hosts\" field: clients will not accept it from a server. \
+             (CA/Browser Forum's Baseline Requirements, section 10.2.3, require a name or an address.)"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! What the commands that take a CSR JSON have in common.
+//! Shared code of the commands that take a CSR JSON.
 
 use time::OffsetDateTime;
 
@@ -9,7 +9,7 @@ use crate::input;
 use crate::output::Material;
 use crate::request::RequestSpec;
 
-/// The one argument of such a command.
+/// The command's only argument.
 pub(super) fn file<'a>(call: &'a Call<'_>) -> anyhow::Result<&'a str> {
     match call.arguments.as_slice() {
         [file] => Ok(file),
@@ -17,7 +17,7 @@ pub(super) fn file<'a>(call: &'a Call<'_>) -> anyhow::Result<&'a str> {
             "CSRJSON is missing: a file with the request, or - for standard input",
         )),
         [_, second, ..] => Err(Usage::error(format!(
-            "only one argument is accepted, and {second:?} is another: flags stand before it"
+            "only one argument is accepted, but {second:?} follows: flags come before it"
         ))),
     }
 }
@@ -30,7 +30,7 @@ pub(super) fn read_from(file: &str) -> anyhow::Result<RequestSpec> {
     Ok(RequestSpec::read(&input::read_json(file)?.root())?)
 }
 
-/// A new authority with all that belongs to it.
+/// Generates an authority: certificate, request and key.
 pub(super) fn new_authority(spec: &RequestSpec, now: OffsetDateTime) -> anyhow::Result<Material> {
     let (key, request, certificate) = authority::create(spec, now)?;
     Ok(Material {

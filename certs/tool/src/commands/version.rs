@@ -1,4 +1,4 @@
-//! `version`.
+//! `version`: prints the version.
 
 use crate::command::{Call, Command, Group};
 use crate::flag::Order;
@@ -19,7 +19,7 @@ fn run(_call: &Call<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Also what `cfssljson -version` prints.
+/// Also the output of `cfssljson -version`.
 pub(crate) fn text() -> String {
     format!("Version: coracle {}\nRuntime: Rust\n", env!("CARGO_PKG_VERSION"))
 }

@@ -1,4 +1,4 @@
-//! Signing configurations: what an authority puts its name to, and for whom.
+//! Signing configurations and their profiles.
 
 mod profile;
 mod signing;

@@ -1,4 +1,4 @@
-//! One profile.
+//! A signing profile.
 
 use certs::x509::{
     AuthorityConstraint, ExtendedKeyUsage, KeyUsages, ObjectIdentifier, Policy, Qualifier, Usage,
@@ -17,26 +17,26 @@ use crate::request::{read_duration, read_path_len};
 pub(crate) struct Profile {
     /// `default`, or its name among the profiles.
     pub name: String,
-    /// The words that are known, in their order.
+    /// Known usage names in their order.
     pub usages: Vec<String>,
     pub key_usages: KeyUsages,
     pub extended_key_usages: Vec<ExtendedKeyUsage>,
     pub expiry: Option<Duration>,
-    /// As it was written.
+    /// `expiry` as written in the file.
     pub expiry_text: String,
     pub backdate: Option<Duration>,
     pub not_before: Option<OffsetDateTime>,
     pub not_after: Option<OffsetDateTime>,
-    /// Whether it makes authorities.
+    /// Set if it issues authorities.
     pub authority: Option<AuthorityConstraint>,
     pub ocsp_no_check: bool,
-    /// None takes the default profile's.
+    /// None uses the default profile's.
     pub issuer_urls: Option<Vec<String>>,
     pub ocsp_url: Option<String>,
     pub crl_url: Option<String>,
-    /// Who may have it signed by a server; anyone when none.
+    /// Key that authenticates requests to a server; none allows all.
     pub auth_key: Option<AuthKey>,
-    /// The key before that one, which is still taken.
+    /// The former key, which is still accepted.
     pub previous_auth_key: Option<AuthKey>,
     pub remote: Option<RemoteSigner>,
     pub name_whitelist: Option<Regex>,
@@ -47,14 +47,14 @@ pub(crate) struct Profile {
     pub client_provides_serial_numbers: bool,
 }
 
-/// Who signs instead.
+/// Remote server that signs for a profile.
 #[derive(Clone, Debug)]
 pub(crate) struct RemoteSigner {
     pub address: String,
     pub key: Option<AuthKey>,
 }
 
-/// Which parts of a request are taken over.
+/// Parts of a request that are copied into the certificate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CsrWhitelist {
     pub subject: bool,
@@ -97,7 +97,7 @@ const FIELDS: [&str; 28] = [
 ];
 
 impl Profile {
-    /// What CFSSL signs by when there is no configuration: a year, for servers and clients.
+    /// CFSSL's profile without a configuration: one year, for servers and clients.
     pub fn built_in() -> Self {
         let usages = ["signing", "key encipherment", "server auth", "client auth"];
         let mut profile = Self {
@@ -147,7 +147,7 @@ impl Profile {
     }
 
     fn add_usage(&mut self, word: &str) -> bool {
-        match Usage::of_word(word) {
+        match Usage::from_name(word) {
             Some(Usage::Key(usage)) => self.key_usages |= usage,
             Some(Usage::Extended(usage)) => self.extended_key_usages.push(usage),
             None => return false,
@@ -156,14 +156,14 @@ impl Profile {
         true
     }
 
-    /// As in CFSSL unknown words do nothing as long as one is known; here they are told.
+    /// As in CFSSL unknown usages are ignored if at least one is known, but cause a warning here.
     fn read_usages(&mut self, node: &Node<'_>) -> Result<(), Error> {
         let Some(field) = node.field("usages")? else { return Ok(()) };
         for entry in field.list()? {
             let word = entry.text()?;
             if !self.add_usage(word) {
                 let error =
-                    entry.error(format!("{word:?} is no usage: the usages are {}", words()));
+                    entry.error(format!("{word:?} is not a usage: the usages are {}", words()));
                 if field.list()?.len() == 1 {
                     return Err(error);
                 }
@@ -171,7 +171,9 @@ impl Profile {
             }
         }
         if self.usages.is_empty() && !field.list()?.is_empty() {
-            return Err(field.error(format!("none of these is a usage: those are {}", words())));
+            return Err(
+                field.error(format!("none of these is a usage: the usages are {}", words()))
+            );
         }
         Ok(())
     }
@@ -195,9 +197,9 @@ impl Profile {
     }
 }
 
-/// All usage words, for people.
+/// All usage names, for messages.
 pub(super) fn words() -> String {
-    let words: Vec<&str> = Usage::WORDS.iter().map(|(word, _)| *word).collect();
+    let words: Vec<&str> = Usage::NAMES.iter().map(|(word, _)| *word).collect();
     words.join(", ")
 }
 
@@ -222,7 +224,7 @@ fn read_time(node: &Node<'_>, name: &str) -> Result<Option<OffsetDateTime>, Erro
     parse_time(text).map(Some).ok_or_else(refuse)
 }
 
-/// A time as RFC 3339 has it, in UTC.
+/// Parses an RFC 3339 time, converted to UTC.
 pub(crate) fn parse_time(text: &str) -> Option<OffsetDateTime> {
     let time = OffsetDateTime::parse(text, &Rfc3339).ok()?;
     time.checked_to_offset(time::UtcOffset::UTC)

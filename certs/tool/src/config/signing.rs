@@ -1,4 +1,4 @@
-//! The configuration as a whole.
+//! Parsing a signing configuration and looking up its profiles.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub(crate) struct UnknownProfile {
 }
 
 impl SigningConfig {
-    /// Without a file: one profile for everything.
+    /// Default configuration with a single profile.
     pub fn built_in() -> Self {
         Self { default: Profile::built_in(), profiles: BTreeMap::new() }
     }
@@ -46,8 +46,8 @@ impl SigningConfig {
         Ok(Self { default, profiles })
     }
 
-    /// The profile called `name`; the default one when it is empty. CFSSL takes the default one for
-    /// a name that it does not know, too: a certificate with other usages than those asked for.
+    /// The profile `name`, or the default one if it is empty. CFSSL also uses the default one for an
+    /// unknown name, which gives a certificate with other usages than requested.
     pub fn profile(&self, name: &str) -> Result<&Profile, UnknownProfile> {
         if name.is_empty() || (name == "default" && !self.profiles.contains_key(name)) {
             return Ok(&self.default);
@@ -63,7 +63,7 @@ impl SigningConfig {
     }
 }
 
-/// The sections that profiles refer to by name.
+/// `auth_keys` and `remotes`, which profiles refer to by name.
 pub(super) struct Keys {
     keys: BTreeMap<String, AuthKey>,
     remotes: BTreeMap<String, String>,
@@ -179,7 +179,7 @@ mod tests {
         let rows = [
             (r#"{"usages": ["signing"]}"#, "signing.profiles.p: expiry is missing"),
             (r#"{"expiry": "1h"}"#, "signing.profiles.p: usages is missing"),
-            (r#"{"expiry": "1h", "usages": ["server"]}"#, "usages[0]: \"server\" is no usage"),
+            (r#"{"expiry": "1h", "usages": ["server"]}"#, "usages[0]: \"server\" is not a usage"),
             (r#"{"expiry": "1h", "usages": ["a", "b"]}"#, "usages: none of these is a usage"),
             (r#"{"expiry": "1d", "usages": ["any"]}"#, "expiry: \"1d\" is not a duration"),
             (r#"{"expiry": "1h", "usages": ["any"], "auth_key": "x"}"#, "which holds k"),

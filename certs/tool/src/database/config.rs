@@ -1,4 +1,4 @@
-//! The file behind `-db-config`.
+//! Configuration file of the database: `-db-config`.
 
 use std::path::{Path, PathBuf};
 
@@ -6,19 +6,19 @@ use serde::Deserialize;
 
 use super::DatabaseError;
 
-/// Where keys of the database lie in a store, unless told otherwise.
+/// Default key prefix in an etcd store.
 const PREFIX: &str = "/coracle/certificates";
 
-/// Drivers of CFSSL, which are databases that speak SQL.
+/// CFSSL's drivers, which are SQL databases.
 const SQL: [&str; 5] = ["sqlite3", "sqlite", "postgres", "mysql", "pgx"];
 
-const WHAT_IS: &str = "{\"driver\": \"file\", \"data_source\": \"certificates.jsonl\"}, or \
+const SUPPORTED: &str = "{\"driver\": \"file\", \"data_source\": \"certificates.jsonl\"}, or \
     {\"driver\": \"etcd\", \"endpoints\": [\"https://127.0.0.1:2379\"], \"ca\": \"ca.pem\", \
     \"cert\": \"client.pem\", \"key\": \"client-key.pem\"}";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DatabaseConfig {
-    /// A file, or a directory in which one is made.
+    /// A file, or a directory in which one is created.
     File {
         data_source: PathBuf,
     },
@@ -48,23 +48,22 @@ struct Fields {
 }
 
 impl DatabaseConfig {
-    /// Paths in the file are taken as they stand, from where the command runs, as CFSSL does.
+    /// Relative paths in the file are relative to the working directory, as in CFSSL.
     pub fn read(path: &Path) -> Result<Self, DatabaseError> {
-        let text = std::fs::read_to_string(path)
-            .map_err(|source| DatabaseError::ReadConfig { path: path.to_owned(), source })?;
+        let text = textfile::read(path).map_err(DatabaseError::ReadConfig)?;
         Self::parse(&text).map_err(|reason| DatabaseError::Config { path: path.to_owned(), reason })
     }
 
     fn parse(text: &str) -> Result<Self, String> {
-        // First the driver alone: fields of other drivers may have any name.
+        // The driver first: unsupported drivers may have other fields.
         let value: serde_json::Value =
             serde_json::from_str(text).map_err(|error| error.to_string())?;
         let driver = value.get("driver").and_then(|driver| driver.as_str()).unwrap_or_default();
         if SQL.contains(&driver) {
-            return Err(format!("the driver {driver:?} is not here; use {WHAT_IS}"));
+            return Err(format!("the driver {driver:?} is not here; use {SUPPORTED}"));
         }
         if !["file", "etcd"].contains(&driver) {
-            return Err(format!("the field \"driver\" is {driver:?}; use {WHAT_IS}"));
+            return Err(format!("the field \"driver\" is {driver:?}; use {SUPPORTED}"));
         }
         let fields: Fields = serde_json::from_str(text).map_err(|error| error.to_string())?;
         if fields.driver == "file" { fields.file() } else { fields.etcd() }
@@ -125,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_taken() {
+    fn supported_configurations() {
         let file = DatabaseConfig::parse(r#"{"driver":"file","data_source":"/var/db"}"#);
         assert_eq!(file, Ok(DatabaseConfig::File { data_source: "/var/db".into() }));
         let text = r#"{"driver":"etcd","endpoints":["https://a:2379"],"prefix":"/p/","ca":"ca.pem",
@@ -140,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_refused_and_how() {
+    fn unsupported_configurations() {
         for (text, word) in [
             (r#"{"driver":"sqlite3","data_source":"x.db"}"#, "sqlite3"),
             (r#"{"driver":"postgres","data_source":"x","more":1}"#, "\"driver\": \"file\""),

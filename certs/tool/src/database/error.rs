@@ -1,4 +1,4 @@
-//! Why the database did not do what it was asked.
+//! Errors of the certificates database.
 
 use std::path::PathBuf;
 
@@ -6,9 +6,9 @@ use super::Key;
 
 #[derive(Debug, thiserror::Error)]
 pub enum DatabaseError {
-    #[error("cannot read {path} (-db-config): {source}")]
-    ReadConfig { path: PathBuf, source: std::io::Error },
-    #[error("{path} (-db-config) is no database configuration: {reason}")]
+    #[error("-db-config")]
+    ReadConfig(#[source] textfile::Error),
+    #[error("{path} (-db-config): {reason}")]
     Config { path: PathBuf, reason: String },
     #[error("cannot {act} {path}: {source}")]
     File { act: &'static str, path: PathBuf, source: std::io::Error },
@@ -18,7 +18,7 @@ pub enum DatabaseError {
     Unsettled { path: PathBuf },
     #[error("the store at {endpoints}: {reason}")]
     Store { endpoints: String, reason: String },
-    #[error("{what} {name} in the store is no record: {reason}")]
+    #[error("invalid record {name} of {what} in the store: {reason}")]
     Record { what: &'static str, name: String, reason: String },
     #[error(
         "a certificate with serial number {} and authority key identifier {} is there already",
@@ -32,6 +32,6 @@ pub enum DatabaseError {
     NotFound(Key),
     #[error("others changed the record {tries} times meanwhile: try again")]
     Contended { tries: usize },
-    #[error("the work on the database was broken off")]
+    #[error("the database operation was interrupted")]
     BrokenOff,
 }

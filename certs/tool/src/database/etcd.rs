@@ -1,11 +1,11 @@
-//! The database in a store that speaks etcd v3: a key for each record, under a prefix.
+//! The database in an etcd v3 store: one key per record, under a prefix.
 //!
 //! ```text
 //! PREFIX/certificates/AUTHORITY-KEY-ID/SERIAL   the record as JSON
 //! PREFIX/responses/AUTHORITY-KEY-ID/SERIAL      a signed OCSP answer
 //! ```
 //!
-//! What is acknowledged is as durable as the store is: on disk of most members.
+//! An acknowledged write is as durable as in the store: on the disks of a majority of members.
 
 use std::future::Future;
 use std::path::Path;
@@ -29,19 +29,19 @@ use tonic::{Code, Status};
 use super::config::EtcdConfig;
 use super::{CertificateRecord, Database, DatabaseError, Filter, Key, ResponseRecord};
 
-const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
-const REQUEST_PATIENCE: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Records that are read at a time: some megabytes.
+/// Records per range request: some megabytes.
 const PAGE: i64 = 500;
 
-/// Times that a record is read again because somebody else changed it.
+/// Maximum number of retries when a record is changed concurrently.
 const MAX_TRIES: usize = 16;
 
 pub struct EtcdDatabase {
-    /// One for each endpoint; connections are made when they are needed, and again when they break.
+    /// One per endpoint. Connections are made on demand and renewed when they break.
     clients: Vec<KvClient<Channel>>,
-    /// Which of them answered last.
+    /// Index of the client that answered last.
     preferred: AtomicUsize,
     prefix: String,
     endpoints: String,
@@ -49,20 +49,20 @@ pub struct EtcdDatabase {
 
 enum Put {
     Done,
-    /// Somebody else was quicker.
+    /// The record was changed concurrently.
     Changed,
-    /// Somebody else was quicker, or we ourselves were, at a member that went away.
+    /// Changed concurrently, or written by an earlier attempt at another member.
     Unclear,
 }
 
-/// A record, and the revision that a change of it must find.
+/// A record and its `mod_revision`.
 struct Found<T> {
     record: T,
     revision: i64,
 }
 
 impl EtcdDatabase {
-    /// Asks the store once, so that a wrong address or certificate is told at the start.
+    /// Sends one request, so that a wrong address or certificate is reported at the start.
     pub async fn connect(config: &EtcdConfig) -> Result<Self, DatabaseError> {
         let endpoints = config.endpoints.join(",");
         let failed = |reason| DatabaseError::Store { endpoints: endpoints.clone(), reason };
@@ -88,25 +88,25 @@ impl EtcdDatabase {
         DatabaseError::Store { endpoints: self.endpoints.clone(), reason: reason.to_string() }
     }
 
-    /// Asks who answered last, and the others while nobody is there. `true` beside the answer: the
-    /// request was sent more than once, and may have been done the first time.
-    async fn ask<T, Answering>(
+    /// Sends a request to the client that answered last, then to the others while they are unavailable.
+    /// The flag is true if it was sent more than once, so that an earlier attempt may have succeeded.
+    async fn request<T, Response>(
         &self,
-        ask: impl Fn(KvClient<Channel>) -> Answering + Send,
+        send: impl Fn(KvClient<Channel>) -> Response + Send,
     ) -> Result<(T, bool), DatabaseError>
     where
-        Answering: Future<Output = Result<tonic::Response<T>, Status>> + Send,
+        Response: Future<Output = Result<tonic::Response<T>, Status>> + Send,
     {
         let first = self.preferred.load(Ordering::Relaxed);
         let mut reason = String::new();
         for turn in 0..self.clients.len() {
             let position = (first + turn) % self.clients.len();
-            match ask(self.clients[position].clone()).await {
+            match send(self.clients[position].clone()).await {
                 Ok(answer) => {
                     self.preferred.store(position, Ordering::Relaxed);
                     return Ok((answer.into_inner(), turn > 0));
                 }
-                Err(status) if is_absence(&status) => reason = status.message().to_owned(),
+                Err(status) if is_unavailable(&status) => reason = status.message().to_owned(),
                 Err(status) => return Err(self.failed(status.message())),
             }
         }
@@ -120,11 +120,11 @@ impl EtcdDatabase {
             limit: PAGE,
             ..RangeRequest::default()
         };
-        let asking = self.ask(|mut client| {
+        let sending = self.request(|mut client| {
             let request = request.clone();
             async move { client.range(request).await }
         });
-        Ok(asking.await?.0)
+        Ok(sending.await?.0)
     }
 
     async fn get<T: DeserializeOwned>(
@@ -136,8 +136,7 @@ impl EtcdDatabase {
         answer.kvs.first().map(|kv| decode(kind, kv)).transpose()
     }
 
-    /// Puts `record` while the key's last change is still that of `revision`; zero is a key that is
-    /// not there.
+    /// Puts `record` if the key's `mod_revision` is `revision`; zero if it does not exist.
     async fn put_at<T: Serialize>(
         &self,
         kind: &'static str,
@@ -157,7 +156,7 @@ impl EtcdDatabase {
         let success = vec![RequestOp { request: Some(request_op::Request::RequestPut(put)) }];
         let request = TxnRequest { compare: vec![compare], success, failure: vec![] };
         let (answer, repeated) = self
-            .ask(|mut client| {
+            .request(|mut client| {
                 let request = request.clone();
                 async move { client.txn(request).await }
             })
@@ -169,14 +168,14 @@ impl EtcdDatabase {
         })
     }
 
-    /// All records of a kind that `takes` takes, page by page.
+    /// All records of a kind for which `takes` is true.
     async fn all<T: DeserializeOwned>(
         &self,
         kind: &'static str,
         takes: impl Fn(&T) -> bool + Send,
     ) -> Result<Vec<T>, DatabaseError> {
         let mut start = format!("{}/{kind}/", self.prefix).into_bytes();
-        // The slash's successor: every key that begins with the prefix is smaller.
+        // '0' follows '/': the end of the prefix's range.
         let end = format!("{}/{kind}0", self.prefix).into_bytes();
         let mut records = Vec::new();
         loop {
@@ -195,15 +194,17 @@ impl EtcdDatabase {
     }
 }
 
-/// Whether nobody answered: a member that says it is unavailable, or a connection that broke, which
-/// has its cause with it.
-fn is_absence(status: &Status) -> bool {
+/// True if another member should be tried: the status is `Unavailable`, or the connection failed, in
+/// which case the status has a source.
+fn is_unavailable(status: &Status) -> bool {
     status.code() == Code::Unavailable || std::error::Error::source(status).is_some()
 }
 
 fn endpoints_of(config: &EtcdConfig) -> Result<Vec<Endpoint>, String> {
     let read = |path: &Path| {
-        std::fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
+        let text =
+            textfile::read(path).map_err(|error| format!("{:#}", anyhow::Error::from(error)));
+        Ok::<_, String>(certs::x509::normalized_pem(&text?).into_owned())
     };
     let mut tls = ClientTlsConfig::new().with_enabled_roots();
     if let Some(path) = &config.ca {
@@ -214,9 +215,9 @@ fn endpoints_of(config: &EtcdConfig) -> Result<Vec<Endpoint>, String> {
     }
     let endpoint = |address: &String| {
         let endpoint = Endpoint::from_shared(address.clone())
-            .map_err(|error| format!("{address} is no address: {error}"))?
-            .connect_timeout(CONNECT_PATIENCE)
-            .timeout(REQUEST_PATIENCE)
+            .map_err(|error| format!("{address} is not a valid address: {error}"))?
+            .connect_timeout(CONNECT_TIMEOUT)
+            .timeout(REQUEST_TIMEOUT)
             .tcp_nodelay(true);
         if !address.starts_with("https://") {
             return Ok(endpoint);
@@ -276,7 +277,7 @@ impl Database for EtcdDatabase {
             found.record.revoke(reason, at);
             match self.put_at(CERTIFICATES, key, &found.record, found.revision).await? {
                 Put::Done => return Ok(()),
-                // The next round finds what is there, and revokes it if it is not.
+                // The next iteration reads the record again.
                 Put::Changed | Put::Unclear => {}
             }
         }
@@ -285,11 +286,11 @@ impl Database for EtcdDatabase {
 
     async fn put_response(&self, record: ResponseRecord) -> Result<(), DatabaseError> {
         let request = put(self.key(RESPONSES, &record.key), &record);
-        let asking = self.ask(|mut client| {
+        let sending = self.request(|mut client| {
             let request = request.clone();
             async move { client.put(request).await }
         });
-        asking.await.map(|_| ())
+        sending.await.map(|_| ())
     }
 
     async fn find_response(&self, key: &Key) -> Result<Option<ResponseRecord>, DatabaseError> {

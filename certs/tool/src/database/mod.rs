@@ -1,8 +1,7 @@
-//! The certificates database: what was issued, what of it is revoked, and answers about it.
+//! The certificates database: issued certificates, revocations and OCSP responses.
 //!
-//! Two places to keep it: a file, and a store that speaks etcd v3. Records have the fields of
-//! CFSSL's tables. Several processes may use one database at a time, as a server and a `revoke`
-//! beside it do.
+//! It is stored in a file or in an etcd v3 store. Records have the fields of CFSSL's tables. Several
+//! processes can use one database at the same time, such as a server and a `revoke` command.
 
 mod config;
 mod error;
@@ -30,7 +29,7 @@ pub use etcd::EtcdDatabase;
 pub use file::FileDatabase;
 pub use record::{CertificateRecord, ResponseRecord, Status};
 
-/// Which certificate: CFSSL's key, a decimal serial number and the issuer's key identifier in hex.
+/// CFSSL's key of a certificate: decimal serial number and hexadecimal authority key identifier.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub struct Key {
     #[serde(rename = "authority_key_identifier")]
@@ -39,7 +38,7 @@ pub struct Key {
     pub serial: String,
 }
 
-/// Which certificates of all.
+/// Selection of certificates.
 #[derive(Clone, Copy, Debug)]
 pub struct Filter {
     pub unexpired_at: OffsetDateTime,
@@ -55,16 +54,16 @@ impl Filter {
 
 #[async_trait]
 pub trait Database: Send + Sync {
-    /// Durable when it returns. A record that is there already is refused.
+    /// Durable when it returns. Fails if the record exists.
     async fn insert(&self, record: CertificateRecord) -> Result<(), DatabaseError>;
 
     async fn find(&self, key: &Key) -> Result<Option<CertificateRecord>, DatabaseError>;
 
-    /// In the order of their keys.
+    /// Ordered by key.
     async fn list(&self, filter: Filter) -> Result<Vec<CertificateRecord>, DatabaseError>;
 
-    /// Durable when it returns. Who is revoked already keeps the time since when, and gets the new
-    /// reason.
+    /// Durable when it returns. A certificate that is revoked already keeps its revocation time and gets
+    /// the new reason.
     async fn revoke(
         &self,
         key: &Key,
@@ -72,19 +71,19 @@ pub trait Database: Send + Sync {
         at: OffsetDateTime,
     ) -> Result<(), DatabaseError>;
 
-    /// Keeps a signed OCSP answer in place of the one before.
+    /// Stores a signed OCSP response, replacing the former one.
     async fn put_response(&self, record: ResponseRecord) -> Result<(), DatabaseError>;
 
     async fn find_response(&self, key: &Key) -> Result<Option<ResponseRecord>, DatabaseError>;
 
-    /// Those that still hold.
+    /// Unexpired responses.
     async fn list_responses(
         &self,
         unexpired_at: OffsetDateTime,
     ) -> Result<Vec<ResponseRecord>, DatabaseError>;
 }
 
-/// Opens the database that the file at `path` (the flag `-db-config`) describes.
+/// Opens the database of the configuration file at `path` (`-db-config`).
 pub async fn open(path: &Path) -> Result<Arc<dyn Database>, DatabaseError> {
     Ok(match DatabaseConfig::read(path)? {
         DatabaseConfig::File { data_source } => Arc::new(FileDatabase::open(&data_source)?),
@@ -102,7 +101,7 @@ impl Key {
 }
 
 impl Call<'_> {
-    /// The database that `-db-config` names; for commands that need one.
+    /// The database of `-db-config`, for commands that require one.
     pub async fn database(&self) -> anyhow::Result<Arc<dyn Database>> {
         let path = self.flags.text(catalog::DB_CONFIG);
         let missing = || Usage::error("need DB config file (provide with -db-config)");

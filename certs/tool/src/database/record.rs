@@ -1,4 +1,4 @@
-//! Rows of the database, with the columns of CFSSL's tables.
+//! Records of the database, with the columns of CFSSL's tables.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -46,7 +46,7 @@ pub struct CertificateRecord {
 }
 
 impl CertificateRecord {
-    /// Of a certificate that was signed just now.
+    /// The record of a newly signed certificate.
     pub fn issued(
         certificate: &Certificate,
         label: &str,
@@ -69,7 +69,7 @@ impl CertificateRecord {
         }
     }
 
-    /// What a revocation makes of it.
+    /// Marks it as revoked.
     pub fn revoke(&mut self, reason: Reason, at: OffsetDateTime) {
         self.status = Status::Revoked;
         self.reason = reason;
@@ -77,12 +77,12 @@ impl CertificateRecord {
     }
 }
 
-/// A signed OCSP answer about one certificate.
+/// A signed OCSP response about one certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResponseRecord {
     #[serde(flatten)]
     pub key: Key,
-    /// DER; base64 where it is kept.
+    /// DER; stored as base64.
     #[serde(serialize_with = "to_base64", deserialize_with = "from_base64")]
     pub body: Vec<u8>,
     #[serde(with = "rfc3339")]
@@ -109,6 +109,6 @@ mod reason_code {
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Reason, D::Error> {
         let code = i64::deserialize(deserializer)?;
         Reason::from_code(code)
-            .ok_or_else(|| serde::de::Error::custom(format!("{code} is no revocation reason")))
+            .ok_or_else(|| serde::de::Error::custom(format!("{code} is not a revocation reason")))
     }
 }

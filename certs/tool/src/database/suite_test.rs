@@ -1,4 +1,4 @@
-//! What every database must do, run against each.
+//! Conformance tests for both databases.
 
 use std::sync::Arc;
 
@@ -83,7 +83,7 @@ async fn conforms(database: &dyn Database) {
 }
 
 #[tokio::test]
-async fn the_file_conforms_and_keeps_what_it_was_told() {
+async fn the_file_conforms_and_persists_records() {
     let directory = tempfile::tempdir().expect("a directory");
     conforms(&FileDatabase::open(directory.path()).expect("opened")).await;
     let reopened = FileDatabase::open(directory.path()).expect("opened again");
@@ -92,7 +92,7 @@ async fn the_file_conforms_and_keeps_what_it_was_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn many_at_once_lose_nothing() {
+async fn concurrent_writers_lose_nothing() {
     const WRITERS: usize = 4;
     const EACH: usize = 25;
     let directory = tempfile::tempdir().expect("a directory");
@@ -144,7 +144,7 @@ async fn the_store_conforms() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_is_spoken_to_with_certificates() {
+async fn the_etcd_client_uses_certificates() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = |name: &str| directory.path().join(name);
     let authority = certs::Authority::generate("test").expect("an authority is made");

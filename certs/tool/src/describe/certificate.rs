@@ -1,4 +1,4 @@
-//! What `certinfo` tells of a certificate.
+//! Output of `certinfo` for a certificate.
 
 use certs::x509::{AlternativeNames, Certificate};
 use serde::Serialize;
@@ -6,8 +6,7 @@ use serde::Serialize;
 use super::name::NameInfo;
 use super::time_text;
 
-/// CFSSL's fields in CFSSL's order. `sans` has e-mail addresses and URIs too, which CFSSL leaves
-/// out.
+/// CFSSL's fields in CFSSL's order. `sans` also has e-mail addresses and URIs, which CFSSL omits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct CertificateInfo {
     pub subject: NameInfo,

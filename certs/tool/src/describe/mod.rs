@@ -1,4 +1,4 @@
-//! Certificates and requests as JSON, with CFSSL's keys.
+//! JSON descriptions of certificates and requests with CFSSL's fields.
 
 mod certificate;
 mod name;
@@ -11,7 +11,7 @@ pub(crate) use request::request_info;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-/// A time as Go's JSON has it.
+/// A time in Go's JSON format.
 pub(crate) fn time_text(time: OffsetDateTime) -> String {
     time.format(&Rfc3339).expect("certificates end before the year 10000")
 }

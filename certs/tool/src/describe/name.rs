@@ -1,9 +1,9 @@
-//! Distinguished names.
+//! JSON description of distinguished names.
 
 use certs::x509::{ObjectIdentifier, Subject, oid};
 use serde::Serialize;
 
-/// A name: each kind with its values joined by commas, and all values in their order.
+/// A name: for each type its values joined by commas, and all values in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct NameInfo {
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -49,7 +49,7 @@ impl NameInfo {
     }
 }
 
-/// `/Country=US/CommonName=a.example`, as bundles have it.
+/// The format of names in bundles: `/Country=US/CommonName=a.example`.
 pub(crate) fn slashed(subject: &Subject) -> String {
     let rows = [
         (oid::common_name(), "CommonName"),

@@ -1,11 +1,11 @@
-//! What `certinfo -csr` tells of a request: the fields of Go's structure of one.
+//! Output of `certinfo -csr`: the fields of Go's `x509.CertificateRequest`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::x509::{Extension, ObjectIdentifier, Request, SignatureAlgorithm, Subject, oid};
 use serde_json::{Value, json};
 
-/// Go's fields, but for `PublicKey`: that is in `RawSubjectPublicKeyInfo`.
+/// Go's fields without `PublicKey`, which is in `RawSubjectPublicKeyInfo`.
 pub(crate) fn request_info(request: &Request) -> Value {
     let names = request.alternative_names();
     let list = |texts: &[String]| if texts.is_empty() { Value::Null } else { json!(texts) };

@@ -1,4 +1,4 @@
-//! Every flag that CFSSL knows, by CFSSL's name for it. A command lists the ones that it honours.
+//! All flags of CFSSL. Each command lists the ones that it supports.
 
 use super::{Flag, Kind};
 
@@ -25,7 +25,7 @@ catalog! {
     CSV = Flag::text("csv", "file with hosts to scan");
     DB_CONFIG = Flag::text("db-config", "configuration of the certificates database");
     DISABLE = Flag::text("disable", "endpoints that are not served, with commas between");
-    DOMAIN = Flag::text("domain", "host, or host:port, whose certificate is taken from its listener");
+    DOMAIN = Flag::text("domain", "host, or host:port, of a server whose certificate is read");
     EXPIRY = Flag::text("expiry", "how long the revocation list is valid")
         .of_kind(Kind::Duration)
         .with_default("168h");
@@ -50,7 +50,7 @@ catalog! {
     MAX_HOSTS = Flag::text("max-hosts", "how many hosts are scanned").of_kind(Kind::Number);
     METADATA = Flag::text("metadata", "which platforms trust which roots, as JSON");
     MIN_TLS_VERSION = Flag::text("min-tls-version", "oldest TLS version that is served");
-    MUTUAL_TLS_CA = Flag::text("mutual-tls-ca", "clients must show a certificate by this authority");
+    MUTUAL_TLS_CA = Flag::text("mutual-tls-ca", "authority that must have signed client certificates");
     MUTUAL_TLS_CLIENT_CERT =
         Flag::text("mutual-tls-client-cert", "client certificate for a remote server");
     MUTUAL_TLS_CLIENT_KEY =
@@ -78,8 +78,8 @@ catalog! {
     TIMEOUT = Flag::text("timeout", "how long a host is scanned")
         .of_kind(Kind::Duration)
         .with_default("5m");
-    TLS_CERT = Flag::text("tls-cert", "certificate that the server shows");
-    TLS_KEY = Flag::text("tls-key", "key of the certificate that the server shows");
-    TLS_REMOTE_CA = Flag::text("tls-remote-ca", "authorities that a remote server must be signed by");
+    TLS_CERT = Flag::text("tls-cert", "certificate of the server");
+    TLS_KEY = Flag::text("tls-key", "private key of the server");
+    TLS_REMOTE_CA = Flag::text("tls-remote-ca", "trusted authorities for remote servers");
     USAGE = Flag::text("usage", "what the private key is used for");
 }

@@ -1,4 +1,4 @@
-//! Durations as Go writes them: `8760h`, `1h30m`, `1.5h`, `-5m`.
+//! Go's duration format: `8760h`, `1h30m`, `1.5h`, `-5m`.
 
 use time::Duration;
 
@@ -12,10 +12,10 @@ const UNITS: [(&str, f64); 7] = [
     ("h", 3600.0),
 ];
 
-/// As Go's int64 nanoseconds allow: 292 years.
+/// Maximum of Go's int64 nanoseconds: 292 years.
 const MAX_SECONDS: f64 = 9.2e9;
 
-/// Reads a duration; the refusal says what is expected.
+/// Parses a duration.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     let refuse = || {
         format!(

@@ -1,5 +1,5 @@
-//! Flags in the grammar of Go's flag package, which CFSSL has: `-ca x`, `-ca=x`, `--ca x`, switches
-//! without a value, and arguments after the flags.
+//! Command-line flags with the syntax of Go's flag package, as in CFSSL: `-ca x`, `-ca=x`, `--ca x`,
+//! switches without a value, and arguments after the flags.
 
 pub(crate) mod catalog;
 mod duration;
@@ -10,13 +10,13 @@ pub(crate) use reader::{Flags, Line, Order, read};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Alone it is true; `-f=false` takes it back.
+    /// `-f` is true, `-f=false` is false.
     Switch,
     Text,
-    /// With commas between, or given more than once.
+    /// Comma-separated, or given more than once.
     List,
     Number,
-    /// As Go writes it: `168h`, `1h30m`.
+    /// In Go's format: `168h`, `1h30m`.
     Duration,
 }
 
@@ -24,7 +24,7 @@ pub(crate) enum Kind {
 pub(crate) struct Flag {
     pub name: &'static str,
     pub kind: Kind,
-    /// What holds when it is not given, for the help; empty is nothing.
+    /// Default value; empty for none.
     pub default: &'static str,
     pub help: &'static str,
 }

@@ -1,4 +1,4 @@
-//! Reads the words of a command line.
+//! Command-line parser.
 
 use std::collections::BTreeMap;
 
@@ -6,21 +6,21 @@ use time::Duration;
 
 use super::{Flag, Kind, parse_duration};
 
-/// Where flags may stand.
+/// Allowed positions of flags.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Order {
-    /// As in Go: the first argument ends them.
+    /// Before the first argument, as in Go.
     FlagsFirst,
-    /// Anywhere, as kubeadm has it.
+    /// Anywhere, as in kubeadm.
     Anywhere,
 }
 
-/// The flags that were given. Every value has been checked against its kind.
+/// The given flags, with values that are valid for their kind.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Flags(BTreeMap<&'static str, String>);
 
 impl Flags {
-    /// The text of a flag; empty is as if it was not given, as in CFSSL.
+    /// The value of a flag or its default. An empty value counts as not given, as in CFSSL.
     pub fn text(&self, flag: Flag) -> Option<&str> {
         let given = self.0.get(flag.name).map(String::as_str);
         let value = given.unwrap_or(flag.default);
@@ -33,7 +33,7 @@ impl Flags {
         parts.map(str::trim).filter(|part| !part.is_empty())
     }
 
-    /// Whether a switch is on.
+    /// True if a switch is on.
     pub fn is_on(&self, flag: Flag) -> bool {
         self.text(flag).and_then(switch) == Some(true)
     }
@@ -50,20 +50,20 @@ impl Flags {
         self.text(flag).and_then(|text| parse_duration(text).ok())
     }
 
-    /// Those that were given, by name.
+    /// Names of the given flags.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         self.0.keys().copied()
     }
 }
 
-/// What stands on a command line.
+/// A parsed command line.
 #[derive(Debug)]
 pub(crate) enum Line {
     Help,
     Call(Flags, Vec<String>),
 }
 
-/// Reads `words` by the flags in `known`. The refusal names the flag.
+/// Parses `words` with the flags in `known`. Errors name the flag.
 pub(crate) fn read(words: &[String], known: &[&[Flag]], order: Order) -> Result<Line, String> {
     let mut flags = Flags::default();
     let mut arguments = Vec::new();
@@ -127,7 +127,7 @@ fn check(flag: &Flag, value: &str) -> Result<(), String> {
     }
 }
 
-/// The words for true and false that Go takes.
+/// Parses a boolean with Go's spellings.
 fn switch(value: &str) -> Option<bool> {
     match value {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_may_follow_where_that_is_said() {
+    fn flags_after_arguments_need_a_command_that_allows_them() {
         let (flags, arguments) = call("all -ca x -- -initca", Order::Anywhere);
         assert_eq!(flags.text(CA), Some("x"));
         assert_eq!(arguments, ["all", "-initca"]);

@@ -1,10 +1,10 @@
-//! Where in a document something is wrong.
+//! An error with its position in a JSON document.
 
 use std::fmt;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Error {
-    /// The file, or what else the document came from.
+    /// The file or other source of the document.
     pub source: String,
     pub line: usize,
     pub column: usize,

@@ -1,14 +1,14 @@
-//! Finds the place of a field in a text that is known to be valid JSON.
+//! Position of a field in valid JSON text.
 
-/// One step from an object or a list to what is in it.
+/// One step of a path into a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Step {
     Key(String),
     Index(usize),
 }
 
-/// Line and column, both from 1, where the value at `path` begins. Where the path leads nowhere, as
-/// for a field that is missing, the place of the last step that is there.
+/// Line and column, both from 1, of the value at `path`. If the path does not exist, as for a missing
+/// field, the position of its last existing part.
 pub(super) fn locate(text: &str, path: &[Step]) -> (usize, usize) {
     let mut scanner = Scanner { bytes: text.as_bytes(), position: 0 };
     scanner.skip_space();
@@ -45,7 +45,7 @@ impl Scanner<'_> {
         }
     }
 
-    /// Moves to the value of the last such key, which is the one that counts.
+    /// Moves to the value of `key`; of duplicate keys the last, as in serde_json.
     fn enter_key(&mut self, key: &str) -> bool {
         if self.peek() != b'{' {
             return false;
@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_are_found() {
+    fn positions_are_found() {
         let text = "{\n  \"a\": [1, {\"b}\": \"x,\\\"]\", \"c\": true}],\n  \"d\" : 5\n}";
         let key = |name: &str| Step::Key(name.to_owned());
         let rows: [(&[Step], (usize, usize)); 7] = [

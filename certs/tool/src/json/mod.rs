@@ -1,8 +1,8 @@
-//! Reads JSON as Go does, and says where something is wrong: file, line, column and field.
+//! JSON reader with Go's semantics and errors that name file, line, column and field.
 //!
-//! As in Go, names of fields match whatever their case, null is as if the field were absent, and
-//! unknown fields are no error; here they are told in a warning. serde's derived readers do none of
-//! the three and know no path, so a document is read into a value first and walked by [`Node`].
+//! As in Go, field names match in any case, null is the same as an absent field, and unknown fields are
+//! allowed; here they cause a warning. serde's derived readers do none of the three and report no path,
+//! so a document is parsed into a value and read through [`Node`].
 
 mod error;
 mod locate;

@@ -1,4 +1,4 @@
-//! A document and the places in it.
+//! A JSON document, and access to its values with their paths.
 
 use serde_json::Value;
 
@@ -15,7 +15,7 @@ pub(crate) struct Document {
 }
 
 impl Document {
-    /// Reads `text`, which came from `source`: a file's name, or words such as "standard input".
+    /// Parses `text`. `source` is a file name or "standard input", for errors.
     pub fn parse(source: &str, text: String) -> Result<Self, Error> {
         match serde_json::from_str(&text) {
             Ok(value) => Ok(Self { source: source.to_owned(), text, value }),
@@ -42,7 +42,7 @@ impl Document {
     }
 }
 
-/// A value and the way to it.
+/// A value and its path.
 #[derive(Clone, Debug)]
 pub(crate) struct Node<'a> {
     document: &'a Document,
@@ -51,7 +51,7 @@ pub(crate) struct Node<'a> {
 }
 
 impl<'a> Node<'a> {
-    /// A refusal of what stands here.
+    /// An error about this value.
     pub fn error(&self, reason: impl Into<String>) -> Error {
         let (line, column) = locate(&self.document.text, &self.path);
         Error {
@@ -80,7 +80,7 @@ impl<'a> Node<'a> {
         path
     }
 
-    /// The value as it is, for what is handed on unread.
+    /// The raw value.
     pub fn value(&self) -> &'a Value {
         self.value
     }
@@ -103,7 +103,7 @@ impl<'a> Node<'a> {
         Self { document: self.document, value, path }
     }
 
-    /// A field of an object, whatever the case of its name; none when it is absent or null.
+    /// A field of an object, by its name in any case; none if it is absent or null.
     pub fn field(&self, name: &str) -> Result<Option<Self>, Error> {
         let Value::Object(object) = self.value else { return Err(self.expected("an object")) };
         let exact = object.get_key_value(name);
@@ -122,7 +122,7 @@ impl<'a> Node<'a> {
             .collect())
     }
 
-    /// Warns of fields that nobody reads: most are misspelt.
+    /// Warns of unknown fields, which are usually misspelt.
     pub fn warn_unknown(&self, known: &[&str]) {
         let Value::Object(object) = self.value else { return };
         for key in object.keys() {
@@ -151,7 +151,7 @@ impl<'a> Node<'a> {
         Ok(list.map(|(index, value)| self.below(Step::Index(index), value)).collect())
     }
 
-    /// The text of a field; none when it is absent or empty.
+    /// The text of a field; none if it is absent or empty.
     pub fn text_of(&self, name: &str) -> Result<Option<&'a str>, Error> {
         let text = self.field(name)?.map(|field| field.text()).transpose()?;
         Ok(text.filter(|text| !text.is_empty()))
@@ -161,12 +161,12 @@ impl<'a> Node<'a> {
         self.field(name)?.map(|field| field.integer()).transpose()
     }
 
-    /// A field that is false when it is absent.
+    /// A boolean field; false if it is absent.
     pub fn boolean_of(&self, name: &str) -> Result<bool, Error> {
         Ok(self.field(name)?.map(|field| field.boolean()).transpose()?.unwrap_or(false))
     }
 
-    /// A list of strings; empty when it is absent.
+    /// A list of strings; empty if it is absent.
     pub fn texts_of(&self, name: &str) -> Result<Vec<String>, Error> {
         let Some(field) = self.field(name)? else { return Ok(Vec::new()) };
         field.list()?.iter().map(|entry| entry.text().map(str::to_owned)).collect()

@@ -1,4 +1,4 @@
-//! `ocspdump`: the answers in the database, as `ocspserve -responses` takes them.
+//! `ocspdump`: prints the OCSP responses of the database in the format of `ocspserve -responses`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,9 +11,9 @@ use crate::runtime::block_on;
 pub(crate) const COMMAND: Command = Command {
     name: "ocspdump",
     group: Group::Revoke,
-    summary: "Print all OCSP answers of the database that still hold",
+    summary: "Print all unexpired OCSP responses of the database",
     usage: &["-db-config FILE"],
-    help: "One answer a line, DER in base64.\n\n\
+    help: "One response per line, DER in base64.\n\n\
            Example:\n  {name} ocspdump -db-config db.json > responses",
     flags: &[catalog::DB_CONFIG],
     order: Order::FlagsFirst,

@@ -1,4 +1,4 @@
-//! OCSP: signing answers by hand, keeping them in the database, serving them.
+//! OCSP commands: signing, storing and serving responses.
 
 pub(crate) mod dump;
 pub(crate) mod refresh;

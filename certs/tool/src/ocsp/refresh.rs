@@ -1,4 +1,4 @@
-//! `ocsprefresh`: an answer for each certificate in the database, kept there.
+//! `ocsprefresh`: signs an OCSP response for each certificate in the database and stores it there.
 
 use anyhow::Context;
 use certs::x509::{Responder, Serial};
@@ -16,10 +16,10 @@ use crate::runtime::block_on;
 pub(crate) const COMMAND: Command = Command {
     name: "ocsprefresh",
     group: Group::Revoke,
-    summary: "Sign OCSP answers for all unexpired certificates of the database, and keep them there",
+    summary: "Sign OCSP responses for all unexpired certificates of the database and store them there",
     usage: &["-db-config FILE -ca CERT -responder CERT -responder-key KEY [-interval DURATION]"],
-    help: "Run it more often than the interval: `ocspserve -db-config` serves what was kept last.\n\
-           `ocspserve` with -ca, -responder and -responder-key needs no refreshing.\n\n\
+    help: "Run it more often than the interval: `ocspserve -db-config` serves the last stored responses.\n\
+           `ocspserve` with -ca, -responder and -responder-key does not need this.\n\n\
            Example:\n  {name} ocsprefresh -db-config db.json -ca ca.pem -responder ocsp.pem \\\n\
            \x20     -responder-key ocsp-key.pem",
     flags: &[
@@ -38,15 +38,15 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     call.no_arguments()?;
     let responder = ResponderFiles::from_flags(&call.flags).map_err(Usage::error)?.read()?;
     let interval = call.flags.duration(catalog::INTERVAL).expect("the flag has a default");
-    let kept = block_on(async {
+    let stored = block_on(async {
         let database = call.database().await?;
         refresh(&*database, &responder, interval, OffsetDateTime::now_utc()).await
     })?;
-    log::info!("{kept} OCSP answers are kept");
+    log::info!("stored {stored} OCSP responses");
     Ok(())
 }
 
-/// Answers how many certificates there are of the responder's issuer.
+/// Returns the number of responses, one per certificate of the responder's issuer.
 async fn refresh(
     database: &dyn Database,
     responder: &Responder,
@@ -55,12 +55,12 @@ async fn refresh(
 ) -> anyhow::Result<usize> {
     let aki = hex(responder.issuer().subject_key_id().unwrap_or_default());
     let records = database.list(Filter { unexpired_at: now, revoked_only: false }).await?;
-    let mut kept = 0;
+    let mut stored = 0;
     for record in records.iter().filter(|record| record.key.aki == aki) {
         let serial: Serial =
             record.key.serial.parse().context("a serial number in the database")?;
         database.put_response(prepare(responder, record, serial, interval, now)?).await?;
-        kept += 1;
+        stored += 1;
     }
-    Ok(kept)
+    Ok(stored)
 }

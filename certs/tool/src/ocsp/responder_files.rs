@@ -1,4 +1,4 @@
-//! The files of a responder: `-ca`, `-responder`, `-responder-key`.
+//! Files of an OCSP responder: `-ca`, `-responder`, `-responder-key`.
 
 use anyhow::Context;
 use certs::x509::Responder;
@@ -6,7 +6,7 @@ use certs::x509::Responder;
 use crate::flag::{Flags, catalog};
 use crate::input;
 
-/// As given; nothing has been read.
+/// Paths from the flags.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ResponderFiles {
     pub ca: String,
@@ -15,7 +15,7 @@ pub(crate) struct ResponderFiles {
 }
 
 impl ResponderFiles {
-    /// Which of the flags is missing, if one is. `-key` stands in for `-responder-key`.
+    /// Fails with a message about a missing flag. `-key` is an alias of `-responder-key`.
     pub fn from_flags(flags: &Flags) -> Result<Self, &'static str> {
         let text = |flag| flags.text(flag).map(str::to_owned);
         let key = text(catalog::RESPONDER_KEY).or_else(|| text(catalog::KEY));

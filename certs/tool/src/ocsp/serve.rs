@@ -1,4 +1,4 @@
-//! `ocspserve`: answers over HTTP.
+//! `ocspserve`: serves OCSP responses over HTTP.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::flag::{Flag, Order, catalog};
 use crate::runtime::block_on_all;
 use crate::serve::listener;
 
-/// How long an answer that was signed when it was asked for may be believed.
+/// Validity of responses that are signed on request.
 const INTERVAL: Flag = catalog::INTERVAL.with_default("1h");
 
 pub(crate) const COMMAND: Command = Command {
@@ -27,11 +27,11 @@ pub(crate) const COMMAND: Command = Command {
         "-db-config FILE -ca CERT -responder CERT -responder-key KEY [-interval DURATION]",
     ],
     help: "\
-Serves what `ocspdump` printed, or what `ocsprefresh` keeps in the database: who is not in there is
-answered \"unauthorized\".
-With a responder's key each answer is signed when it is asked for, repeats the nonce, and tells of a
-revocation at once; a serial number that was never issued is \"unknown\".
-GET and POST, plain HTTP: answers are signed. Ends in order at SIGTERM and SIGINT.
+Serves the output of `ocspdump`, or the responses that `ocsprefresh` stored in the database. The
+response for other certificates is \"unauthorized\".
+With a responder's key each response is signed on request, contains the nonce, and includes new
+revocations immediately; a serial number that was never issued is \"unknown\".
+GET and POST over plain HTTP, since responses are signed. It stops gracefully on SIGTERM and SIGINT.
 
 Example:
   {name} ocspserve -db-config db.json -ca ca.pem -responder ocsp.pem \\
@@ -81,7 +81,7 @@ async fn source(call: &Call<'_>) -> anyhow::Result<Source> {
     }
     let signs = [catalog::CA, catalog::RESPONDER, catalog::RESPONDER_KEY, catalog::KEY];
     if !signs.iter().any(|flag| flags.is_given(*flag)) {
-        return Ok(Source::Kept(call.database().await?));
+        return Ok(Source::Stored(call.database().await?));
     }
     let responder = ResponderFiles::from_flags(flags).map_err(Usage::error)?.read()?;
     let interval = flags.duration(INTERVAL).expect("the flag has a default");

@@ -15,10 +15,10 @@ use time::OffsetDateTime;
 use super::source::Source;
 use crate::serve::body::{self, BodyError};
 
-/// Requests with some tens of certificates fit; more than 32 are refused.
+/// Maximum size of a request, enough for the limit of 32 certificates.
 const MAX_REQUEST: usize = 16 * 1024;
 
-/// Answers below `path`, which begins with a slash.
+/// Serves requests below `path`, which begins with a slash.
 pub fn router(source: Arc<Source>, path: &str) -> Router {
     let prefix = path.trim_end_matches('/').to_owned();
     Router::new().fallback(answer).with_state((source, Arc::from(prefix)))
@@ -67,7 +67,7 @@ async fn answer(
     respond(StatusCode::OK, answer.unwrap_or_else(Refusal::to_der))
 }
 
-/// Base64 in the path, of which slashes and pluses may be escaped or not.
+/// Decodes the base64 in a path, with or without escaped slashes and pluses.
 fn from_path(path: &str) -> Option<Vec<u8>> {
     let path = path.strip_prefix('/').unwrap_or(path);
     let decoded = percent_encoding::percent_decode_str(path).decode_utf8().ok()?;
@@ -80,7 +80,7 @@ fn respond(status: StatusCode, body: Vec<u8>) -> Response {
     let headers = response.headers_mut();
     let kind = HeaderValue::from_static("application/ocsp-response");
     headers.insert(header::CONTENT_TYPE, kind);
-    // As CFSSL's: a revocation counts at once.
+    // As in CFSSL, so that a revocation takes effect immediately.
     let cache = HeaderValue::from_static("max-age=0, no-cache");
     headers.insert(header::CACHE_CONTROL, cache);
     response

@@ -1,4 +1,4 @@
-//! `ocspsign`: one answer, by hand.
+//! `ocspsign`: signs one OCSP response.
 
 use anyhow::{Context, bail};
 use base64::Engine;
@@ -17,13 +17,13 @@ use crate::input;
 pub(crate) const COMMAND: Command = Command {
     name: "ocspsign",
     group: Group::Revoke,
-    summary: "Sign an OCSP answer about a certificate",
+    summary: "Sign an OCSP response for a certificate",
     usage: &[
         "-ca CERT -responder CERT -responder-key KEY -cert CERT [-interval DURATION]",
         "... -status revoked [-reason REASON] [-revoked-at DAY]",
     ],
     help: "The responder is the authority itself, or has a certificate by it with the usage \
-           \"ocsp signing\".\nThe answer is printed as JSON: DER in base64 under ocspResponse.\n\n\
+           \"ocsp signing\".\nPrints JSON with the response as DER in base64 in ocspResponse.\n\n\
            Example:\n  {name} ocspsign -ca ca.pem -responder ca.pem -responder-key ca-key.pem \\\n\
            \x20     -cert server.pem -status revoked -reason keyCompromise | {json} -stdout server",
     flags: &[
@@ -56,13 +56,13 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         now,
     )?;
     let interval = flags.duration(catalog::INTERVAL).expect("the flag has a default");
-    let der = sign(&responder, &certificate, status, Hash::Sha1, interval, now)
+    let der = sign_response(&responder, &certificate, status, Hash::Sha1, interval, now)
         .with_context(|| format!("-cert {path}"))?;
     println!("{}", json!({"ocspResponse": STANDARD.encode(der)}));
     Ok(())
 }
 
-/// What `-status`, `-reason` and `-revoked-at` say together.
+/// The status from `-status`, `-reason` and `-revoked-at`.
 fn status(
     status: &str,
     reason: &str,
@@ -83,7 +83,7 @@ fn status(
     }
 }
 
-/// The start of a day, or `now`.
+/// Parses a day, or `now`.
 pub(crate) fn day(text: &str, now: OffsetDateTime) -> Result<OffsetDateTime, time::error::Parse> {
     match text {
         "" | "now" => Ok(now),
@@ -93,8 +93,8 @@ pub(crate) fn day(text: &str, now: OffsetDateTime) -> Result<OffsetDateTime, tim
     }
 }
 
-/// An answer from the hour on, for `interval`.
-pub(crate) fn sign(
+/// Signs a response that is valid from the start of the hour for `interval`.
+pub(crate) fn sign_response(
     responder: &Responder,
     certificate: &Certificate,
     status: CertificateStatus,

@@ -1,4 +1,4 @@
-//! Where answers come from: prepared ones, or ones that are signed when they are asked for.
+//! Sources of OCSP responses: presigned ones, or signing on request.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -16,33 +16,36 @@ use crate::database::{CertificateRecord, Database, DatabaseError, Key, ResponseR
 
 #[derive(Debug, thiserror::Error)]
 pub enum SourceError {
-    #[error("cannot read {path} (-responses): {source}")]
-    Read { path: std::path::PathBuf, source: std::io::Error },
+    #[error("cannot read {path} (-responses): {reason}")]
+    Read { path: std::path::PathBuf, reason: String },
     #[error("{path} (-responses) holds no OCSP response that can be read")]
     Empty { path: std::path::PathBuf },
 }
 
 pub enum Source {
-    /// Of a file, one base64 answer between blanks, as `ocspdump` prints them; by serial number.
+    /// From a file with base64 responses separated by whitespace, as printed by `ocspdump`; keyed by
+    /// serial number.
     Prepared(HashMap<Serial, Vec<u8>>),
-    /// Those that `ocsprefresh` put into the database.
-    Kept(Arc<dyn Database>),
-    /// Signed anew for each request, with its nonce, from the certificates in the database.
+    /// From the database, stored by `ocsprefresh`.
+    Stored(Arc<dyn Database>),
+    /// Signed on request, with its nonce, from the certificates in the database.
     Live(Box<Live>),
 }
 
 pub struct Live {
     pub database: Arc<dyn Database>,
     pub responder: Responder,
-    /// How long an answer holds.
+    /// Validity of a response.
     pub interval: Duration,
 }
 
 impl Source {
-    /// Lines that are no answer are skipped with a warning, as CFSSL does.
+    /// Invalid responses are skipped with an error message, as in CFSSL.
     pub fn from_file(path: &Path) -> Result<Self, SourceError> {
-        let text = std::fs::read_to_string(path)
-            .map_err(|source| SourceError::Read { path: path.to_owned(), source })?;
+        let failed = |reason: String| SourceError::Read { path: path.to_owned(), reason };
+        // No size limit as for other text files: a large authority has many responses.
+        let bytes = std::fs::read(path).map_err(|error| failed(error.to_string()))?;
+        let text = textfile::into_text(bytes).map_err(|error| failed(error.to_string()))?;
         let mut prepared = HashMap::new();
         for (position, word) in text.split_whitespace().enumerate() {
             let read = STANDARD.decode(word).map_err(|error| error.to_string()).and_then(|der| {
@@ -54,7 +57,7 @@ impl Source {
             match read {
                 Ok((serial, der)) => _ = prepared.insert(serial, der),
                 Err(error) => crate::log::error!(
-                    "{}: answer {} is skipped: {error}",
+                    "{}: skipped response {}: {error}",
                     path.display(),
                     position + 1
                 ),
@@ -67,36 +70,36 @@ impl Source {
         Ok(Self::Prepared(prepared))
     }
 
-    /// The answer to `request` at `now`, or why there is none.
+    /// The response to `request` at `now`.
     pub async fn answer(
         &self,
         request: &OcspRequest,
         now: OffsetDateTime,
     ) -> Result<Vec<u8>, Refusal> {
-        // Prepared answers are about one certificate each.
+        // Presigned responses are about one certificate each.
         let first = &request.ids[0];
         match self {
             Self::Prepared(prepared) => {
                 prepared.get(&first.serial).cloned().ok_or(Refusal::Unauthorized)
             }
-            Self::Kept(database) => kept(&**database, first).await,
+            Self::Stored(database) => stored(&**database, first).await,
             Self::Live(live) => live.answer(request, now).await,
         }
     }
 }
 
-/// The database goes by the key identifier of the issuer, which is the SHA-1 of its key where it
-/// was not made otherwise.
-async fn kept(database: &dyn Database, id: &CertificateId) -> Result<Vec<u8>, Refusal> {
+/// Looks up a stored response. The database uses the issuer's key identifier, which usually is the
+/// SHA-1 of its key.
+async fn stored(database: &dyn Database, id: &CertificateId) -> Result<Vec<u8>, Refusal> {
     if id.hash != Hash::Sha1 {
         return Err(Refusal::Unauthorized);
     }
     let key = Key { aki: hex(&id.issuer_key_hash), serial: id.serial.to_string() };
-    let found = database.find_response(&key).await.map_err(|error| unwell(&error))?;
+    let found = database.find_response(&key).await.map_err(|error| internal_error(&error))?;
     found.map(|record| record.body).ok_or(Refusal::Unauthorized)
 }
 
-fn unwell(error: &DatabaseError) -> Refusal {
+fn internal_error(error: &DatabaseError) -> Refusal {
     crate::log::error!("{error}");
     Refusal::InternalError
 }
@@ -111,7 +114,7 @@ impl Live {
                 return Err(Refusal::Unauthorized);
             }
             let key = Key { aki: aki.clone(), serial: id.serial.to_string() };
-            let found = self.database.find(&key).await.map_err(|error| unwell(&error))?;
+            let found = self.database.find(&key).await.map_err(|error| internal_error(&error))?;
             let status = found.as_ref().map_or(CertificateStatus::Unknown, status_of);
             let next_update = now + self.interval;
             answers.push(Answer { id: id.clone(), status, this_update: now, next_update });
@@ -128,14 +131,14 @@ pub fn status_of(record: &CertificateRecord) -> CertificateStatus {
         (Status::Good, _) => CertificateStatus::Good,
         (Status::Unknown, _) => CertificateStatus::Unknown,
         (Status::Revoked, at) => CertificateStatus::Revoked {
-            // A record from elsewhere may lack the time: revoked since it was issued, then.
+            // A record from elsewhere may lack the time: then it counts as revoked since issuance.
             at: at.or(record.issued_at).unwrap_or(OffsetDateTime::UNIX_EPOCH),
             reason: record.reason,
         },
     }
 }
 
-/// The answer about one record that can be kept: without a nonce, from the hour on, as CFSSL's.
+/// A response for storage: without a nonce, and valid from the start of the hour, as in CFSSL.
 pub fn prepare(
     responder: &Responder,
     record: &CertificateRecord,

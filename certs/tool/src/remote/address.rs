@@ -1,4 +1,4 @@
-//! Where a CA server is: what `-remote` and the `remotes` of a signing config say.
+//! Address of a CA server, in `-remote` and in the `remotes` of a signing configuration.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,18 +16,18 @@ pub struct Address {
 
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error(
-    "{0:?} is no address of a CA server: HOST, HOST:PORT, http://HOST:PORT or https://HOST:PORT \
-     is, several with commas between"
+    "{0:?} is not an address of a CA server: use HOST, HOST:PORT, http://HOST:PORT or \
+     https://HOST:PORT, or a comma-separated list of these"
 )]
 pub struct AddressError(String);
 
 impl Address {
-    /// Several with commas between, to be tried in this order.
+    /// Parses a comma-separated list.
     pub fn parse_list(text: &str) -> Result<Vec<Self>, AddressError> {
         text.split(',').map(str::parse).collect()
     }
 
-    /// Host and port, as the `Host` header has them.
+    /// Host and port for the `Host` header.
     pub fn authority(&self) -> String {
         match self.host.contains(':') {
             true => format!("[{}]:{}", self.host, self.port),
@@ -46,7 +46,7 @@ impl fmt::Display for Address {
 impl FromStr for Address {
     type Err = AddressError;
 
-    /// As CFSSL reads it: without a scheme http is spoken, and only then 8888 is the port.
+    /// As in CFSSL: without a scheme it is http, with 8888 as the default port.
     fn from_str(text: &str) -> Result<Self, AddressError> {
         let refuse = || AddressError(text.to_owned());
         let trimmed = text.trim();

@@ -1,6 +1,5 @@
-//! Authenticated requests: HMAC-SHA-256 of a request, under a key that client and server share.
+//! Authentication of requests by an HMAC-SHA-256 with a shared key.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use aws_lc_rs::hmac;
@@ -25,8 +24,8 @@ pub enum AuthKeyError {
     Type(String),
     #[error("the environment has no variable {0} with a key (env:{0})")]
     Environment(String),
-    #[error("cannot read {path} (file:{path}): {source}", path = path.display())]
-    File { path: PathBuf, source: std::io::Error },
+    #[error("{0} (file:)")]
+    File(String),
     #[error("a key is hexadecimal digits, env:VARIABLE or file:PATH, and {0:?} is none of them")]
     Prefix(String),
     #[error("the key is not an even number of hexadecimal digits")]
@@ -36,7 +35,7 @@ pub enum AuthKeyError {
 }
 
 impl AuthKey {
-    /// `key` is the key in hex, or says where it is: `env:VARIABLE` or `file:PATH`.
+    /// `key` is the key in hexadecimal, `env:VARIABLE` or `file:PATH`.
     pub fn new(kind: &str, key: &str) -> Result<Self, AuthKeyError> {
         if kind != "standard" {
             return Err(AuthKeyError::Type(kind.to_owned()));
@@ -46,8 +45,8 @@ impl AuthKey {
             Some(("env", name)) => {
                 std::env::var(name).map_err(|_| AuthKeyError::Environment(name.to_owned()))?
             }
-            Some(("file", path)) => std::fs::read_to_string(path)
-                .map_err(|source| AuthKeyError::File { path: path.into(), source })?,
+            Some(("file", path)) => textfile::read(path.as_ref())
+                .map_err(|error| AuthKeyError::File(format!("{:#}", anyhow::Error::from(error))))?,
             Some((prefix, _)) => return Err(AuthKeyError::Prefix(format!("{prefix}:"))),
         };
         let bytes = from_hex(digits.trim()).ok_or(AuthKeyError::Hex)?;
@@ -61,7 +60,7 @@ impl AuthKey {
         hmac::sign(&self.0, request).as_ref().to_vec()
     }
 
-    /// Takes as long for a wrong token as for a right one.
+    /// Compares in constant time.
     pub fn verifies(&self, request: &AuthenticatedRequest) -> bool {
         hmac::verify(&self.0, &request.request, &request.token).is_ok()
     }
@@ -76,7 +75,7 @@ fn from_hex(text: &str) -> Option<Vec<u8>> {
     text.as_bytes().chunks(2).map(pair).collect()
 }
 
-/// As it goes over the wire. Time and address are carried, as in CFSSL, but nothing rests on them.
+/// JSON body of `authsign`. Timestamp and address are sent as in CFSSL, but not checked.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct AuthenticatedRequest {
     #[serde(default, skip_serializing_if = "is_zero")]
@@ -101,7 +100,7 @@ mod base64_bytes {
         serializer.serialize_str(&STANDARD.encode(bytes))
     }
 
-    /// `null` is nothing, as Go has it.
+    /// `null` is empty, as in Go.
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Error> {
         let text = Option::<String>::deserialize(deserializer)?.unwrap_or_default();
         STANDARD.decode(text).map_err(serde::de::Error::custom)
@@ -135,7 +134,7 @@ mod tests {
     const TOKEN: &str = "ac115e0934c954ab8a9f90c0f7e5f320c5089e423fad7e9e24583a493fda2f7e";
 
     #[test]
-    fn where_a_key_may_be() {
+    fn sources_of_a_key() {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(file.path(), "0aFF\n").expect("written");
         let named = format!("file:{}", file.path().display());

@@ -1,4 +1,4 @@
-//! CFSSL's API from the side of the client.
+//! Client of CFSSL's API.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ pub enum RemoteError {
     Address(#[from] AddressError),
     #[error("-mutual-tls-client-cert and -mutual-tls-client-key go together: name both")]
     HalfIdentity,
-    #[error("the TLS towards the remote CA server")]
+    #[error("cannot set up TLS for the remote CA server")]
     Tls(#[source] certs::Error),
-    #[error("cannot ask the CA server at {address}: {reason}")]
+    #[error("cannot reach the CA server at {address}: {reason}")]
     Unreachable { address: Address, reason: String },
     #[error("the CA server at {address} refused: {message} (code {code})")]
     Refused { address: Address, code: i64, message: String },
@@ -28,27 +28,27 @@ pub enum RemoteError {
     Answer { address: Address, reason: String },
 }
 
-/// What a server tells of one of its profiles.
+/// A server's response about one of its profiles.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Info {
     pub certificate: String,
-    /// `null` where the profile has none.
+    /// `null` if the profile has none.
     pub usages: Option<Vec<String>>,
     #[serde(default)]
     pub expiry: String,
 }
 
-/// One or more CA servers that do the same; who answers first in their order counts.
+/// One or more equivalent CA servers, tried in order.
 #[derive(Clone)]
 pub struct Remote {
     addresses: Vec<Address>,
     tls: Arc<ClientConfig>,
 }
 
-/// Flags of the TLS towards remote servers.
+/// TLS files for connections to remote servers.
 #[derive(Clone, Debug, Default)]
 pub struct RemoteFiles {
-    /// `-tls-remote-ca`; the system's without one.
+    /// `-tls-remote-ca`; none uses the system's authorities.
     pub authorities: Option<PathBuf>,
     /// `-mutual-tls-client-cert`
     pub certificate: Option<PathBuf>,
@@ -68,7 +68,7 @@ impl RemoteFiles {
 }
 
 impl Remote {
-    /// `addresses` has commas between several.
+    /// `addresses` is comma-separated.
     pub fn new(addresses: &str, files: &RemoteFiles) -> Result<Self, RemoteError> {
         let addresses = Address::parse_list(addresses)?;
         let pair = match (&files.certificate, &files.key) {
@@ -86,8 +86,8 @@ impl Remote {
         Ok(Self { addresses, tls: tls.current() })
     }
 
-    /// Has `request` (the JSON of CFSSL's sign endpoint) signed; with a key at `authsign`, which
-    /// asks for one. Answers the certificate's PEM.
+    /// Sends `request` (the JSON of CFSSL's sign endpoint) to `sign`, or with a key to `authsign`.
+    /// Returns the certificate's PEM.
     pub async fn sign(
         &self,
         request: &Value,
@@ -114,7 +114,7 @@ impl Remote {
         .await
     }
 
-    /// The first that `read` can make something of; of errors the last.
+    /// The first response that `read` accepts, or the last error.
     async fn first<T>(
         &self,
         endpoint: &str,
@@ -124,7 +124,7 @@ impl Remote {
         let path = format!("/api/v1/cfssl/{endpoint}");
         let mut last = None;
         for address in &self.addresses {
-            match self.ask(address, &path, body.clone()).await {
+            match self.post(address, &path, body.clone()).await {
                 Ok(result) => match read(result) {
                     Ok(read) => return Ok(read),
                     Err(reason) => {
@@ -140,7 +140,7 @@ impl Remote {
         Err(last.expect("a list of addresses has at least one"))
     }
 
-    async fn ask(
+    async fn post(
         &self,
         address: &Address,
         path: &str,

@@ -1,4 +1,4 @@
-//! One request over one connection: HTTP/1.1, with TLS or without.
+//! HTTP/1.1 POST over a new connection, with or without TLS.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,15 +15,15 @@ use tokio_rustls::TlsConnector;
 
 use super::Address;
 
-const CONNECT_PATIENCE: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time for the whole exchange: an RSA key of 8192 bits may be made meanwhile.
-const ANSWER_PATIENCE: Duration = Duration::from_secs(120);
+/// Timeout of the whole exchange. The server may generate an RSA key of 8192 bits.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Largest answer that is read: a bundle with all its roots is far smaller.
+/// Maximum size of a response: a bundle with all its roots is far smaller.
 const MAX_ANSWER: usize = 16 * 1024 * 1024;
 
-/// Posts JSON and reads the answer, whatever its status. Says in a sentence why there is none.
+/// Posts JSON and returns the response of any status. The error is a message for users.
 pub async fn post(
     address: &Address,
     tls: &Arc<ClientConfig>,
@@ -32,9 +32,9 @@ pub async fn post(
 ) -> Result<(StatusCode, Bytes), String> {
     let exchange = async {
         let connecting = TcpStream::connect((address.host.as_str(), address.port));
-        let stream = tokio::time::timeout(CONNECT_PATIENCE, connecting)
+        let stream = tokio::time::timeout(CONNECT_TIMEOUT, connecting)
             .await
-            .map_err(|_| format!("no connection within {} seconds", CONNECT_PATIENCE.as_secs()))?
+            .map_err(|_| format!("no connection within {} seconds", CONNECT_TIMEOUT.as_secs()))?
             .map_err(|error| error.to_string())?;
         if !address.https {
             return exchange(stream, address, path, body).await;
@@ -44,9 +44,9 @@ pub async fn post(
         let stream = connecting.await.map_err(|error| format!("TLS: {error}"))?;
         exchange(stream, address, path, body).await
     };
-    tokio::time::timeout(ANSWER_PATIENCE, exchange)
+    tokio::time::timeout(ANSWER_TIMEOUT, exchange)
         .await
-        .map_err(|_| format!("no answer within {} seconds", ANSWER_PATIENCE.as_secs()))?
+        .map_err(|_| format!("no answer within {} seconds", ANSWER_TIMEOUT.as_secs()))?
 }
 
 async fn exchange(
@@ -70,7 +70,7 @@ async fn exchange(
         let body = Limited::new(answer.into_body(), MAX_ANSWER).collect().await;
         Ok((status, body.map_err(|error| error.to_string())?.to_bytes()))
     };
-    // The connection is driven here, and ends with this function.
+    // Drives the connection, which ends with this function.
     tokio::pin!(connection);
     tokio::pin!(answering);
     tokio::select! {

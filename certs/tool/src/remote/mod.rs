@@ -1,4 +1,4 @@
-//! Another CA server, spoken to with CFSSL's API: signing there instead of here.
+//! Remote CA servers with CFSSL's API, which sign instead of a local authority.
 
 mod address;
 mod auth;

@@ -1,4 +1,4 @@
-//! What CFSSL calls a CSR JSON: who wants a certificate, with which key, under which names.
+//! CFSSL's CSR JSON: subject, names and key of a requested certificate.
 
 mod name;
 mod spec;

@@ -1,10 +1,10 @@
-//! Entries of `names`, and the subject that they make.
+//! Entries of `names` and the subject built from them.
 
 use certs::x509::{ObjectIdentifier, Subject, oid};
 
 use crate::json::{Error, Node};
 
-/// One entry of `names`. Empty texts say nothing.
+/// One entry of `names`. Empty fields are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NameEntry {
     pub country: String,
@@ -47,7 +47,7 @@ impl NameEntry {
         field.list()?.iter().map(Self::read).collect()
     }
 
-    /// Whether it says nothing about who it is, as CFSSL counts.
+    /// True if it identifies nothing, by CFSSL's definition.
     pub fn is_empty(&self) -> bool {
         let texts = [
             &self.country,
@@ -60,8 +60,8 @@ impl NameEntry {
     }
 }
 
-/// The subject that Go makes of these: kinds in its order, all values of one kind in one set, and
-/// the entries with identifiers of their own last.
+/// The subject as Go encodes it: attribute types in its order, all values of one type in one set, and
+/// entries with explicit identifiers last.
 pub(crate) fn subject(common_name: &str, entries: &[NameEntry], serial_number: &str) -> Subject {
     let email = oid::email_address();
     let others = entries.iter().flat_map(|entry| {

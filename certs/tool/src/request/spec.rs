@@ -1,4 +1,4 @@
-//! The request as a whole.
+//! Parsing a CSR JSON, and making a key and a request from it.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -13,7 +13,7 @@ use crate::flag::parse_duration;
 use crate::json::{Error, Node};
 use crate::log;
 
-/// Who wants a certificate.
+/// A parsed CSR JSON.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RequestSpec {
     pub common_name: String,
@@ -34,7 +34,7 @@ pub(crate) struct RequestSpec {
 pub(crate) struct AuthoritySpec {
     pub expiry: Option<Duration>,
     pub backdate: Option<Duration>,
-    /// How many authorities may follow; any number when none.
+    /// Maximum number of authorities below it; none is unlimited.
     pub path_len: Option<u32>,
 }
 
@@ -93,14 +93,13 @@ impl RequestSpec {
         subject(&self.common_name, &self.names, &self.serial_number)
     }
 
-    /// Whether the subject is enough for an authority: a common name, or entries that all say
-    /// something.
+    /// True if the subject is sufficient for an authority: a common name, or only non-empty entries.
     pub fn identifies_an_authority(&self) -> bool {
         !self.common_name.is_empty()
             || (!self.names.is_empty() && self.names.iter().all(|entry| !entry.is_empty()))
     }
 
-    /// A new key and a request by it.
+    /// Generates a key and a request.
     pub fn generate(&self) -> Result<(PrivateKey, Request), x509::Error> {
         log::info!("received CSR");
         log::info!("generating key: {}-{}", self.key.name(), self.key.bits());
@@ -110,7 +109,7 @@ impl RequestSpec {
         Ok((key, request))
     }
 
-    /// A request by a key that exists.
+    /// Makes a request with an existing key.
     pub fn request(&self, key: &PrivateKey) -> Result<Request, x509::Error> {
         let mut extensions = Vec::new();
         if let Some(authority) = &self.authority {
@@ -135,7 +134,7 @@ fn read_key(node: &Node<'_>) -> Result<KeyAlgorithm, Error> {
     KeyAlgorithm::named(algorithm, size).map_err(|error| key.error(error.to_string()))
 }
 
-/// Entries as Go writes them: `{"Id": [1, 2, 3], "Critical": false, "Value": "base64"}`.
+/// Extensions in Go's encoding: `{"Id": [1, 2, 3], "Critical": false, "Value": "base64"}`.
 fn read_extensions(node: &Node<'_>) -> Result<Vec<Extension>, Error> {
     let Some(field) = node.field("extensions")? else { return Ok(Vec::new()) };
     let mut extensions = Vec::new();
@@ -171,7 +170,7 @@ impl AuthoritySpec {
     }
 }
 
-/// A duration; none when it is absent or zero.
+/// A duration; none if it is absent or zero.
 pub(crate) fn read_duration(node: &Node<'_>, name: &str) -> Result<Option<Duration>, Error> {
     let Some(field) = node.field(name)? else { return Ok(None) };
     let text = field.text()?;
@@ -182,7 +181,7 @@ pub(crate) fn read_duration(node: &Node<'_>, name: &str) -> Result<Option<Durati
     Ok((!duration.is_zero()).then_some(duration))
 }
 
-/// Go tells zero from nothing by a second field.
+/// A path length. Go distinguishes zero from unset by the second field `zero`.
 pub(crate) fn read_path_len(
     node: &Node<'_>,
     length: &str,

@@ -1,4 +1,4 @@
-//! `crl`: the list of what is revoked in the database.
+//! `crl`: signs the revocation list of the database.
 
 use anyhow::Context;
 use base64::Engine;
@@ -19,8 +19,8 @@ pub(crate) const COMMAND: Command = Command {
     group: Group::Revoke,
     summary: "Sign the revocation list of the database",
     usage: &["-db-config FILE -ca CERT -ca-key KEY [-expiry DURATION]"],
-    help: "Prints the list as DER in base64. It has the certificates that this authority signed, \
-           that are revoked\nand would not have expired anyway.\n\n\
+    help: "Prints the list as DER in base64. It contains the revoked, unexpired certificates that this \
+           authority\nsigned.\n\n\
            Example:\n  {name} crl -db-config db.json -ca ca.pem -ca-key ca-key.pem | base64 -d > ca.crl",
     flags: &[catalog::DB_CONFIG, catalog::CA, catalog::CA_KEY, catalog::EXPIRY],
     order: Order::FlagsFirst,
@@ -39,25 +39,25 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     let lifetime = call.flags.duration(catalog::EXPIRY).expect("the flag has a default");
     let der = block_on(async {
         let database = call.database().await?;
-        sign(&*database, &issuer, lifetime, OffsetDateTime::now_utc()).await
+        sign_list(&*database, &issuer, lifetime, OffsetDateTime::now_utc()).await
     })?;
     println!("{}", STANDARD.encode(der));
     Ok(())
 }
 
 /// The DER of the list at `now`.
-pub(crate) async fn sign(
+pub(crate) async fn sign_list(
     database: &dyn Database,
     issuer: &Issuer,
     lifetime: Duration,
     now: OffsetDateTime,
 ) -> anyhow::Result<Vec<u8>> {
     let records = revoked(database, issuer, now).await?;
-    let revoked = records.iter().map(line).collect::<anyhow::Result<_>>()?;
+    let revoked = records.iter().map(entry).collect::<anyhow::Result<_>>()?;
     Ok(list(revoked, lifetime, now).sign(issuer)?)
 }
 
-/// Of other authorities that share the database nothing is said: their lists are theirs.
+/// Revoked certificates of `issuer`; other authorities may share the database.
 async fn revoked(
     database: &dyn Database,
     issuer: &Issuer,
@@ -69,13 +69,13 @@ async fn revoked(
     Ok(records)
 }
 
-fn line(record: &CertificateRecord) -> anyhow::Result<RevokedCertificate> {
+fn entry(record: &CertificateRecord) -> anyhow::Result<RevokedCertificate> {
     let serial = record.key.serial.parse().context("a serial number in the database")?;
     let at = record.revoked_at.or(record.issued_at).unwrap_or(OffsetDateTime::UNIX_EPOCH);
     Ok(RevokedCertificate { serial, at, reason: record.reason })
 }
 
-/// The time in nanoseconds numbers the list, so that no state is needed to have it grow.
+/// Uses the time in nanoseconds as the list's number, so that it increases without stored state.
 pub(crate) fn list(
     revoked: Vec<RevokedCertificate>,
     lifetime: Duration,

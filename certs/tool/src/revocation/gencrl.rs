@@ -1,4 +1,4 @@
-//! `gencrl`: a revocation list from a file of serial numbers.
+//! `gencrl`: signs a revocation list of serial numbers from a file.
 
 use anyhow::{Context, bail};
 use base64::Engine;
@@ -18,15 +18,15 @@ pub(crate) const COMMAND: Command = Command {
     summary: "Sign a revocation list of the serial numbers in a file",
     usage: &["INPUTFILE CERT KEY [TIME]"],
     help: "INPUTFILE has a serial number in decimal on each line. CERT and KEY are those of the \
-           authority.\nTIME is how many seconds the list holds; without it, or 0, a week. A dash \
-           is standard input.\nPrints the list as DER in base64.\n\n\
+           authority.\nTIME is the validity of the list in seconds; without it, or 0, a week. A dash is \
+           standard input.\nPrints the list as DER in base64.\n\n\
            Example:\n  {name} gencrl serials.txt ca.pem ca-key.pem 86400 | base64 -d > ca.crl",
     flags: &[],
     order: Order::FlagsFirst,
     run,
 };
 
-/// For lists that are not told how long they hold.
+/// Default validity of a list.
 pub(crate) const WEEK: Duration = Duration::WEEK;
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn how_long_a_list_holds() {
+    fn lifetime_of_a_list() {
         for (text, expected) in
             [("0", Some(WEEK)), (" 60\n", Some(Duration::MINUTE)), ("-1", None), ("1h", None)]
         {

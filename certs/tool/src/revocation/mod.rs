@@ -1,4 +1,4 @@
-//! Revoking, and lists of what is revoked.
+//! Commands for revocation in the database and revocation lists.
 
 pub(crate) mod crl;
 pub(crate) mod gencrl;

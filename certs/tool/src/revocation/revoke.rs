@@ -1,4 +1,4 @@
-//! `revoke`: marks a certificate in the database.
+//! `revoke`: marks a certificate in the database as revoked.
 
 use anyhow::Context;
 use certs::x509::{Reason, Serial};
@@ -21,7 +21,7 @@ pub(crate) const COMMAND: Command = Command {
     ],
     help: "Serial number and authority key identifier as `certinfo` prints them: colons and case do \
            not matter.\n\
-           Lists (`crl`) and OCSP answers (`ocspserve`, `ocsprefresh`) tell of it from then on.\n\n\
+           Lists (`crl`) and OCSP responses (`ocspserve`, `ocsprefresh`) include it from then on.\n\n\
            Reasons: unspecified, keyCompromise, cACompromise, affiliationChanged, superseded,\n\
            cessationOfOperation, certificateHold, removeFromCRL, privilegeWithdrawn, aACompromise, \
            or their numbers.\n\n\
@@ -48,7 +48,7 @@ fn key(flags: &Flags) -> anyhow::Result<Key> {
     match (flags.text(catalog::SERIAL), flags.text(catalog::AKI), flags.text(catalog::CERT)) {
         (None, None, Some(path)) => Ok(Key::of(&input::read_certificate(path).context("-cert")?)),
         (Some(_), _, Some(_)) | (_, Some(_), Some(_)) => {
-            Err(Usage::error("-cert stands in place of -serial and -aki: give one or the others"))
+            Err(Usage::error("-cert replaces -serial and -aki: use either"))
         }
         (None, _, None) => Err(Usage::error("serial number is required but not provided")),
         (_, None, None) => Err(Usage::error("authority key id is required but not provided")),
@@ -59,8 +59,8 @@ fn key(flags: &Flags) -> anyhow::Result<Key> {
 }
 
 impl Key {
-    /// In the one way in which the database has them: decimal without leading zeros, and small hex
-    /// digits without colons.
+    /// Normalizes both parts to the database's form: decimal without leading zeros, and lower-case
+    /// hexadecimal without colons.
     pub fn parse(serial: &str, aki: &str) -> Result<Self, certs::x509::Error> {
         let serial: Serial = serial.trim().parse()?;
         let aki = aki.trim().replace(':', "").to_ascii_lowercase();

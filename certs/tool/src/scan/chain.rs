@@ -1,4 +1,4 @@
-//! Fetching the certificates that a listener shows, and what can be said of them.
+//! Fetching a server's certificate chain, and its checks.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,10 +12,10 @@ use tokio_rustls::TlsConnector;
 
 use super::report::{Finding, Grade};
 
-/// A certificate with less than this left is warned of.
-const SOON: Duration = Duration::days(30);
+/// Remaining lifetime below which a certificate gets a warning.
+const WARNING_PERIOD: Duration = Duration::days(30);
 
-/// Shakes hands with `address` as `name`, and hangs up.
+/// Performs a TLS handshake with `address` for the server name `name`.
 pub(super) async fn fetch(
     address: SocketAddr,
     name: &str,
@@ -33,21 +33,21 @@ pub(super) async fn fetch(
     chain.collect::<Result<_, _>>().map_err(|error| error.to_string())
 }
 
-/// Graded by the first end of a certificate in the chain.
+/// Grades the earliest expiry in the chain.
 pub(super) fn expiration(chain: &[Certificate], now: OffsetDateTime) -> Finding {
     let Some(end) = chain.iter().map(Certificate::not_after).min() else {
         return Finding::bad("the chain is empty");
     };
     let grade = match end - now {
         left if left <= Duration::ZERO => Grade::Bad,
-        left if left < SOON => Grade::Warning,
+        left if left < WARNING_PERIOD => Grade::Warning,
         _ => Grade::Good,
     };
     let text = end.format(&time::format_description::well_known::Rfc3339).unwrap_or_default();
     Finding::new(grade, text)
 }
 
-/// Whether each certificate is signed by the next, which must be an authority.
+/// Checks that each certificate is signed by the next, which must be an authority.
 pub(super) fn validation(chain: &[Certificate]) -> Finding {
     let mut warnings = Vec::new();
     for pair in chain.windows(2) {

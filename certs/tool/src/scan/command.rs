@@ -1,4 +1,4 @@
-//! The command `scan` itself.
+//! The command `scan`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,7 +17,7 @@ const MAX_HOSTS: Flag = catalog::MAX_HOSTS.with_default("100");
 pub(crate) const COMMAND: Command = Command {
     name: "scan",
     group: Group::Inspect,
-    summary: "Scan TLS listeners: whether they are reached, and whether their certificates hold",
+    summary: "Scan TLS servers: connectivity and certificates",
     usage: &[
         "[-family REGEXP] [-scanner REGEXP] [-timeout DURATION] [-ip ADDRESS] HOST[:PORT]...",
         "[-ca-bundle FILE] HOST[:PORT]...",
@@ -39,7 +39,7 @@ pub(crate) const COMMAND: Command = Command {
     run,
 };
 
-/// What CFSSL's scan does with flags, and this one does not.
+/// Unsupported flags of CFSSL's scan, with the alternative.
 const REFUSED: [(Flag, &str); 2] = [
     (catalog::CSV, "hosts stand on the command line"),
     (catalog::NUM_WORKERS, "hosts are scanned one after another"),

@@ -1,4 +1,4 @@
-//! The scanners, and running those of them that are asked for.
+//! The scanners and their families, and running a selection of them.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -15,7 +15,7 @@ use tokio::net::{TcpStream, lookup_host};
 use super::chain::{expiration, fetch, validation};
 use super::report::{Finding, Grade, Report};
 
-/// Families of CFSSL that are not here.
+/// Message about unsupported scanners of CFSSL.
 const MISSING: &str = "of CFSSL's scanners those of the families TLSHandshake, TLSSession \
     and Broad, and CloudFlareStatus, are not here";
 
@@ -64,7 +64,7 @@ const FAMILIES: [Family; 2] = [
     ),
 ];
 
-/// The families with their scanners, as `scan -list` and `scaninfo` tell them.
+/// The families with their scanners, for `scan -list` and `scaninfo`.
 pub(crate) fn describe() -> Value {
     let families = FAMILIES.iter().map(|(name, description, scanners)| {
         let scanners: BTreeMap<_, _> = scanners
@@ -76,18 +76,18 @@ pub(crate) fn describe() -> Value {
     json!(families.collect::<BTreeMap<_, _>>())
 }
 
-/// What to scan a host for.
+/// Selection and settings of a scan.
 pub(crate) struct Scan {
     pub families: Regex,
     pub scanners: Regex,
-    /// Where the host is, when not where its name says.
+    /// Address of the host instead of the one that its name resolves to.
     pub ip: Option<IpAddr>,
     pub trusting: Arc<ClientConfig>,
     pub verifying: Arc<ClientConfig>,
 }
 
 impl Scan {
-    /// Empty expressions match everything; `ca_bundle` is whom to trust instead of the system's.
+    /// Empty expressions match everything. `ca_bundle` replaces the system's authorities.
     pub fn new(
         families: &str,
         scanners: &str,
@@ -98,7 +98,7 @@ impl Scan {
             |name: &str, text: &str| Regex::new(text).map_err(|error| format!("{name}: {error}"));
         let ip = match ip {
             "" => None,
-            ip => Some(ip.parse().map_err(|_| format!("ip: {ip:?} is no address"))?),
+            ip => Some(ip.parse().map_err(|_| format!("ip: {ip:?} is not an address"))?),
         };
         let tls = |trust| {
             let protocol = Protocol::new(TlsVersion::Tls12, None, &[]);
@@ -168,7 +168,7 @@ impl Scan {
         Ok(Finding::good())
     }
 
-    /// A warning where the handshake works but the certificate is not believed.
+    /// A warning if the handshake succeeds but the certificate is not trusted.
     async fn tls_dial(&self, target: &Target) -> Result<Finding, String> {
         self.chain(target).await?;
         let address = target.dialed().await?;
@@ -197,7 +197,7 @@ impl Scan {
     }
 }
 
-/// Who is scanned, and where.
+/// Host, port and address of a scan.
 struct Target {
     host: String,
     port: u16,
@@ -210,7 +210,7 @@ impl Target {
         let (host, port) = match host.rsplit_once(':') {
             // An IPv6 address without brackets has no port.
             Some((name, port)) if !name.contains(':') || name.ends_with(']') => {
-                let port = port.parse().map_err(|_| format!("{host}: {port:?} is no port"))?;
+                let port = port.parse().map_err(|_| format!("{host}: {port:?} is not a port"))?;
                 (bare(name), port)
             }
             _ => (bare(host), 443),
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_here_is_said() {
+    fn unsupported_scans_are_reported() {
         let refused = Scan::new("Broad", "", "", None).err().expect("no such family");
         assert!(refused.contains("TLSHandshake"), "{refused}");
         assert!(Scan::new("(", "", "", None).is_err());

@@ -1,7 +1,7 @@
-//! Scanning a TLS listener: whether it is reached, and whether its certificates hold.
+//! Scanner of TLS servers: connectivity and certificates.
 //!
-//! Of CFSSL's families those are here whose scans say something about certificates. What probes a
-//! server's ciphers, curves and session tickets is a tool's of its own.
+//! It has CFSSL's scanner families that concern certificates. Probing ciphers, curves and session
+//! tickets is left to dedicated tools.
 
 mod chain;
 mod command;

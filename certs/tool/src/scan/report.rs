@@ -1,4 +1,4 @@
-//! What scans found, in CFSSL's shape.
+//! Scan results in CFSSL's format.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ pub(crate) enum Grade {
     Good,
 }
 
-/// What one scanner found.
+/// Result of one scanner.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct Finding {
     pub grade: Grade,

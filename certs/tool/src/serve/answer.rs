@@ -1,4 +1,4 @@
-//! The envelope of every answer: CFSSL's `success`, `result`, `errors` and `messages`.
+//! Response envelope of the API: CFSSL's `success`, `result`, `errors` and `messages`.
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
@@ -6,7 +6,7 @@ use http::{HeaderValue, Method, StatusCode, header};
 use serde::Serialize;
 use serde_json::Value;
 
-/// What an endpoint answers when all went well.
+/// Successful response of an endpoint.
 #[derive(Debug)]
 pub struct Success {
     result: Value,
@@ -19,7 +19,7 @@ impl Success {
         Self { result, messages: Vec::new() }
     }
 
-    /// With something that the client should know besides.
+    /// Adds a message for the client.
     pub fn with_message(mut self, code: i64, message: &'static str) -> Self {
         self.messages.push((code, message));
         self
@@ -39,7 +39,7 @@ impl IntoResponse for Success {
     }
 }
 
-/// In the order in which CFSSL writes them.
+/// Fields in CFSSL's order.
 #[derive(Serialize)]
 struct Envelope<'a> {
     success: bool,
@@ -66,18 +66,18 @@ impl Envelope<'_> {
     }
 }
 
-/// Why an endpoint did not do what it was asked.
+/// Error response of an endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct Failure {
     pub status: StatusCode,
-    /// CFSSL's number where it has one, else that of the status.
+    /// CFSSL's error number, or the HTTP status if there is none.
     pub code: i64,
     pub message: String,
 }
 
 impl Failure {
-    /// The request itself is at fault.
+    /// An invalid request.
     pub fn bad_request(message: impl ToString) -> Self {
         let status = StatusCode::BAD_REQUEST;
         Self { status, code: status.as_u16().into(), message: message.to_string() }
@@ -88,7 +88,7 @@ impl Failure {
         Self { status: StatusCode::BAD_REQUEST, code, message: message.to_string() }
     }
 
-    /// Something here is at fault. CFSSL has no number for it.
+    /// A server error. CFSSL has no number for it.
     pub fn internal(message: impl ToString) -> Self {
         let status = StatusCode::INTERNAL_SERVER_ERROR;
         Self { status, code: 0, message: message.to_string() }
@@ -114,7 +114,7 @@ impl IntoResponse for Failure {
     }
 }
 
-/// CFSSL's numbers: thousands are the category, hundreds the reason.
+/// CFSSL's error numbers: thousands are the category, hundreds the reason.
 pub mod code {
     pub const CERTIFICATE_PARSE: i64 = 1003;
     pub const CERTIFICATE_VERIFY: i64 = 1200;

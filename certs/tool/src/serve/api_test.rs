@@ -1,4 +1,4 @@
-//! The API, request by request, against the router itself.
+//! Tests of the API against the router, without a listener.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ use crate::signer::Signer;
 
 const KEY: &str = "0123456789abcdef";
 
-/// Profiles: `server` for anyone, `secret` for who has the key, or the one before it.
+/// Profiles: `server` without authentication, `secret` with a current and a former key.
 fn config() -> SigningConfig {
     let text = json!({
         "signing": {
@@ -96,7 +96,7 @@ impl Api {
         Self::with(|_| {})
     }
 
-    /// With everything that an endpoint may need, after `change`.
+    /// With everything that endpoints need, modified by `change`.
     pub fn with(change: impl FnOnce(&mut App)) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let issuer = Arc::new(authority());
@@ -141,7 +141,7 @@ impl Api {
         answer["result"].clone()
     }
 
-    /// Posts what must be refused with `code`, and a message that has `word`.
+    /// Posts a request that must fail with `code` and a message that contains `word`.
     pub async fn refused(&self, endpoint: &str, body: impl ToString, code: i64, word: &str) {
         let body = body.to_string();
         let (status, answer) = self.ask("POST", endpoint, &body).await;

@@ -1,4 +1,4 @@
-//! What the endpoints share.
+//! Shared state of the endpoints.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,19 +13,19 @@ use crate::config::Profile;
 use crate::database::Database;
 use crate::signer::Signer;
 
-/// What of it is not there disables the endpoints that need it.
+/// Endpoints whose prerequisites are missing here are disabled.
 pub(super) struct App {
     pub signer: Signer,
     pub database: Option<Arc<dyn Database>>,
     pub responder: Option<(Responder, Duration)>,
     /// Trusted roots, instead of the system's.
     pub ca_bundle: Option<PathBuf>,
-    /// Where chains are found, or why there is nothing.
+    /// Certificates for building chains, or the reason why there are none.
     pub pools: Result<Pools, String>,
-    /// Whether a request to sign may ask for a bundle.
+    /// True if sign requests may ask for a bundle.
     pub bundles_what_it_signs: bool,
-    /// Places for work that keeps a processor busy: as many as there are processors.
-    pub places: Semaphore,
+    /// Permits for CPU-bound work, one per processor.
+    pub cpu_permits: Semaphore,
 }
 
 impl Default for App {
@@ -38,7 +38,7 @@ impl Default for App {
             ca_bundle: None,
             pools: Err("no roots are known (-ca-bundle)".to_owned()),
             bundles_what_it_signs: false,
-            places: Semaphore::new(processors),
+            cpu_permits: Semaphore::new(processors),
         }
     }
 }
@@ -52,19 +52,19 @@ impl App {
         self.responder.as_ref().map(|(responder, interval)| (responder, *interval))
     }
 
-    /// One that is configured here. What a server elsewhere has besides is not for our clients:
-    /// they would get there what only our key opens.
+    /// A locally configured profile. Others of a remote server are not available to clients, because
+    /// requests to it are authenticated with this server's key.
     pub fn profile(&self, name: &str) -> Result<&Profile, Failure> {
         Ok(self.signer.config.profile(name)?)
     }
 
-    /// Does what takes long, as making an RSA key does, where nobody else waits for it.
-    pub async fn heavy<T: Send + 'static>(
+    /// Runs CPU-bound work, such as generating an RSA key, on the blocking thread pool.
+    pub async fn run_blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Failure> {
-        let _place = self.places.acquire().await.expect("nobody closes the places");
-        let working = tokio::task::spawn_blocking(work).await;
-        working.map_err(|_| Failure::internal("the request broke off"))
+        let _permit = self.cpu_permits.acquire().await.expect("the semaphore is never closed");
+        let result = tokio::task::spawn_blocking(work).await;
+        result.map_err(|_| Failure::internal("the request was interrupted"))
     }
 }

@@ -1,4 +1,4 @@
-//! The command `serve` itself.
+//! The command `serve`: flags, help and startup.
 
 use std::path::PathBuf;
 
@@ -56,18 +56,18 @@ pub(crate) const COMMAND: Command = Command {
 const HELP: &str = "\
 The endpoints, below /api/v1/cfssl/: sign, authsign, info, newkey, newcert, init_ca, bundle,
 certinfo, gencrl, scan, scaninfo, health; with -db-config also revoke, crl and certadd; with a
-responder ocspsign. Requests and answers are CFSSL's. What the given flags do not suffice for is not served, and the log
-tells why. -disable takes names of endpoints away.
+responder ocspsign. Requests and responses are CFSSL's. Endpoints whose flags are missing are
+disabled, and the log gives the reason. -disable disables endpoints by name.
 
--config has the profiles, the keys that clients prove themselves with (auth_keys), and remote servers
-that sign instead. With -db-config what is signed is recorded before it is answered; the file is
+-config has the profiles, the keys that authenticate clients (auth_keys), and remote servers that sign
+instead. With -db-config certificates are recorded before they are returned; the file is
   {\"driver\": \"file\", \"data_source\": \"certificates.jsonl\"}   or
   {\"driver\": \"etcd\", \"endpoints\": [...], \"ca\": FILE, \"cert\": FILE, \"key\": FILE, \"prefix\": ...}
 
-Without -tls-cert and -tls-key it speaks plain HTTP, as CFSSL does; on an address that other hosts
-reach that is warned of. With -mutual-tls-ca clients must show a certificate by that authority, with
--mutual-tls-cn one whose common name matches. Certificates that change on disk are taken up.
-It ends in order at SIGTERM and SIGINT.
+Without -tls-cert and -tls-key it serves plain HTTP, as CFSSL does, with a warning if other hosts can
+reach the address. With -mutual-tls-ca clients must present a certificate signed by that authority,
+with -mutual-tls-cn one whose common name matches. Certificates that change on disk are reloaded.
+It stops gracefully on SIGTERM and SIGINT.
 
 Example:
   {name} serve -ca ca.pem -ca-key ca-key.pem -config config.json -db-config db.json \\
@@ -82,12 +82,13 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
 async fn serve(call: &Call<'_>) -> anyhow::Result<()> {
     let flags = &call.flags;
     let tls = tls::tls(flags)?;
-    let admission = flags.text(catalog::MUTUAL_TLS_CN).map(regex::Regex::new).transpose();
-    let admission = admission.map_err(|error| Usage::error(format!("-mutual-tls-cn: {error}")))?;
+    let client_names = flags.text(catalog::MUTUAL_TLS_CN).map(regex::Regex::new).transpose();
+    let client_names =
+        client_names.map_err(|error| Usage::error(format!("-mutual-tls-cn: {error}")))?;
     let app = app(call).await?;
     let disabled = flags.text(catalog::DISABLE).unwrap_or_default();
     let disabled: Vec<String> = disabled.split(',').map(|name| name.trim().to_owned()).collect();
-    let router = dispatch::router(app, &disabled, admission);
+    let router = dispatch::router(app, &disabled, client_names);
     let prefix = match (&tls, flags.text(catalog::MUTUAL_TLS_CA)) {
         (None, _) => "on ",
         (Some(_), None) => "on https://",
@@ -97,8 +98,8 @@ async fn serve(call: &Call<'_>) -> anyhow::Result<()> {
     let open = tls.is_none() && !listener.local_addr()?.ip().is_loopback();
     if open {
         log::warning!(
-            "THIS IS PLAIN HTTP FOR EVERY HOST THAT REACHES THIS ONE: whoever asks gets certificates \
-             signed, and keys cross the network unencrypted; use -tls-cert, -tls-key and \
+            "PLAIN HTTP IS SERVED TO OTHER HOSTS: anyone who can connect gets certificates signed, and \
+             keys cross the network unencrypted; use -tls-cert, -tls-key and \
              -mutual-tls-ca, or listen on 127.0.0.1"
         );
     }
@@ -117,7 +118,7 @@ async fn app(call: &Call<'_>) -> anyhow::Result<App> {
     };
     app.pools = match pools(call) {
         Ok(pools) => Ok(pools),
-        // The system's roots are nobody's order: only what was named must be there.
+        // Only bundles that were named by flags must exist, not the system's roots.
         Err(error) if given(catalog::CA_BUNDLE) || given(catalog::INT_BUNDLE) => return Err(error),
         Err(error) => Err(format!("{error:#}")),
     };

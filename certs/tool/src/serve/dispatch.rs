@@ -1,5 +1,6 @@
-//! From an HTTP request to an endpoint and back.
+//! HTTP request dispatch to the endpoints.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,10 +22,10 @@ use crate::log;
 
 pub(super) const PREFIX: &str = "/api/v1/cfssl/";
 
-/// Largest body: a bundle request with key and chain has some kilobytes.
+/// Maximum size of a body: a bundle request with key and chain has some kilobytes.
 const MAX_BODY: usize = 1024 * 1024;
 
-/// What an endpoint gets.
+/// Input of an endpoint.
 #[derive(Debug)]
 pub(super) struct Call {
     pub query: BTreeMap<String, String>,
@@ -32,31 +33,36 @@ pub(super) struct Call {
 }
 
 impl Call {
-    /// The body as Go reads JSON.
+    /// The body as JSON with Go's semantics.
     pub fn document(&self) -> Result<Document, Failure> {
-        let text = String::from_utf8(self.body.to_vec())
-            .map_err(|_| Failure::bad_request("the request is not text"))?;
-        Ok(Document::parse("request", text)?)
+        Ok(Document::parse("request", self.text("the request is not text")?.into_owned())?)
     }
 
-    /// The body as JSON; `what` begins the refusal of one that is not.
+    /// Deserializes the body; `what` is the beginning of the error message.
     pub fn json<T: DeserializeOwned>(&self, what: &str) -> Result<T, Failure> {
-        serde_json::from_slice(&self.body)
+        serde_json::from_str(&self.text(what)?)
+            .map_err(|error| Failure::bad_request(format_args!("{what}: {error}")))
+    }
+
+    /// The body as text. Clients post files, which may have a byte-order mark or be UTF-16.
+    fn text(&self, what: &str) -> Result<Cow<'_, str>, Failure> {
+        textfile::decode(&self.body)
             .map_err(|error| Failure::bad_request(format_args!("{what}: {error}")))
     }
 }
 
-/// Which clients are let in, by the common name of their certificate.
-pub(super) type Admission = Option<regex::Regex>;
+/// Pattern of the common names of accepted client certificates (`-mutual-tls-cn`).
+pub(super) type ClientNames = Option<regex::Regex>;
 
 struct Served {
     app: App,
     endpoints: Vec<&'static Endpoint>,
-    admission: Admission,
+    client_names: ClientNames,
 }
 
-/// Serves what `app` is able to, except what is in `disabled`; the log tells what is not, and why.
-pub(super) fn router(app: App, disabled: &[String], admission: Admission) -> Router {
+/// Serves the endpoints whose prerequisites `app` has, except those in `disabled`. Logs the reason for
+/// each disabled endpoint.
+pub(super) fn router(app: App, disabled: &[String], client_names: ClientNames) -> Router {
     let is_served = |endpoint: &&'static Endpoint| {
         let name = endpoint.name;
         if disabled.iter().any(|disabled| disabled == name) {
@@ -73,7 +79,7 @@ pub(super) fn router(app: App, disabled: &[String], admission: Admission) -> Rou
         true
     };
     let endpoints = endpoints::ALL.iter().filter(is_served).collect();
-    Router::new().fallback(serve).with_state(Arc::new(Served { app, endpoints, admission }))
+    Router::new().fallback(serve).with_state(Arc::new(Served { app, endpoints, client_names }))
 }
 
 async fn serve(State(served): State<Arc<Served>>, request: Request) -> Response {
@@ -103,15 +109,15 @@ async fn answer(served: &Arc<Served>, request: Request) -> Response {
         Ok(body) => Call { query: query(parts.uri.query().unwrap_or_default()), body },
         Err(error) => return Failure::from(error).into_response(),
     };
-    // The answer is finished also when the client goes away: what was signed is recorded.
+    // Runs in its own task, so that it completes and is recorded even if the client disconnects.
     let (served, handle) = (Arc::clone(served), endpoint.handle);
     match tokio::spawn(async move { handle(&served.app, call).await }).await {
-        Ok(answer) => told(answer),
-        Err(_) => Failure::internal("the request broke off").into_response(),
+        Ok(answer) => respond(answer),
+        Err(_) => Failure::internal("the request was interrupted").into_response(),
     }
 }
 
-fn told(answer: Result<Success, Failure>) -> Response {
+fn respond(answer: Result<Success, Failure>) -> Response {
     match answer {
         Ok(success) => success.into_response(),
         Err(failure) => {
@@ -121,15 +127,15 @@ fn told(answer: Result<Success, Failure>) -> Response {
     }
 }
 
-/// Who is not let in.
+/// The error response for a client whose certificate's common name is not accepted.
 fn refuse(served: &Served, request: &Request) -> Option<Response> {
-    let admission = served.admission.as_ref()?;
+    let accepted = served.client_names.as_ref()?;
     let name = request.extensions().get::<ClientName>().and_then(|name| name.0.as_deref());
-    if name.is_some_and(|name| admission.is_match(name)) {
+    if name.is_some_and(|name| accepted.is_match(name)) {
         return None;
     }
     let name = name.unwrap_or_default();
-    log::warning!("Rejected client cert CN \"{name}\" does not match regex {admission}");
+    log::warning!("Rejected client cert CN \"{name}\" does not match regex {accepted}");
     Some((StatusCode::FORBIDDEN, "Invalid CN\n").into_response())
 }
 

@@ -1,4 +1,4 @@
-//! From every refusal to CFSSL's number for it: one exhaustive match each.
+//! Conversion of all error types to responses with CFSSL's error numbers.
 
 use http::StatusCode;
 
@@ -39,7 +39,7 @@ impl From<DatabaseError> for Failure {
         let code = match &error {
             DatabaseError::NotFound(_) => code::DATABASE_NOT_FOUND,
             DatabaseError::Exists(_) => code::DATABASE_INSERT,
-            DatabaseError::ReadConfig { .. }
+            DatabaseError::ReadConfig(_)
             | DatabaseError::Config { .. }
             | DatabaseError::File { .. }
             | DatabaseError::Damaged { .. }

@@ -1,4 +1,4 @@
-//! Log lines of the libraries below, among those of the server.
+//! Forwards `tracing` events of the libraries to the server's log.
 
 use std::fmt::{Debug, Write};
 
@@ -8,15 +8,15 @@ use tracing::{Event, Level, Metadata, Subscriber};
 
 use crate::log;
 
-/// From now on, for the whole process. Somebody else's subscriber stays, if there is one.
+/// Installs the forwarder for the whole process, unless a subscriber exists.
 pub(super) fn install() {
     let _ = tracing::subscriber::set_global_default(Lines);
 }
 
-/// Writes what happens in our own crates; spans are not kept.
+/// Subscriber that writes events of this project's crates and ignores spans.
 struct Lines;
 
-const OURS: [&str; 2] = ["certs", "certs_tool"];
+const OURS: [&str; 3] = ["certs", "certs_tool", "http_server"];
 
 impl Subscriber for Lines {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {

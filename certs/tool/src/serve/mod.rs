@@ -1,4 +1,4 @@
-//! `serve`: CFSSL's API over HTTP.
+//! The CA server: CFSSL's API over HTTP.
 //!
 //! ```text
 //! listener ─▶ dispatch (path, method, body) ─▶ endpoints/* ─▶ answer (the envelope)
@@ -6,8 +6,8 @@
 //!                        app: signer, database, responder, bundles
 //! ```
 //!
-//! An endpoint is a function from a request to a result or a failure; the table in `endpoints`
-//! says under which name and method it is served, and what it needs to be.
+//! An endpoint is a function from a request to a result or a failure. The table in `endpoints` has the
+//! name, method and prerequisites of each.
 
 mod answer;
 #[cfg(test)]

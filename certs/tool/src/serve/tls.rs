@@ -1,4 +1,4 @@
-//! The TLS of the server, from its flags.
+//! TLS configuration of the server from its flags.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,11 +12,10 @@ use crate::failure::Usage;
 use crate::flag::{Flags, catalog};
 use crate::log;
 
-/// What is offered, in this order.
+/// Offered protocols in order of preference.
 const ALPN: [&str; 2] = ["h2", "http/1.1"];
 
-/// None is plain HTTP: without `-tls-cert` and `-tls-key`. The files are followed: what replaces
-/// them is used by the next handshake.
+/// None without `-tls-cert` and `-tls-key`: plain HTTP. Changed files are used by the next handshake.
 pub(super) fn tls(flags: &Flags) -> anyhow::Result<Option<Arc<ServerFiles>>> {
     let path = |flag| flags.text(flag).map(PathBuf::from);
     let (certificate, key) = match (path(catalog::TLS_CERT), path(catalog::TLS_KEY)) {
@@ -45,7 +44,7 @@ fn version(text: &str) -> anyhow::Result<TlsVersion> {
         "" | "1.2" => Ok(TlsVersion::Tls12),
         "1.3" => Ok(TlsVersion::Tls13),
         "1.0" | "1.1" => {
-            log::warning!("TLS {text} is not spoken here: TLS 1.2 is the oldest");
+            log::warning!("TLS {text} is not supported: the oldest version served is TLS 1.2");
             Ok(TlsVersion::Tls12)
         }
         other => bail!("{other}: it is 1.2 or 1.3"),

@@ -1,4 +1,4 @@
-//! Why a request is not signed.
+//! Errors for requests that are not signed.
 
 use certs::x509;
 use time::OffsetDateTime;
@@ -32,8 +32,8 @@ pub(crate) enum Refusal {
     )]
     Expired { profile: String, not_after: OffsetDateTime },
     #[error(
-        "the authority's certificate expired at {not_after}: renew it (gencert -renewca), or \
-         nobody trusts what it signs"
+        "the authority's certificate expired at {not_after}: renew it (gencert -renewca), \
+         because clients refuse what it signs"
     )]
     IssuerExpired { not_after: OffsetDateTime },
     #[error("the authority's certificate is valid from {not_before} on only")]

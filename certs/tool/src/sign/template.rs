@@ -1,17 +1,17 @@
-//! Decides what a certificate says: the profile's word, and what it lets the request say.
+//! Contents of a certificate, from the profile and the parts of the request that it allows.
 
 use certs::x509::{AlternativeNames, Certificate, Extension, Subject, Template, oid};
 use regex::Regex;
 use time::{Duration, OffsetDateTime};
 
-use super::ask::SignRequest;
 use super::refusal::Refusal;
+use super::request::SignRequest;
 use crate::config::{Profile, SigningConfig};
 
-/// Certificates start a little in the past, for clocks that disagree.
+/// Certificates start slightly in the past to allow for clock skew.
 const BACKDATE: Duration = Duration::minutes(5);
 
-/// Whether a certificate can issue others at all.
+/// Fails if a certificate cannot issue others now.
 pub(crate) fn check_issuer(issuer: &Certificate, now: OffsetDateTime) -> Result<(), Refusal> {
     if issuer.not_after() < now {
         return Err(Refusal::IssuerExpired { not_after: issuer.not_after() });
@@ -19,61 +19,61 @@ pub(crate) fn check_issuer(issuer: &Certificate, now: OffsetDateTime) -> Result<
     if issuer.not_before() > now {
         return Err(Refusal::IssuerEarly { not_before: issuer.not_before() });
     }
-    // Roots from before X.509 version 3 say nothing about it.
+    // Roots older than X.509 version 3 have no basic constraints.
     if !issuer.is_authority() && !issuer.extensions().is_empty() {
         return Err(Refusal::NotAnAuthority);
     }
     Ok(())
 }
 
-/// The certificate for `ask`; `issuer` is none for one that signs itself.
+/// The template for a sign request. `issuer` is none for a self-signed certificate.
 pub(crate) fn template(
-    ask: &SignRequest,
+    sign_request: &SignRequest,
     config: &SigningConfig,
     issuer: Option<&Certificate>,
     now: OffsetDateTime,
 ) -> Result<Template, Refusal> {
-    let profile = config.profile(&ask.profile)?;
+    let profile = config.profile(&sign_request.profile)?;
     let default = &config.default;
-    check_authority(ask, profile, issuer)?;
-    let (not_before, not_after) = validity(ask, profile, default, now)?;
-    let mut template = Template::new(subject(ask, profile), not_before, not_after);
-    template.alternative_names = names(ask, profile)?;
+    check_authority(sign_request, profile, issuer)?;
+    let (not_before, not_after) = validity(sign_request, profile, default, now)?;
+    let mut template = Template::new(subject(sign_request, profile), not_before, not_after);
+    template.alternative_names = names(sign_request, profile)?;
     check_whitelist(&template, profile)?;
     if profile.key_usages.is_empty() && profile.extended_key_usages.is_empty() {
         return Err(Refusal::NoUsages { profile: profile.name.clone() });
     }
     if profile.client_provides_serial_numbers {
         let missing = || Refusal::SerialMissing { profile: profile.name.clone() };
-        template.serial = Some(ask.serial.clone().ok_or_else(missing)?);
+        template.serial = Some(sign_request.serial.clone().ok_or_else(missing)?);
     }
     template.key_usages = profile.key_usages;
     template.extended_key_usages = profile.extended_key_usages.clone();
     template.authority = profile.authority;
     if template.authority.is_some() {
-        // As in CFSSL, an authority keeps only addresses of what it was asked to be called.
+        // As in CFSSL, an authority keeps only the IP addresses of its alternative names.
         let addresses = std::mem::take(&mut template.alternative_names.addresses);
         template.alternative_names = AlternativeNames { addresses, ..Default::default() };
     }
     let url = |asked: Option<&String>, own: &Option<String>, default: &Option<String>| {
         asked.or(own.as_ref()).or(default.as_ref()).cloned().into_iter().collect()
     };
-    template.crl_urls = url(ask.crl_url.as_ref(), &profile.crl_url, &default.crl_url);
+    template.crl_urls = url(sign_request.crl_url.as_ref(), &profile.crl_url, &default.crl_url);
     template.ocsp_urls = url(None, &profile.ocsp_url, &default.ocsp_url);
     let issuer_urls = profile.issuer_urls.as_ref().or(default.issuer_urls.as_ref());
     template.issuer_urls = issuer_urls.cloned().unwrap_or_default();
     template.policies = profile.policies.clone();
-    template.extra_extensions = extensions(ask, profile)?;
+    template.extra_extensions = extensions(sign_request, profile)?;
     Ok(template)
 }
 
 fn check_authority(
-    ask: &SignRequest,
+    sign_request: &SignRequest,
     profile: &Profile,
     issuer: Option<&Certificate>,
 ) -> Result<(), Refusal> {
-    let asked = ask.request.basic_constraints()?.unwrap_or_default();
-    // With a whitelist nothing of the request's extensions is taken.
+    let asked = sign_request.csr.basic_constraints()?.unwrap_or_default();
+    // With a whitelist the request's extensions are ignored.
     if asked.is_authority && profile.authority.is_none() && profile.csr_whitelist.is_none() {
         return Err(Refusal::Authority { profile: profile.name.clone() });
     }
@@ -86,22 +86,22 @@ fn check_authority(
     Ok(())
 }
 
-fn subject(ask: &SignRequest, profile: &Profile) -> Subject {
+fn subject(sign_request: &SignRequest, profile: &Profile) -> Subject {
     let requested = match profile.csr_whitelist {
         Some(whitelist) if !whitelist.subject => Subject::default(),
-        _ => ask.request.subject().clone(),
+        _ => sign_request.csr.subject().clone(),
     };
-    match &ask.subject {
+    match &sign_request.subject {
         Some(replacement) => replacement.complete(&requested),
         None => requested,
     }
 }
 
-fn names(ask: &SignRequest, profile: &Profile) -> Result<AlternativeNames, Refusal> {
-    if let Some(hosts) = &ask.hosts {
+fn names(sign_request: &SignRequest, profile: &Profile) -> Result<AlternativeNames, Refusal> {
+    if let Some(hosts) = &sign_request.hosts {
         return Ok(AlternativeNames::of_hosts(hosts)?);
     }
-    let mut names = ask.request.alternative_names().clone();
+    let mut names = sign_request.csr.alternative_names().clone();
     if let Some(whitelist) = profile.csr_whitelist {
         let keep = [
             (whitelist.dns_names, &mut names.hosts),
@@ -120,7 +120,7 @@ fn names(ask: &SignRequest, profile: &Profile) -> Result<AlternativeNames, Refus
     Ok(names)
 }
 
-/// All names but addresses, as in CFSSL, must match.
+/// As in CFSSL, all names except IP addresses must match.
 fn check_whitelist(template: &Template, profile: &Profile) -> Result<(), Refusal> {
     let Some(pattern) = &profile.name_whitelist else { return Ok(()) };
     let names = &template.alternative_names;
@@ -136,12 +136,12 @@ fn check_whitelist(template: &Template, profile: &Profile) -> Result<(), Refusal
     }
 }
 
-/// As Go's `Find` with a nil test: a match of nothing at all counts.
+/// An empty match counts, as in CFSSL.
 fn matches(pattern: &Regex, name: &str) -> bool {
     pattern.is_match(name)
 }
 
-/// The nearest whole minute, from which CFSSL counts.
+/// Rounds to the nearest minute, as CFSSL does.
 pub(crate) fn rounded(now: OffsetDateTime) -> OffsetDateTime {
     let half_up = now + Duration::seconds(30);
     half_up
@@ -150,31 +150,32 @@ pub(crate) fn rounded(now: OffsetDateTime) -> OffsetDateTime {
 }
 
 fn validity(
-    ask: &SignRequest,
+    sign_request: &SignRequest,
     profile: &Profile,
     default: &Profile,
     now: OffsetDateTime,
 ) -> Result<(OffsetDateTime, OffsetDateTime), Refusal> {
-    let not_before = ask.not_before.or(profile.not_before);
+    let not_before = sign_request.not_before.or(profile.not_before);
     let backdate = profile.backdate.unwrap_or(BACKDATE);
     let not_before = not_before.unwrap_or_else(|| rounded(now).saturating_sub(backdate));
     let expiry = profile.expiry.or(default.expiry).unwrap_or_default();
     let not_after =
-        ask.not_after.or(profile.not_after).unwrap_or(not_before.saturating_add(expiry));
+        sign_request.not_after.or(profile.not_after).unwrap_or(not_before.saturating_add(expiry));
     if not_after <= now || not_after <= not_before {
         return Err(Refusal::Expired { profile: profile.name.clone(), not_after });
     }
     Ok((not_before, not_after))
 }
 
-fn extensions(ask: &SignRequest, profile: &Profile) -> Result<Vec<Extension>, Refusal> {
+fn extensions(sign_request: &SignRequest, profile: &Profile) -> Result<Vec<Extension>, Refusal> {
     let mut extensions = Vec::new();
     if profile.csr_whitelist.is_none() {
-        let requested = ask.request.extensions().iter();
-        extensions
-            .extend(requested.filter(|extension| is_copied(extension, ask, profile)).cloned());
+        let requested = sign_request.csr.extensions().iter();
+        extensions.extend(
+            requested.filter(|extension| is_copied(extension, sign_request, profile)).cloned(),
+        );
     }
-    for extension in &ask.extensions {
+    for extension in &sign_request.extensions {
         if !profile.allowed_extensions.contains(&extension.identifier) {
             return Err(Refusal::Extension {
                 profile: profile.name.clone(),
@@ -189,15 +190,15 @@ fn extensions(ask: &SignRequest, profile: &Profile) -> Result<Vec<Extension>, Re
     Ok(extensions)
 }
 
-/// Delegation always, other extensions where the profile says so. Whether it is an authority and,
-/// where hosts are given, its names are never the request's word.
-fn is_copied(extension: &Extension, ask: &SignRequest, profile: &Profile) -> bool {
+/// True if an extension of the request is copied: delegation always, others if the profile allows it.
+/// Basic constraints are never copied, nor are alternative names if hosts are given.
+fn is_copied(extension: &Extension, sign_request: &SignRequest, profile: &Profile) -> bool {
     let identifier = &extension.identifier;
     if *identifier == oid::delegation_usage() {
         return true;
     }
     let is_names = *identifier == oid::subject_alternative_name();
-    let names_are_decided = ask.hosts.is_some() || profile.authority.is_some();
+    let names_are_decided = sign_request.hosts.is_some() || profile.authority.is_some();
     profile.copy_extensions
         && *identifier != oid::basic_constraints()
         && !(is_names && names_are_decided)

@@ -1,4 +1,4 @@
-//! Profiles against requests, a row each.
+//! Signing profiles applied to requests.
 
 use certs::x509::{
     AlternativeNames, AuthorityConstraint, BasicConstraints, Certificate, ExtendedKeyUsage,
@@ -7,7 +7,7 @@ use certs::x509::{
 use time::macros::datetime;
 use time::{Duration, OffsetDateTime};
 
-use super::{Refusal, SignRequest, SubjectOverride, check_issuer, sign, template};
+use super::{Refusal, SignRequest, SubjectOverride, check_issuer, sign_locally, template};
 use crate::config::SigningConfig;
 use crate::json::Document;
 
@@ -36,8 +36,8 @@ fn authority_request() -> SignRequest {
     request(&[Extension::basic_constraints(constraints)])
 }
 
-fn decided(profile: &str, ask: &SignRequest) -> Result<Template, Refusal> {
-    template(ask, &config(profile), None, NOW)
+fn decided(profile: &str, sign_request: &SignRequest) -> Result<Template, Refusal> {
+    template(sign_request, &config(profile), None, NOW)
 }
 
 fn authority(path_len: Option<u32>) -> Issuer {
@@ -70,14 +70,14 @@ fn the_profile_decides_and_the_default_fills_in() {
 
 #[test]
 fn what_the_caller_gives_wins_over_the_request() {
-    let ask = SignRequest {
+    let sign_request = SignRequest {
         hosts: Some(vec!["b.example".to_owned()]),
         subject: Some(SubjectOverride { common_name: "b".to_owned(), ..Default::default() }),
         crl_url: Some("http://other".to_owned()),
         ..request(&[])
     };
     let copying = r#"{"expiry": "1h", "usages": ["any"], "copy_extensions": true}"#;
-    let made = decided(copying, &ask).expect("decided");
+    let made = decided(copying, &sign_request).expect("decided");
     assert_eq!(made.alternative_names.hosts, ["b.example"]);
     assert!(made.alternative_names.addresses.is_empty());
     assert_eq!(made.subject.to_string(), "O=one, O=two, CN=b");
@@ -92,11 +92,11 @@ fn extensions_are_copied_only_where_the_profile_says_so() {
         critical: false,
         value: vec![5, 0],
     };
-    let ask = request(&[unknown.clone(), Extension::delegation_usage()]);
-    let plain = decided(r#"{"expiry": "1h", "usages": ["any"]}"#, &ask).expect("decided");
+    let sign_request = request(&[unknown.clone(), Extension::delegation_usage()]);
+    let plain = decided(r#"{"expiry": "1h", "usages": ["any"]}"#, &sign_request).expect("decided");
     assert_eq!(plain.extra_extensions, [Extension::delegation_usage()]);
     let copying = r#"{"expiry": "1h", "usages": ["any"], "copy_extensions": true}"#;
-    assert_eq!(decided(copying, &ask).expect("decided").extra_extensions.len(), 3);
+    assert_eq!(decided(copying, &sign_request).expect("decided").extra_extensions.len(), 3);
     let given = SignRequest { extensions: vec![unknown], ..request(&[]) };
     let allowed = r#"{"expiry": "1h", "usages": ["any"], "allowed_extensions": ["1.2.3.4"]}"#;
     assert_eq!(decided(allowed, &given).expect("decided").extra_extensions.len(), 1);
@@ -134,8 +134,8 @@ fn refusals_name_the_profile_and_what_it_forbids() {
             "none was given",
         ),
     ];
-    for (profile, ask, expected) in rows {
-        let refused = decided(profile, &ask).expect_err(profile).to_string();
+    for (profile, sign_request, expected) in rows {
+        let refused = decided(profile, &sign_request).expect_err(profile).to_string();
         assert!(refused.contains(expected) && refused.contains("\"p\""), "{refused}");
     }
 }
@@ -149,11 +149,11 @@ fn authorities_stay_within_their_path_length() {
             max == 0
         )
     };
-    let ask = request(&[]);
+    let sign_request = request(&[]);
     let rows = [(None, 0, true), (Some(2), 1, true), (Some(1), 1, false), (Some(0), 0, false)];
     for (issuer, own, allowed) in rows {
         let issuer = authority(issuer);
-        let made = sign(&ask, &config(&profile(own)), &issuer, NOW);
+        let made = sign_locally(&sign_request, &config(&profile(own)), &issuer, NOW);
         assert_eq!(made.is_ok(), allowed, "{own} under {issuer:?}");
         if let Ok(made) = made {
             assert_eq!(made.path_len(), Some(own));
@@ -163,14 +163,19 @@ fn authorities_stay_within_their_path_length() {
 }
 
 #[test]
-fn an_issuer_that_nobody_would_trust_signs_nothing() {
+fn an_untrusted_issuer_signs_nothing() {
     let issuer = authority(None);
     let certificate: &Certificate = issuer.certificate();
     assert_eq!(check_issuer(certificate, NOW), Ok(()));
     let late = check_issuer(certificate, NOW + Duration::days(10)).expect_err("expired");
     assert!(late.to_string().contains("-renewca"));
     assert!(check_issuer(certificate, NOW - Duration::days(1)).is_err());
-    let leaf = sign(&request(&[]), &config(r#"{"expiry": "1h", "usages": ["any"]}"#), &issuer, NOW)
-        .expect("signed");
+    let leaf = sign_locally(
+        &request(&[]),
+        &config(r#"{"expiry": "1h", "usages": ["any"]}"#),
+        &issuer,
+        NOW,
+    )
+    .expect("signed");
     assert_eq!(check_issuer(&leaf, NOW), Err(Refusal::NotAnAuthority));
 }

@@ -1,4 +1,4 @@
-//! What the tests of the program share: a directory with an authority, our program, stock ones.
+//! Shared code of the program's tests: a directory with an authority, and running programs in it.
 
 #![allow(dead_code, reason = "not every test uses all of it")]
 
@@ -16,12 +16,12 @@ use serde_json::Value;
 use time::{Duration, OffsetDateTime};
 
 /// A directory with `ca.pem` and `ca-key.pem`.
-pub struct Place {
+pub struct TestDir {
     pub directory: tempfile::TempDir,
     pub issuer: Issuer,
 }
 
-impl Place {
+impl TestDir {
     pub fn new(algorithm: KeyAlgorithm) -> Self {
         let key = PrivateKey::generate(algorithm).expect("a key is made");
         let mut template = template("Test CA");
@@ -31,11 +31,10 @@ impl Place {
             .collect();
         let certificate = self_sign(&template, &key).expect("signed");
         let directory = tempfile::tempdir().expect("a directory");
-        let place =
-            Self { directory, issuer: Issuer::new(certificate, key).expect("the pair fits") };
-        place.write("ca.pem", place.issuer.certificate().to_pem());
-        place.write("ca-key.pem", place.issuer.key().to_pem().expect("written"));
-        place
+        let dir = Self { directory, issuer: Issuer::new(certificate, key).expect("the pair fits") };
+        dir.write("ca.pem", dir.issuer.certificate().to_pem());
+        dir.write("ca-key.pem", dir.issuer.key().to_pem().expect("written"));
+        dir
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -88,7 +87,7 @@ impl Place {
         self.run(OURS, words)
     }
 
-    /// What our program says when it must fail.
+    /// The error output of our program, which must fail.
     pub fn refused(&self, words: &str) -> String {
         let output = self.output(OURS, words);
         assert!(!output.status.success(), "{words} succeeded");
@@ -121,11 +120,11 @@ pub struct Server {
 }
 
 impl Server {
-    fn start(place: &Place, words: &str) -> Self {
+    fn start(dir: &TestDir, words: &str) -> Self {
         let mut child = Command::new(OURS)
             .args(words.split_whitespace())
             .args(["-port", "0"])
-            .current_dir(place.directory.path())
+            .current_dir(dir.directory.path())
             .stderr(Stdio::piped())
             .spawn()
             .expect("our program starts");
@@ -182,8 +181,8 @@ impl Server {
     /// SIGTERM; whether it ended well.
     pub fn stop(mut self) -> bool {
         let pid = self.child.id().to_string();
-        let told = Command::new("kill").arg(&pid).status().expect("kill runs");
-        assert!(told.success());
+        let printed = Command::new("kill").arg(&pid).status().expect("kill runs");
+        assert!(printed.success());
         self.child.wait().expect("gone").success()
     }
 }

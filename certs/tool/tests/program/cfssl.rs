@@ -1,4 +1,4 @@
-//! This crate as a program of its own: what the tests run beside the stock cfssl. Called as
+//! This crate as a program, which the tests compare with stock cfssl. Called as
 //! `cfssljson` it is that.
 
 use std::path::Path;

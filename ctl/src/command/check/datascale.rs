@@ -1,4 +1,4 @@
-//! `check datascale`: how much memory of the server a number of keys takes.
+//! `check datascale`: measures the server's memory use for a number of keys.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,18 +12,18 @@ use tokio::task::JoinSet;
 use super::super::{Context, within};
 use super::report::Report;
 use crate::arguments::check::{Datascale, Load, Workload};
-use crate::failure::Told;
+use crate::failure::AlreadyReported;
 use crate::output::line;
 
 const KEY_BYTES: usize = 512;
 const VALUE_BYTES: usize = 512;
-/// Time that one write may take before it counts as failed.
-const WRITE: Duration = Duration::from_secs(30);
-/// The figure among a server's metrics.
+/// Timeout of one write.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Name of the metric.
 const RESIDENT: &str = "process_resident_memory_bytes";
 
-/// Pairs, and by how many clients.
-fn demand(load: Load) -> (u64, usize) {
+/// Number of key-value pairs and of clients.
+fn workload_size(load: Load) -> (u64, usize) {
     match load {
         Load::S => (10_000, 50),
         Load::M => (100_000, 200),
@@ -33,8 +33,8 @@ fn demand(load: Load) -> (u64, usize) {
 }
 
 pub async fn run(run: &Context, workload: Workload<Datascale>) -> anyhow::Result<()> {
-    let (pairs, clients) = demand(workload.load);
-    let prefix = workload.place.prefix;
+    let (pairs, clients) = workload_size(workload.load);
+    let prefix = workload.options.prefix;
     let sessions = super::sessions(run, clients).await?;
     let Some(first) = sessions.first().cloned() else { anyhow::bail!("no clients") };
     super::expect_empty(run, &first, &prefix).await?;
@@ -54,7 +54,7 @@ pub async fn run(run: &Context, workload: Workload<Datascale>) -> anyhow::Result
         super::defragment(run).await?;
     }
     if !report.print_errors()? {
-        return Err(Told.into());
+        return Err(AlreadyReported.into());
     }
     let used = (after? - before) / f64::from(1 << 20);
     line(format_args!("PASS: Approximate system memory used : {used:.2} MB."))?;
@@ -75,7 +75,7 @@ async fn write(sessions: Vec<crate::connect::Session>, prefix: &str, pairs: u64)
                 let key = super::key(&prefix, KEY_BYTES);
                 let request = pb::PutRequest { key, value: value.clone(), ..Default::default() };
                 let start = Instant::now();
-                let outcome = within(WRITE, session.kv().put(request)).await;
+                let outcome = within(WRITE_TIMEOUT, session.kv().put(request)).await;
                 written.push((start.elapsed(), outcome.map(|_| ())));
                 bar.inc(1);
             }
@@ -95,14 +95,14 @@ async fn write(sessions: Vec<crate::connect::Session>, prefix: &str, pairs: u64)
     report
 }
 
-/// Bytes of memory of the first endpoint's process.
+/// Resident memory in bytes of the first endpoint's process.
 async fn resident(run: &Context, when: &str) -> anyhow::Result<f64> {
     let page = run.target.http_get("/metrics").await;
-    page.and_then(|page| figure(&page))
+    page.and_then(|page| parse_resident(&page))
         .with_context(|| format!("FAIL: Could not read {RESIDENT} {when} the put operations."))
 }
 
-fn figure(page: &str) -> anyhow::Result<f64> {
+fn parse_resident(page: &str) -> anyhow::Result<f64> {
     let value = page.lines().find_map(|line| line.strip_prefix(RESIDENT)?.strip_prefix(' '));
     let value = value.with_context(|| format!("could not find: {RESIDENT}"))?;
     Ok(value.trim().parse()?)
@@ -116,7 +116,7 @@ mod tests {
     fn memory_is_found_among_the_metrics() {
         let page = "# HELP process_resident_memory_bytes x\nother 1\n\
             process_resident_memory_bytes 4.8791552e+07\n";
-        assert_eq!(figure(page).expect("there"), 48_791_552.0);
-        assert!(figure("other 1\n").is_err());
+        assert_eq!(parse_resident(page).expect("there"), 48_791_552.0);
+        assert!(parse_resident("other 1\n").is_err());
     }
 }

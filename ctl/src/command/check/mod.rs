@@ -18,9 +18,9 @@ use crate::connect::Session;
 use crate::failure::{Failure, Kind};
 use crate::output::line;
 
-/// Connections that are opened at a time.
+/// Connections opened concurrently.
 const OPENING: usize = 32;
-/// Time that cleaning up may take.
+/// Timeout of the clean-up.
 const CLEANUP: Duration = Duration::from_secs(30);
 
 pub async fn run(run: &Context, command: Check) -> anyhow::Result<()> {
@@ -30,13 +30,13 @@ pub async fn run(run: &Context, command: Check) -> anyhow::Result<()> {
     }
 }
 
-/// One connection a client, as many programs would have.
+/// Opens one connection per client.
 async fn sessions(run: &Context, clients: usize) -> anyhow::Result<Vec<Session>> {
     let opening = (0..clients).map(|_| run.session());
     futures::stream::iter(opening).buffer_unordered(OPENING).try_collect().await
 }
 
-/// What is written must not touch what is there.
+/// Fails if the prefix already has keys, which the clean-up would delete.
 async fn expect_empty(run: &Context, session: &Session, prefix: &str) -> anyhow::Result<()> {
     let key = Bytes::copy_from_slice(prefix.as_bytes());
     let range_end = prefix_end(&key);
@@ -50,7 +50,7 @@ async fn expect_empty(run: &Context, session: &Session, prefix: &str) -> anyhow:
     Err(Failure::new(Kind::Input, reason).into())
 }
 
-/// A key that is likely new: the prefix, a random number, and zeros up to the size.
+/// A random key: the prefix, a random number, and zeros up to the size.
 fn key(prefix: &str, size: usize) -> Bytes {
     let mut random = vec![0; size];
     let bytes = rand::random::<u64>().to_be_bytes();
@@ -58,7 +58,7 @@ fn key(prefix: &str, size: usize) -> Bytes {
     [prefix.as_bytes(), &random].concat().into()
 }
 
-/// Deletes what was written; gives the revision of that.
+/// Deletes the keys written by the check; returns the revision of the deletion.
 async fn delete(session: &Session, prefix: &str) -> anyhow::Result<i64> {
     let key = Bytes::copy_from_slice(prefix.as_bytes());
     let range_end = prefix_end(&key);
@@ -85,7 +85,7 @@ async fn defragment(run: &Context) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A bar on standard error, where that is a terminal.
+/// Progress bar on standard error, if that is a terminal.
 fn bar(length: u64) -> ProgressBar {
     let style = ProgressStyle::with_template("{pos} / {len} {wide_bar} {percent}% {elapsed}");
     let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());

@@ -1,5 +1,5 @@
-//! `check perf`: writes at a set rate for a minute. Passes when the rate is kept, nothing takes
-//! half a second, and times are even.
+//! `check perf`: writes at a set rate for a minute. Passes if the rate is kept, no request takes half
+//! a second, and the standard deviation is low.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,25 +14,25 @@ use super::super::{Context, within};
 use super::report::{Figures, Report};
 use crate::arguments::check::{Load, Perf, Workload};
 use crate::connect::Session;
-use crate::failure::Told;
+use crate::failure::AlreadyReported;
 use crate::output::{line, write};
 use crate::signals;
 
 const KEY_BYTES: usize = 256;
 const VALUE_BYTES: usize = 1024;
-const LASTS: Duration = Duration::from_secs(60);
-/// Time that one write may take before it counts as failed.
-const WRITE: Duration = Duration::from_secs(30);
+const DURATION: Duration = Duration::from_secs(60);
+/// Timeout of one write.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Seconds that no request may take.
-const SLOWEST: f64 = 0.5;
-/// Seconds that times may differ.
-const DEVIATION: f64 = 0.1;
-/// The part of the rate that has to be kept.
-const KEPT: f64 = 0.9;
+/// Greatest latency that passes, in seconds.
+const MAX_LATENCY: f64 = 0.5;
+/// Greatest standard deviation that passes, in seconds.
+const MAX_DEVIATION: f64 = 0.1;
+/// Share of the set rate that must be reached.
+const MIN_RATE_SHARE: f64 = 0.9;
 
-/// Writes a second, and by how many clients.
-fn demand(load: Load) -> (u32, usize) {
+/// Writes per second, and number of clients.
+fn workload_size(load: Load) -> (u32, usize) {
     match load {
         Load::S => (150, 50),
         Load::M => (1_000, 200),
@@ -42,8 +42,8 @@ fn demand(load: Load) -> (u32, usize) {
 }
 
 pub async fn run(run: &Context, workload: Workload<Perf>) -> anyhow::Result<()> {
-    let (rate, clients) = demand(workload.load);
-    let prefix = workload.place.prefix;
+    let (rate, clients) = workload_size(workload.load);
+    let prefix = workload.options.prefix;
     let sessions = super::sessions(run, clients).await?;
     let Some(first) = sessions.first().cloned() else { anyhow::bail!("no clients") };
     super::expect_empty(run, &first, &prefix).await?;
@@ -65,21 +65,21 @@ pub async fn run(run: &Context, workload: Workload<Perf>) -> anyhow::Result<()> 
     write(lines.as_bytes())?;
     let passed = passed && clean;
     line(format_args!("{}", if passed { "PASS" } else { "FAIL" }))?;
-    if passed { Ok(()) } else { Err(Told.into()) }
+    if passed { Ok(()) } else { Err(AlreadyReported.into()) }
 }
 
-/// Writes until the time is up or a person ends it; what was written is judged all the same.
+/// Writes until the time is up or a signal comes; reports what was written either way.
 async fn put_all(sessions: Vec<Session>, prefix: &str, rate: u32) -> Report {
     let mut ticks = interval(Duration::from_secs(1) / rate);
-    // A client that waits for an answer holds nobody up: what was missed is caught up on.
+    // A slow client does not lower the rate: missed ticks are caught up on.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
     let ticks = Arc::new(Mutex::new(ticks));
-    let deadline = tokio::time::Instant::now() + LASTS;
+    let deadline = tokio::time::Instant::now() + DURATION;
     let mut clients = JoinSet::new();
     for session in sessions {
         clients.spawn(client(session, prefix.to_owned(), Arc::clone(&ticks), deadline));
     }
-    let bar = super::bar(LASTS.as_secs());
+    let bar = super::bar(DURATION.as_secs());
     let mut seconds = interval(Duration::from_secs(1));
     seconds.tick().await;
     let mut report = Report::default();
@@ -90,7 +90,7 @@ async fn put_all(sessions: Vec<Session>, prefix: &str, rate: u32) -> Report {
                 Err(error) => report.note(Duration::ZERO, Err(error.into())),
             },
             _ = seconds.tick() => bar.inc(1),
-            () = signals::ended() => clients.abort_all(),
+            () = signals::terminated() => clients.abort_all(),
             else => break,
         }
         if clients.is_empty() {
@@ -119,7 +119,7 @@ async fn client(
             ..Default::default()
         };
         let start = Instant::now();
-        let outcome = within(WRITE, session.kv().put(request)).await;
+        let outcome = within(WRITE_TIMEOUT, session.kv().put(request)).await;
         written.push((start.elapsed(), outcome.map(|_| ())));
     }
     written
@@ -127,9 +127,9 @@ async fn client(
 
 fn verdict(figures: &Figures, rate: u32) -> (String, bool) {
     let writes = figures.rate as u64 + 1;
-    let kept = figures.rate / f64::from(rate) > KEPT;
-    let prompt = figures.slowest <= SLOWEST;
-    let even = figures.deviation <= DEVIATION;
+    let kept = figures.rate / f64::from(rate) > MIN_RATE_SHARE;
+    let prompt = figures.slowest <= MAX_LATENCY;
+    let even = figures.deviation <= MAX_DEVIATION;
     let lines = [
         if kept {
             format!("PASS: Throughput is {writes} writes/s\n")

@@ -1,4 +1,4 @@
-//! What many requests took, and what that amounts to.
+//! Latencies and errors of a benchmark's requests, and the figures computed from them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,12 +7,12 @@ use crate::output::line;
 
 #[derive(Debug, Default)]
 pub struct Report {
-    /// Seconds, of each request that was answered.
-    took: Vec<f64>,
+    /// Latency of each answered request, in seconds.
+    latencies: Vec<f64>,
     errors: BTreeMap<String, usize>,
 }
 
-/// Seconds, and requests a second.
+/// Requests per second, and latencies in seconds.
 #[derive(Debug, PartialEq)]
 pub struct Figures {
     pub rate: f64,
@@ -23,23 +23,23 @@ pub struct Figures {
 impl Report {
     pub fn note(&mut self, took: Duration, outcome: anyhow::Result<()>) {
         match outcome {
-            Ok(()) => self.took.push(took.as_secs_f64()),
+            Ok(()) => self.latencies.push(took.as_secs_f64()),
             Err(error) => *self.errors.entry(format!("{error:#}")).or_default() += 1,
         }
     }
 
     pub fn figures(&self, total: Duration) -> Figures {
-        let count = self.took.len().max(1) as f64;
-        let mean = self.took.iter().sum::<f64>() / count;
-        let variance = self.took.iter().map(|took| (took - mean).powi(2)).sum::<f64>() / count;
+        let count = self.latencies.len().max(1) as f64;
+        let mean = self.latencies.iter().sum::<f64>() / count;
+        let variance = self.latencies.iter().map(|took| (took - mean).powi(2)).sum::<f64>() / count;
         Figures {
-            rate: self.took.len() as f64 / total.as_secs_f64().max(f64::MIN_POSITIVE),
-            slowest: self.took.iter().copied().fold(0.0, f64::max),
+            rate: self.latencies.len() as f64 / total.as_secs_f64().max(f64::MIN_POSITIVE),
+            slowest: self.latencies.iter().copied().fold(0.0, f64::max),
             deviation: variance.sqrt(),
         }
     }
 
-    /// Prints failures, if there were any; whether there were none.
+    /// Prints the errors; returns true if there were none.
     pub fn print_errors(&self) -> anyhow::Result<bool> {
         if self.errors.is_empty() {
             return Ok(true);

@@ -1,185 +1,202 @@
-//! Creating processes by libcontainer.
+//! Starts container processes and exec'd commands through libcontainer.
 
 use std::fs::File;
 use std::io::Read;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::rc::Rc;
 
 use libcontainer::container::Container;
 use libcontainer::container::builder::ContainerBuilder;
+use libcontainer::oci_spec::runtime::Spec;
 use libcontainer::syscall::syscall::SyscallType;
-use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::fcntl::OFlag;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::unistd::pipe2;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::{Pid, pipe2};
 
 use super::executor::PodExecutor;
+use super::output::{Output, ShimEnds};
+use super::{device_filter, oom, terminal};
+use crate::containers::cgroup;
+use crate::containers::directory::SECCOMP_FILE;
+use crate::containers::seccomp::Filter;
+use crate::containers::spec::CAPABILITIES_ANNOTATION;
+use crate::user_namespace::Ids;
 
-/// An exec takes microseconds once everything is prepared.
-const EXEC_PATIENCE_MS: u16 = 10_000;
-/// Room for a sentence about what went wrong.
-const COMPLAINT_LIMIT: u64 = 4096;
+/// Timeout for a prepared process to execute its program; it takes microseconds.
+const EXEC_TIMEOUT_MS: u16 = 10_000;
+/// Longest error message, in bytes.
+const ERROR_LIMIT: u64 = 4096;
 
-/// Where a process's output is read, and which stream it is.
-pub(super) type ReadEnd = (OwnedFd, &'static str);
-
-/// The two ends of what a process prints.
-pub(super) struct Output {
-    pub(super) child_stdin: OwnedFd,
-    pub(super) child_stdout: OwnedFd,
-    pub(super) child_stderr: OwnedFd,
-    /// Read ends, not blocking. With a terminal there is one, its other side.
-    pub(super) streams: Vec<ReadEnd>,
-}
-
-impl Output {
-    pub(super) fn pipes() -> std::io::Result<Self> {
-        let (stdout, child_stdout) = pipe2(OFlag::O_CLOEXEC)?;
-        let (stderr, child_stderr) = pipe2(OFlag::O_CLOEXEC)?;
-        // The container's end keeps blocking: the flag is that end's own.
-        for end in [&stdout, &stderr] {
-            fcntl(end, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
-        }
-        Ok(Self {
-            child_stdin: null()?,
-            child_stdout,
-            child_stderr,
-            streams: vec![(stdout, "stdout"), (stderr, "stderr")],
-        })
-    }
-
-    pub(super) fn terminal() -> std::io::Result<Self> {
-        let pty = nix::pty::openpty(None, None)?;
-        for end in [&pty.master, &pty.slave] {
-            fcntl(end, FcntlArg::F_SETFD(nix::fcntl::FdFlag::FD_CLOEXEC))?;
-        }
-        fcntl(&pty.master, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
-        Ok(Self {
-            child_stdin: pty.slave.try_clone()?,
-            child_stdout: pty.slave.try_clone()?,
-            child_stderr: pty.slave,
-            streams: vec![(pty.master, "stdout")],
-        })
-    }
-
-    pub(super) fn files(stdout: &Path, stderr: &Path) -> std::io::Result<Self> {
-        Ok(Self {
-            child_stdin: null()?,
-            child_stdout: File::create(stdout)?.into(),
-            child_stderr: File::create(stderr)?.into(),
-            streams: vec![],
-        })
-    }
-
-    pub(super) fn nothing() -> std::io::Result<Self> {
-        Ok(Self {
-            child_stdin: null()?,
-            child_stdout: null()?,
-            child_stderr: null()?,
-            streams: vec![],
-        })
-    }
-}
-
-fn null() -> std::io::Result<OwnedFd> {
-    let file = File::options().read(true).write(true).open("/dev/null")?;
-    Ok(file.into())
-}
-
-/// What a process is made of.
+/// Parameters of a process to start.
 pub(super) struct Child<'a> {
     pub(super) id: &'a str,
-    /// Where libcontainer keeps its state, one folder per id.
+    /// Directory of libcontainer's state, with one subdirectory per id.
     pub(super) state: &'a Path,
-    /// Folder with `config.json`.
+    /// Directory with `config.json`.
     pub(super) bundle: &'a Path,
     pub(super) oom_score_adj: Option<i32>,
     pub(super) tty: bool,
 }
 
 impl Child<'_> {
-    /// Creates and starts it. Returns the pid and the read ends of its output.
-    pub(super) fn start(&self, output: Output) -> Result<(i32, Vec<ReadEnd>), String> {
-        let _ = std::fs::remove_dir_all(self.state.join(self.id)); // Of an earlier attempt.
-        let (complaints, executor, writer) = self.executor()?;
+    /// Creates and starts a container. Returns the pid and the shim's ends of its streams.
+    pub(super) fn start(&self, output: Output) -> Result<(i32, ShimEnds), String> {
+        let _ = std::fs::remove_dir_all(self.state.join(self.id)); // Left by an earlier attempt.
+        let spec = self.spec()?;
+        self.chown(&output, &spec)?;
+        let (errors, executor, writer) = self.executor(&spec)?;
         let built = self
-            .builder(executor)?
-            .with_stdin(output.child_stdin)
-            .with_stdout(output.child_stdout)
-            .with_stderr(output.child_stderr)
+            .builder(executor, output.child_stdin, output.child_stdout, output.child_stderr)?
             .as_init(self.bundle)
             .with_systemd(false)
             .as_sibling(false)
             .build();
         drop(writer);
-        let mut container = built.map_err(|error| complaint_or(&complaints, &error))?;
-        let pid = container.pid().map(|pid| pid.as_raw()).unwrap_or(0);
-        self.adjust_oom_score(pid);
-        container.start().map_err(|error| chain(&error))?;
-        match complaint(&complaints) {
-            Some(reason) => Err(reason),
-            None => Ok((pid, output.streams)),
+        let mut container = built.map_err(|error| reported_or(&errors, &error))?;
+        let pid = container.pid().ok_or("libcontainer did not return a pid")?;
+        if let Some(score) = self.oom_score_adj {
+            oom::adjust_score(&pid.to_string(), score);
         }
+        let mut ends = output.shim;
+        let mut start = || {
+            restrict_devices(&spec)?;
+            if self.tty {
+                let master = terminal::open(pid.as_raw());
+                let master = master.map_err(|error| format!("terminal: {error}"))?;
+                ends.streams.push((master, "stdout"));
+            }
+            container.start().map_err(|error| chain(&error))?;
+            reported_error(&errors).map_or(Ok(()), Err)
+        };
+        if let Err(reason) = start() {
+            let _ = kill(Pid::from_raw(pid.as_raw()), Signal::SIGKILL);
+            return Err(reason);
+        }
+        Ok((pid.as_raw(), ends))
     }
 
-    /// Runs a command beside the container's own. Returns the pid.
+    /// Runs a command in a running container, with its user, environment and confinement. Returns the
+    /// pid.
     pub(super) fn exec(&self, command: Vec<String>, output: Output) -> Result<i32, String> {
         Container::load(self.state.join(self.id)).map_err(|error| chain(&error))?;
-        let (complaints, executor, writer) = self.executor()?;
-        let built = self
-            .builder(executor)?
-            .with_stdin(output.child_stdin)
-            .with_stdout(output.child_stdout)
-            .with_stderr(output.child_stderr)
+        let spec = self.spec()?;
+        self.chown(&output, &spec)?;
+        let process = self.bundle.join("exec.json");
+        self.write_process(&process, &spec, command)?;
+        let (errors, executor, writer) = self.executor(&spec)?;
+        let builder = self
+            .builder(executor, output.child_stdin, output.child_stdout, output.child_stderr)?
             .as_tenant()
             .as_sibling(false)
             .with_detach(true)
-            .with_container_args(command)
-            .build();
+            .with_process(Some(&process));
+        // The command inherits this process's score: setting its own would come after the exec.
+        let own_score = oom::score("self");
+        if let Some(score) = self.oom_score_adj {
+            oom::adjust_score("self", score);
+        }
+        let built = builder.build();
+        if let (Some(_), Some(score)) = (self.oom_score_adj, own_score) {
+            oom::adjust_score("self", score);
+        }
         drop(writer);
-        let pid = built.map_err(|error| complaint_or(&complaints, &error))?;
-        match complaint(&complaints) {
+        let _ = std::fs::remove_file(&process);
+        let pid = built.map_err(|error| reported_or(&errors, &error))?;
+        match reported_error(&errors) {
             Some(reason) => Err(reason),
             None => Ok(pid.as_raw()),
         }
     }
 
-    fn executor(&self) -> Result<(File, PodExecutor, OwnedFd), String> {
+    fn spec(&self) -> Result<Spec, String> {
+        let path = self.bundle.join("config.json");
+        Spec::load(&path).map_err(|error| format!("{}: {}", path.display(), chain(&error)))
+    }
+
+    fn chown(&self, output: &Output, spec: &Spec) -> Result<(), String> {
+        let uid = spec.process().as_ref().map_or(0, |process| process.user().uid());
+        output.chown(uid).map_err(|error| format!("owner of the standard streams: {error}"))
+    }
+
+    /// The process of the container with another command.
+    fn write_process(&self, path: &Path, spec: &Spec, command: Vec<String>) -> Result<(), String> {
+        let mut process = spec.process().clone().ok_or("config.json does not have a process")?;
+        process.set_args(Some(command));
+        let json = serde_json::to_vec(&process).map_err(|error| error.to_string())?;
+        std::fs::write(path, json).map_err(|error| format!("{}: {error}", path.display()))
+    }
+
+    fn executor(&self, spec: &Spec) -> Result<(File, PodExecutor, OwnedFd), String> {
         let (reader, writer) = pipe2(OFlag::O_CLOEXEC).map_err(|errno| errno.to_string())?;
-        let executor = PodExecutor { complaints: writer.as_raw_fd(), tty: self.tty };
+        let annotations = spec.annotations().as_ref();
+        let capabilities = annotations.and_then(|all| all.get(CAPABILITIES_ANNOTATION));
+        let capabilities = capabilities.and_then(|mask| u64::from_str_radix(mask, 16).ok());
+        let executor = PodExecutor {
+            error_pipe: writer.as_raw_fd(),
+            tty: self.tty,
+            capabilities: capabilities.ok_or("config.json does not have the capabilities")?,
+            ends_with_shim: !Ids::users().is_complete(),
+            seccomp: self.seccomp()?.map(Rc::new),
+        };
         Ok((reader.into(), executor, writer))
     }
 
-    fn builder(&self, executor: PodExecutor) -> Result<ContainerBuilder, String> {
-        ContainerBuilder::new(self.id.to_owned(), SyscallType::default())
+    /// The filter that the runtime has compiled. A container without one has no file.
+    fn seccomp(&self) -> Result<Option<Filter>, String> {
+        let path = self.bundle.join(SECCOMP_FILE);
+        match std::fs::read(&path) {
+            Ok(json) => serde_json::from_slice(&json).map(Some).map_err(|error| error.to_string()),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error.to_string()),
+        }
+        .map_err(|error| format!("{}: {error}", path.display()))
+    }
+
+    fn builder(
+        &self,
+        executor: PodExecutor,
+        stdin: OwnedFd,
+        stdout: OwnedFd,
+        stderr: OwnedFd,
+    ) -> Result<ContainerBuilder, String> {
+        let builder = ContainerBuilder::new(self.id.to_owned(), SyscallType::default())
             .with_executor(executor)
             .with_root_path(self.state)
-            .map_err(|error| chain(&error))
-    }
-
-    /// Done from outside and best effort: libcontainer would set it for this process as well, and
-    /// lowering it takes a privilege that even root may lack.
-    fn adjust_oom_score(&self, pid: i32) {
-        if let (Some(score), true) = (self.oom_score_adj, pid > 0) {
-            let path = PathBuf::from(format!("/proc/{pid}/oom_score_adj"));
-            let _ = std::fs::write(path, score.to_string());
-        }
+            .map_err(|error| chain(&error))?;
+        Ok(builder.with_stdin(stdin).with_stdout(stdout).with_stderr(stderr))
     }
 }
 
-/// What the process itself says about its failure is better than what libcontainer concludes.
-fn complaint_or(complaints: &File, error: &dyn std::error::Error) -> String {
-    complaint(complaints).unwrap_or_else(|| chain(error))
+/// libcontainer does it on v1 alone. Privileged containers may use all devices. Without root there are no
+/// rules: the host's permissions decide.
+fn restrict_devices(spec: &Spec) -> Result<(), String> {
+    let linux = spec.linux().as_ref();
+    let rules = linux.and_then(|linux| linux.resources().as_ref()?.devices().as_ref());
+    let is_restricted = rules.is_some_and(|rules| !rules.iter().any(|rule| rule.allow()));
+    let group = linux.and_then(|linux| linux.cgroups_path().as_deref());
+    match group.filter(|_| cgroup::is_unified() && is_restricted) {
+        Some(group) => device_filter::attach(&cgroup::directory(group)),
+        None => Ok(()),
+    }
 }
 
-/// Reads what the process wrote until its end of the pipe closed: nothing after a good exec.
-fn complaint(mut complaints: &File) -> Option<String> {
-    let mut fds = [PollFd::new(complaints.as_fd(), PollFlags::POLLIN)];
-    let ready = poll(&mut fds, PollTimeout::from(EXEC_PATIENCE_MS));
+/// The process's own error message, or libcontainer's if there is none.
+fn reported_or(errors: &File, error: &dyn std::error::Error) -> String {
+    reported_error(errors).unwrap_or_else(|| chain(error))
+}
+
+/// Reads the error message that the process has written to the pipe. A successful exec closes the
+/// pipe without one.
+fn reported_error(mut errors: &File) -> Option<String> {
+    let mut fds = [PollFd::new(errors.as_fd(), PollFlags::POLLIN)];
+    let ready = poll(&mut fds, PollTimeout::from(EXEC_TIMEOUT_MS));
     if !ready.is_ok_and(|ready| ready > 0) {
-        return Some("the process did not come to its exec in time".to_owned());
+        return Some("timed out waiting for the process to execute its program".to_owned());
     }
     let mut bytes = vec![];
-    let _ = (&mut complaints).take(COMPLAINT_LIMIT).read_to_end(&mut bytes);
+    let _ = (&mut errors).take(ERROR_LIMIT).read_to_end(&mut bytes);
     let text = String::from_utf8_lossy(&bytes).trim().to_owned();
     (!text.is_empty()).then_some(text)
 }

@@ -1,39 +1,46 @@
-//! The last steps inside the container, up to the exec.
+//! The last steps of a process inside its container, up to the exec of its program.
 
 use std::collections::HashMap;
+use std::convert::Infallible;
 use std::ffi::CString;
 use std::os::fd::{BorrowedFd, RawFd};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use libcontainer::oci_spec::runtime::Spec;
 use libcontainer::workload::{
     Executor, ExecutorError, ExecutorSetEnvsError, ExecutorValidationError,
 };
-use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, SigmaskHow, Signal};
+use nix::sys::signal::Signal;
 
-/// Exit code of a container that never came to run, as Docker has it.
+use super::{inherited, privileges, terminal};
+use crate::containers::seccomp::Filter;
+
+/// Exit code of a container that could not be started, as in Docker.
 pub(super) const START_FAILED: i32 = 128;
 
 /// Executes the container's command with the spec's environment in the spec's order.
 ///
-/// What goes wrong is said through a pipe in words meant for the pod's status: it is closed by a
-/// successful exec, so the shim's read of it ends either way.
+/// Errors are written to a pipe, in the form that the pod's status shows. A successful exec closes the
+/// pipe, so the shim's read of it returns either way.
 #[derive(Clone)]
 pub(super) struct PodExecutor {
-    /// Write end of the pipe. Stays open in the child because it is a number, not an owner.
-    pub(super) complaints: RawFd,
-    /// Standard input is a terminal, to be the controlling one.
+    /// Write end of the pipe. The fork inherits the descriptor; this copy of its number does not
+    /// own it.
+    pub(super) error_pipe: RawFd,
+    /// True if the process is to have the container's terminal.
     pub(super) tty: bool,
+    pub(super) capabilities: u64,
+    /// True without root: there may be no cgroup by which a process without a shim is found and killed.
+    pub(super) ends_with_shim: bool,
+    pub(super) seccomp: Option<Rc<Filter>>,
 }
 
 impl Executor for PodExecutor {
-    fn validate(&self, spec: &Spec) -> Result<(), ExecutorValidationError> {
-        let (args, env) = command(spec);
-        lookup(args, env).map(|_| ()).map_err(|reason| {
-            self.complain(&reason);
-            ExecutorValidationError::ArgValidationError(reason)
-        })
+    /// Nothing to do: errors are reported by the exec.
+    fn validate(&self, _: &Spec) -> Result<(), ExecutorValidationError> {
+        Ok(())
     }
 
     /// The environment is passed to the exec instead.
@@ -42,60 +49,71 @@ impl Executor for PodExecutor {
     }
 
     fn exec(&self, spec: &Spec) -> Result<(), ExecutorError> {
-        let (args, env) = command(spec);
-        let failure = match lookup(args, env) {
+        let failure = match self.run(spec) {
+            Ok(never) => match never {},
             Err(reason) => reason,
-            Ok(path) => {
-                self.prepare();
-                match run(&path, args, env) {
-                    Ok(never) => match never {},
-                    Err(reason) => format!("exec {path:?}: {reason}"),
-                }
-            }
         };
-        self.complain(&failure);
+        self.report(&failure);
         std::process::exit(START_FAILED);
     }
 }
 
 impl PodExecutor {
-    /// Undoes what the shim has of its own and a program does not expect.
-    fn prepare(&self) {
-        let default = SigAction::new(SigHandler::SigDfl, SaFlags::empty(), SigSet::empty());
-        // SAFETY: the default action runs no code of ours.
-        let _ = unsafe { nix::sys::signal::sigaction(Signal::SIGPIPE, &default) };
-        let _ =
-            nix::sys::signal::sigprocmask(SigmaskHow::SIG_SETMASK, Some(&SigSet::empty()), None);
+    fn run(&self, spec: &Spec) -> Result<Infallible, String> {
+        let process = spec.process().as_ref();
+        let args = process.and_then(|process| process.args().as_deref()).unwrap_or_default();
+        let env = process.and_then(|process| process.env().as_deref()).unwrap_or_default();
+        let no_new_privs = process.and_then(|process| process.no_new_privileges()) == Some(true);
+        inherited::reset();
         if self.tty {
-            // SAFETY: descriptor 0 is open; this process leads its session already.
-            let stdin = unsafe { BorrowedFd::borrow_raw(0) };
-            let _ = rustix::process::ioctl_tiocsctty(stdin);
+            terminal::attach().map_err(|error| format!("terminal: {error}"))?;
         }
+        let seccomp = self.seccomp.as_deref();
+        if let Some(filter) = seccomp.filter(|_| !no_new_privs) {
+            privileges::install(filter)?;
+        }
+        privileges::set_capabilities(self.capabilities)?;
+        if self.ends_with_shim {
+            // After the change of user and capabilities, which resets it.
+            let _ = nix::sys::prctl::set_pdeathsig(Signal::SIGKILL);
+        }
+        let path = lookup(args, env)?;
+        let program = Program::new(&path, args, env)?;
+        if let Some(filter) = seccomp.filter(|_| no_new_privs) {
+            privileges::install(filter)?;
+        }
+        let errno = match nix::unistd::execve(&program.path, &program.args, &program.env) {
+            Ok(never) => match never {},
+            Err(errno) => errno,
+        };
+        Err(format!("exec {path:?}: {}", errno_text(errno)))
     }
 
-    fn complain(&self, reason: &str) {
+    fn report(&self, reason: &str) {
         // SAFETY: the shim keeps the pipe open until the container is started.
-        let pipe = unsafe { BorrowedFd::borrow_raw(self.complaints) };
+        let pipe = unsafe { BorrowedFd::borrow_raw(self.error_pipe) };
         let _ = nix::unistd::write(pipe, reason.as_bytes());
     }
 }
 
-fn command(spec: &Spec) -> (&[String], &[String]) {
-    let process = spec.process().as_ref();
-    let args = process.and_then(|process| process.args().as_deref());
-    let env = process.and_then(|process| process.env().as_deref());
-    (args.unwrap_or_default(), env.unwrap_or_default())
+/// Arguments of the exec.
+struct Program {
+    path: CString,
+    args: Vec<CString>,
+    env: Vec<CString>,
 }
 
-fn run(path: &Path, args: &[String], env: &[String]) -> Result<std::convert::Infallible, String> {
-    let text = |text: &str| CString::new(text).map_err(|_| format!("{text:?} holds a zero byte"));
-    let path = text(&path.to_string_lossy())?;
-    let args = args.iter().map(|arg| text(arg)).collect::<Result<Vec<_>, _>>()?;
-    let env = env.iter().map(|pair| text(pair)).collect::<Result<Vec<_>, _>>()?;
-    nix::unistd::execve(&path, &args, &env).map_err(|errno| words(errno).to_owned())
+impl Program {
+    fn new(path: &Path, args: &[String], env: &[String]) -> Result<Self, String> {
+        let text = |text: &str| CString::new(text).map_err(|_| format!("{text:?} has a zero byte"));
+        let all = |texts: &[String]| -> Result<Vec<CString>, String> {
+            texts.iter().map(|one| text(one)).collect()
+        };
+        Ok(Self { path: text(&path.to_string_lossy())?, args: all(args)?, env: all(env)? })
+    }
 }
 
-fn words(errno: nix::Error) -> &'static str {
+fn errno_text(errno: nix::Error) -> &'static str {
     match errno {
         nix::Error::ENOEXEC => "exec format error",
         nix::Error::ENOENT => "no such file or directory",
@@ -104,7 +122,7 @@ fn words(errno: nix::Error) -> &'static str {
     }
 }
 
-/// Finds the program as a shell would, in words that Kubernetes users know.
+/// Finds the program on PATH, with runc's error messages.
 fn lookup(args: &[String], env: &[String]) -> Result<PathBuf, String> {
     let Some(name) = args.first().filter(|name| !name.is_empty()) else {
         return Err("no command specified".to_owned());
@@ -118,8 +136,8 @@ fn lookup(args: &[String], env: &[String]) -> Result<PathBuf, String> {
     }
     let path = env.iter().find_map(|pair| pair.strip_prefix("PATH=")).unwrap_or("");
     let mut denied = false;
-    for folder in path.split(':').filter(|folder| !folder.is_empty()) {
-        let candidate = Path::new(folder).join(name);
+    for directory in path.split(':').filter(|directory| !directory.is_empty()) {
+        let candidate = Path::new(directory).join(name);
         match is_program(&candidate) {
             Ok(()) => return Ok(candidate),
             Err(reason) => denied |= reason == "permission denied",
@@ -147,13 +165,13 @@ fn is_program(path: &Path) -> Result<(), &'static str> {
 mod tests {
     use super::*;
 
-    fn look(args: &[&str], path: &str) -> Result<PathBuf, String> {
+    fn find(args: &[&str], path: &str) -> Result<PathBuf, String> {
         let args: Vec<String> = args.iter().map(ToString::to_string).collect();
         lookup(&args, &[format!("PATH={path}")])
     }
 
     #[test]
-    fn programs_are_looked_up_as_a_shell_does() {
+    fn programs_are_found_on_the_path() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let at = |name: &str| dir.path().join(name);
         std::fs::write(at("tool"), "").unwrap();
@@ -162,8 +180,8 @@ mod tests {
         std::fs::set_permissions(at("data"), PermissionsExt::from_mode(0o644)).unwrap();
         let path = format!("/nonexistent:{}", dir.path().display());
 
-        assert_eq!(look(&["tool", "x"], &path), Ok(at("tool")));
-        let refusal = |name: &str| look(&[name], &path).unwrap_err();
+        assert_eq!(find(&["tool", "x"], &path), Ok(at("tool")));
+        let refusal = |name: &str| find(&[name], &path).unwrap_err();
         assert_eq!(refusal("foo"), "exec: \"foo\": executable file not found in $PATH");
         assert_eq!(refusal("data"), "exec: \"data\": permission denied");
         assert_eq!(
@@ -171,6 +189,6 @@ mod tests {
             "exec: \"/no/such\": stat /no/such: no such file or directory"
         );
         assert!(refusal("/tmp").ends_with("is a directory"));
-        assert_eq!(look(&[], &path).unwrap_err(), "no command specified");
+        assert_eq!(find(&[], &path).unwrap_err(), "no command specified");
     }
 }

@@ -1,12 +1,12 @@
-//! Container logs as CRI has them: `<time> <stream> <F|P> <text>`.
+//! Container logs in CRI format: `<time> <stream> <F|P> <text>`.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
-/// Longer lines are split, as containerd does.
+/// Longest line, in bytes; longer ones are split, as in containerd.
 const LINE_LIMIT: usize = 16 * 1024;
-/// What is read at once. A container that writes faster waits for its pipe.
+/// Bytes per read. A container that writes faster blocks on its pipe.
 const READ_SIZE: usize = 32 * 1024;
 
 /// Splits what a container writes into log lines.
@@ -40,7 +40,7 @@ impl Framer {
         }
     }
 
-    /// What is left at the end without a newline is a partial line.
+    /// Writes the rest without a newline as a partial line.
     pub(super) fn finish(&mut self, time: &str, out: &mut Vec<u8>) {
         if !self.pending.is_empty() {
             self.line(time, b'P', out);
@@ -57,7 +57,7 @@ impl Framer {
     }
 }
 
-/// One of a container's streams on its way into the log file.
+/// One of a container's output streams, copied to the log file.
 #[derive(Debug)]
 pub(super) struct Stream {
     pipe: File,
@@ -65,7 +65,7 @@ pub(super) struct Stream {
     log: File,
 }
 
-/// Whether more may come.
+/// Result of a read: whether more output may follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Drained {
     ForNow,
@@ -82,15 +82,14 @@ impl Stream {
         self.pipe.as_fd()
     }
 
-    /// Moves one buffer's worth. A log file that cannot be written loses lines rather than stopping
-    /// the container.
+    /// Copies one buffer. If the log file cannot be written, lines are lost; the container goes on.
     pub(super) fn pump(&mut self) -> Drained {
         let mut buffer = [0; READ_SIZE];
         let read = match self.pipe.read(&mut buffer) {
             Ok(read) => read,
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Drained::ForNow,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => return Drained::ForNow,
-            Err(_) => 0, // A terminal says EIO when its last user has gone.
+            Err(_) => 0, // A terminal returns EIO once its last user has closed it.
         };
         let mut lines = vec![];
         let time = now();
@@ -105,8 +104,8 @@ impl Stream {
         }
     }
 
-    /// Moves all that is there now, within a bound: a process that outlived its container and goes
-    /// on writing is left to the loop.
+    /// Copies all that is available now, up to a bound: a process that outlives its container and
+    /// goes on writing is left to the main loop.
     pub(super) fn drain(&mut self) -> Drained {
         const BUFFERS: usize = 64;
         for _ in 0..BUFFERS {

@@ -1,13 +1,13 @@
-//! Whether the kernel's out-of-memory killer was at work in a cgroup.
+//! Out-of-memory kills: detection in a cgroup, and the kernel's scores of processes.
 //!
-//! Read once, when a container has ended: the counters stay until the cgroup goes. Watching them as
-//! events would tell the same a moment earlier and cost a descriptor per container.
+//! The counters are read once, when a container has exited: they stay until the cgroup is removed.
+//! Watching them as events would cost a descriptor per container and tell the same slightly earlier.
 
 use std::fs;
 
 use crate::containers::cgroup;
 
-/// Number of processes that the killer took in this container.
+/// Number of processes that the OOM killer has killed in this container.
 pub(super) fn kills(path: &str) -> u64 {
     let unified = cgroup::root().join(path.trim_start_matches('/')).join("memory.events");
     let legacy =
@@ -16,6 +16,20 @@ pub(super) fn kills(path: &str) -> u64 {
         .iter()
         .find_map(|file| counter(&fs::read_to_string(file).ok()?, "oom_kill"))
         .unwrap_or(0)
+}
+
+/// The `oom_score_adj` of a process: a pid or `self`.
+pub(super) fn score(process: &str) -> Option<i32> {
+    fs::read_to_string(score_file(process)).ok()?.trim().parse().ok()
+}
+
+/// Best effort: lowering a score needs CAP_SYS_RESOURCE, which even root may lack.
+pub(super) fn adjust_score(process: &str, score: i32) {
+    let _ = fs::write(score_file(process), score.to_string());
+}
+
+fn score_file(process: &str) -> String {
+    format!("/proc/{process}/oom_score_adj")
 }
 
 fn counter(text: &str, name: &str) -> Option<u64> {

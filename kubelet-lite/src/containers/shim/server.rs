@@ -1,44 +1,45 @@
-//! The shim's loop: one poll over its socket, its clients, its children's pipes and SIGCHLD.
+//! Main loop of the shim: polls its socket, its clients, the containers' output and SIGCHLD.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
-use std::os::fd::{AsFd, BorrowedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::signal::{SigSet, Signal, kill};
+use nix::sys::signal::{SigSet, Signal, kill, killpg};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
-use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
+use rustix::process::WaitOptions;
 
-use super::child::{Child, Output};
+use super::child::Child;
 use super::executor::START_FAILED;
 use super::logs::{Drained, Stream};
-use super::oom;
+use super::output::{Output, ShimEnds, Stdin};
+use super::{inherited, oom};
 use crate::containers::cgroup;
-use crate::containers::folder::{SHIM_SOCKET, STATUS_FILE, write_atomically};
+use crate::containers::directory::{SHIM_SOCKET, STATUS_FILE, write_atomically};
 use crate::containers::protocol::{
-    Decoder, End, Exec, Frame, Phase, Reply, Request, StartContainer, StartPause, Status,
+    Decoder, Exec, ExitEvent, Frame, Phase, Reply, Request, StartContainer, StartPause, Status,
 };
 
-/// The kubelet connects once and reconnects after a crash: more clients are a mistake.
+/// Most clients at once. The kubelet has one connection, and a new one after a crash.
 const CLIENT_LIMIT: usize = 8;
-/// A client that does not take its answers for so long is dropped.
-const WRITE_PATIENCE: Duration = Duration::from_secs(5);
+/// A client that does not read its replies for this long is disconnected.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 const PAUSE: &str = "pause";
 
 pub(super) struct Server {
-    folder: PathBuf,
+    directory: PathBuf,
     listener: UnixListener,
     signals: SignalFd,
     clients: Vec<Client>,
     pause: Option<i32>,
     containers: BTreeMap<String, Container>,
-    /// Commands that run beside containers: pid to the name of their end.
+    /// Running exec commands: pid to the id of the request.
     execs: BTreeMap<i32, u64>,
     quitting: bool,
 }
@@ -46,7 +47,7 @@ pub(super) struct Server {
 struct Client {
     stream: UnixStream,
     decoder: Decoder,
-    /// To be dropped at the end of the turn.
+    /// True if it is to be dropped after this round of events.
     gone: bool,
 }
 
@@ -55,24 +56,27 @@ struct Container {
     status_file: PathBuf,
     cgroup: String,
     shares_pids: bool,
+    oom_score_adj: Option<i32>,
     streams: Vec<Stream>,
+    stdin: Option<OwnedFd>,
 }
 
 impl Server {
-    pub(super) fn open(folder: PathBuf) -> io::Result<Self> {
-        let folder = folder.canonicalize()?;
+    pub(super) fn open(directory: PathBuf) -> io::Result<Self> {
+        let directory = directory.canonicalize()?;
         nix::sys::prctl::set_child_subreaper(true)?;
-        // Ctrl-C on the terminal is meant for the cluster, which then ends its pods in order.
+        inherited::new_session_keyring();
+        // Ctrl-C on the terminal is for the cluster, which then stops its pods in order.
         let mut ours = SigSet::empty();
         ours.add(Signal::SIGCHLD);
         ours.thread_block()?;
         for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGPIPE] {
-            // SAFETY: ignoring a signal runs no code of ours.
+            // SAFETY: SIG_IGN installs no handler.
             unsafe { nix::sys::signal::signal(signal, nix::sys::signal::SigHandler::SigIgn) }?;
         }
         let signals = SignalFd::with_flags(&ours, SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)?;
-        // The path of a socket is short by law: bind it from within its folder.
-        std::env::set_current_dir(&folder)?;
+        // The path of a Unix socket has a short limit, hence a relative one.
+        std::env::set_current_dir(&directory)?;
         let _ = fs::remove_file(SHIM_SOCKET);
         let listener = UnixListener::bind(SHIM_SOCKET)?;
         listener.set_nonblocking(true)?;
@@ -80,7 +84,7 @@ impl Server {
         let null = File::open("/dev/null")?;
         nix::unistd::dup2_stdin(&null)?;
         let mut server = Self {
-            folder,
+            directory,
             listener,
             signals,
             clients: vec![],
@@ -89,12 +93,12 @@ impl Server {
             execs: BTreeMap::new(),
             quitting: false,
         };
-        server.admit(first)?;
+        server.add_client(first)?;
         Ok(server)
     }
 
     pub(super) fn run(mut self) -> io::Result<()> {
-        while !self.quitting {
+        while !self.quitting && !self.is_abandoned() {
             let ready = self.wait()?;
             for token in ready {
                 match token {
@@ -107,6 +111,12 @@ impl Server {
             self.clients.retain(|client| !client.gone);
         }
         Ok(())
+    }
+
+    /// True if nobody is connected and nothing has been started: the runtime has ended, or given the pod up,
+    /// before it noted this process.
+    fn is_abandoned(&self) -> bool {
+        self.clients.is_empty() && self.pause.is_none() && self.containers.is_empty()
     }
 
     fn wait(&self) -> io::Result<Vec<Token>> {
@@ -130,7 +140,7 @@ impl Server {
             Err(errno) => return Err(errno.into()),
         }
         let ready = |fd: &PollFd<'_>| fd.revents().is_some_and(|events| !events.is_empty());
-        // Backwards, so that a removal does not move what is still to be served.
+        // Backwards, so that a removal does not shift the indices still to be handled.
         let ready = tokens.into_iter().zip(&fds).filter(|(_, fd)| ready(fd));
         let mut ready: Vec<Token> = ready.map(|(token, _)| token).collect();
         ready.reverse();
@@ -139,21 +149,21 @@ impl Server {
 
     fn accept(&mut self) {
         if let Ok((stream, _)) = self.listener.accept() {
-            let _ = self.admit(stream);
+            let _ = self.add_client(stream);
         }
     }
 
-    fn admit(&mut self, stream: UnixStream) -> io::Result<()> {
+    fn add_client(&mut self, stream: UnixStream) -> io::Result<()> {
         if self.clients.len() >= CLIENT_LIMIT {
             return Ok(());
         }
         stream.set_nonblocking(false)?;
-        stream.set_write_timeout(Some(WRITE_PATIENCE))?;
+        stream.set_write_timeout(Some(WRITE_TIMEOUT))?;
         self.clients.push(Client { stream, decoder: Decoder::default(), gone: false });
         Ok(())
     }
 
-    /// Reads what a client has sent and answers the requests in it.
+    /// Reads from a client and answers the requests that are complete.
     fn serve(&mut self, at: usize) {
         let mut buffer = [0; 8192];
         let client = &mut self.clients[at];
@@ -164,18 +174,18 @@ impl Server {
         loop {
             match self.clients[at].decoder.next() {
                 Ok(Some(Frame::Request { id, request })) => {
-                    let reply = self.answer(request);
+                    let reply = self.handle(request);
                     self.clients[at].send(&Frame::Reply { id, reply });
                 }
-                Ok(Some(Frame::Reply { .. } | Frame::End(_))) => {}
+                Ok(Some(Frame::Reply { .. } | Frame::Exit(_))) => {}
                 Ok(None) => return,
                 Err(_) => return self.clients[at].gone = true,
             }
         }
     }
 
-    fn answer(&mut self, request: Request) -> Reply {
-        let answered = match request {
+    fn handle(&mut self, request: Request) -> Reply {
+        let result = match request {
             Request::StartPause(start) => self.start_pause(&start),
             Request::Start(start) => self.start(start),
             Request::Signal { container, signal } => self.signal(&container, signal),
@@ -190,7 +200,7 @@ impl Server {
                 Ok(Reply::Done)
             }
         };
-        answered.unwrap_or_else(|reason| Reply::Failed { reason })
+        result.unwrap_or_else(|reason| Reply::Failed { reason })
     }
 
     fn start_pause(&mut self, start: &StartPause) -> Result<Reply, String> {
@@ -198,7 +208,7 @@ impl Server {
             return Ok(Reply::Started { pid });
         }
         let output = Output::nothing().map_err(|error| error.to_string())?;
-        let state = self.state_folder()?;
+        let state = self.state_directory()?;
         let child = Child {
             id: PAUSE,
             state: &state,
@@ -229,13 +239,16 @@ impl Server {
             status_file: start.bundle.join(STATUS_FILE),
             cgroup: start.cgroup.clone(),
             shares_pids: start.shares_pids,
+            oom_score_adj: start.oom_score_adj,
             streams: vec![],
+            stdin: None,
         };
         let outcome = match self.launch(&start) {
-            Ok((pid, streams)) => {
+            Ok((pid, streams, stdin)) => {
                 container.status.pid = pid;
                 container.status.phase = Phase::Running;
                 container.streams = streams;
+                container.stdin = stdin;
                 Ok(Reply::Started { pid })
             }
             Err(reason) => {
@@ -251,15 +264,19 @@ impl Server {
         outcome
     }
 
-    fn launch(&self, start: &StartContainer) -> Result<(i32, Vec<Stream>), String> {
-        let output = match start.tty {
-            true => Output::terminal(),
-            false => Output::pipes(),
+    fn launch(
+        &self,
+        start: &StartContainer,
+    ) -> Result<(i32, Vec<Stream>, Option<OwnedFd>), String> {
+        let output = match (start.tty, start.stdin) {
+            (true, _) => Output::nothing(),
+            (false, true) => Output::pipes(Stdin::Open),
+            (false, false) => Output::pipes(Stdin::Empty),
         };
         let output = output.map_err(|error| format!("output: {error}"))?;
         let log = open_log(&start.log_path)
             .map_err(|error| format!("log {}: {error}", start.log_path.display()))?;
-        let state = self.state_folder()?;
+        let state = self.state_directory()?;
         let child = Child {
             id: &start.container,
             state: &state,
@@ -268,24 +285,25 @@ impl Server {
             tty: start.tty,
         };
         let (pid, ends) = child.start(output)?;
+        let ShimEnds { streams: ends, stdin } = ends;
         let mut streams = vec![];
         for (pipe, name) in ends {
             let log = log.try_clone().map_err(|error| format!("log: {error}"))?;
             streams.push(Stream::new(pipe, name, log));
         }
-        Ok((pid, streams))
+        Ok((pid, streams, stdin))
     }
 
     fn exec(&mut self, exec: Exec) -> Result<Reply, String> {
         let container = self.running(&exec.container)?;
         let bundle = container.status_file.parent().unwrap_or(Path::new("")).to_owned();
         let output = Output::files(&exec.stdout, &exec.stderr).map_err(|e| e.to_string())?;
-        let state = self.state_folder()?;
+        let state = self.state_directory()?;
         let child = Child {
             id: &exec.container,
             state: &state,
             bundle: &bundle,
-            oom_score_adj: None,
+            oom_score_adj: container.oom_score_adj,
             tty: false,
         };
         let pid = child.exec(exec.command, output)?;
@@ -293,19 +311,22 @@ impl Server {
         Ok(Reply::Done)
     }
 
+    /// Kills the command with its children: it leads a process group.
     fn kill_exec(&self, exec: u64) -> Reply {
-        for (pid, _) in self.execs.iter().filter(|(_, name)| **name == exec) {
-            let _ = kill(Pid::from_raw(*pid), Signal::SIGKILL);
+        for (pid, _) in self.execs.iter().filter(|(_, id)| **id == exec) {
+            let _ = killpg(Pid::from_raw(*pid), Signal::SIGKILL);
         }
         Reply::Done
     }
 
     fn signal(&self, id: &str, signal: i32) -> Result<Reply, String> {
         let container = self.running(id)?;
-        let signal = Signal::try_from(signal).map_err(|_| format!("{signal} is no signal"))?;
-        // The pid is not reused before this process has reaped it.
-        match kill(Pid::from_raw(container.status.pid), signal) {
-            Ok(()) | Err(Errno::ESRCH) => Ok(Reply::Done),
+        // By the system call: nix does not have the real-time signals.
+        // SAFETY: the call has no memory arguments. The pid is not reused before this process has
+        // waited for it.
+        let sent = unsafe { nix::libc::kill(container.status.pid, signal) };
+        match Errno::result(sent) {
+            Ok(_) | Err(Errno::ESRCH) => Ok(Reply::Done),
             Err(errno) => Err(format!("signal {signal} to container {id}: {errno}")),
         }
     }
@@ -318,41 +339,37 @@ impl Server {
         }
     }
 
-    /// Takes the ends of all children that have ended.
+    /// Waits for all children that have exited.
     fn reap(&mut self) {
         while let Ok(Some(_)) = self.signals.read_signal() {}
-        loop {
-            let (pid, exit_code, signal) = match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
-                Ok(WaitStatus::Exited(pid, code)) => (pid.as_raw(), code, 0),
-                Ok(WaitStatus::Signaled(pid, signal, _)) => {
-                    (pid.as_raw(), 128 + signal as i32, signal as i32)
-                }
-                Ok(WaitStatus::StillAlive) | Err(_) => return,
-                Ok(_) => continue,
-            };
+        // rustix's wait, because nix's fails for a process that a real-time signal has killed.
+        while let Ok(Some((pid, status))) = rustix::process::wait(WaitOptions::NOHANG) {
+            let pid = pid.as_raw_nonzero().get();
+            let signal = status.terminating_signal().unwrap_or(0);
+            let exit_code = status.exit_status().unwrap_or(128 + signal);
             if self.pause == Some(pid) {
                 self.pause = None;
-                self.report(&End::Pause);
+                self.report(&ExitEvent::Pause);
             } else if let Some(exec) = self.execs.remove(&pid) {
-                self.report(&End::Exec { exec, exit_code });
+                self.report(&ExitEvent::Exec { exec, exit_code });
             } else {
-                self.container_ended(pid, exit_code, signal);
+                self.container_exited(pid, exit_code, signal);
             }
         }
     }
 
-    fn container_ended(&mut self, pid: i32, exit_code: i32, signal: i32) {
+    fn container_exited(&mut self, pid: i32, exit_code: i32, signal: i32) {
         let mut containers = self.containers.values_mut();
-        let ended = containers.find(|container| {
+        let exited = containers.find(|container| {
             container.status.pid == pid && container.status.phase == Phase::Running
         });
-        let Some(container) = ended else {
-            return; // Adopted from a container, and of no interest.
+        let Some(container) = exited else {
+            return; // An orphan of a container, reparented to this process.
         };
         if container.shares_pids {
             cgroup::kill_all(&container.cgroup);
         }
-        // What it printed last is in the log before its end is known.
+        // Its last output is in the log before its exit is reported.
         container.streams.retain_mut(|stream| stream.drain() == Drained::ForNow);
         let status = &mut container.status;
         status.phase = Phase::Exited;
@@ -361,7 +378,7 @@ impl Server {
         status.finished_at = now();
         status.oom_killed = oom::kills(&container.cgroup) > 0;
         container.save();
-        let end = End::Container(container.status.clone());
+        let end = ExitEvent::Container(container.status.clone());
         self.report(&end);
     }
 
@@ -369,7 +386,7 @@ impl Server {
         let Some(container) = self.containers.get_mut(id) else {
             return;
         };
-        // A container's end may have taken its streams in the meantime.
+        // The container may have exited in the meantime, which removes its streams.
         let Some(stream) = container.streams.get_mut(at) else {
             return;
         };
@@ -378,13 +395,13 @@ impl Server {
         }
     }
 
-    fn report(&mut self, end: &End) {
+    fn report(&mut self, end: &ExitEvent) {
         for client in &mut self.clients {
-            client.send(&Frame::End(end.clone()));
+            client.send(&Frame::Exit(end.clone()));
         }
     }
 
-    /// Ends every process of the pod and takes their ends, so that the status files tell them.
+    /// Kills all processes of the pod and waits for them, so that the status files have their exits.
     fn quit(&mut self) {
         self.quitting = true;
         for container in self.containers.values() {
@@ -407,17 +424,18 @@ impl Server {
         }
     }
 
-    /// False if no child ended in good time: one that hangs in the kernel must not hang its pod.
+    /// False if no child exits in time: one that hangs in the kernel must not block its pod.
     fn wait_for_child(&self) -> bool {
-        const PATIENCE_MS: u16 = 5000;
+        const TIMEOUT_MS: u16 = 5000;
         let mut fds = [PollFd::new(self.signals.as_fd(), PollFlags::POLLIN)];
-        poll(&mut fds, PollTimeout::from(PATIENCE_MS)).is_ok_and(|ready| ready > 0)
+        poll(&mut fds, PollTimeout::from(TIMEOUT_MS)).is_ok_and(|ready| ready > 0)
     }
 
-    fn state_folder(&self) -> Result<PathBuf, String> {
-        let folder = self.folder.join("state");
-        fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-        Ok(folder)
+    fn state_directory(&self) -> Result<PathBuf, String> {
+        let directory = self.directory.join("state");
+        fs::create_dir_all(&directory)
+            .map_err(|error| format!("{}: {error}", directory.display()))?;
+        Ok(directory)
     }
 }
 
@@ -425,7 +443,7 @@ enum Token {
     Signals,
     Listener,
     Client(usize),
-    /// A container and the number of its stream.
+    /// A container's id and the index of its stream.
     Stream(String, usize),
 }
 
@@ -436,7 +454,7 @@ impl Client {
 }
 
 impl Container {
-    /// Best effort: without the file a later runtime takes the end as unknown.
+    /// Best effort: without the file the next runtime reports the exit as unknown.
     fn save(&self) {
         let bytes = serde_json::to_vec(&self.status).expect("a status always encodes");
         if let Err(error) = write_atomically(&self.status_file, &bytes) {

@@ -1,4 +1,4 @@
-//! One client: asks, records, and moves on to another member when one fails it.
+//! A client: sends requests, records them, and switches to another member after a failure.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +11,12 @@ use super::fleet::Shared;
 use super::{Connection, Profile, Traffic, perform};
 use crate::history::{Outcome, Refusal, Request};
 
-/// Before the next try after no member took a connection.
+/// Pause before the next attempt when no member accepts a connection.
 const RECONNECT: Duration = Duration::from_millis(100);
-/// Now and then a client goes to another member though nothing is wrong: one request of so many.
-const WANDERS: u32 = 300;
+/// A client also switches members without a failure, after one request of so many.
+const SWITCH_INTERVAL: u32 = 300;
 
-/// Asks until it is told to stop; what is under way then is waited for.
+/// Sends requests until it is stopped, and waits for the last one.
 pub async fn run(
     shared: Arc<Shared>,
     profile: Profile,
@@ -38,24 +38,24 @@ pub async fn run(
         };
         let request = traffic.asks();
         let outcome = ask(&shared, identity, member, connection, &request).await;
-        traffic.learn(&request, &outcome);
+        traffic.update(&request, &outcome);
         match outcome {
             Outcome::Unknown(_) => {
-                // The request may be under way still, and a client has one at a time.
+                // The request may still be in progress, and each client id has one at a time.
                 identity = shared.new_client();
                 link = None;
             }
             Outcome::Refused(Refusal::NotServed { .. }) => link = None,
             Outcome::Done(_) | Outcome::Refused(_) => {}
         }
-        if rng.random_ratio(1, WANDERS) {
+        if rng.random_ratio(1, SWITCH_INTERVAL) {
             link = None;
         }
         tokio::time::sleep(pause.mul_f64(rng.random_range(0.2..1.8))).await;
     }
 }
 
-/// One request, recorded.
+/// Sends one request and records it.
 pub async fn ask(
     shared: &Shared,
     client: u64,

@@ -10,12 +10,12 @@ use store_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use store_proto::etcdserverpb::watch_client::WatchClient;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
-/// Longer than a member in the network's reach takes on a busy machine.
+/// Longer than a reachable member needs on a busy machine.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Longer than a member takes to say that a request timed out.
+/// Longer than a member's own request timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(9);
-/// A connection over which nothing comes is asked for a sign of life, and given up without one: so
-/// a client of a member that was cut off moves on.
+/// Interval and timeout of keep-alive pings, so that a client of a partitioned member switches to
+/// another.
 const KEEP_ALIVE: Duration = Duration::from_secs(1);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_MESSAGE_BYTES: usize = 64 << 20;
@@ -51,7 +51,7 @@ impl Connection {
             .keep_alive_while_idle(true)
             .tls_config(config)
             .map_err(failed)?;
-        // The endpoint's own limit covers the socket, not the handshakes over it.
+        // The endpoint's own timeout covers the socket, not the TLS and HTTP/2 handshakes.
         match tokio::time::timeout(CONNECT_TIMEOUT, endpoint.connect()).await {
             Ok(connected) => Ok(Self { channel: connected.map_err(failed)? }),
             Err(_) => Err(ConnectionError::Silent { url: url.to_owned() }),

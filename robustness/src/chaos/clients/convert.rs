@@ -1,4 +1,4 @@
-//! A history's words to etcd's messages and back.
+//! Conversion between history lines and etcd's messages.
 
 use store_proto::etcdserverpb as pb;
 use store_proto::mvccpb;
@@ -7,7 +7,7 @@ use crate::history::{
     Body, Compare, CompareResult, Delete, Event, KeyValue, Op, Put, Range, Target, Txn, WatchAnswer,
 };
 
-/// An answer that lacks a part which every member fills.
+/// An answer without a required part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the answer has no {0}")]
 pub struct Malformed(&'static str);
@@ -128,7 +128,8 @@ fn key_value(kv: mvccpb::KeyValue) -> KeyValue {
     }
 }
 
-/// All that clients put is text. Whatever else comes back shows as what nobody put.
+/// Clients put only text. Anything else is converted lossily, and reported as a value that nobody
+/// wrote.
 fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }

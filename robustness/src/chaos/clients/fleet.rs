@@ -28,12 +28,12 @@ const PROFILES: [Profile; 10] = [
     Profile::Compactor,
 ];
 
-/// What all clients share.
+/// State shared by all clients.
 pub struct Shared {
     pub seed: u64,
     pub recorder: Recorder,
     pub pki: Arc<Pki>,
-    /// Where members are, by slot. A slot is a member's place, whoever is in it.
+    /// Client URLs by slot. A slot keeps its URL when its member is replaced.
     pub urls: Vec<String>,
     clients: AtomicU64,
 }
@@ -43,17 +43,17 @@ impl Shared {
         Self { seed, recorder, pki, urls, clients: AtomicU64::new(1) }
     }
 
-    /// A number that no other client has.
+    /// A new client id.
     pub fn new_client(&self) -> u64 {
         self.clients.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// What a member is called in the history: by its place, which outlives a replacement.
+    /// The name of a slot in the history.
     pub fn place(slot: usize) -> String {
         format!("m{slot}")
     }
 
-    /// Connects to a member, the one drawn first that answers.
+    /// Connects to members in random order, and returns the first that answers.
     pub async fn connect_to_any(&self, rng: &mut StdRng) -> Option<(String, Connection)> {
         let first = rng.random_range(0..self.urls.len());
         for offset in 0..self.urls.len() {
@@ -76,7 +76,7 @@ pub struct Fleet {
 }
 
 impl Fleet {
-    /// Sets out clients that make about `rate` requests a second together, and watchers.
+    /// Starts the watchers, and clients that together make about `rate` requests per second.
     pub fn start(shared: &Arc<Shared>, rate: u32) -> Self {
         let count = u32::try_from(PROFILES.len()).expect("a handful");
         let pause = Duration::from_secs(1) * count / rate.max(1);
@@ -108,7 +108,7 @@ impl Fleet {
         fleet
     }
 
-    /// Ends the clients, each after what it has under way.
+    /// Stops the clients, each after its current request.
     pub async fn stop_clients(&mut self) {
         self.stop_clients.cancel();
         while self.clients.join_next().await.is_some() {}

@@ -1,8 +1,7 @@
 //! Clients that put load on the members and record what they see.
 //!
-//! [`Traffic`] decides what a client asks next, from a seed and what it was answered so far;
-//! [`Fleet`] runs clients and watchers, each bound to one member at a time and moving on when that
-//! fails it.
+//! [`Traffic`] generates a client's requests from a seed and earlier answers; [`Fleet`] runs
+//! clients and watchers, each connected to one member at a time and switching after a failure.
 
 mod client;
 mod connection;

@@ -1,15 +1,15 @@
-//! What became of a request that was not answered as one hopes.
+//! Classification of failed requests: refused, or outcome unknown.
 //!
-//! The judges believe what is said here, so doubt is the rule: only words that a member says before
-//! it proposes anything, or that applying the request itself came to, mean that nothing was done.
-//! Everything else (a broken connection, a timeout, a change of leaders, a member that stops) may
-//! be done still.
+//! The checkers rely on this, so a failed write counts as unknown unless the error proves that
+//! nothing was done: errors from before the proposal, or from applying the request. After anything
+//! else (a broken connection, a timeout, a leader change, a stopping member) it may still be
+//! applied.
 
 use tonic::{Code, Status};
 
 use crate::history::{Outcome, Refusal, Request};
 
-/// Said before anything is proposed, or as the outcome of applying it.
+/// Errors from before the proposal, or from applying the request.
 const NOT_DONE: [(Code, &str); 4] = [
     (Code::ResourceExhausted, "etcdserver: too many requests"),
     (Code::ResourceExhausted, "etcdserver: mvcc: database space exceeded"),
@@ -38,7 +38,7 @@ pub fn outcome(request: &Request, status: &Status) -> Outcome {
     Outcome::Refused(refusal)
 }
 
-/// Whether it could change anything. A read that fails has done nothing, whatever the reason.
+/// True if the request could change anything. A failed read never does.
 fn changes(request: &Request) -> bool {
     match request {
         Request::Range(_) => false,
@@ -58,7 +58,7 @@ mod tests {
     use crate::history::Range;
 
     #[test]
-    fn in_doubt_a_write_may_have_been_done() {
+    fn an_unclear_error_leaves_the_outcome_unknown() {
         let write = Request::LeaseRevoke { id: 1 };
         for status in [
             Status::unavailable("etcdserver: no leader"),

@@ -1,4 +1,4 @@
-//! Sends one request and tells what became of it.
+//! Sends one request and returns its outcome.
 
 use store_proto::etcdserverpb as pb;
 use tonic::Status;
@@ -10,7 +10,7 @@ use crate::history::{Body, Outcome, Request, Response};
 
 enum Failure {
     Status(Status),
-    /// It was done, and the answer cannot be used.
+    /// It was done, but the answer is malformed.
     Malformed(Malformed),
 }
 

@@ -1,7 +1,7 @@
-//! Decides what a client asks, from a seed and from what it was answered.
+//! Request generator of a client, from a seed and earlier answers.
 //!
-//! Keys are few, so that clients meet; values are unique, so that each can be told from every
-//! other.
+//! There are few keys, so that clients conflict; values are unique, so that each write can be
+//! identified.
 
 use std::collections::BTreeMap;
 
@@ -18,22 +18,22 @@ use crate::history::{
 const KEYS: u32 = 12;
 const LEASED_KEYS: u32 = 6;
 const OBJECTS: u32 = 8;
-/// Where objects lie, as Kubernetes has them.
+/// Key prefix of the objects, as in Kubernetes.
 pub const PODS: &str = "/registry/pods/";
 const PODS_END: &str = "/registry/pods0";
-/// Compactions stay this far behind, so that most watchers that broke off find what they missed.
+/// Revisions that compactions keep, so that most interrupted watchers can resume.
 const HISTORY: i64 = 400;
 /// Seconds. Short, so that leases expire within a run; members grant no less than 2.
 const TTLS: std::ops::RangeInclusive<i64> = 2..=6;
 /// Leases that a client keeps at a time.
 const LEASES: usize = 4;
 
-/// What a client is like.
+/// Kind of a client's traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Profile {
     /// Every kind of request to a few keys.
     Plain,
-    /// Leases, and keys that hang on them.
+    /// Leases, and keys attached to them.
     Leases,
     /// Objects that are created, updated and deleted as an API server does.
     Kubernetes,
@@ -41,7 +41,7 @@ pub enum Profile {
     Compactor,
 }
 
-/// One client's mind.
+/// The state of one client's generator.
 #[derive(Debug)]
 pub struct Traffic {
     profile: Profile,
@@ -50,9 +50,9 @@ pub struct Traffic {
     rng: StdRng,
     values: u64,
     leases_made: i64,
-    /// Where the client last saw what, by key.
+    /// The `mod_revision` that the client last saw, by key.
     seen: BTreeMap<String, i64>,
-    /// The latest revision that it was told.
+    /// The latest revision in an answer.
     revision: i64,
     leases: Vec<i64>,
 }
@@ -65,7 +65,7 @@ impl Traffic {
         Self { profile, name, rng, values, leases_made, seen, revision, leases }
     }
 
-    /// What it asks next.
+    /// The next request.
     pub fn asks(&mut self) -> Request {
         match self.profile {
             Profile::Plain => self.plain(),
@@ -75,12 +75,12 @@ impl Traffic {
         }
     }
 
-    /// Takes in what it was answered.
-    pub fn learn(&mut self, request: &Request, outcome: &Outcome) {
+    /// Updates the state from an answer.
+    pub fn update(&mut self, request: &Request, outcome: &Outcome) {
         match outcome {
             Outcome::Done(response) => {
                 self.revision = self.revision.max(response.revision);
-                self.learn_body(&response.body);
+                self.update_from_body(&response.body);
                 if let Request::LeaseRevoke { id } = request {
                     self.leases.retain(|lease| lease != id);
                 }
@@ -90,11 +90,11 @@ impl Traffic {
         }
     }
 
-    fn learn_body(&mut self, body: &Body) {
+    fn update_from_body(&mut self, body: &Body) {
         match body {
-            Body::Range { kvs, .. } => kvs.iter().for_each(|kv| self.saw(kv)),
+            Body::Range { kvs, .. } => kvs.iter().for_each(|kv| self.record_seen(kv)),
             Body::Txn { responses, .. } => {
-                responses.iter().for_each(|response| self.learn_body(response));
+                responses.iter().for_each(|response| self.update_from_body(response));
             }
             Body::LeaseGrant { id, .. } => self.leases.push(*id),
             Body::LeaseKeepAlive { id, ttl: 0 } => self.leases.retain(|lease| lease != id),
@@ -106,7 +106,7 @@ impl Traffic {
         }
     }
 
-    fn saw(&mut self, kv: &KeyValue) {
+    fn record_seen(&mut self, kv: &KeyValue) {
         self.seen.insert(kv.key.clone(), kv.mod_revision);
     }
 
@@ -123,7 +123,7 @@ impl Traffic {
             }
             60..68 => Request::Delete(Delete { key, end: None, prev_kv: self.rng.random() }),
             68..70 => {
-                // Up to the next key but one or so.
+                // A range of a few keys.
                 let end = Some(format!("{key}~"));
                 Request::Delete(Delete { key, end, prev_kv: true })
             }
@@ -133,7 +133,7 @@ impl Traffic {
         }
     }
 
-    /// Puts a key if nothing happened to it since it was seen.
+    /// Puts a key if it has not changed since it was last seen.
     fn swap(&mut self, key: String) -> Request {
         let seen = self.seen.get(&key).copied().unwrap_or_default();
         let compares = vec![equal(&key, Target::ModRevision(seen))];
@@ -214,7 +214,7 @@ impl Traffic {
         }
     }
 
-    /// A creation (of what was last changed at 0) or an update.
+    /// A creation (`mod_revision` 0) or an update.
     fn guarded(&mut self, key: String, mod_revision: i64) -> Request {
         Request::Txn(Txn {
             compares: vec![equal(&key, Target::ModRevision(mod_revision))],
@@ -244,7 +244,7 @@ impl Traffic {
         Put { key, value, lease, prev_kv: self.rng.random_bool(0.3) }
     }
 
-    /// A revision of the recent past, sometimes one that is compacted.
+    /// A recent revision, which may be compacted.
     fn past(&mut self) -> i64 {
         (self.revision - self.rng.random_range(0..HISTORY + HISTORY / 4)).max(1)
     }
@@ -281,7 +281,7 @@ mod tests {
                     Request::LeaseGrant { id, ttl } => Body::LeaseGrant { id: *id, ttl: *ttl },
                     _ => Body::Put { prev_kv: None },
                 };
-                traffic.learn(&request, &Outcome::Done(Response { revision, body }));
+                traffic.update(&request, &Outcome::Done(Response { revision, body }));
                 request
             })
             .collect()

@@ -1,4 +1,4 @@
-//! A watcher: follows a range over breaks, members and compactions, and records what it is told.
+//! A watcher: follows a range, resumes after disconnects and compactions, and records all events.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -19,28 +19,26 @@ use super::{Connection, convert};
 use crate::history::{Outcome, Range, Request, WatchAnswer, WatchStart};
 
 const RECONNECT: Duration = Duration::from_millis(100);
-/// Limit on the answer that a watch is there.
+/// Timeout of the creation of a watch.
 const CREATION: Duration = Duration::from_secs(5);
-/// How often progress is asked for, so that a silent watch that is behind is told from one with
-/// nothing to say.
+/// Interval of progress requests, which tell a lagging watch from an idle one.
 const PROGRESS: Duration = Duration::from_secs(1);
-/// A watch that is told nothing for so long, though it asks, is given up.
-const SILENCE: Duration = Duration::from_secs(6);
-/// How long a watch is followed before the watcher breaks it off by itself, in seconds.
-const BREAKS: std::ops::Range<u64> = 5..40;
+/// A watch without any answer for this long, progress included, is abandoned.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(6);
+/// Seconds after which the watcher reconnects by itself.
+const RECONNECT_AFTER: std::ops::Range<u64> = 5..40;
 
-/// What a watcher follows, and from where.
+/// The range and options of a watcher.
 #[derive(Clone, Debug)]
 pub struct Watched {
     pub key: String,
     pub end: Option<String>,
     pub prev_kv: bool,
-    /// As a reflector does: reads the range, and follows from there. Else from the first revision
-    /// on.
+    /// List, then watch from there, as a reflector does. Otherwise watch from the first revision.
     pub lists_first: bool,
 }
 
-/// Follows until it is told to stop. `reached` is the revision up to which it has seen everything.
+/// Watches until it is stopped. `reached` is the revision up to which it has seen everything.
 pub async fn run(
     shared: Arc<Shared>,
     watched: Watched,
@@ -50,7 +48,7 @@ pub async fn run(
 ) {
     let rng = StdRng::seed_from_u64(shared.seed.wrapping_mul(31).wrapping_add(u64::from(name)));
     let client = shared.new_client();
-    let mut watcher = Watcher { shared, watched, client, rng, next: 0, former: None, reached };
+    let mut watcher = Watcher { shared, watched, client, rng, next: 0, previous: None, reached };
     while !stop.is_cancelled() {
         let link = watcher.shared.connect_to_any(&mut watcher.rng).await;
         let Some((member, connection)) = link else {
@@ -70,15 +68,15 @@ struct Watcher {
     watched: Watched,
     client: u64,
     rng: StdRng,
-    /// The first revision not seen yet; 0 before the first watch.
+    /// The next revision to watch from; 0 before the first watch.
     next: i64,
-    /// The watch that the next one continues.
-    former: Option<Former>,
+    /// The previous watch, which the next one continues.
+    previous: Option<PreviousWatch>,
     reached: Arc<AtomicI64>,
 }
 
 #[derive(Clone, Copy)]
-struct Former {
+struct PreviousWatch {
     watch: u64,
     open: bool,
 }
@@ -93,7 +91,7 @@ impl Watcher {
             end: self.watched.end.clone(),
             start_revision: self.next,
             prev_kv: self.watched.prev_kv,
-            continues: self.former.map(|former| former.watch),
+            continues: self.previous.map(|previous| previous.watch),
         };
         let (mut requests, receiver) = mpsc::channel(1);
         let create = pb::WatchCreateRequest {
@@ -104,7 +102,7 @@ impl Watcher {
             ..Default::default()
         };
         let watch = self.shared.recorder.watch_opened(self.client, member, start);
-        self.former = Some(Former { watch, open: true });
+        self.previous = Some(PreviousWatch { watch, open: true });
         let first = pb::WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
         if requests.send(first).await.is_err() {
             return;
@@ -116,23 +114,23 @@ impl Watcher {
             Ok(Err(status)) => return self.close(status.message()),
             Err(_) => return self.close("no answer"),
         };
-        let end = Instant::now() + Duration::from_secs(self.rng.random_range(BREAKS));
-        let mut heard = Instant::now();
+        let end = Instant::now() + Duration::from_secs(self.rng.random_range(RECONNECT_AFTER));
+        let mut last_answer = Instant::now();
         let mut progress = tokio::time::interval(PROGRESS);
         while !stop.is_cancelled() && Instant::now() < end {
             let answer = tokio::select! {
                 answer = answers.message() => answer,
                 _ = progress.tick() => {
-                    if heard.elapsed() > SILENCE {
-                        return self.close("silent");
+                    if last_answer.elapsed() > IDLE_TIMEOUT {
+                        return self.close("no response");
                     }
                     let ask = RequestUnion::ProgressRequest(pb::WatchProgressRequest {});
-                    // A channel that is full has a question in it already.
+                    // A full channel contains a request already.
                     let _ = requests.try_send(pb::WatchRequest { request_union: Some(ask) });
                     continue;
                 }
             };
-            heard = Instant::now();
+            last_answer = Instant::now();
             let answer = match answer {
                 Ok(Some(answer)) => answer,
                 Ok(None) => return self.close("the stream ended"),
@@ -141,7 +139,7 @@ impl Watcher {
             match convert::watched(answer) {
                 Ok(answer) => {
                     self.shared.recorder.watch_answered(watch, answer.clone());
-                    if !self.learn(&answer) {
+                    if !self.update(&answer) {
                         return;
                     }
                 }
@@ -150,7 +148,7 @@ impl Watcher {
         }
     }
 
-    /// Finds where to follow from. Whether it did.
+    /// Finds the start revision. Returns false if that failed.
     async fn begin(&mut self, member: &str, connection: &Connection) -> bool {
         if !self.watched.lists_first {
             self.next = 1;
@@ -167,8 +165,8 @@ impl Watcher {
         }
     }
 
-    /// Whether the watch goes on.
-    fn learn(&mut self, answer: &WatchAnswer) -> bool {
+    /// Returns true if the watch continues.
+    fn update(&mut self, answer: &WatchAnswer) -> bool {
         match answer {
             WatchAnswer::Created { .. } => {}
             WatchAnswer::Events { events, .. } => {
@@ -177,14 +175,14 @@ impl Watcher {
             }
             WatchAnswer::Progress { revision } => self.seen_up_to(*revision),
             WatchAnswer::Compacted { compact_revision } => {
-                // What was missed is gone; what follows continues nothing.
+                // The missed events are compacted, so the next watch continues none.
                 self.next = (*compact_revision).max(self.next);
-                self.former = None;
+                self.previous = None;
                 return false;
             }
             WatchAnswer::Canceled { .. } => {
-                if let Some(former) = &mut self.former {
-                    former.open = false;
+                if let Some(previous) = &mut self.previous {
+                    previous.open = false;
                 }
                 return false;
             }
@@ -198,10 +196,10 @@ impl Watcher {
     }
 
     fn close(&mut self, reason: &str) {
-        if let Some(former) = &mut self.former
-            && std::mem::take(&mut former.open)
+        if let Some(previous) = &mut self.previous
+            && std::mem::take(&mut previous.open)
         {
-            self.shared.recorder.watch_closed(former.watch, reason);
+            self.shared.recorder.watch_closed(previous.watch, reason);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What operators ask of members, over connections of their own.
+//! Administrative requests to members, over separate connections.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use store_proto::etcdserverpb as pb;
 use super::ClusterError;
 use crate::chaos::clients::Connection;
 
-/// Limit on each question.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout of each request.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a member says of itself.
+/// Status of a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Health {
     pub member_id: u64,
@@ -57,7 +57,7 @@ impl Admin {
         Ok((answer.hash, answer.compact_revision))
     }
 
-    /// Answers once a quorum has agreed.
+    /// Returns once a quorum has confirmed the read.
     pub async fn linearizable_read(&self) -> Result<i64, ClusterError> {
         let request = pb::RangeRequest { key: "\0".into(), count_only: true, ..Default::default() };
         let mut client = self.connection.kv();
@@ -82,7 +82,7 @@ impl Admin {
         Ok(self.within(client.member_list(request)).await?.members)
     }
 
-    /// Takes back all alarms. Returns how many there were.
+    /// Disarms all alarms and returns their number.
     pub async fn disarm(&self) -> Result<usize, ClusterError> {
         let mut client = self.connection.maintenance();
         let ask = |action: pb::alarm_request::AlarmAction, alarm, member_id| pb::AlarmRequest {
@@ -103,10 +103,10 @@ impl Admin {
         &self,
         call: impl Future<Output = Result<tonic::Response<T>, tonic::Status>>,
     ) -> Result<T, ClusterError> {
-        match tokio::time::timeout(PATIENCE, call).await {
+        match tokio::time::timeout(TIMEOUT, call).await {
             Ok(Ok(answer)) => Ok(answer.into_inner()),
             Ok(Err(status)) => Err(unreachable(&self.member, status.message().to_owned())),
-            Err(_) => Err(unreachable(&self.member, format!("no answer within {PATIENCE:?}"))),
+            Err(_) => Err(unreachable(&self.member, format!("no answer within {TIMEOUT:?}"))),
         }
     }
 }

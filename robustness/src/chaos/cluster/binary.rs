@@ -1,4 +1,4 @@
-//! Finds the binary under test.
+//! The binary under test.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +9,7 @@ use super::ClusterError;
 pub struct Binary(PathBuf);
 
 impl Binary {
-    /// The one named, or the one that was built beside this program.
+    /// Uses the given binary, or the one in this program's directory.
     pub fn find(named: Option<&Path>) -> Result<Self, ClusterError> {
         let path = match named {
             Some(path) => path.to_owned(),

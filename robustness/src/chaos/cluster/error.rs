@@ -1,4 +1,4 @@
-//! Why members could not be had as they were wanted.
+//! Errors of the cluster under test.
 
 use std::io;
 use std::path::PathBuf;

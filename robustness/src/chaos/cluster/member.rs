@@ -1,8 +1,7 @@
-//! One member: a process, its disk, its place in the network.
+//! A member of the cluster under test: a process with its own disk and network namespace.
 //!
-//! The process dies with the thread that started it, so that nothing is left of a run that was
-//! killed. Members are therefore started from the main thread alone, which lives as long as the run
-//! does.
+//! The process is killed when the thread that started it ends, so that a killed run leaves nothing
+//! behind. So only the main thread starts members.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -18,13 +17,15 @@ use rand::rngs::StdRng;
 use tokio::time::Instant;
 
 use super::{Binary, CLIENT_PORT, ClusterError, ELECTION_TIMEOUT, PEER_PORT, Pki};
-use crate::chaos::disk::{Controls, DiskError, Fate, FaultLibrary, Lost, Volume, power_loss};
+use crate::chaos::disk::{
+    Controls, DiskError, FaultLibrary, LossMode, LossStatistics, Volume, power_loss,
+};
 use crate::chaos::network::{Network, Node};
 
-/// Between two looks whether a process has ended.
-const LOOK: Duration = Duration::from_millis(20);
+/// Interval of polls for the end of a process.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How a process ended.
+/// End of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ended {
     Code(i32),
@@ -44,7 +45,7 @@ impl From<ExitStatus> for Ended {
 #[derive(Debug)]
 pub struct Member {
     pub slot: usize,
-    /// As `member list` shows it. Another after a replacement.
+    /// The name in `member list`. A replacement gets a new one.
     pub name: String,
     pub volume: Volume,
     pub controls: Controls,
@@ -54,17 +55,17 @@ pub struct Member {
     log: PathBuf,
 }
 
-/// How members are started, the same for all.
+/// Start options that all members share.
 #[derive(Debug)]
 pub struct Start<'a> {
     pub binary: &'a Binary,
     pub library: &'a FaultLibrary,
     pub pki: &'a Pki,
     pub network: &'a Network,
-    /// `name=url,…` of the members that found the cluster, or that are in it when this one joins.
+    /// `--initial-cluster`: the initial members, or the current ones when this one joins.
     pub initial_cluster: &'a str,
     pub existing: bool,
-    /// Whether syncs are made at all.
+    /// False turns syncs off.
     pub fsync: bool,
 }
 
@@ -75,7 +76,7 @@ impl std::fmt::Debug for Pki {
 }
 
 impl Member {
-    /// Makes its disk and controls below `directory`. It will log into `logs`.
+    /// Creates its disk and fault controls in `directory`. It logs to `logs`.
     pub fn create(
         directory: &Path,
         logs: &Path,
@@ -113,12 +114,12 @@ impl Member {
         url(self.slot, CLIENT_PORT)
     }
 
-    /// Starts the process. That it runs does not say that it serves.
+    /// Starts the process without waiting until it serves.
     pub fn start(&mut self, start: &Start<'_>) -> Result<(), ClusterError> {
         let log = self.open_log()?;
         let mut command = self.command(start);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        // What is typed at the terminal is for the run, not for members.
+        // Keeps the terminal's signals away from members.
         command.process_group(0);
         let failed = |source| self.failed("start", source);
         start.network.namespace(self.slot).enter(&mut command).map_err(failed)?;
@@ -152,7 +153,7 @@ impl Member {
             .args(["--initial-cluster-state", if start.existing { "existing" } else { "new" }])
             .args(["--initial-cluster-token", "chaos"])
             .args(["--election-timeout", &ELECTION_TIMEOUT.as_millis().to_string()])
-            // Often, so that snapshots and purges of the log happen within a short run.
+            // Low, so that snapshots and purges happen within a short run.
             .args(["--snapshot-count", "500"])
             .args(["--client-cert-auth", "--peer-client-cert-auth"]);
         for (flag, path) in [
@@ -171,12 +172,12 @@ impl Member {
         command
     }
 
-    /// Whether the process is there. One that ended is taken note of.
+    /// True if the process runs.
     pub fn is_running(&mut self) -> Result<bool, ClusterError> {
         Ok(self.process.is_some() && self.ended()?.is_none())
     }
 
-    /// How the process ended, if it did since it was started.
+    /// The exit status, if the process has ended.
     pub fn ended(&mut self) -> Result<Option<Ended>, ClusterError> {
         let Some(process) = &mut self.process else { return Ok(None) };
         match process.try_wait() {
@@ -189,9 +190,9 @@ impl Member {
         }
     }
 
-    /// Waits at most so long for the process to end.
-    pub async fn wait_ended(&mut self, patience: Duration) -> Result<Option<Ended>, ClusterError> {
-        let deadline = Instant::now() + patience;
+    /// Waits for the process to end, at most for `timeout`.
+    pub async fn wait_ended(&mut self, timeout: Duration) -> Result<Option<Ended>, ClusterError> {
+        let deadline = Instant::now() + timeout;
         loop {
             if let Some(ended) = self.ended()? {
                 return Ok(Some(ended));
@@ -199,7 +200,7 @@ impl Member {
             if self.process.is_none() || Instant::now() >= deadline {
                 return Ok(None);
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -235,10 +236,14 @@ impl Member {
         kill(pid, signal).map_err(|error| self.failed("signal", error.into()))
     }
 
-    /// Kills it and takes from its disk what no sync had covered.
-    pub fn lose_power(&mut self, fate: Fate, rng: &mut StdRng) -> Result<Lost, ClusterError> {
+    /// Kills it and drops unsynced data from its disk.
+    pub fn lose_power(
+        &mut self,
+        loss_mode: LossMode,
+        rng: &mut StdRng,
+    ) -> Result<LossStatistics, ClusterError> {
         self.kill()?;
-        Ok(power_loss(self.volume.root(), &self.journal, fate, rng)?)
+        Ok(power_loss(self.volume.root(), &self.journal, loss_mode, rng)?)
     }
 
     /// Kills it and gives it an empty disk.
@@ -251,7 +256,7 @@ impl Member {
             .map_err(|source| ClusterError::Io { action: "empty", path: pages, source })
     }
 
-    /// A complaint about what it did.
+    /// An error about this member's behaviour.
     pub fn misbehaved(&self, what: impl Into<String>) -> ClusterError {
         let (member, log) = (self.name.clone(), self.log.clone());
         ClusterError::Misbehaved { member, what: what.into(), log }
@@ -274,7 +279,7 @@ impl Member {
 
 impl Drop for Member {
     fn drop(&mut self) {
-        // Gone already is as good.
+        // It may have ended already.
         let _ = self.kill();
     }
 }

@@ -1,4 +1,4 @@
-//! All members together: founding, health, mending, replacing.
+//! The cluster under test: bootstrap, health checks, recovery and replacement of members.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -10,18 +10,18 @@ use super::{Admin, Binary, ClusterError, Health, Member, Pki};
 use crate::chaos::disk::FaultLibrary;
 use crate::chaos::network::Network;
 
-/// A cluster that is whole again within this has recovered: elections, a snapshot to whoever lags,
-/// and a busy machine.
+/// Timeout of the recovery after a fault: elections, a snapshot for a lagging member, and a busy
+/// machine.
 const RECOVERY: Duration = Duration::from_secs(90);
-/// Between two looks.
-const LOOK: Duration = Duration::from_millis(100);
+/// Poll interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How a cluster is founded.
+/// Settings of a new cluster.
 #[derive(Clone, Debug)]
-pub struct Founding {
+pub struct ClusterSettings {
     pub members: usize,
     pub binary: Binary,
-    /// Off: members acknowledge what the disk does not have.
+    /// If off, members acknowledge unsynced writes.
     pub fsync: bool,
 }
 
@@ -30,16 +30,20 @@ pub struct Cluster {
     pub members: Vec<Member>,
     pub network: Network,
     pub pki: std::sync::Arc<Pki>,
-    founding: Founding,
+    founding: ClusterSettings,
     library: FaultLibrary,
-    /// Names given so far to members that took another's place.
+    /// Number of replaced members, for unique names.
     replaced: usize,
 }
 
 impl Cluster {
-    /// Makes everything below `directory`, with logs in `logs`, and starts nothing.
-    pub fn create(directory: &Path, logs: &Path, founding: Founding) -> Result<Self, ClusterError> {
-        // As the fault library sees it, which knows directories by their true names.
+    /// Creates all members in `directory`, with logs in `logs`, without starting them.
+    pub fn create(
+        directory: &Path,
+        logs: &Path,
+        founding: ClusterSettings,
+    ) -> Result<Self, ClusterError> {
+        // Canonical, as the fault library sees paths.
         let directory = &directory.canonicalize().map_err(|source| ClusterError::Io {
             action: "find",
             path: directory.to_owned(),
@@ -75,7 +79,7 @@ impl Cluster {
         self.members.iter().map(|member| member.log().to_owned()).collect()
     }
 
-    /// Starts the process of a member that is in the cluster.
+    /// Starts a member that is part of the cluster.
     pub fn start(&mut self, slot: usize) -> Result<(), ClusterError> {
         self.start_as(slot, false)
     }
@@ -98,8 +102,8 @@ impl Cluster {
         self.members[slot].start(&start)
     }
 
-    /// Undoes what faults have done to network, disks and processes.
-    pub fn mend(&mut self) -> Result<(), ClusterError> {
+    /// Heals all faults of network, disks and processes.
+    pub fn heal(&mut self) -> Result<(), ClusterError> {
         self.network.heal()?;
         for slot in self.slots() {
             let member = &mut self.members[slot];
@@ -113,25 +117,24 @@ impl Cluster {
         Ok(())
     }
 
-    /// [`Cluster::mend`], and waits until all members agree on a leader, have applied what it had,
-    /// and answer linearizable reads. A member that ended meanwhile, say because it was hit before
-    /// it was mended, is started again; a member that cannot stay up keeps the cluster from
-    /// recovering.
+    /// [`Cluster::heal`], then waits until all members agree on a leader, have caught up with it,
+    /// and answer linearizable reads. Members that ended meanwhile are restarted; one that cannot
+    /// stay up makes the recovery fail.
     pub async fn recover(&mut self) -> Result<(), ClusterError> {
         let deadline = Instant::now() + RECOVERY;
-        self.mend()?;
+        self.heal()?;
         loop {
-            let Err(error) = self.whole().await else { return Ok(()) };
+            let Err(error) = self.check_recovered().await else { return Ok(()) };
             if Instant::now() >= deadline {
                 let reason = error.to_string();
                 return Err(ClusterError::NotRecovered { seconds: RECOVERY.as_secs(), reason });
             }
-            tokio::time::sleep(LOOK).await;
-            self.mend()?;
+            tokio::time::sleep(POLL_INTERVAL).await;
+            self.heal()?;
         }
     }
 
-    async fn whole(&self) -> Result<(), ClusterError> {
+    async fn check_recovered(&self) -> Result<(), ClusterError> {
         let mut told = Vec::new();
         for slot in self.slots() {
             told.push((slot, self.health(slot).await?));
@@ -162,17 +165,17 @@ impl Cluster {
         self.admin(slot).await?.health().await
     }
 
-    /// The slot of the leader, as the members say.
+    /// The slot of the leader, by the members' status.
     pub async fn leader(&self) -> Result<usize, ClusterError> {
         let mut ids = Vec::new();
         for slot in self.slots() {
             ids.push(self.health(slot).await?);
         }
         let leads = |health: &Health| health.member_id == ids[0].leader;
-        ids.iter().position(leads).ok_or_else(|| self.members[0].misbehaved("follows nobody"))
+        ids.iter().position(leads).ok_or_else(|| self.members[0].misbehaved("has no leader"))
     }
 
-    /// Has a member with nothing on its disk take the place of one that is lost for good.
+    /// Replaces a member whose data is lost by a new one with an empty disk.
     pub async fn replace(&mut self, slot: usize) -> Result<(), ClusterError> {
         let other = (slot + 1) % self.len();
         let id = self.health(slot).await?.member_id;
@@ -182,7 +185,7 @@ impl Cluster {
             members.iter().any(|member| member.id == id)
         };
         let deadline = Instant::now() + RECOVERY;
-        // The first try may fall on the time without a leader, or be done without being answered.
+        // The first attempt may meet a cluster without a leader, or succeed without an answer.
         let mut removed = false;
         loop {
             let tried = async {
@@ -203,7 +206,7 @@ impl Cluster {
             match tried.await {
                 Ok(()) => break,
                 Err(error) if Instant::now() >= deadline => return Err(error),
-                Err(_) => tokio::time::sleep(LOOK).await,
+                Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
         self.replaced += 1;

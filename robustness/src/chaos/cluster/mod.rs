@@ -1,4 +1,4 @@
-//! Real members: processes of the binary, each with a machine of its own as far as it can tell.
+//! The cluster under test: real processes, each with its own network namespace and disk.
 
 mod admin;
 mod binary;
@@ -11,12 +11,12 @@ pub use admin::{Admin, Health};
 pub use binary::Binary;
 pub use error::ClusterError;
 pub use member::{Ended, Member};
-pub use members::{Cluster, Founding};
+pub use members::{Cluster, ClusterSettings};
 pub use pki::Pki;
 
-/// Where members listen, each on an address of its own.
+/// Ports of the members, each of which has its own address.
 pub const CLIENT_PORT: u16 = 2379;
 pub const PEER_PORT: u16 = 2380;
 
-/// `--election-timeout`, which all members have; a follower waits between one and two of it.
+/// `--election-timeout` of all members.
 pub const ELECTION_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(1000);

@@ -1,8 +1,8 @@
-//! Certificates of a run: one authority at a time for members among each other and for clients.
+//! Certificates of a run: one authority for peers and clients.
 //!
-//! Rotation goes as operators do it, so that at each step old and new are both taken:
-//! [`Pki::trust_next`], [`Pki::issue_anew`], [`Pki::forget_former`], each followed by a wait until
-//! the members have taken it up.
+//! Rotation follows the steps of an operator, so that old and new certificates are both accepted in
+//! between: [`Pki::trust_next`], [`Pki::issue_next`], [`Pki::drop_previous`], each followed by a
+//! wait until the members have reloaded their files.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ pub struct Pki {
 struct Inner {
     current: certs::Authority,
     next: Option<certs::Authority>,
-    /// Authorities made so far.
+    /// Number of authorities created so far.
     made: u32,
     client: Tls,
 }
@@ -43,7 +43,7 @@ impl Pki {
         Ok(pki)
     }
 
-    /// What clients trust and show now.
+    /// Current TLS configuration of clients.
     pub fn client(&self) -> Tls {
         self.lock().client.clone()
     }
@@ -60,8 +60,8 @@ impl Pki {
         self.directory.join(format!("member{slot}.key"))
     }
 
-    /// Makes another authority, which everyone is to trust beside the one that is. Returns what a
-    /// client of the next has, by which can be told who trusts it.
+    /// Creates the next authority and adds it to the trusted ones. Returns the TLS configuration of
+    /// a client of the next authority, to test who trusts it.
     pub fn trust_next(&self) -> Result<Tls, ClusterError> {
         let mut inner = self.lock();
         inner.made += 1;
@@ -74,9 +74,9 @@ impl Pki {
         Ok(newcomer)
     }
 
-    /// Gives members and clients certificates of the next authority. Returns what a client has that
-    /// trusts nothing else, by which can be told who shows the new ones.
-    pub fn issue_anew(&self, members: usize) -> Result<Tls, ClusterError> {
+    /// Issues new certificates from the next authority. Returns the TLS configuration of a client
+    /// that trusts only this one, to test who presents them.
+    pub fn issue_next(&self, members: usize) -> Result<Tls, ClusterError> {
         let mut inner = self.lock();
         let Some(next) = &inner.next else { return Ok(inner.client.clone()) };
         self.issue(next, members)?;
@@ -85,9 +85,9 @@ impl Pki {
         Ok(strict)
     }
 
-    /// Ends the trust in the former authority. Returns what a client of it has, by which can be
-    /// told who has ended it.
-    pub fn forget_former(&self) -> Result<Tls, ClusterError> {
+    /// Removes the former authority from the trusted ones. Returns the TLS configuration of one of
+    /// its clients, to test who still trusts it.
+    pub fn drop_previous(&self) -> Result<Tls, ClusterError> {
         let mut inner = self.lock();
         let authorities = inner.client.authorities.clone();
         let former = client(&inner.current, authorities)?;

@@ -1,6 +1,6 @@
-//! Commands to the fault library in a member: a few numbers in a file that both write to.
+//! Control of the fault library in a member, through shared numbers in a file.
 //!
-//! The library has the file mapped; a write here is seen there at once.
+//! The library maps the file, so writes take effect at once.
 
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -16,11 +16,11 @@ const LENGTH: u64 = 24;
 const SYNC_ERROR: u64 = 0;
 const WRITE_ERROR: u64 = 4;
 const SYNC_DELAY: u64 = 8;
-const OBEYED: u64 = 12;
+const INJECTED: u64 = 12;
 
-/// How often commands were obeyed.
+/// Number of injected faults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Obeyed {
+pub struct InjectedFaults {
     pub syncs_failed: u32,
     pub writes_failed: u32,
     pub syncs_delayed: u32,
@@ -44,33 +44,37 @@ impl Controls {
         &self.path
     }
 
-    /// Every sync fails so.
+    /// Makes every sync fail with `error`.
     pub fn fail_syncs(&self, error: Errno) -> Result<(), DiskError> {
         self.set(SYNC_ERROR, error as i32)
     }
 
-    /// Every write, creation, renaming and removal fails so.
+    /// Makes every write, creation, rename and removal fail with `error`.
     pub fn fail_writes(&self, error: Errno) -> Result<(), DiskError> {
         self.set(WRITE_ERROR, error as i32)
     }
 
-    /// Every sync takes this much longer.
+    /// Delays every sync.
     pub fn delay_syncs(&self, by: Duration) -> Result<(), DiskError> {
         self.set(SYNC_DELAY, i32::try_from(by.as_millis()).unwrap_or(i32::MAX))
     }
 
-    /// Takes all commands back.
+    /// Turns all faults off.
     pub fn heal(&self) -> Result<(), DiskError> {
         [SYNC_ERROR, WRITE_ERROR, SYNC_DELAY].into_iter().try_for_each(|at| self.set(at, 0))
     }
 
-    pub fn obeyed(&self) -> Result<Obeyed, DiskError> {
+    pub fn injected(&self) -> Result<InjectedFaults, DiskError> {
         let mut numbers = [0; 12];
-        self.file.read_exact_at(&mut numbers, OBEYED).map_err(io_error("read", &self.path))?;
+        self.file.read_exact_at(&mut numbers, INJECTED).map_err(io_error("read", &self.path))?;
         let number = |at: usize| {
             u32::from_ne_bytes(numbers[at..at + 4].try_into().expect("four bytes are four bytes"))
         };
-        Ok(Obeyed { syncs_failed: number(0), writes_failed: number(4), syncs_delayed: number(8) })
+        Ok(InjectedFaults {
+            syncs_failed: number(0),
+            writes_failed: number(4),
+            syncs_delayed: number(8),
+        })
     }
 
     fn set(&self, at: u64, value: i32) -> Result<(), DiskError> {

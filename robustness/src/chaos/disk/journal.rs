@@ -1,4 +1,4 @@
-//! Reads what `faultfs.c` journals.
+//! Reader of the journals that `faultfs.c` writes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,16 +8,16 @@ use super::{DiskError, io_error};
 
 pub const PAGE: usize = 4096;
 
-/// What was not on the disk of one file.
+/// The unsynced pages of one file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pages {
-    /// The size that was.
+    /// The synced size.
     pub size: u64,
-    /// Pages as they were, as far as they were inside the file.
+    /// Synced content of changed pages, as far as they were inside the file.
     pub before: BTreeMap<u64, Vec<u8>>,
 }
 
-/// Whatever was done to names, in the order in which it was done.
+/// An unsynced change of a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Name {
     Create { path: PathBuf },
@@ -28,7 +28,7 @@ pub enum Name {
 }
 
 impl Name {
-    /// The directory whose sync makes it last.
+    /// The directory whose sync makes the change durable.
     fn directory(&self) -> Option<&Path> {
         match self {
             Self::Create { path }
@@ -40,8 +40,8 @@ impl Name {
     }
 }
 
-/// The journal of a file; `None` where all is on the disk. A record that the process was killed at
-/// describes a write that never began.
+/// Parses the journal of a file; `None` if everything is synced. An incomplete record belongs to a
+/// write that never began.
 pub fn pages(bytes: &[u8]) -> Option<Pages> {
     let (size, mut rest) = bytes.split_first_chunk::<8>()?;
     let mut pages = Pages { size: u64::from_ne_bytes(*size), before: BTreeMap::new() };
@@ -57,7 +57,7 @@ pub fn pages(bytes: &[u8]) -> Option<Pages> {
     Some(pages)
 }
 
-/// What was done to names and is not covered by a sync of their directory.
+/// Changes of directories that are not synced.
 pub fn unsynced_names(path: &Path) -> Result<Vec<Name>, DiskError> {
     let text = match fs::read_to_string(path) {
         Ok(text) => text,

@@ -1,4 +1,4 @@
-//! `faultfs.c`, compiled for this machine when a run begins.
+//! The fault library `faultfs.c`, compiled at the start of a run.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

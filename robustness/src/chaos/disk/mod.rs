@@ -1,8 +1,9 @@
-//! The disk of a member: a file system of its own, under a library that makes it fail and forget.
+//! The disk of a member: its own file system, with a preloaded library that injects faults and
+//! loses unsynced data.
 //!
 //! [`Volume`] is the file system, small enough to be filled. [`FaultLibrary`] is `faultfs.c`,
 //! compiled for the run and loaded into members. [`Controls`] gives it commands while the member
-//! runs. [`power_loss`] takes from a dead member's volume what no sync had covered.
+//! runs. [`power_loss`] drops unsynced data from a killed member's volume.
 
 mod controls;
 mod journal;
@@ -12,13 +13,13 @@ mod power;
 mod power_test;
 mod volume;
 
-pub use controls::{Controls, Obeyed};
+pub use controls::{Controls, InjectedFaults};
 pub use journal::{Name, unsynced_names};
 pub use library::FaultLibrary;
-pub use power::{Fate, Lost, power_loss};
+pub use power::{LossMode, LossStatistics, power_loss};
 pub use volume::Volume;
 
-/// Why a disk could not be made, failed or mended.
+/// Errors of a member's disk.
 #[derive(Debug, thiserror::Error)]
 pub enum DiskError {
     #[error("cannot {action} {}: {source}", path.display())]

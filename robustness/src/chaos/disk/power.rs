@@ -1,9 +1,8 @@
-//! The loss of power under a member that was killed.
+//! Simulated power loss of a killed member.
 //!
-//! A disk promises only what a sync covered. So from everything else a random part stays: of each
-//! file's pages written since its last sync none, some or all; its growth not, or as zeros, or with
-//! some of the pages; and of what was done to names the first so many, for file systems journal
-//! names in order.
+//! Only synced data is certain to survive. Of the rest a random part is kept: of each file's pages
+//! written since its last sync none, some or all; its growth not at all, as zeros, or with some of
+//! the pages; and of directory changes a prefix, because file systems journal them in order.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -18,36 +17,36 @@ use super::journal::{Name, PAGE, Pages};
 use super::volume::SAVED;
 use super::{DiskError, io_error};
 
-/// How much of what no sync had covered goes.
+/// Extent to which unsynced data is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
-    /// All: nothing had been written back yet, as is likely soon after it was written.
+pub enum LossMode {
+    /// Nothing had been written back yet, as is likely soon after a write.
     All,
-    /// Some, as luck has it.
+    /// A random part.
     Some,
 }
 
-/// What a power loss took.
+/// Statistics of a power loss.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Lost {
-    /// Pages that went back to what they held, and those that stayed though they might have gone.
+pub struct LossStatistics {
+    /// Reverted pages, and unsynced ones that were kept.
     pub pages: usize,
     pub pages_kept: usize,
-    /// Files that shrank to the size that was on the disk.
+    /// Files that shrank to their synced size.
     pub growths: usize,
-    /// Creations, renames and removals that did not happen, and those that did.
+    /// Reverted directory changes, and unsynced ones that were kept.
     pub names: usize,
     pub names_kept: usize,
 }
 
-/// Takes from the volume at `root` what its `journal` says was not on the disk. No process uses it.
+/// Reverts unsynced changes of the volume at `root` by its `journal`. No process may use it.
 pub fn power_loss(
     root: &Path,
     journal: &Path,
-    fate: Fate,
+    loss_mode: LossMode,
     rng: &mut StdRng,
-) -> Result<Lost, DiskError> {
-    let mut lost = Lost::default();
+) -> Result<LossStatistics, DiskError> {
+    let mut lost = LossStatistics::default();
     let inodes = inodes(root)?;
     let journals = journal.join("pages");
     for entry in fs::read_dir(&journals).map_err(io_error("list", &journals))? {
@@ -55,23 +54,24 @@ pub fn power_loss(
         let name = path.file_name().and_then(|name| name.to_str());
         let inode = name.and_then(|name| name.parse::<u64>().ok());
         let bytes = fs::read(&path).map_err(io_error("read", &path))?;
-        // A file without a name is gone with the process.
+        // A deleted file is gone with the process.
         if let Some(file) = inode.and_then(|inode| inodes.get(&inode))
             && let Some(pages) = super::journal::pages(&bytes)
         {
-            lose_pages(file, &pages, fate, rng, &mut lost).map_err(io_error("change", file))?;
+            lose_pages(file, &pages, loss_mode, rng, &mut lost)
+                .map_err(io_error("change", file))?;
         }
         fs::remove_file(&path).map_err(io_error("remove", &path))?;
     }
     let names = journal.join("names");
     let unsynced = super::journal::unsynced_names(&names)?;
-    let kept = (share(fate, rng) * unsynced.len() as f64).round() as usize;
+    let kept = (share(loss_mode, rng) * unsynced.len() as f64).round() as usize;
     (lost.names, lost.names_kept) = (unsynced.len() - kept, kept);
     let saved = root.join(SAVED);
     for name in unsynced[kept..].iter().rev() {
         undo(name, &saved).map_err(io_error("undo names in", root))?;
     }
-    // What is saved belongs to the past of names that are now as the disk has them.
+    // The saved files are no longer needed.
     fs::remove_dir_all(&saved).map_err(io_error("remove", &saved))?;
     fs::create_dir(&saved).map_err(io_error("create directory", &saved))?;
     fs::write(&names, "").map_err(io_error("write", &names))?;
@@ -96,25 +96,25 @@ fn inodes(root: &Path) -> Result<BTreeMap<u64, PathBuf>, DiskError> {
     Ok(found)
 }
 
-/// How much of what was written stays: often nothing or everything, else each page for itself.
-fn share(fate: Fate, rng: &mut StdRng) -> f64 {
-    match (fate, rng.random_range(0..4)) {
-        (Fate::All, _) | (Fate::Some, 0) => 0.0,
-        (Fate::Some, 1) => 1.0,
-        (Fate::Some, _) => rng.random(),
+/// The share of unsynced pages that is kept: often none or all.
+fn share(loss_mode: LossMode, rng: &mut StdRng) -> f64 {
+    match (loss_mode, rng.random_range(0..4)) {
+        (LossMode::All, _) | (LossMode::Some, 0) => 0.0,
+        (LossMode::Some, 1) => 1.0,
+        (LossMode::Some, _) => rng.random(),
     }
 }
 
 fn lose_pages(
     path: &Path,
     pages: &Pages,
-    fate: Fate,
+    loss_mode: LossMode,
     rng: &mut StdRng,
-    lost: &mut Lost,
+    lost: &mut LossStatistics,
 ) -> io::Result<()> {
     let file = OpenOptions::new().read(true).write(true).open(path)?;
     let size = file.metadata()?.len();
-    let share = share(fate, rng);
+    let share = share(loss_mode, rng);
     for (page, before) in &pages.before {
         if rng.random_bool(share) {
             lost.pages_kept += 1;
@@ -123,13 +123,13 @@ fn lose_pages(
         restore(&file, *page, before)?;
         lost.pages += 1;
     }
-    // The file system may have the new size without the pages, which then are zeros.
-    let loses_size = fate == Fate::All || rng.random();
+    // The file system may have the new size without the pages, which then read as zeros.
+    let loses_size = loss_mode == LossMode::All || rng.random();
     if size > pages.size && loses_size {
         file.set_len(pages.size)?;
         lost.growths += 1;
     } else if size < pages.size {
-        // Cut, or not yet: then with all that was there, or the size would be a lie.
+        // Pages beyond the synced size are either cut off or kept.
         if loses_size {
             for (page, before) in &pages.before {
                 restore(&file, *page, before)?;
@@ -164,12 +164,12 @@ fn undo(name: &Name, saved: &Path) -> io::Result<()> {
             }
         }
         Name::Remove { path, saved: Some(name) } => fs::hard_link(saved.join(name), path),
-        // Nothing was there to be saved.
+        // There was no file to save.
         Name::Remove { saved: None, .. } => Ok(()),
     }
 }
 
-/// What is gone need not be removed.
+/// A missing file need not be removed.
 fn gone(removed: io::Result<()>) -> io::Result<()> {
     match removed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

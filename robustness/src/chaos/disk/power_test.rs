@@ -1,4 +1,4 @@
-//! What a loss of power may take, with the real library under a shell.
+//! Tests of power loss, with the real library preloaded into a shell.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,9 +8,9 @@ use std::process::{Command, Stdio};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
-use super::{Controls, Fate, FaultLibrary, power_loss};
+use super::{Controls, FaultLibrary, LossMode, power_loss};
 
-/// Enough luck for each outcome to come.
+/// Enough seeds for each outcome to occur.
 const SEEDS: u64 = 24;
 
 struct Bench {
@@ -44,13 +44,13 @@ impl Bench {
         fs::create_dir_all(self.journal().join("pages")).expect("made");
     }
 
-    /// Runs a script in the volume, under the library. Whether all of it went well.
+    /// Runs a script in the volume with the library preloaded. Returns true if it succeeds.
     fn run(&self, script: &str) -> bool {
         let mut shell = Command::new("sh");
         shell
             .args(["-ec", script])
             .current_dir(self.volume())
-            // What this test says may go to a file on the same disk, which is not to be watched.
+            // The test's output may go to a file on the same disk, which must not be journalled.
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .env("LD_PRELOAD", self.library.path())
@@ -60,13 +60,13 @@ impl Bench {
         shell.status().expect("there is a shell").success()
     }
 
-    /// What `show` finds after a script and a loss of power, with every seed.
+    /// Results of `show` after a script and a power loss, over all seeds.
     fn outcomes(&self, script: &str, show: impl Fn(&Path) -> String) -> BTreeSet<String> {
         let outcome = |seed| {
             self.begin();
             assert!(self.run(script), "{script}");
             let mut rng = StdRng::seed_from_u64(seed);
-            let lost = power_loss(&self.volume(), &self.journal(), Fate::Some, &mut rng);
+            let lost = power_loss(&self.volume(), &self.journal(), LossMode::Some, &mut rng);
             lost.expect("power is lost");
             show(&self.volume())
         };
@@ -83,7 +83,7 @@ fn set(outcomes: &[&str]) -> BTreeSet<String> {
 }
 
 #[test]
-fn what_is_synced_stays_and_what_is_not_may_go() {
+fn synced_data_is_kept_and_unsynced_data_may_be_lost() {
     let bench = Bench::new();
     let a = |volume: &Path| content(&volume.join("a"));
     for (script, expected) in [
@@ -92,12 +92,12 @@ fn what_is_synced_stays_and_what_is_not_may_go() {
         ("printf old > a; sync a", &["old", "absent"]),
         // The content is not.
         ("printf old > a; sync .", &["old", "000", ""]),
-        // Written over in place: one page, that is there or not.
+        // Overwritten in place: one page, old or new.
         (
             "printf old > a; sync a; sync .; printf new | dd of=a conv=notrunc status=none",
             &["old", "new"],
         ),
-        // By a process of its own: one does not know of the syncs of another.
+        // By another process, whose journal does not include earlier syncs.
         ("printf old > a; sync a; sync .; sh -c 'printf er >> a'", &["old", "older", "old00"]),
         ("printf old > a; sync a; sync .; rm a", &["old", "absent"]),
         ("printf old > a; sync a; sync .; rm a; sync .", &["absent"]),
@@ -109,7 +109,7 @@ fn what_is_synced_stays_and_what_is_not_may_go() {
 }
 
 #[test]
-fn names_go_in_order_from_the_last() {
+fn unsynced_names_are_lost_from_the_last() {
     let bench = Bench::new();
     let names = |volume: &Path| {
         let there = |name: &&str| volume.join(name).exists();
@@ -131,6 +131,6 @@ fn faults_come_on_command() {
     bench.controls.fail_writes(nix::errno::Errno::EROFS).expect("told");
     assert!(!bench.run("printf b > b") && !bench.run("rm a") && !bench.run("mkdir c"));
     assert!(bench.run("cat a"), "a read is no write");
-    let obeyed = bench.controls.obeyed().expect("told");
-    assert_eq!((obeyed.syncs_failed, obeyed.writes_failed), (1, 3));
+    let injected = bench.controls.injected().expect("told");
+    assert_eq!((injected.syncs_failed, injected.writes_failed), (1, 3));
 }

@@ -1,4 +1,4 @@
-//! A file system in memory with a size, for one member: it can be truly full and truly read-only.
+//! A member's file system: a tmpfs of limited size, which can be filled and remounted read-only.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -8,14 +8,14 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
 use super::{DiskError, io_error};
 
-/// Room for a log, snapshots and sled under a run's load, several times over.
+/// Several times what a run needs for log, snapshots and sled.
 const SIZE: &str = "size=256m";
-/// What fills a volume is written in pieces of this size.
+/// Size of the pieces that fill a volume.
 const PIECE: usize = 1 << 20;
-/// Pieces to write at most: more than fit.
+/// Greatest number of pieces: more than fit.
 const PIECES: usize = 1024;
 
-/// Where the fault library keeps links to what was removed.
+/// Directory in which the fault library keeps links to removed files.
 pub(super) const SAVED: &str = "saved";
 
 /// The mounted file system. Unmounted when dropped, and in any case with the run's namespace.
@@ -54,7 +54,7 @@ impl Volume {
         self.root.join(SAVED)
     }
 
-    /// Takes all room that is left.
+    /// Fills the remaining space.
     pub fn fill(&self) -> Result<(), DiskError> {
         let path = self.filler();
         let mut file = File::create(&path).map_err(io_error("create", &path))?;
@@ -70,7 +70,7 @@ impl Volume {
         Err(DiskError::Journal { path, reason })
     }
 
-    /// Gives the room back.
+    /// Frees the space again.
     pub fn free(&self) -> Result<(), DiskError> {
         let path = self.filler();
         match fs::remove_file(&path) {
@@ -89,7 +89,7 @@ impl Volume {
         })
     }
 
-    /// Forgets everything, as a new disk has.
+    /// Removes everything, like a new disk.
     pub fn wipe(&self) -> Result<(), DiskError> {
         for directory in [self.data(), self.saved()] {
             match fs::remove_dir_all(&directory) {
@@ -109,7 +109,7 @@ impl Volume {
 
 impl Drop for Volume {
     fn drop(&mut self) {
-        // Detached, it goes when the last process that uses it does.
+        // Detached: unmounted when the last process has closed it.
         let _ = umount2(&self.root, MntFlags::MNT_DETACH);
     }
 }

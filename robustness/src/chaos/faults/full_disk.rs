@@ -1,22 +1,22 @@
-//! A file system that is truly full.
+//! Fault: a full file system.
 
-use super::World;
+use super::Environment;
 use crate::chaos::cluster::ClusterError;
 
 const FULL: std::ops::Range<u64> = 2500..6000;
 
-pub async fn strike(world: &mut World) -> Result<String, ClusterError> {
-    let slots = world.one_or_all();
+pub async fn inject(env: &mut Environment) -> Result<String, ClusterError> {
+    let slots = env.one_or_all();
     for slot in &slots {
-        world.cluster.members[*slot].volume.fill()?;
+        env.cluster.members[*slot].volume.fill()?;
     }
-    let held = world.hold(FULL).await;
+    let held = env.hold(FULL).await;
     let mut ended = 0;
     for slot in &slots {
-        let member = &mut world.cluster.members[*slot];
+        let member = &mut env.cluster.members[*slot];
         member.volume.free()?;
         ended += usize::from(!member.is_running()?);
     }
-    let names = world.cluster.names(&slots);
+    let names = env.cluster.names(&slots);
     Ok(format!("full disk at {names} for {held:.1?}; {ended} ended by themselves"))
 }

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::Serialize;
 
 use super::{
-    World, certificates, full_disk, kill, partition, pause, power_loss, read_only, replace,
+    Environment, certificates, full_disk, kill, partition, pause, power_loss, read_only, replace,
     rolling_restart, slow_disk, slow_network, sync_error,
 };
 use crate::chaos::cluster::ClusterError;
@@ -77,7 +77,7 @@ impl Kind {
         }
     }
 
-    /// What it does, for people who choose.
+    /// A description for the help text.
     pub fn about(self) -> &'static str {
         match self {
             Self::Kill => "kill -9 of some member, or of several up to all but a quorum",
@@ -98,24 +98,24 @@ impl Kind {
         }
     }
 
-    /// Injects it, holds it, heals it. Returns what was done.
-    pub async fn strike(self, world: &mut World) -> Result<String, ClusterError> {
+    /// Injects the fault, holds it and heals it. Returns a description.
+    pub async fn inject(self, env: &mut Environment) -> Result<String, ClusterError> {
         match self {
-            Self::Kill => kill::some(world).await,
-            Self::KillLeader => kill::leader(world).await,
-            Self::KillAll => kill::all(world).await,
-            Self::Pause => pause::strike(world).await,
-            Self::Partition => partition::strike(world).await,
-            Self::SlowNetwork => slow_network::strike(world).await,
-            Self::FullDisk => full_disk::strike(world).await,
-            Self::ReadOnlyDisk => read_only::strike(world).await,
-            Self::SyncError => sync_error::strike(world).await,
-            Self::SlowDisk => slow_disk::strike(world).await,
-            Self::PowerLoss => power_loss::one(world).await,
-            Self::PowerLossAll => power_loss::all(world).await,
-            Self::Replace => replace::strike(world).await,
-            Self::Certificates => certificates::strike(world).await,
-            Self::RollingRestart => rolling_restart::strike(world).await,
+            Self::Kill => kill::some(env).await,
+            Self::KillLeader => kill::leader(env).await,
+            Self::KillAll => kill::all(env).await,
+            Self::Pause => pause::inject(env).await,
+            Self::Partition => partition::inject(env).await,
+            Self::SlowNetwork => slow_network::inject(env).await,
+            Self::FullDisk => full_disk::inject(env).await,
+            Self::ReadOnlyDisk => read_only::inject(env).await,
+            Self::SyncError => sync_error::inject(env).await,
+            Self::SlowDisk => slow_disk::inject(env).await,
+            Self::PowerLoss => power_loss::one(env).await,
+            Self::PowerLossAll => power_loss::all(env).await,
+            Self::Replace => replace::inject(env).await,
+            Self::Certificates => certificates::inject(env).await,
+            Self::RollingRestart => rolling_restart::inject(env).await,
         }
     }
 }

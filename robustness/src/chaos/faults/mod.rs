@@ -1,10 +1,11 @@
-//! What happens to machines, one file each: each injects, holds and heals, and says what it did.
+//! Faults, one file each. Each one is injected, held and healed, and described in the report.
 //!
-//! Whatever a fault leaves behind is mended, and the cluster is waited for, before the next one:
-//! see [`Cluster::recover`](super::cluster::Cluster::recover). So each fault meets a cluster that
-//! is whole, and one that does not become whole again is a failure of the run.
+//! After each fault the cluster is healed and must recover: see
+//! [`Cluster::recover`](super::cluster::Cluster::recover). So each fault meets a healthy cluster,
+//! and a cluster that does not recover fails the run.
 
 mod certificates;
+mod environment;
 mod full_disk;
 mod kill;
 mod kind;
@@ -18,8 +19,7 @@ mod rolling_restart;
 mod slow_disk;
 mod slow_network;
 mod sync_error;
-mod world;
 
+pub use environment::{Environment, Failover};
 pub use kind::{Kind, UnknownKind};
 pub use plan::Plan;
-pub use world::{Failover, World};

@@ -1,4 +1,4 @@
-//! The order of faults: rounds, each of all of them in an order drawn anew.
+//! The order of faults: rounds of all faults, each in a random order.
 
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
@@ -28,7 +28,7 @@ impl Plan {
         self.left.pop()
     }
 
-    /// Whether each fault has come at least once.
+    /// True if each fault has occurred at least once.
     pub fn is_covered(&self) -> bool {
         self.kinds.is_empty() || self.rounds > 1 || (self.rounds == 1 && self.left.is_empty())
     }

@@ -1,32 +1,32 @@
-//! The loss of power: what no sync covered is gone, some of it, as luck has it.
+//! Fault: power loss, which drops a random part of the unsynced data.
 
-use super::World;
+use super::Environment;
 use crate::chaos::cluster::ClusterError;
-use crate::chaos::disk::Fate;
+use crate::chaos::disk::LossMode;
 use rand::Rng;
 
-const DARK: std::ops::Range<u64> = 100..3000;
+const DOWN_TIME: std::ops::Range<u64> = 100..3000;
 
-pub async fn one(world: &mut World) -> Result<String, ClusterError> {
-    let slot = world.leader_or_any().await?;
-    dark(world, vec![slot]).await
+pub async fn one(env: &mut Environment) -> Result<String, ClusterError> {
+    let slot = env.leader_or_any().await?;
+    lose_power(env, vec![slot]).await
 }
 
-pub async fn all(world: &mut World) -> Result<String, ClusterError> {
-    let slots = world.cluster.slots();
-    dark(world, slots).await
+pub async fn all(env: &mut Environment) -> Result<String, ClusterError> {
+    let slots = env.cluster.slots();
+    lose_power(env, slots).await
 }
 
-async fn dark(world: &mut World, slots: Vec<usize>) -> Result<String, ClusterError> {
-    // Everyone is dead before anything of anyone is lost.
+async fn lose_power(env: &mut Environment, slots: Vec<usize>) -> Result<String, ClusterError> {
+    // All are killed before the first disk is changed.
     for slot in &slots {
-        world.cluster.members[*slot].kill()?;
+        env.cluster.members[*slot].kill()?;
     }
-    let fate = if world.rng.random() { Fate::All } else { Fate::Some };
+    let loss_mode = if env.rng.random() { LossMode::All } else { LossMode::Some };
     let mut told = Vec::new();
     for slot in &slots {
-        let member = &mut world.cluster.members[*slot];
-        let lost = member.lose_power(fate, &mut world.rng)?;
+        let member = &mut env.cluster.members[*slot];
+        let lost = member.lose_power(loss_mode, &mut env.rng)?;
         told.push(format!(
             "{} lost {} of {} pages, {} growths and {} of {} names",
             member.name,
@@ -37,9 +37,9 @@ async fn dark(world: &mut World, slots: Vec<usize>) -> Result<String, ClusterErr
             lost.names + lost.names_kept,
         ));
     }
-    let held = world.hold(DARK).await;
+    let held = env.hold(DOWN_TIME).await;
     for slot in &slots {
-        world.cluster.start(*slot)?;
+        env.cluster.start(*slot)?;
     }
     Ok(format!("power lost for {held:.1?}: {}", told.join("; ")))
 }

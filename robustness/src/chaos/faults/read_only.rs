@@ -1,36 +1,35 @@
-//! A file system that turns read-only under a member, and is so still when the member is started
-//! again.
+//! Fault: a file system that becomes read-only, and still is when the member restarts.
 
 use std::time::Duration;
 
 use nix::errno::Errno;
 
-use super::World;
+use super::Environment;
 use crate::chaos::cluster::{ClusterError, Ended};
 
 const READ_ONLY: std::ops::Range<u64> = 1500..3000;
-/// A member that cannot write says so and ends within this.
-const REFUSAL: Duration = Duration::from_secs(30);
+/// Timeout for a member that cannot write to report it and exit.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub async fn strike(world: &mut World) -> Result<String, ClusterError> {
-    let slot = world.leader_or_any().await?;
-    let name = world.cluster.names(&[slot]);
-    let before = world.cluster.members[slot].controls.obeyed()?.writes_failed;
-    world.cluster.members[slot].controls.fail_writes(Errno::EROFS)?;
-    let held = world.hold(READ_ONLY).await;
-    let member = &mut world.cluster.members[slot];
-    let failed = member.controls.obeyed()?.writes_failed - before;
+pub async fn inject(env: &mut Environment) -> Result<String, ClusterError> {
+    let slot = env.leader_or_any().await?;
+    let name = env.cluster.names(&[slot]);
+    let before = env.cluster.members[slot].controls.injected()?.writes_failed;
+    env.cluster.members[slot].controls.fail_writes(Errno::EROFS)?;
+    let held = env.hold(READ_ONLY).await;
+    let member = &mut env.cluster.members[slot];
+    let failed = member.controls.injected()?.writes_failed - before;
     let alone = if member.is_running()? { "went on" } else { "ended by itself" };
-    // Open files keep a file system from turning read-only, so the member goes first.
+    // A file system with open files cannot be remounted read-only, so the member is killed first.
     member.kill()?;
     member.controls.heal()?;
     member.volume.set_read_only(true)?;
-    world.cluster.start(slot)?;
-    let member = &mut world.cluster.members[slot];
-    let ended = member.wait_ended(REFUSAL).await?;
+    env.cluster.start(slot)?;
+    let member = &mut env.cluster.members[slot];
+    let ended = member.wait_ended(EXIT_TIMEOUT).await?;
     member.kill()?;
     member.volume.set_read_only(false)?;
-    world.cluster.start(slot)?;
+    env.cluster.start(slot)?;
     match ended {
         Some(Ended::Code(code)) if code != 0 => Ok(format!(
             "read-only disk at {name} for {held:.1?}: {failed} writes failed and it {alone}; started \
@@ -38,7 +37,7 @@ pub async fn strike(world: &mut World) -> Result<String, ClusterError> {
         )),
         other => {
             let what = format!("was started on a read-only disk and did not refuse it: {other:?}");
-            Err(world.cluster.members[slot].misbehaved(what))
+            Err(env.cluster.members[slot].misbehaved(what))
         }
     }
 }

@@ -1,11 +1,11 @@
-//! A member whose machine is lost for good, and another that takes its place.
+//! Fault: the permanent loss of a member, which is replaced by a new one.
 
-use super::World;
+use super::Environment;
 use crate::chaos::cluster::ClusterError;
 
-pub async fn strike(world: &mut World) -> Result<String, ClusterError> {
-    let slot = world.leader_or_any().await?;
-    let former = world.cluster.names(&[slot]);
-    world.cluster.replace(slot).await?;
-    Ok(format!("{former} was replaced by {}", world.cluster.names(&[slot])))
+pub async fn inject(env: &mut Environment) -> Result<String, ClusterError> {
+    let slot = env.leader_or_any().await?;
+    let former = env.cluster.names(&[slot]);
+    env.cluster.replace(slot).await?;
+    Ok(format!("{former} was replaced by {}", env.cluster.names(&[slot])))
 }

@@ -1,29 +1,29 @@
-//! Syncs that take long.
+//! Fault: slow syncs.
 
 use std::time::Duration;
 
 use rand::Rng;
 
-use super::World;
+use super::Environment;
 use crate::chaos::cluster::ClusterError;
 
 const SLOW: std::ops::Range<u64> = 2500..6000;
-/// Milliseconds for one sync: from a bad disk to one that seems to hang.
+/// Milliseconds per sync: from a bad disk to one that seems to hang.
 const SYNC: std::ops::Range<u64> = 50..1500;
 
-pub async fn strike(world: &mut World) -> Result<String, ClusterError> {
-    let slots = world.one_or_all();
-    let delay = Duration::from_millis(world.rng.random_range(SYNC));
+pub async fn inject(env: &mut Environment) -> Result<String, ClusterError> {
+    let slots = env.one_or_all();
+    let delay = Duration::from_millis(env.rng.random_range(SYNC));
     for slot in &slots {
-        world.cluster.members[*slot].controls.delay_syncs(delay)?;
+        env.cluster.members[*slot].controls.delay_syncs(delay)?;
     }
-    let held = world.hold(SLOW).await;
+    let held = env.hold(SLOW).await;
     let mut delayed = 0;
     for slot in &slots {
-        let controls = &world.cluster.members[*slot].controls;
+        let controls = &env.cluster.members[*slot].controls;
         controls.heal()?;
-        delayed += controls.obeyed()?.syncs_delayed;
+        delayed += controls.injected()?.syncs_delayed;
     }
-    let names = world.cluster.names(&slots);
+    let names = env.cluster.names(&slots);
     Ok(format!("slow disk at {names} for {held:.1?}: {delayed} syncs so far took {delay:?} more"))
 }

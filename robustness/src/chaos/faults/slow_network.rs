@@ -1,16 +1,16 @@
-//! Links with little room, which delay and lose.
+//! Fault: links with low bandwidth, which delay and drop packets.
 
-use super::World;
+use super::Environment;
 use crate::chaos::cluster::ClusterError;
 
 const SLOW: std::ops::Range<u64> = 2000..6000;
 
-pub async fn strike(world: &mut World) -> Result<String, ClusterError> {
-    let slots = world.one_or_all();
+pub async fn inject(env: &mut Environment) -> Result<String, ClusterError> {
+    let slots = env.one_or_all();
     for slot in &slots {
-        world.cluster.network.slow(*slot)?;
+        env.cluster.network.slow(*slot)?;
     }
-    let held = world.hold(SLOW).await;
-    world.cluster.network.heal()?;
-    Ok(format!("slow network at {} for {held:.1?}", world.cluster.names(&slots)))
+    let held = env.hold(SLOW).await;
+    env.cluster.network.heal()?;
+    Ok(format!("slow network at {} for {held:.1?}", env.cluster.names(&slots)))
 }

@@ -1,32 +1,33 @@
-//! `fsync` that fails: what was written may be anywhere, and no second call makes it right.
+//! Fault: a failing `fsync`. The written data may or may not be on disk, and another call does not
+//! help.
 
 use std::time::Duration;
 
 use nix::errno::Errno;
 
-use super::World;
+use super::Environment;
 use crate::chaos::cluster::ClusterError;
-use crate::chaos::disk::Fate;
+use crate::chaos::disk::LossMode;
 
-/// A member that writes notices within this.
-const NOTICE: Duration = Duration::from_secs(10);
+/// Timeout for a writing member to notice.
+const DETECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub async fn strike(world: &mut World) -> Result<String, ClusterError> {
-    let slot = world.leader_or_any().await?;
-    let name = world.cluster.names(&[slot]);
-    let member = &mut world.cluster.members[slot];
-    let before = member.controls.obeyed()?.syncs_failed;
+pub async fn inject(env: &mut Environment) -> Result<String, ClusterError> {
+    let slot = env.leader_or_any().await?;
+    let name = env.cluster.names(&[slot]);
+    let member = &mut env.cluster.members[slot];
+    let before = member.controls.injected()?.syncs_failed;
     member.controls.fail_syncs(Errno::EIO)?;
-    let ended = member.wait_ended(NOTICE).await?;
-    let failed = member.controls.obeyed()?.syncs_failed - before;
+    let ended = member.wait_ended(DETECTION_TIMEOUT).await?;
+    let failed = member.controls.injected()?.syncs_failed - before;
     if failed > 0 && ended.is_none() {
-        let what = format!("went on for {NOTICE:?} after {failed} failed syncs");
+        let what = format!("went on for {DETECTION_TIMEOUT:?} after {failed} failed syncs");
         return Err(member.misbehaved(what));
     }
-    // What its last writes were is in doubt, as after a loss of power.
-    let lost = member.lose_power(Fate::Some, &mut world.rng)?;
+    // Its last writes may be lost, as after a power loss.
+    let lost = member.lose_power(LossMode::Some, &mut env.rng)?;
     member.controls.heal()?;
-    world.cluster.start(slot)?;
+    env.cluster.start(slot)?;
     Ok(format!(
         "fsync errors at {name}: {failed}, then it ended ({ended:?}) and lost {} pages",
         lost.pages

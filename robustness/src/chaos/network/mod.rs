@@ -8,10 +8,10 @@
 //!   10.97.0.10 10.97.0.11 10.97.0.12     a namespace for each member
 //! ```
 //!
-//! Partitions are routing rules where packets arrive: "from that address: drop". So they have a
-//! direction, nobody is told (no reset, no unreachable), and connections that exist go silent too.
-//! Slow links are token buckets, which delay what queues and drop what does not fit; both exist in
-//! every kernel, unlike netem and nftables.
+//! Partitions are routing rules at the receiver that drop packets by their source address. So they
+//! have a direction, cause no reset or unreachable errors, and also affect existing connections.
+//! Slow links are token buckets, which delay and drop packets. Both exist in every kernel, unlike
+//! netem and nftables.
 
 mod namespace;
 mod wire;

@@ -1,4 +1,4 @@
-//! A network namespace without a name: it lives while somebody is in it or holds it.
+//! An unnamed network namespace. It exists while a process is in it or holds it open.
 
 use std::fs::File;
 use std::io;
@@ -13,7 +13,7 @@ use nix::sched::{CloneFlags, setns, unshare};
 pub struct Namespace(File);
 
 impl Namespace {
-    /// Makes one. A thread goes there for a moment; the caller stays where it is.
+    /// Creates one in a temporary thread; the caller stays in its own.
     pub fn new() -> io::Result<Self> {
         let made = std::thread::spawn(|| {
             unshare(CloneFlags::CLONE_NEWNET)?;
@@ -22,12 +22,12 @@ impl Namespace {
         made.join().expect("the thread does not panic")
     }
 
-    /// A path by which other programs find it while this process holds it.
+    /// A path for other programs, valid while this process holds it.
     pub fn path(&self) -> PathBuf {
         format!("/proc/{}/fd/{}", std::process::id(), self.0.as_raw_fd()).into()
     }
 
-    /// Has a command run inside.
+    /// Runs a command inside.
     pub fn enter(&self, command: &mut Command) -> io::Result<()> {
         let inside = self.0.try_clone()?;
         // SAFETY: setns is a plain system call; the closure owns the descriptor and allocates

@@ -1,4 +1,4 @@
-//! Builds the network, cuts it and mends it, with `ip` and `tc`.
+//! The network of a run: built, partitioned and healed with `ip` and `tc`.
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -6,14 +6,14 @@ use std::process::Command;
 
 use super::Namespace;
 
-/// Where clients are.
+/// Address of the clients.
 const CLIENTS: Ipv4Addr = Ipv4Addr::new(10, 97, 0, 1);
 /// The last number of the first member's address.
 const FIRST_MEMBER: u8 = 10;
 /// Rules before all others; the kernel's own first rule, which delivers, is moved behind them.
 const CUT_PREFERENCE: &str = "100";
 const LOCAL_PREFERENCE: &str = "1000";
-/// A slow link: a few requests at once fill it, and what waits longer than this is dropped.
+/// Limits of a slow link: a few requests fill it, and packets that would wait longer are dropped.
 const SLOW: [&str; 6] = ["rate", "1mbit", "burst", "8kb", "latency", "300ms"];
 
 #[derive(Debug, thiserror::Error)]
@@ -34,11 +34,11 @@ pub enum Node {
     Member(usize),
 }
 
-/// The run's network. It goes with the process.
+/// The run's network. It is removed with the process.
 #[derive(Debug)]
 pub struct Network {
     namespaces: Vec<Namespace>,
-    /// What is cut: packets from the first do not reach the second.
+    /// Dropped directions: packets from the first do not reach the second.
     cuts: Vec<(Node, usize)>,
     slow: Vec<usize>,
 }
@@ -83,7 +83,7 @@ impl Network {
         &self.namespaces[slot]
     }
 
-    /// From now on what `from` sends does not reach the member in slot `to`.
+    /// Drops packets from `from` to the member in slot `to`.
     pub fn cut(&mut self, from: Node, to: usize) -> Result<(), NetworkError> {
         if from == Node::Member(to) || self.cuts.contains(&(from, to)) {
             return Ok(());
@@ -93,7 +93,7 @@ impl Network {
         Ok(())
     }
 
-    /// Slows everything that the member sends.
+    /// Limits the bandwidth of everything that the member sends.
     pub fn slow(&mut self, slot: usize) -> Result<(), NetworkError> {
         if !self.slow.contains(&slot) {
             let inside = Some(&self.namespaces[slot]);
@@ -107,7 +107,7 @@ impl Network {
         Ok(())
     }
 
-    /// Everything reaches everyone again.
+    /// Heals all partitions and slow links.
     pub fn heal(&mut self) -> Result<(), NetworkError> {
         while let Some((from, to)) = self.cuts.last().copied() {
             self.rule("del", from, to)?;
@@ -139,7 +139,7 @@ fn run(
 ) -> Result<(), NetworkError> {
     let mut command = Command::new(program);
     command.args(arguments);
-    // Where distributions put it and ordinary users do not look.
+    // Directories that may be missing from an ordinary user's PATH.
     let path = std::env::var("PATH").unwrap_or_default();
     command.env("PATH", format!("{path}:/usr/sbin:/sbin"));
     if let Some(inside) = inside {

@@ -1,4 +1,4 @@
-//! Answers to requests.
+//! Wrong answers to requests.
 
 use super::{Row, find, one};
 use crate::check::Kind;
@@ -126,7 +126,7 @@ fn wrong_answers_to_requests_are_found() {
             searched: true,
         },
         Row {
-            name: "a value that nobody wrote",
+            name: "a value that was never written",
             change: |lines, random| {
                 one(
                     lines,
@@ -189,7 +189,7 @@ fn wrong_answers_to_requests_are_found() {
             searched: false,
         },
         Row {
-            name: "a compaction that nobody asked for",
+            name: "a compaction that was not requested",
             change: |lines, random| {
                 one(
                     lines,
@@ -243,7 +243,7 @@ fn refuse(what: &mut What, refusal: Refusal) {
     *outcome = Outcome::Refused(refusal);
 }
 
-/// Two acknowledged puts change places.
+/// Swaps the revisions of two acknowledged puts.
 fn swap_revisions(lines: &mut [Line]) -> bool {
     let puts: Vec<usize> =
         (0..lines.len()).filter(|index| is_put(&mut lines[*index].what)).collect();
@@ -251,7 +251,7 @@ fn swap_revisions(lines: &mut [Line]) -> bool {
         What::Invoke { op, .. } | What::Return { op, .. } => *op,
         other => panic!("{other:?} is of no operation"),
     };
-    // Where they overlap, the swap is a lie to watches alone.
+    // If they overlap, only watches show the swap.
     let invoked = |lines: &[Line], returned: usize| {
         let asks = |line: &&Line| matches!(line.what, What::Invoke { .. });
         let invokes = lines.iter().filter(asks);

@@ -1,4 +1,4 @@
-//! Answers on watches.
+//! Wrong answers on watches.
 
 use rand::Rng;
 use rand::rngs::StdRng;
@@ -63,6 +63,20 @@ fn wrong_answers_on_watches_are_found() {
                 })
             },
             kinds: &[Kind::WatchDuplicate],
+            searched: false,
+        },
+        Row {
+            name: "progress that goes back",
+            change: |lines, random| {
+                event(lines, random, any_event, |lines, index| {
+                    let revision = told(&mut lines[index])[0].kv.mod_revision - 1;
+                    let answer = WatchAnswer::Progress { revision };
+                    let at = lines[index].at;
+                    let what = What::WatchAnswered { watch: 1, answer };
+                    lines.insert(index + 1, Line { at, what });
+                })
+            },
+            kinds: &[Kind::WatchProgressWentBack],
             searched: false,
         },
         Row {
@@ -132,7 +146,7 @@ fn wrong_answers_on_watches_are_found() {
             searched: false,
         },
         Row {
-            name: "a re-creation told as a change",
+            name: "a re-creation reported as a change",
             change: |lines, random| {
                 let created = |events: &[Event]| events[0].kv.version == 1;
                 event(lines, random, created, |lines, index| {
@@ -206,7 +220,7 @@ fn wrong_answers_on_watches_are_found() {
             searched: false,
         },
         Row {
-            name: "an end by a compaction that nobody asked for",
+            name: "an end by a compaction that was not requested",
             change: |lines, random| {
                 event(lines, random, any_event, |lines, index| {
                     let answer = WatchAnswer::Compacted { compact_revision: 2 };

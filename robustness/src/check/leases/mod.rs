@@ -1,7 +1,7 @@
-//! When leases can have been there, and what was said of them.
+//! Checks of leases.
 
-mod judge;
-mod lives;
+mod check;
+mod lifetimes;
 
-pub(super) use judge::judge;
-pub(super) use lives::Lives;
+pub(super) use check::check;
+pub(super) use lifetimes::Lifetimes;

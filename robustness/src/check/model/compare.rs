@@ -1,10 +1,10 @@
-//! Comparisons of a transaction.
+//! Evaluation of transaction compares in the model.
 
 use super::keyspace::KeySpace;
 use crate::history::{Compare, CompareResult, KeyValue, Target, Txn};
 
 impl KeySpace {
-    /// Whether all comparisons hold.
+    /// True if all compares hold.
     pub(super) fn holds(&self, txn: &Txn) -> bool {
         txn.compares.iter().all(|compare| self.holds_one(compare))
     }

@@ -1,24 +1,24 @@
-//! Requests on keys, without what may refuse them.
+//! Evaluation of requests in the model, without validation.
 
 use std::sync::Arc;
 
 use super::keyspace::{Change, Draft, KeySpace, Past};
 use crate::history::{Body, Delete, KeyValue, Op, Put, Range, Request, Txn};
 
-/// What a request does to a state, and how it is answered.
+/// The effect of a request on a state, and its answer.
 #[derive(Clone, Debug)]
 pub struct Evaluated {
     pub next: KeySpace,
-    /// In the order in which the request makes them. Empty: no revision.
+    /// Changes in the order of the request. Empty: no new revision.
     pub changes: Vec<Change>,
     pub body: Body,
 }
 
 impl KeySpace {
-    /// Performs `request` on this state. Reads of older revisions look into `past`.
+    /// Evaluates `request` on this state. Reads of older revisions use `past`.
     ///
     /// Leases' own requests and compactions change no key, except that a revocation deletes those
-    /// of its lease; whether a lease exists is not asked here.
+    /// of its lease; the existence of leases is not checked here.
     pub fn evaluate(&self, past: &Past, request: &Request) -> Evaluated {
         match request {
             Request::Range(range) => self.unchanged(self.read(past, range)),

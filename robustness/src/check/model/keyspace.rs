@@ -1,4 +1,4 @@
-//! The keys at one revision, and what changes them.
+//! The model's key space at one revision, and its changes.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use imbl::{OrdMap, OrdSet};
 use super::range::bounds;
 use crate::history::{Delete, KeyValue, Put};
 
-/// States of older revisions, as far as someone reads them.
+/// States of the older revisions that the history reads.
 pub type Past = OrdMap<i64, KeySpace>;
 
 /// The keys at one revision. Cloning shares everything.
@@ -19,13 +19,13 @@ pub struct KeySpace {
     attached: OrdMap<i64, OrdSet<Arc<str>>>,
 }
 
-/// What happened to one key in one revision.
+/// Change of one key in one revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     pub delete: bool,
-    /// As an event shows it: of a deletion the key and `mod_revision` alone.
+    /// As in an event: a deletion has only the key and `mod_revision`.
     pub kv: Arc<KeyValue>,
-    /// What stood there before.
+    /// The previous key-value.
     pub prev: Option<Arc<KeyValue>>,
 }
 
@@ -58,8 +58,8 @@ impl KeySpace {
         draft.finish()
     }
 
-    /// The state at `revision` after puts and deletions as they were seen, whether they follow from
-    /// this state or not.
+    /// The state at `revision` after the observed puts and deletions, whether they are consistent
+    /// with this state or not.
     pub fn forced(
         &self,
         revision: i64,
@@ -94,7 +94,7 @@ impl KeySpace {
     }
 }
 
-/// A revision in the making: its writes see each other.
+/// A revision under construction. Its operations see earlier ones.
 pub(super) struct Draft {
     pub(super) space: KeySpace,
     /// The revision that the changes get.
@@ -107,7 +107,7 @@ impl Draft {
         Self { space: space.clone(), next: space.revision + 1, changes: Vec::new() }
     }
 
-    /// Nothing changed is no revision.
+    /// Without changes there is no new revision.
     pub(super) fn finish(mut self) -> (KeySpace, Vec<Change>) {
         if !self.changes.is_empty() {
             self.space.revision = self.next;
@@ -115,7 +115,8 @@ impl Draft {
         (self.space, self.changes)
     }
 
-    /// Puts a key, and returns what stood there. A put without a lease detaches the key from its.
+    /// Puts a key and returns the previous key-value. A put without a lease detaches the key from
+    /// its lease.
     pub(super) fn put(&mut self, put: &Put) -> Option<Arc<KeyValue>> {
         let before = self.space.keys.get_key_value(put.key.as_str());
         let (key, prev) = match before {
@@ -136,7 +137,7 @@ impl Draft {
         prev
     }
 
-    /// Deletes a range, and returns what stood there.
+    /// Deletes a range and returns the previous key-values.
     pub(super) fn delete(&mut self, delete: &Delete) -> Vec<Arc<KeyValue>> {
         let Some(bounds) = bounds(&delete.key, delete.end.as_deref()) else { return Vec::new() };
         let found = self.space.keys.range::<_, str>(bounds);

@@ -1,4 +1,4 @@
-//! The whole model: keys, leases and compaction, and what these refuse.
+//! The complete model: keys, leases, compaction, and refusals.
 
 use std::collections::HashSet;
 
@@ -14,7 +14,7 @@ pub struct Model {
     pub keys: KeySpace,
     /// TTL by lease.
     leases: OrdMap<i64, i64>,
-    /// Revisions below this one are gone.
+    /// Revisions below this one are compacted.
     compacted: i64,
     past: Past,
 }
@@ -34,7 +34,7 @@ impl Model {
 
     /// Performs `request`. A refusal changes nothing.
     ///
-    /// Of the states that it leaves behind, only those of the revisions `kept` can be read later.
+    /// Of the older states, only those of the revisions `kept` can be read later.
     pub fn apply(
         &self,
         request: &Request,
@@ -56,7 +56,7 @@ impl Model {
         Ok((next, evaluated))
     }
 
-    /// The state after `id` ran out, which nobody asks for.
+    /// The state after lease `id` has expired.
     pub fn expire(&self, id: i64, kept: &HashSet<i64>) -> Self {
         let mut next = self.advanced(self.keys.without_lease(id).0, kept);
         next.leases.remove(&id);

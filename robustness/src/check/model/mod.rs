@@ -1,4 +1,4 @@
-//! What etcd's KV promises, as a pure state.
+//! A pure model of etcd's KV and lease semantics.
 
 mod compare;
 mod evaluate;

@@ -1,3 +1,5 @@
+//! Tests of the model against etcd's documented behaviour.
+
 use std::collections::HashSet;
 
 use super::*;

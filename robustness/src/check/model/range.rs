@@ -1,4 +1,4 @@
-//! Which keys a range names, and reading them.
+//! Ranges of keys, and reads in the model.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use crate::history::{Body, KeyValue, Range};
 /// The end that stands for every key from the first on.
 const EVERY_KEY: &str = "\0";
 
-/// Whether `key` lies in the range from `start` to `end`, in etcd's conventions.
+/// True if `key` lies in the range from `start` to `end`, in etcd's conventions.
 pub fn contains(start: &str, end: Option<&str>, key: &str) -> bool {
     match end {
         None => key == start,
@@ -18,7 +18,7 @@ pub fn contains(start: &str, end: Option<&str>, key: &str) -> bool {
     }
 }
 
-/// The bounds of a range, `None` of one that no key lies in.
+/// The bounds of a range, `None` if it is empty.
 pub(super) fn bounds<'a>(
     start: &'a str,
     end: Option<&'a str>,
@@ -30,11 +30,11 @@ pub(super) fn bounds<'a>(
     }
 }
 
-/// What a read finds.
+/// The result of a read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Selection {
     pub kvs: Vec<Arc<KeyValue>>,
-    /// Keys of the range, whatever the limit.
+    /// Number of keys in the range, regardless of the limit.
     pub count: i64,
     /// The limit cut the answer.
     pub more: bool,
@@ -46,7 +46,7 @@ impl Selection {
         Body::Range { kvs, count: self.count, more: self.more }
     }
 
-    /// As comparing with [`Selection::body`], without making it.
+    /// Like comparing with [`Selection::body`], without creating it.
     pub fn is(&self, body: &Body) -> bool {
         let Body::Range { kvs, count, more } = body else { return false };
         *count == self.count
@@ -69,7 +69,7 @@ impl KeySpace {
         single.into_iter().chain(many.map(|(_, kv)| kv))
     }
 
-    /// Reads this state, whatever revision `range` names.
+    /// Reads this state, ignoring the revision in `range`.
     pub fn select(&self, range: &Range) -> Selection {
         let limit = usize::try_from(range.limit).ok().filter(|limit| *limit > 0);
         let mut kvs: Vec<_> = self.live(&range.key, range.end.as_deref()).cloned().collect();

@@ -1,51 +1,51 @@
-//! Finds a maker for every revision.
+//! Assigns an operation to every revision.
 
 use super::candidates::{Expiries, Pool};
 use super::observations::Observations;
 use super::replay::{Context, Replay, State};
-use super::truth::{Cause, Truth};
+use super::timeline::{Cause, Timeline};
 use crate::check::evidence::Evidence;
 use crate::check::facts::Facts;
-use crate::check::leases::Lives;
+use crate::check::leases::Lifetimes;
 use crate::check::options::Options;
 use crate::check::verdict::{Kind, Violation};
 use crate::check::watches::Coverage;
 
-/// Revisions that may be replayed again because an earlier choice was wrong. Beyond that the
-/// choices that went furthest are judged as they are, and that is said.
+/// Limit on revisions that are replayed again after a wrong choice. Beyond it, the choices that
+/// explained most revisions are used, and a violation says so.
 const REPLAYED_AGAIN: usize = 200_000;
 
-/// Replays the history. Where no choice of makers explains it, tells what is wrong with the one
-/// that went furthest.
-pub(in crate::check) fn judge(
+/// Replays the history. If no assignment explains it, reports the violations of the one that
+/// explained most revisions.
+pub(in crate::check) fn check(
     facts: &Facts<'_>,
     evidence: &Evidence<'_>,
     coverage: &Coverage<'_>,
-    lives: &Lives,
+    lifetimes: &Lifetimes,
     options: &Options,
-) -> (Truth, Vec<Violation>) {
+) -> (Timeline, Vec<Violation>) {
     let context = Context {
         facts,
         evidence,
         observations: &Observations::of(facts),
         coverage,
-        lives,
+        lifetimes,
         lease_times: options.lease_times,
         kept: Context::kept(facts),
     };
     let pool = Pool::of(facts, &evidence.shown);
     match explain(&context, &pool) {
-        Ok(truth) => (truth, Vec::new()),
+        Ok(timeline) => (timeline, Vec::new()),
         Err(Failure::NoneFits(furthest)) => collect(&context, &pool, &furthest),
         Err(Failure::GivenUp(furthest)) => {
-            let (truth, mut violations) = collect(&context, &pool, &furthest);
+            let (timeline, mut violations) = collect(&context, &pool, &furthest);
             violations.insert(0, given_up());
-            (truth, violations)
+            (timeline, violations)
         }
     }
 }
 
-/// The makers that went furthest, and why no others will be tried.
+/// The assignment that explained most revisions, and why the search ended.
 enum Failure {
     NoneFits(Vec<Cause>),
     GivenUp(Vec<Cause>),
@@ -65,8 +65,9 @@ struct Choice {
     untried: std::vec::IntoIter<Cause>,
 }
 
-/// Looks for makers with which nothing is wrong; otherwise returns those that went furthest.
-fn explain(context: &Context<'_>, pool: &Pool) -> Result<Truth, Failure> {
+/// Searches an assignment without violations; otherwise returns the one that explained most
+/// revisions.
+fn explain(context: &Context<'_>, pool: &Pool) -> Result<Timeline, Failure> {
     let last = context.facts.last_revision;
     let mut replay = Replay::new(context);
     let mut begin = Vec::new();
@@ -79,7 +80,7 @@ fn explain(context: &Context<'_>, pool: &Pool) -> Result<Truth, Failure> {
     let budget = usize::try_from(last).unwrap_or(usize::MAX).saturating_add(REPLAYED_AGAIN);
     for _ in 0..budget {
         if replay.next() > last {
-            return Ok(replay.truth);
+            return Ok(replay.timeline);
         }
         let candidates = replay.candidates(pool, Expiries::OnlyInTime);
         let is_choice = candidates.len() > 1;
@@ -91,23 +92,23 @@ fn explain(context: &Context<'_>, pool: &Pool) -> Result<Truth, Failure> {
         if first.is_some_and(|cause| fits(&mut replay, cause)) {
             continue;
         }
-        if replay.truth.causes.len() > furthest.len() {
-            furthest.clone_from(&replay.truth.causes);
+        if replay.timeline.causes.len() > furthest.len() {
+            furthest.clone_from(&replay.timeline.causes);
         }
-        if !step_back(&mut replay, &mut choices) {
+        if !backtrack(&mut replay, &mut choices) {
             return Err(Failure::NoneFits(furthest));
         }
     }
     Err(Failure::GivenUp(furthest))
 }
 
-/// Makes the next revision by `cause`, and tells whether that agrees with everything.
+/// Applies `cause` as the next revision. Returns true if that agrees with all observations.
 fn fits(replay: &mut Replay<'_>, cause: Cause) -> bool {
     replay.advance(cause).is_empty() && replay.is_as_seen()
 }
 
-/// Goes back to the last choice with something untried, and takes that.
-fn step_back(replay: &mut Replay<'_>, choices: &mut Vec<Choice>) -> bool {
+/// Backtracks to the last choice with an untried candidate, and takes it.
+fn backtrack(replay: &mut Replay<'_>, choices: &mut Vec<Choice>) -> bool {
     while let Some(choice) = choices.last_mut() {
         let before = choice.before.clone();
         for cause in choice.untried.by_ref() {
@@ -121,9 +122,9 @@ fn step_back(replay: &mut Replay<'_>, choices: &mut Vec<Choice>) -> bool {
     false
 }
 
-/// Replays with the makers of `furthest`, and beyond them with the likeliest, and tells all that is
-/// wrong.
-fn collect(context: &Context<'_>, pool: &Pool, furthest: &[Cause]) -> (Truth, Vec<Violation>) {
+/// Replays with the assignment `furthest`, and beyond it with the likeliest candidates. Returns all
+/// violations.
+fn collect(context: &Context<'_>, pool: &Pool, furthest: &[Cause]) -> (Timeline, Vec<Violation>) {
     let mut replay = Replay::new(context);
     let mut violations = Vec::new();
     replay.observe(1, &mut violations);
@@ -131,21 +132,21 @@ fn collect(context: &Context<'_>, pool: &Pool, furthest: &[Cause]) -> (Truth, Ve
         let known = furthest.get(replay.next() as usize).copied();
         let cause = known.or_else(|| replay.candidates(pool, Expiries::Any).first().copied());
         let cause = cause.unwrap_or(Cause::Unexplained);
-        violations.extend(doubt(&replay, cause));
+        violations.extend(contradiction(&replay, cause));
         violations.extend(replay.advance(cause));
     }
-    (replay.truth, violations)
+    (replay.timeline, violations)
 }
 
-/// What is wrong with the next revision's having this maker.
-fn doubt(replay: &Replay<'_>, cause: Cause) -> Option<Violation> {
-    let Context { facts, evidence, lives, lease_times, .. } = replay.context;
+/// The violation if `cause` cannot have made the next revision.
+fn contradiction(replay: &Replay<'_>, cause: Cause) -> Option<Violation> {
+    let Context { facts, evidence, lifetimes, lease_times, .. } = replay.context;
     let revision = replay.next();
     let line = facts.seen(revision);
     let seen = &evidence.revisions[revision as usize];
     match cause {
         Cause::Operation(_) => None,
-        Cause::Expiry(lease) if *lease_times && !lives.may_run_out(lease, line, facts) => {
+        Cause::Expiry(lease) if *lease_times && !lifetimes.may_expire(lease, line, facts) => {
             let text = format!(
                 "lease {lease} ended at revision {revision}, before its time and without being \
                  revoked"

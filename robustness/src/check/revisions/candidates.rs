@@ -1,12 +1,12 @@
-//! What can have made a revision.
+//! Candidates for the cause of a revision.
 
 use super::replay::Replay;
-use super::truth::Cause;
+use super::timeline::Cause;
 use crate::check::facts::{Answer, Facts, Operation, may_write};
 use crate::history::Request;
 
-/// Operations that may have made a revision that does not tell its maker, in their order: writes
-/// without an answer whose values show nowhere, and revocations, whose answers may come late.
+/// Operations that may have caused an unassigned revision, in order: unanswered writes whose values
+/// were never seen, and revocations, whose answers may come late.
 pub(super) struct Pool(Vec<usize>);
 
 impl Pool {
@@ -23,7 +23,7 @@ impl Pool {
     }
 }
 
-/// Whether expiries count that came before their time.
+/// Handling of leases that expire too early.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Expiries {
     OnlyInTime,
@@ -31,7 +31,7 @@ pub(super) enum Expiries {
 }
 
 impl Replay<'_> {
-    /// What can have made the next revision, the likeliest first.
+    /// Candidates for the next revision, the likeliest first.
     pub(super) fn candidates(&self, pool: &Pool, expiries: Expiries) -> Vec<Cause> {
         let revision = self.next();
         if let Some(operation) = self.context.evidence.fixed[revision as usize] {
@@ -41,7 +41,7 @@ impl Replay<'_> {
         let mut requests: Vec<&Request> = Vec::new();
         for index in &pool.0 {
             let operation = &self.context.facts.operations[*index];
-            // Two requests alike are interchangeable: the earlier one will do.
+            // Equal requests are interchangeable, so only the earliest is tried.
             if self.used[*index]
                 || !can_stand_at(operation, revision)
                 || requests.contains(&operation.request)
@@ -57,7 +57,7 @@ impl Replay<'_> {
         let line = self.context.facts.seen(revision);
         for lease in self.leases_concerned(revision) {
             let in_time = !self.context.lease_times
-                || self.context.lives.may_run_out(lease, line, self.context.facts);
+                || self.context.lifetimes.may_expire(lease, line, self.context.facts);
             if (in_time || expiries == Expiries::Any)
                 && self.explains(revision, &self.state.space.without_lease(lease).1)
             {

@@ -1,20 +1,19 @@
-//! The judge by revisions: who made each one, and whether every answer agrees.
+//! The main checker: assigns a cause to each revision, replays them, and compares every answer.
 //!
-//! Revisions are a total order that the store itself claims, so nothing has to be searched where
-//! they are known: each revision has one maker, found by its own acknowledgement or by what it
-//! wrote; the makers are replayed in order through the model, and every answer is compared with
-//! the replay. What cannot be told from the history (which of two unanswered deletions was it?) is
-//! tried in turn, within a bound.
+//! The store's revisions are a total order, so no search is needed where they are known: each
+//! revision has one cause, identified by its acknowledgement or by its values. The causes are
+//! replayed in order through the model, and every answer is compared with the replay. Ambiguous
+//! causes (which of two unanswered deletions was it?) are tried in turn, within a limit.
 
 mod attribute;
-mod blame;
 mod candidates;
+mod diagnosis;
 mod observations;
 mod real_time;
 mod replay;
-mod truth;
+mod timeline;
 
-pub(super) use attribute::judge;
-pub(super) use blame::told;
-pub(super) use real_time::{is_linearizable, judge as judge_real_time};
-pub(super) use truth::{Cause, Truth};
+pub(super) use attribute::check;
+pub(super) use diagnosis::describe;
+pub(super) use real_time::{check as check_real_time, is_linearizable};
+pub(super) use timeline::{Cause, Timeline};

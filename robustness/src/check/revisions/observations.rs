@@ -1,9 +1,9 @@
-//! Answers that changed nothing, by the revision whose state they show.
+//! Answers without changes, by the revision whose state they show.
 
 use crate::check::facts::{Facts, changed};
 use crate::history::*;
 
-/// Indices of operations by the revision to look at.
+/// Indices of operations by revision.
 pub(super) struct Observations {
     /// Sorted by revision, then by operation.
     sorted: Vec<(i64, usize)>,

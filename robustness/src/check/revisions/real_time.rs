@@ -1,17 +1,17 @@
-//! Real time: what was over before something else began comes before it.
+//! Check of the real-time order: an operation that returned before another began must come first.
 
-use super::truth::{Cause, Truth};
+use super::timeline::{Cause, Timeline};
 use crate::check::facts::{Facts, Operation, changed};
 use crate::check::verdict::{Kind, Violation};
 use crate::history::*;
 
-/// Compares each answer's revision with the last that had been seen when it was asked for.
-pub(in crate::check) fn judge(facts: &Facts<'_>, truth: &Truth) -> Vec<Violation> {
+/// Compares each answer's revision with the greatest one seen before the request.
+pub(in crate::check) fn check(facts: &Facts<'_>, timeline: &Timeline) -> Vec<Violation> {
     let answered = facts.operations.iter().filter_map(|operation| {
         let response = operation.done()?;
         late(facts, operation, response)
     });
-    let made = truth.causes.iter().enumerate().filter_map(|(revision, cause)| {
+    let made = timeline.causes.iter().enumerate().filter_map(|(revision, cause)| {
         let index = match cause {
             Cause::Operation(index) => *index,
             Cause::Expiry(_) | Cause::Unexplained => return None,
@@ -42,15 +42,15 @@ fn late(facts: &Facts<'_>, operation: &Operation<'_>, response: &Response) -> Op
 
 fn out_of_order(facts: &Facts<'_>, operation: &Operation<'_>, revision: i64) -> Violation {
     let text = format!(
-        "operation {} stands at revision {revision}, but {} had been seen before it was asked for",
+        "operation {} has revision {revision}, but {} had been seen before the request",
         operation.number, operation.low
     );
     let lines = operation.lines().chain([facts.seen(operation.low)]);
     Violation::new(Kind::WriteOutOfOrder, lines, text)
 }
 
-/// Whether an answer to `request` may not be older than what was seen before. A keep-alive's
-/// revision is that of the member asked, whatever the leader knows.
+/// True if an answer to `request` must not be older than what was seen before. A keep-alive returns
+/// the revision of the called member, which may lag.
 pub(in crate::check) fn is_linearizable(request: &Request) -> bool {
     match request {
         Request::Range(range) => !range.serializable,

@@ -1,41 +1,41 @@
-//! One replay of a history's changes, revision by revision.
+//! Replay of a history's changes, revision by revision.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use super::blame;
+use super::diagnosis;
 use super::observations::Observations;
-use super::truth::{Cause, Truth};
+use super::timeline::{Cause, Timeline};
 use crate::check::evidence::Evidence;
 use crate::check::facts::Facts;
-use crate::check::leases::Lives;
+use crate::check::leases::Lifetimes;
 use crate::check::model::{Change, KeySpace, Past};
 use crate::check::verdict::{Kind, Violation};
 use crate::check::watches::Coverage;
 use crate::history::*;
 
-/// What a replay reads and never changes.
+/// Immutable input of a replay.
 pub(super) struct Context<'a> {
     pub facts: &'a Facts<'a>,
     pub evidence: &'a Evidence<'a>,
     pub observations: &'a Observations,
     pub coverage: &'a Coverage<'a>,
-    pub lives: &'a Lives,
+    pub lifetimes: &'a Lifetimes,
     pub lease_times: bool,
-    /// Revisions that transactions read by name.
+    /// Revisions that transactions read explicitly.
     pub kept: HashSet<i64>,
 }
 
-/// The state that is copied where there is a choice.
+/// The state that is saved at each choice.
 #[derive(Clone)]
 pub(super) struct State {
     pub space: KeySpace,
     pub past: Past,
-    /// Leases that ended with keys, and the last line before which that cannot have been.
+    /// Leases that ended with keys, and the last line before which that is impossible.
     ended: OrdMap<i64, usize>,
-    /// No revision so far can have been made before this line.
+    /// The last revision cannot have been made before this line.
     floor: usize,
 }
 
@@ -43,8 +43,8 @@ pub(super) struct State {
 pub(super) struct Replay<'a> {
     pub context: &'a Context<'a>,
     pub state: State,
-    pub truth: Truth,
-    /// By operation: whether it made a revision.
+    pub timeline: Timeline,
+    /// By operation: true if it made a revision.
     pub used: Vec<bool>,
 }
 
@@ -70,30 +70,30 @@ impl<'a> Replay<'a> {
         Self {
             context,
             state: State { space, past, ended: OrdMap::new(), floor: 0 },
-            truth: Truth::default(),
+            timeline: Timeline::default(),
             used: vec![false; context.facts.operations.len()],
         }
     }
 
     /// The revision that comes next.
     pub(super) fn next(&self) -> i64 {
-        self.truth.last_revision() + 1
+        self.timeline.last_revision() + 1
     }
 
-    /// Goes back to where `state` was the state.
+    /// Restores `state`.
     pub(super) fn rewind(&mut self, state: State) {
         let length = usize::try_from(state.space.revision).expect("never below 1") + 1;
-        for cause in self.truth.causes.drain(length..) {
+        for cause in self.timeline.causes.drain(length..) {
             match cause {
                 Cause::Operation(operation) => self.used[operation] = false,
                 Cause::Expiry(_) | Cause::Unexplained => {}
             }
         }
-        self.truth.changes.truncate(length);
+        self.timeline.changes.truncate(length);
         self.state = state;
     }
 
-    /// Makes the next revision, and compares every answer that shows it.
+    /// Applies the next revision, and checks every answer that shows it.
     pub(super) fn advance(&mut self, cause: Cause) -> Vec<Violation> {
         let revision = self.next();
         let mut violations = Vec::new();
@@ -110,15 +110,15 @@ impl<'a> Replay<'a> {
         };
         self.check_leases(cause, revision, &changes, &mut violations);
         self.state.space = next;
-        // Where a write did not change what it said, the revision was there all the same.
+        // The revision exists even if the write changed nothing in the model.
         self.state.space.revision = revision;
-        self.truth.causes.push(cause);
-        self.truth.changes.push(changes);
+        self.timeline.causes.push(cause);
+        self.timeline.changes.push(changes);
         self.observe(revision, &mut violations);
         violations
     }
 
-    /// Compares the answers that show the state at `revision`, which is the current one.
+    /// Checks the answers that show the state at `revision`, the current one.
     pub(super) fn observe(&self, revision: i64, violations: &mut Vec<Violation>) {
         for index in self.context.observations.at(revision) {
             self.observe_one(index, violations);
@@ -134,12 +134,12 @@ impl<'a> Replay<'a> {
                 let selection = space.select(range);
                 if !selection.is(&response.body) {
                     let expected = selection.body();
-                    violations.push(blame::read(self, index, &expected, &response.body));
+                    violations.push(diagnosis::read(self, index, &expected, &response.body));
                 }
             }
             Request::LeaseRevoke { id } => {
                 let left = space.keys_of(*id).next();
-                let again = self.context.lives.granted_again_after(*id, operation.invoked);
+                let again = self.context.lifetimes.granted_again_after(*id, operation.invoked);
                 if let Some(key) = left.filter(|_| !again) {
                     let text = format!(
                         "operation {} revoked lease {id}, but at revision {} key {key:?} is still \
@@ -151,7 +151,7 @@ impl<'a> Replay<'a> {
             }
             Request::Put(_) | Request::Delete(_) | Request::Txn(_) => {
                 let evaluated = space.evaluate(&self.state.past, operation.request);
-                violations.extend(blame::write(self, index, &evaluated.body, &response.body));
+                violations.extend(diagnosis::write(self, index, &evaluated.body, &response.body));
             }
             Request::Compact { .. }
             | Request::LeaseGrant { .. }
@@ -179,7 +179,7 @@ impl<'a> Replay<'a> {
             | Request::LeaseGrant { .. }
             | Request::LeaseKeepAlive { .. } => {
                 if let Some(response) = operation.done() {
-                    let found = blame::write(self, index, &evaluated.body, &response.body);
+                    let found = diagnosis::write(self, index, &evaluated.body, &response.body);
                     violations.extend(found);
                 } else if evaluated.changes.is_empty() {
                     let text = format!(
@@ -195,7 +195,7 @@ impl<'a> Replay<'a> {
         (evaluated.next, evaluated.changes)
     }
 
-    /// Takes what was seen of `revision` for what happened.
+    /// Applies the observations of `revision` as its changes.
     fn force(&self, revision: i64) -> (KeySpace, Vec<Change>) {
         let seen = &self.context.evidence.revisions[revision as usize];
         let puts = seen.puts.iter().map(|shown| Arc::new(shown.kv.clone()));
@@ -217,7 +217,7 @@ impl<'a> Replay<'a> {
         for change in changes.iter().filter(|change| change.kv.lease != 0) {
             let lease = change.kv.lease;
             let Some(ended) = self.state.ended.get(&lease) else { continue };
-            if !self.context.lives.granted_again_after(lease, *ended) {
+            if !self.context.lifetimes.granted_again_after(lease, *ended) {
                 let lines = match cause {
                     Cause::Operation(index) => Some(self.context.facts.operations[index].lines()),
                     Cause::Expiry(_) | Cause::Unexplained => None,
@@ -232,20 +232,20 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Whether the last revision is what was seen of it.
+    /// True if the last revision agrees with its observations.
     pub(super) fn is_as_seen(&self) -> bool {
-        let revision = self.truth.last_revision();
-        self.shows(revision, self.truth.at(revision))
+        let revision = self.timeline.last_revision();
+        self.shows(revision, self.timeline.at(revision))
     }
 
-    /// Whether `changes` can have made `revision`, by all that was seen and not seen of it.
+    /// True if `changes` agree with everything that was seen, and not seen, of `revision`.
     pub(super) fn explains(&self, revision: i64, changes: &[Change]) -> bool {
         !changes.is_empty()
             && self.shows(revision, changes)
             && self.context.coverage.allows(revision, changes)
     }
 
-    /// Whether `changes` have everything that was seen of `revision`.
+    /// True if `changes` contain everything that was seen of `revision`.
     fn shows(&self, revision: i64, changes: &[Change]) -> bool {
         let seen = &self.context.evidence.revisions[revision as usize];
         let find = |key: &str| changes.iter().find(|change| change.kv.key == key);

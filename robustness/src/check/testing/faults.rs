@@ -1,11 +1,11 @@
-//! Doing things wrong.
+//! Faults of the generated store.
 
-use super::{Fault, SECOND, World};
+use super::{Fault, Generator, SECOND};
 use crate::history::*;
 
-impl World {
-    /// Does `fault` if `request` gives occasion to.
-    pub(super) fn do_wrong(&mut self, fault: Fault, request: &Request) -> Option<Outcome> {
+impl Generator {
+    /// Commits `fault` if `request` allows it.
+    pub(super) fn respond_wrongly(&mut self, fault: Fault, request: &Request) -> Option<Outcome> {
         let (next, evaluated) = self.model().apply(request, &self.kept).ok()?;
         let done = Outcome::Done(Response {
             revision: evaluated.next.revision,
@@ -16,8 +16,8 @@ impl World {
             (Fault::LosesPut, Request::Put(_)) => Some(done),
             (Fault::LosesDeletion, Request::Delete(_)) if changes => Some(done),
             (Fault::PutsTwice, Request::Put(_)) => {
-                self.do_right(request);
-                self.do_right(request);
+                self.respond(request);
+                self.respond(request);
                 Some(done)
             }
             (Fault::ReadsOldState, Request::Range(range)) if !range.serializable => {
@@ -31,18 +31,18 @@ impl World {
                 let mut next = self.model().clone();
                 next.keys.revision += 1;
                 self.models.push(next);
-                Some(self.do_right(request))
+                Some(self.respond(request))
             }
             (Fault::RefusesAndPuts, Request::Put(_)) => {
-                self.do_right(request);
+                self.respond(request);
                 let reason = "no leader".to_owned();
                 Some(Outcome::Refused(Refusal::NotServed { reason }))
             }
             (Fault::ExpiresEarly, Request::Put(put)) if self.has_time_left(put.lease) => {
-                let outcome = self.do_right(request);
+                let outcome = self.respond(request);
                 let next = self.model().expire(put.lease, &self.kept);
                 let changes = self.model().keys.without_lease(put.lease).1;
-                self.take_over(next, changes);
+                self.apply_changes(next, changes);
                 Some(outcome)
             }
             (Fault::KeepsKeysOfLease, Request::LeaseRevoke { .. }) if changes => {
@@ -56,7 +56,7 @@ impl World {
         }
     }
 
-    /// Whether a lease has so much time left that nobody can take its end for one in time.
+    /// True if a lease has so much time left that its end cannot be a regular expiry.
     fn has_time_left(&self, id: i64) -> bool {
         let lease = self.leases.iter().find(|lease| lease.id == id);
         lease.and_then(|lease| lease.deadline).is_some_and(|at| at > self.now + 2 * SECOND)

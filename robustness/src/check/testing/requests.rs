@@ -1,11 +1,11 @@
-//! Random requests.
+//! Random requests of the generated histories.
 
 use rand::Rng;
 
-use super::{Lease, World};
+use super::{Generator, Lease};
 use crate::history::*;
 
-impl World {
+impl Generator {
     pub(super) fn request(&mut self) -> Request {
         match self.random.random_range(0..100) {
             0..35 => Request::Put(self.put()),
@@ -81,7 +81,7 @@ impl World {
         Txn { compares, success: self.ops(), failure: self.ops() }
     }
 
-    /// No two of them write the same key.
+    /// Operations that write distinct keys.
     fn ops(&mut self) -> Vec<Op> {
         let mut written: Vec<String> = Vec::new();
         let mut ops = Vec::new();

@@ -1,12 +1,12 @@
-//! Watches on the world.
+//! Watches of the generated histories.
 
 use rand::Rng;
 
-use super::{Watching, World};
+use super::{Generator, OpenWatch};
 use crate::check::model::contains;
 use crate::history::*;
 
-impl World {
+impl Generator {
     pub(super) fn open(&mut self, continues: Option<(u64, i64)>, everything: bool, start: i64) {
         self.opened += 1;
         let number = self.opened;
@@ -17,12 +17,12 @@ impl World {
         };
         let prev_kv = everything || self.chance(60);
         let start_revision = continues.map_or(start, |(_, next)| next);
-        let watching = Watching { number, key, end, prev_kv, next: start_revision };
+        let watching = OpenWatch { number, key, end, prev_kv, next: start_revision };
         self.watch_opened(watching, continues.map(|(watch, _)| watch));
     }
 
-    fn watch_opened(&mut self, mut watching: Watching, continues: Option<u64>) {
-        let Watching { number: watch, key, end, prev_kv, next } = &watching;
+    fn watch_opened(&mut self, mut watching: OpenWatch, continues: Option<u64>) {
+        let OpenWatch { number: watch, key, end, prev_kv, next } = &watching;
         let (watch, start_revision) = (*watch, *next);
         self.record(What::WatchOpened {
             watch,
@@ -60,21 +60,21 @@ impl World {
         }
     }
 
-    /// The stream breaks, and another goes on with it.
+    /// Breaks the stream and resumes with another.
     fn resume(&mut self, index: usize) {
         let broken = self.watches.remove(index);
         let (watch, reason) = (broken.number, "reset".to_owned());
         self.record(What::WatchClosed { watch, reason });
         self.opened += 1;
-        // The first stays the first.
-        let watching = Watching { number: self.opened, ..broken };
+        // Keeps its position.
+        let watching = OpenWatch { number: self.opened, ..broken };
         self.watch_opened(watching, Some(watch));
         let last = self.watches.pop().expect("just opened");
         self.watches.insert(index, last);
     }
 
     pub(super) fn deliver(&mut self, index: usize, most: usize) {
-        let Watching { number: watch, next, .. } = self.watches[index];
+        let OpenWatch { number: watch, next, .. } = self.watches[index];
         if next < self.compacted {
             let compact_revision = self.compacted;
             let answer = WatchAnswer::Compacted { compact_revision };

@@ -1,4 +1,4 @@
-//! What each watch has been given for certain.
+//! Revisions that each watch has certainly covered.
 
 use crate::check::facts::{Facts, Watch};
 use crate::check::model::{Change, contains};
@@ -10,7 +10,7 @@ impl Watch<'_> {
         if self.start_revision > 0 {
             return Some(self.start_revision);
         }
-        // From now on: after the revision at which the member says that it is there.
+        // Without a start revision: after the revision of the `created` answer.
         self.answers.iter().find_map(|(_, answer)| match answer {
             WatchAnswer::Created { revision } => Some(revision + 1),
             WatchAnswer::Events { .. }
@@ -20,9 +20,9 @@ impl Watch<'_> {
         })
     }
 
-    /// The last revision up to which everything was given.
+    /// The last revision up to which everything was delivered.
     pub(super) fn delivered(&self) -> Option<i64> {
-        let told = self.answers.iter().filter_map(|(_, answer)| match answer {
+        let describe = self.answers.iter().filter_map(|(_, answer)| match answer {
             WatchAnswer::Events { events, .. } => {
                 events.iter().map(|event| event.kv.mod_revision).max()
             }
@@ -31,7 +31,7 @@ impl Watch<'_> {
             | WatchAnswer::Compacted { .. }
             | WatchAnswer::Canceled { .. } => None,
         });
-        told.max()
+        describe.max()
     }
 
     pub(super) fn covers(&self, key: &str) -> bool {
@@ -39,7 +39,7 @@ impl Watch<'_> {
     }
 }
 
-/// The revisions that watches were given, to tell what cannot have happened in them.
+/// The revisions that watches have covered, to rule out changes that they did not report.
 pub(in crate::check) struct Coverage<'a> {
     spans: Vec<Span<'a>>,
 }
@@ -61,7 +61,7 @@ impl<'a> Coverage<'a> {
         Self { spans: spans.collect() }
     }
 
-    /// Whether `changes` at `revision` are what every watch saw that was given that revision.
+    /// True if `changes` agree with every watch that covers `revision`.
     pub(in crate::check) fn allows(&self, revision: i64, changes: &[Change]) -> bool {
         let here = self.spans.iter().filter(|span| (span.first..=span.last).contains(&revision));
         here.into_iter().all(|span| span.allows(revision, changes))
@@ -90,9 +90,11 @@ impl Span<'_> {
 fn events<'a>(watch: &Watch<'a>) -> Vec<(i64, &'a str, bool)> {
     let mut events = Vec::new();
     for (_, answer) in &watch.answers {
-        let WatchAnswer::Events { events: told, .. } = answer else { continue };
+        let WatchAnswer::Events { events: describe, .. } = answer else { continue };
         events.extend(
-            told.iter().map(|event| (event.kv.mod_revision, event.kv.key.as_str(), event.delete)),
+            describe
+                .iter()
+                .map(|event| (event.kv.mod_revision, event.kv.key.as_str(), event.delete)),
         );
     }
     events.sort_unstable();

@@ -1,7 +1,7 @@
-//! The judge of watches.
+//! Checks of watches.
 
+mod check;
 mod coverage;
-mod judge;
 
+pub(super) use check::check;
 pub(super) use coverage::Coverage;
-pub(super) use judge::judge;

@@ -1,35 +1,36 @@
-//! What is required.
+//! Required pod affinity and anti-affinity.
 
 use super::InterPodAffinity;
 use crate::cluster::{Cluster, NodeInfo, PodInfo};
 use crate::framework::{
     CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance,
 };
-use crate::plugins::malformed::understood;
+use crate::plugins::malformed::check_rules;
 use crate::plugins::topology_counts::TopologyCounts;
 
-const NOT_NEAR: &str = "node(s) didn't match pod affinity rules";
-const NOT_AWAY: &str = "node(s) didn't match pod anti-affinity rules";
-const NOT_WANTED: &str = "node(s) didn't satisfy existing pods anti-affinity rules";
+const AFFINITY_MISMATCH: &str = "node(s) didn't match pod affinity rules";
+const ANTI_AFFINITY_MISMATCH: &str = "node(s) didn't match pod anti-affinity rules";
+const EXISTING_ANTI_AFFINITY_MISMATCH: &str =
+    "node(s) didn't satisfy existing pods anti-affinity rules";
 
-/// Of the placed pods, how many at each place
+/// Numbers of placed pods by topology domain, for one pod to be scheduled.
 #[derive(Default)]
-struct Peers {
-    /// match every affinity term of the pod,
+struct DomainCounts {
+    /// Pods that match every affinity term of the pod.
     near: TopologyCounts,
-    /// match some anti-affinity term of the pod,
+    /// Pods that match some anti-affinity term of the pod.
     away: TopologyCounts,
-    /// have an anti-affinity term that the pod matches.
+    /// Pods with an anti-affinity term that matches the pod.
     unwelcoming: TopologyCounts,
-    /// The pod matches its own affinity terms.
+    /// True if the pod matches its own affinity terms.
     own: bool,
 }
 
-impl Peers {
-    /// Counts the pods of one node for the pod's own terms.
+impl DomainCounts {
+    /// Counts the pods of one node that match the pod's own terms.
     fn count(&mut self, pod: &PodInfo, cluster: &Cluster, node: &NodeInfo, amount: i64) {
         for other in node.pods() {
-            if pod.is_near(other, cluster) {
+            if pod.matches_required_affinity(other, cluster) {
                 for term in pod.required_affinity() {
                     self.near.add(node, &term.topology_key, amount);
                 }
@@ -42,15 +43,15 @@ impl Peers {
         }
     }
 
-    /// Counts the pods of one node for their terms.
-    fn count_unwelcoming(
+    /// Counts the pods of one node whose anti-affinity terms match the pod.
+    fn count_existing_anti_affinity(
         &mut self,
         pod: &PodInfo,
         cluster: &Cluster,
         node: &NodeInfo,
         amount: i64,
     ) {
-        for other in node.choosy() {
+        for other in node.with_affinity() {
             for term in other.required_anti_affinity() {
                 if term.matches(pod, cluster) {
                     self.unwelcoming.add(node, &term.topology_key, amount);
@@ -59,30 +60,30 @@ impl Peers {
         }
     }
 
-    /// The verdict on a node, given what is otherwise than counted.
-    fn judge(&self, pod: &PodInfo, node: &NodeInfo, change: &Self) -> Result<(), Rejection> {
+    /// Checks one node; `change` is the difference between the counts and the state to check.
+    fn check(&self, pod: &PodInfo, node: &NodeInfo, change: &Self) -> Result<(), Rejection> {
         let near = |key: &str| self.near.at(node, key) + change.near.at(node, key) > 0;
         let mut found = true;
         for term in pod.required_affinity() {
             if node.label(&term.topology_key).is_none() {
-                return Err(Rejection::final_(NOT_NEAR));
+                return Err(Rejection::final_(AFFINITY_MISMATCH));
             }
             found &= near(&term.topology_key);
         }
-        // The first of pods that want to be with each other has nobody to be with.
+        // The first pod of a group with affinity to itself has no other pod to match.
         let first = || self.own && self.near.total() + change.near.total() == 0;
         if !found && !first() {
-            return Err(Rejection::final_(NOT_NEAR));
+            return Err(Rejection::final_(AFFINITY_MISMATCH));
         }
         let away = |key: &str| self.away.at(node, key) + change.away.at(node, key) > 0;
         if pod.required_anti_affinity().iter().any(|term| away(&term.topology_key)) {
-            return Err(Rejection::resolvable(NOT_AWAY));
+            return Err(Rejection::resolvable(ANTI_AFFINITY_MISMATCH));
         }
         let mut keys = self.unwelcoming.keys().chain(change.unwelcoming.keys());
         let unwelcoming =
             |key: &str| self.unwelcoming.at(node, key) + change.unwelcoming.at(node, key) > 0;
         if keys.any(unwelcoming) {
-            return Err(Rejection::resolvable(NOT_WANTED));
+            return Err(Rejection::resolvable(EXISTING_ANTI_AFFINITY_MISMATCH));
         }
         Ok(())
     }
@@ -105,17 +106,20 @@ impl PreFilter for InterPodAffinity {
         pod: &PodInfo,
         cluster: &Cluster,
     ) -> Result<(Relevance, Nodes), Rejection> {
-        understood(pod)?;
+        check_rules(pod)?;
         let demanding =
             !pod.required_affinity().is_empty() || !pod.required_anti_affinity().is_empty();
-        let mut peers = Peers { own: pod.is_near(pod, cluster), ..Peers::default() };
+        let mut peers = DomainCounts {
+            own: pod.matches_required_affinity(pod, cluster),
+            ..DomainCounts::default()
+        };
         if demanding {
             for id in cluster.nodes() {
                 peers.count(pod, cluster, cluster.node(*id), 1);
             }
         }
-        for node in cluster.choosy() {
-            peers.count_unwelcoming(pod, cluster, node, 1);
+        for node in cluster.with_affinity() {
+            peers.count_existing_anti_affinity(pod, cluster, node, 1);
         }
         if !demanding && peers.unwelcoming.is_empty() {
             return Ok((Relevance::Skip, Nodes::All));
@@ -127,8 +131,8 @@ impl PreFilter for InterPodAffinity {
 
 impl Filter for InterPodAffinity {
     fn filter(&self, state: &CycleState, pod: &PodInfo, node: &NodeInfo) -> Result<(), Rejection> {
-        let Some(peers) = state.get::<Peers>() else { return Ok(()) };
-        peers.judge(pod, node, &Peers::default())
+        let Some(peers) = state.get::<DomainCounts>() else { return Ok(()) };
+        peers.check(pod, node, &DomainCounts::default())
     }
 
     fn filter_changed(
@@ -138,14 +142,14 @@ impl Filter for InterPodAffinity {
         cluster: &Cluster,
         changed: &NodeInfo,
     ) -> Result<(), Rejection> {
-        let Some(peers) = state.get::<Peers>() else { return Ok(()) };
-        let mut change = Peers::default();
+        let Some(peers) = state.get::<DomainCounts>() else { return Ok(()) };
+        let mut change = DomainCounts::default();
         if let Some(id) = cluster.find(&changed.name) {
             for (node, amount) in [(cluster.node(id), -1), (changed, 1)] {
                 change.count(pod, cluster, node, amount);
-                change.count_unwelcoming(pod, cluster, node, amount);
+                change.count_existing_anti_affinity(pod, cluster, node, amount);
             }
         }
-        peers.judge(pod, changed, &change)
+        peers.check(pod, changed, &change)
     }
 }

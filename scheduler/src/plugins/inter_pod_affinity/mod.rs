@@ -1,11 +1,11 @@
-//! Required and preferred pod affinity and anti-affinity.
+//! The InterPodAffinity plug-in: required and preferred pod affinity and anti-affinity.
 //!
-//! Before any node is judged, the placed pods that matter are counted once by place; judging a
-//! node then looks up the numbers of its places. Pods without terms, where no placed pod has any,
-//! cost nothing.
+//! The relevant placed pods are counted by topology domain once per pod to be scheduled; checking a
+//! node then only looks up the counts of its domains. If neither the pod nor any placed pod has
+//! terms, this costs nothing.
 
 mod filter;
 mod score;
 
-/// See the module.
+/// Required and preferred pod affinity and anti-affinity; see the module.
 pub struct InterPodAffinity;

@@ -1,19 +1,20 @@
-//! What is preferred.
+//! Preferred pod affinity and anti-affinity.
 
 use super::InterPodAffinity;
 use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
 use crate::framework::{CycleState, MAX_SCORE, PreScore, Relevance, Score};
 use crate::plugins::topology_counts::TopologyCounts;
 
-/// What a required affinity of a placed pod is worth to a pod that matches it: who wants company
-/// is glad of more. Upstream's default of `hardPodAffinityWeight`.
-const COMPANY: i64 = 1;
+/// Weight of a placed pod's required affinity term that matches the pod: more such pods near it are
+/// good for it too. Upstream's default of `hardPodAffinityWeight`.
+const HARD_AFFINITY_WEIGHT: i64 = 1;
 
-/// Sums of weights.
+/// Sums of weights by topology domain.
 struct Preference(TopologyCounts);
 
 impl PreScore for InterPodAffinity {
-    /// Sums up what the pod wishes of placed pods, and what they wish of it.
+    /// Sums the weights of the pod's terms that match placed pods, and of theirs that match the
+    /// pod.
     fn pre_score(
         &self,
         state: &mut CycleState,
@@ -33,9 +34,10 @@ impl PreScore for InterPodAffinity {
                 }
             }
         }
-        for node in cluster.choosy() {
-            for other in node.choosy() {
-                let required = other.required_affinity().iter().map(|term| (COMPANY, term));
+        for node in cluster.with_affinity() {
+            for other in node.with_affinity() {
+                let required =
+                    other.required_affinity().iter().map(|term| (HARD_AFFINITY_WEIGHT, term));
                 let preferred =
                     other.preferred_peers().iter().map(|(weight, term)| (*weight, term));
                 for (weight, term) in required.chain(preferred) {
@@ -58,7 +60,7 @@ impl Score for InterPodAffinity {
         state.get().map_or(0, |Preference(sums)| sums.sum_at(node))
     }
 
-    /// The least becomes 0 and the most 100; equal ones all become 0.
+    /// Scales the scores so that the lowest becomes 0 and the highest 100; equal ones all become 0.
     fn normalize(&self, scores: &mut [i64]) {
         let least = scores.iter().copied().min().unwrap_or(0);
         let range = scores.iter().copied().max().unwrap_or(0) - least;

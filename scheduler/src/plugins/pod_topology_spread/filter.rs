@@ -1,40 +1,40 @@
-//! Strict constraints.
+//! Topology spread constraints with `DoNotSchedule`.
 
 use std::collections::HashMap;
 
 use super::PodTopologySpread;
-use super::places::{is_included, is_labelled};
+use super::eligible_nodes::{has_topology_keys, is_included};
 use crate::cluster::{Cluster, NodeInfo, PodInfo, SpreadRule};
 use crate::framework::{
     CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance,
 };
-use crate::plugins::malformed::understood;
+use crate::plugins::malformed::check_rules;
 
-const UNEVEN: &str = "node(s) didn't match pod topology spread constraints";
+const SKEW_EXCEEDED: &str = "node(s) didn't match pod topology spread constraints";
 const UNLABELLED: &str =
     "node(s) didn't match pod topology spread constraints (missing required label)";
 
-/// One per strict rule, in their order.
-struct Spread(Vec<Places>);
+/// Counts for each strict constraint, in the pod's order.
+struct StrictConstraints(Vec<DomainCounts>);
 
 #[derive(Default)]
-struct Places {
-    /// Counted pods by the label's value.
+struct DomainCounts {
+    /// Number of matching pods by the label's value.
     counts: HashMap<Box<str>, i64>,
     /// The smallest of the counts.
-    least: i64,
-    /// 1 if the pod counts itself.
-    own: i64,
+    minimum: i64,
+    /// 1 if the constraint counts the pod itself.
+    self_match: i64,
 }
 
-/// What is otherwise than counted, at one place.
+/// Difference to the counted pods in one topology domain.
 #[derive(Clone, Copy, Default)]
-struct Change<'a> {
+struct CountChange<'a> {
     value: &'a str,
     amount: i64,
 }
 
-impl Places {
+impl DomainCounts {
     fn add(&mut self, value: &str, amount: i64) {
         match self.counts.get_mut(value) {
             Some(count) => *count += amount,
@@ -42,31 +42,32 @@ impl Places {
         }
     }
 
-    fn count(&self, value: &str, change: Change<'_>) -> i64 {
+    fn count(&self, value: &str, change: CountChange<'_>) -> i64 {
         let amount = if change.value == value { change.amount } else { 0 };
         self.counts.get(value).copied().unwrap_or(0) + amount
     }
 
-    /// The count of the place with the fewest; none while there are fewer places than asked for.
-    fn find_least(&self, rule: &SpreadRule, change: Change<'_>) -> i64 {
+    /// The smallest count of any topology domain; 0 while there are fewer than `min_domains`.
+    fn find_minimum(&self, rule: &SpreadRule, change: CountChange<'_>) -> i64 {
         if i64::try_from(self.counts.len()).unwrap_or(i64::MAX) < rule.min_domains {
             return 0;
         }
         self.counts.keys().map(|value| self.count(value, change)).min().unwrap_or(0)
     }
 
-    fn judge(
+    fn check(
         &self,
         rule: &SpreadRule,
         node: &NodeInfo,
-        change: Change<'_>,
+        change: CountChange<'_>,
     ) -> Result<(), Rejection> {
         let Some(value) = node.label(&rule.topology_key) else {
             return Err(Rejection::final_(UNLABELLED));
         };
-        let least = if change.amount == 0 { self.least } else { self.find_least(rule, change) };
-        if self.count(value, change) + self.own - least > rule.max_skew {
-            return Err(Rejection::resolvable(UNEVEN));
+        let minimum =
+            if change.amount == 0 { self.minimum } else { self.find_minimum(rule, change) };
+        if self.count(value, change) + self.self_match - minimum > rule.max_skew {
+            return Err(Rejection::resolvable(SKEW_EXCEEDED));
         }
         Ok(())
     }
@@ -93,42 +94,42 @@ impl PreFilter for PodTopologySpread {
         pod: &PodInfo,
         cluster: &Cluster,
     ) -> Result<(Relevance, Nodes), Rejection> {
-        understood(pod)?;
+        check_rules(pod)?;
         let rules: Vec<&SpreadRule> = strict(pod).collect();
         if rules.is_empty() {
             return Ok((Relevance::Skip, Nodes::All));
         }
-        let own = |rule: &&SpreadRule| Places {
-            own: i64::from(rule.counts(pod, pod)),
-            ..Places::default()
+        let self_match = |rule: &&SpreadRule| DomainCounts {
+            self_match: i64::from(rule.counts(pod, pod)),
+            ..DomainCounts::default()
         };
-        let mut spread: Vec<Places> = rules.iter().map(own).collect();
+        let mut spread: Vec<DomainCounts> = rules.iter().map(self_match).collect();
         for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
-            if !is_labelled(node, rules.iter().copied()) {
+            if !has_topology_keys(node, rules.iter().copied()) {
                 continue;
             }
-            for (rule, places) in rules.iter().zip(&mut spread) {
-                // A place without any such pod counts too: it is the least filled one.
+            for (rule, domains) in rules.iter().zip(&mut spread) {
+                // A domain without matching pods counts too: it has the minimum.
                 if let Some(value) = node.label(&rule.topology_key)
                     && is_included(rule, pod, node)
                 {
-                    places.add(value, rule.count_on(pod, node));
+                    domains.add(value, rule.count_on(pod, node));
                 }
             }
         }
-        for (rule, places) in rules.iter().zip(&mut spread) {
-            places.least = places.find_least(rule, Change::default());
+        for (rule, domains) in rules.iter().zip(&mut spread) {
+            domains.minimum = domains.find_minimum(rule, CountChange::default());
         }
-        state.insert(Spread(spread));
+        state.insert(StrictConstraints(spread));
         Ok((Relevance::Relevant, Nodes::All))
     }
 }
 
 impl Filter for PodTopologySpread {
     fn filter(&self, state: &CycleState, pod: &PodInfo, node: &NodeInfo) -> Result<(), Rejection> {
-        let Some(Spread(spread)) = state.get() else { return Ok(()) };
+        let Some(StrictConstraints(spread)) = state.get() else { return Ok(()) };
         let mut rules = strict(pod).zip(spread);
-        rules.try_for_each(|(rule, places)| places.judge(rule, node, Change::default()))
+        rules.try_for_each(|(rule, domains)| domains.check(rule, node, CountChange::default()))
     }
 
     fn filter_changed(
@@ -138,19 +139,19 @@ impl Filter for PodTopologySpread {
         cluster: &Cluster,
         changed: &NodeInfo,
     ) -> Result<(), Rejection> {
-        let Some(Spread(spread)) = state.get() else { return Ok(()) };
+        let Some(StrictConstraints(spread)) = state.get() else { return Ok(()) };
         let before = cluster.find(&changed.name).map(|id| cluster.node(id));
-        let counted = is_labelled(changed, strict(pod));
-        strict(pod).zip(spread).try_for_each(|(rule, places)| {
-            let mut change = Change::default();
+        let counted = has_topology_keys(changed, strict(pod));
+        strict(pod).zip(spread).try_for_each(|(rule, domains)| {
+            let mut change = CountChange::default();
             if let (Some(before), Some(value)) = (before, changed.label(&rule.topology_key))
                 && counted
                 && is_included(rule, pod, changed)
             {
                 let amount = rule.count_on(pod, changed) - rule.count_on(pod, before);
-                change = Change { value, amount };
+                change = CountChange { value, amount };
             }
-            places.judge(rule, changed, change)
+            domains.check(rule, changed, change)
         })
     }
 }

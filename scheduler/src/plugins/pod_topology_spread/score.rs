@@ -1,42 +1,45 @@
-//! Constraints that are wishes.
+//! Topology spread constraints with `ScheduleAnyway`.
 
 use std::collections::HashMap;
 
 use super::PodTopologySpread;
-use super::places::{is_included, is_labelled};
+use super::eligible_nodes::{has_topology_keys, is_included};
 use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo, SpreadRule};
 use crate::framework::{CycleState, MAX_SCORE, PreScore, Relevance, Score};
 
-/// The label of which every node has a value of its own.
+/// The label whose value is different on every node.
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
-/// The score of a node that has not all the labels, until it is normalized to 0.
-const NOT_A_PLACE: i64 = -1;
+/// Score of a node that lacks one of the labels, until it is normalized to 0.
+const UNLABELLED: i64 = -1;
 
-/// One per rule that is not strict, in their order.
-struct Wishes(Vec<Wish>);
+/// Counts for each constraint that is not strict, in the pod's order.
+struct SoftConstraints(Vec<DomainCounts>);
 
-struct Wish {
-    /// Counted pods by the label's value. Empty for the hostname: those are counted when asked.
+struct DomainCounts {
+    /// Number of matching pods by the label's value. Empty for the hostname, where pods are counted
+    /// when a node is scored.
     counts: HashMap<Box<str>, i64>,
-    /// The more places, the fewer pods in each, and the more a pod weighs.
+    /// Grows with the number of topology domains: the more there are, the fewer pods are in each,
+    /// and the more one pod counts.
     weight: f64,
 }
 
-fn wishes(pod: &PodInfo) -> impl Iterator<Item = &SpreadRule> {
+fn soft_rules(pod: &PodInfo) -> impl Iterator<Item = &SpreadRule> {
     pod.spread().iter().filter(|rule| !rule.strict)
 }
 
-impl Wish {
-    /// With the places of the feasible nodes, still empty.
+impl DomainCounts {
+    /// Creates the topology domains of the feasible nodes, with counts of zero.
     fn of(rule: &SpreadRule, feasible: &[&NodeInfo]) -> Self {
         let mut counts = HashMap::new();
         if *rule.topology_key != *HOSTNAME {
             let values = feasible.iter().filter_map(|node| node.label(&rule.topology_key));
             counts.extend(values.map(|value| (Box::from(value), 0)));
         }
-        let places = if *rule.topology_key == *HOSTNAME { feasible.len() } else { counts.len() };
-        Self { counts, weight: ((places + 2) as f64).ln() }
+        let eligible_nodes =
+            if *rule.topology_key == *HOSTNAME { feasible.len() } else { counts.len() };
+        Self { counts, weight: ((eligible_nodes + 2) as f64).ln() }
     }
 
     fn count(&self, rule: &SpreadRule, pod: &PodInfo, node: &NodeInfo) -> i64 {
@@ -56,57 +59,59 @@ impl PreScore for PodTopologySpread {
         cluster: &Cluster,
         feasible: &[NodeId],
     ) -> Relevance {
-        if wishes(pod).next().is_none() {
+        if soft_rules(pod).next().is_none() {
             return Relevance::Skip;
         }
         let feasible: Vec<&NodeInfo> = feasible
             .iter()
             .map(|id| cluster.node(*id))
-            .filter(|node| is_labelled(node, wishes(pod)))
+            .filter(|node| has_topology_keys(node, soft_rules(pod)))
             .collect();
-        let mut counted: Vec<Wish> = wishes(pod).map(|rule| Wish::of(rule, &feasible)).collect();
+        let mut counted: Vec<DomainCounts> =
+            soft_rules(pod).map(|rule| DomainCounts::of(rule, &feasible)).collect();
         for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
-            if !is_labelled(node, wishes(pod)) {
+            if !has_topology_keys(node, soft_rules(pod)) {
                 continue;
             }
-            for (rule, wish) in wishes(pod).zip(&mut counted) {
+            for (rule, domains) in soft_rules(pod).zip(&mut counted) {
                 if let Some(value) = node.label(&rule.topology_key)
-                    && let Some(count) = wish.counts.get_mut(value)
+                    && let Some(count) = domains.counts.get_mut(value)
                     && is_included(rule, pod, node)
                 {
                     *count += rule.count_on(pod, node);
                 }
             }
         }
-        state.insert(Wishes(counted));
+        state.insert(SoftConstraints(counted));
         Relevance::Relevant
     }
 }
 
 impl Score for PodTopologySpread {
-    /// How crowded the node's places are: the fewer the better. A rule that tolerates more skew
-    /// adds more to all, so that differences matter less.
+    /// Number of matching pods in the node's domains, weighted; fewer is better. A larger `maxSkew`
+    /// adds more to all nodes, so that differences matter less.
     fn score(&self, state: &CycleState, pod: &PodInfo, node: &NodeInfo) -> i64 {
-        let Some(Wishes(counted)) = state.get() else { return 0 };
-        if !is_labelled(node, wishes(pod)) {
-            return NOT_A_PLACE;
+        let Some(SoftConstraints(counted)) = state.get() else { return 0 };
+        if !has_topology_keys(node, soft_rules(pod)) {
+            return UNLABELLED;
         }
-        let crowd: f64 = wishes(pod)
+        let total: f64 = soft_rules(pod)
             .zip(counted)
-            .map(|(rule, wish)| {
-                let count = wish.count(rule, pod, node) as f64;
-                count * wish.weight + (rule.max_skew - 1) as f64
+            .map(|(rule, domains)| {
+                let count = domains.count(rule, pod, node) as f64;
+                count * domains.weight + (rule.max_skew - 1) as f64
             })
             .sum();
-        crowd.round() as i64
+        total.round() as i64
     }
 
     fn normalize(&self, scores: &mut [i64]) {
-        let places = || scores.iter().copied().filter(|score| *score != NOT_A_PLACE);
-        let (least, most) = (places().min().unwrap_or(0), places().max().unwrap_or(0));
+        let eligible_nodes = || scores.iter().copied().filter(|score| *score != UNLABELLED);
+        let (least, most) =
+            (eligible_nodes().min().unwrap_or(0), eligible_nodes().max().unwrap_or(0));
         for score in scores {
             *score = match *score {
-                NOT_A_PLACE => 0,
+                UNLABELLED => 0,
                 _ if most == 0 => MAX_SCORE,
                 score => MAX_SCORE * (most + least - score) / most,
             };

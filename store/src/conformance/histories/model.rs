@@ -1,4 +1,4 @@
-//! What etcd's documentation says, as a map for every revision.
+//! Reference model of etcd's key space: a map for every revision.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use crate::types::*;
 type World = BTreeMap<Bytes, KeyValue>;
 
 pub(super) struct Model {
-    /// The key space after each revision; the first is revision 1.
+    /// The key space at each revision, starting with revision 1.
     worlds: Vec<World>,
     events: Vec<(EventType, KeyValue)>,
     leases: BTreeSet<i64>,
@@ -28,7 +28,7 @@ impl Default for Model {
     }
 }
 
-/// A revision in the making.
+/// The next revision while a request is applied.
 struct Draft {
     revision: i64,
     world: World,
@@ -93,7 +93,7 @@ impl Model {
         Draft { revision: self.revision() + 1, world: self.latest().clone(), events: Vec::new() }
     }
 
-    /// Nothing changed is no revision.
+    /// A request without changes creates no revision.
     fn commit(&mut self, draft: Draft) {
         if !draft.events.is_empty() {
             self.worlds.push(draft.world);
@@ -101,24 +101,29 @@ impl Model {
         }
     }
 
-    /// What a watch of everything from `revision` on is told.
+    /// The events that a watch of all keys from `revision` on receives.
     pub(super) fn events_from(&self, revision: i64) -> Vec<(EventType, KeyValue)> {
         let later = self.events.iter().filter(|(_, kv)| kv.mod_revision >= revision);
         later.cloned().collect()
     }
 
     fn check_put(&self, request: &PutRequest) -> Result<(), Error> {
-        if request.lease != 0 && !self.leases.contains(&request.lease) {
-            return Err(Error::LeaseNotFound);
-        }
         let needs_key = request.ignore_value || request.ignore_lease;
         if needs_key && !self.latest().contains_key(&request.key) {
             return Err(Error::KeyNotFound);
         }
-        Ok(())
+        self.check_lease(request)
+    }
+
+    fn check_lease(&self, request: &PutRequest) -> Result<(), Error> {
+        match request.lease != 0 && !self.leases.contains(&request.lease) {
+            true => Err(Error::LeaseNotFound),
+            false => Ok(()),
+        }
     }
 
     pub(super) fn put(&mut self, request: &PutRequest) -> Result<Option<KeyValue>, Error> {
+        self.check_lease(request)?;
         self.check_put(request)?;
         let mut draft = self.draft();
         let previous = draft.put(request);
@@ -161,9 +166,9 @@ impl Model {
         let mut found = world.values().filter(|kv| compare.range.contains(&kv.key)).peekable();
         if found.peek().is_none() {
             let value = matches!(compare.target, CompareTarget::Value(_));
-            return !value && told(&KeyValue::default(), compare);
+            return !value && matches(&KeyValue::default(), compare);
         }
-        found.all(|kv| told(kv, compare))
+        found.all(|kv| matches(kv, compare))
     }
 
     /// The keys of `range` at `revision`, in key order.
@@ -171,7 +176,7 @@ impl Model {
         self.at(revision).values().filter(|kv| range.contains(&kv.key)).cloned().collect()
     }
 
-    /// Keys, count, and whether the limit cut.
+    /// Keys, count, and true if the limit cut the response.
     pub(super) fn answer(
         &self,
         request: &RangeRequest,
@@ -239,7 +244,7 @@ impl Model {
     }
 }
 
-fn told(kv: &KeyValue, compare: &Compare) -> bool {
+fn matches(kv: &KeyValue, compare: &Compare) -> bool {
     let order = match &compare.target {
         CompareTarget::Version(value) => kv.version.cmp(value),
         CompareTarget::CreateRevision(value) => kv.create_revision.cmp(value),

@@ -1,11 +1,11 @@
-//! What is asked, chosen by a seed.
+//! Generator of random requests from a seed.
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use crate::types::*;
 
-/// Few keys, so that histories cross.
+/// Few keys, so that requests affect each other.
 const KEYS: [&str; 7] = ["a", "a/1", "a/2", "a/22", "b", "b/1", "c"];
 const LEASES: std::ops::Range<i64> = 1..4;
 
@@ -20,7 +20,7 @@ pub(super) enum Request {
     Revoke(i64),
 }
 
-/// An endless list of requests.
+/// An endless sequence of requests.
 pub(super) struct Requests(StdRng);
 
 impl Requests {
@@ -85,7 +85,7 @@ impl Requests {
                 0 => self.0.random_range((compacted - 1).max(0)..=revision + 1),
                 _ => 0,
             },
-            // Other targets leave the order of equal elements open.
+            // With other targets the order of equal elements is undefined.
             sort_order: order[self.0.random_range(0..order.len())],
             sort_target: SortTarget::Key,
             serializable: false,

@@ -1,4 +1,4 @@
-//! Alarms, and what they stop.
+//! gRPC cases for alarms and their effect on requests.
 
 use super::*;
 use pb::alarm_request::AlarmAction;
@@ -15,9 +15,9 @@ fn put_txn(key: &str) -> pb::TxnRequest {
     pb::TxnRequest { success: vec![pb::RequestOp { request: Some(put) }], ..Default::default() }
 }
 
-pub async fn no_space_stops_what_takes_space(wire: &Wire) {
+pub async fn a_nospace_alarm_refuses_growing_writes(wire: &Wire) {
     alarm(wire, AlarmAction::Activate, pb::AlarmType::Nospace).await;
-    let text = told(Code::ResourceExhausted, "etcdserver: mvcc: database space exceeded");
+    let text = refusal(Code::ResourceExhausted, "etcdserver: mvcc: database space exceeded");
     assert_eq!(refused(wire.kv().put(put_of("a", "1")).await), text);
     assert_eq!(refused(wire.kv().txn(put_txn("a")).await), text);
     let lease = pb::LeaseGrantRequest { id: 5, ttl: 60 };
@@ -56,7 +56,7 @@ pub async fn an_alarm_may_be_raised_twice(wire: &Wire) {
 pub async fn corruption_stops_everything(wire: &Wire) {
     put(wire, "a", "1").await;
     alarm(wire, AlarmAction::Activate, pb::AlarmType::Corrupt).await;
-    let text = told(Code::DataLoss, "etcdserver: corrupt cluster");
+    let text = refusal(Code::DataLoss, "etcdserver: corrupt cluster");
     assert_eq!(refused(wire.kv().put(put_of("a", "1")).await), text);
     assert_eq!(refused(wire.kv().txn(put_txn("a")).await), text);
     let compaction = pb::CompactionRequest { revision: 2, physical: false };

@@ -1,4 +1,4 @@
-//! `etcdserverpb.Auth` on the wire.
+//! gRPC cases for `etcdserverpb.Auth`.
 
 use super::users::{add_role, add_user, enable, grant_role, log_in};
 use super::*;
@@ -14,18 +14,18 @@ pub async fn off_at_first(wire: &Wire) {
     put(wire, "a", "1").await;
 }
 
-pub async fn users_come_and_go(wire: &Wire) {
+pub async fn users_are_added_and_deleted(wire: &Wire) {
     add_user(wire, "one", "secret").await;
     add_user(wire, "two", "secret").await;
     let list = async || accepted(wire.auth().user_list(pb::AuthUserListRequest {}).await).users;
     assert_eq!(list().await, ["one", "two"]);
     let again =
         pb::AuthUserAddRequest { name: "one".into(), password: "x".into(), ..Default::default() };
-    let text = told(Code::FailedPrecondition, "etcdserver: user name already exists");
+    let text = refusal(Code::FailedPrecondition, "etcdserver: user name already exists");
     assert_eq!(refused(wire.auth().user_add(again).await), text);
     let delete = pb::AuthUserDeleteRequest { name: "one".into() };
     accepted(wire.auth().user_delete(delete.clone()).await);
-    let text = told(Code::FailedPrecondition, "etcdserver: user name not found");
+    let text = refusal(Code::FailedPrecondition, "etcdserver: user name not found");
     assert_eq!(refused(wire.auth().user_delete(delete).await), text);
     let get = pb::AuthUserGetRequest { name: "one".into() };
     assert_eq!(refused(wire.auth().user_get(get).await), text);
@@ -38,11 +38,11 @@ pub async fn roles_come_and_go(wire: &Wire) {
     let list = async || accepted(wire.auth().role_list(pb::AuthRoleListRequest {}).await).roles;
     assert_eq!(list().await, ["reader", "writer"]);
     let again = pb::AuthRoleAddRequest { name: "reader".into() };
-    let text = told(Code::FailedPrecondition, "etcdserver: role name already exists");
+    let text = refusal(Code::FailedPrecondition, "etcdserver: role name already exists");
     assert_eq!(refused(wire.auth().role_add(again).await), text);
     let delete = pb::AuthRoleDeleteRequest { role: "reader".into() };
     accepted(wire.auth().role_delete(delete.clone()).await);
-    let text = told(Code::FailedPrecondition, "etcdserver: role name not found");
+    let text = refusal(Code::FailedPrecondition, "etcdserver: role name not found");
     assert_eq!(refused(wire.auth().role_delete(delete).await), text);
     let get = pb::AuthRoleGetRequest { role: "reader".into() };
     assert_eq!(refused(wire.auth().role_get(get).await), text);
@@ -61,16 +61,16 @@ pub async fn users_have_roles(wire: &Wire) {
     };
     assert_eq!(roles().await, ["reader", "writer"]);
     let unknown = pb::AuthUserGrantRoleRequest { user: "one".into(), role: "none".into() };
-    let text = told(Code::FailedPrecondition, "etcdserver: role name not found");
+    let text = refusal(Code::FailedPrecondition, "etcdserver: role name not found");
     assert_eq!(refused(wire.auth().user_grant_role(unknown).await), text);
     let unknown = pb::AuthUserGrantRoleRequest { user: "none".into(), role: "reader".into() };
-    let text = told(Code::FailedPrecondition, "etcdserver: user name not found");
+    let text = refusal(Code::FailedPrecondition, "etcdserver: user name not found");
     assert_eq!(refused(wire.auth().user_grant_role(unknown).await), text);
     let revoke = pb::AuthUserRevokeRoleRequest { name: "one".into(), role: "reader".into() };
     accepted(wire.auth().user_revoke_role(revoke.clone()).await);
-    let text = told(Code::FailedPrecondition, "etcdserver: role is not granted to the user");
+    let text = refusal(Code::FailedPrecondition, "etcdserver: role is not granted to the user");
     assert_eq!(refused(wire.auth().user_revoke_role(revoke).await), text);
-    // A role that goes is taken from everyone.
+    // Deleting a role revokes it from all users.
     accepted(wire.auth().role_delete(pb::AuthRoleDeleteRequest { role: "writer".into() }).await);
     assert!(roles().await.is_empty());
 }
@@ -92,7 +92,7 @@ pub async fn roles_have_permissions(wire: &Wire) {
     for perm in [permission("b", "c", Read), permission("a", "", Write)] {
         accepted(wire.auth().role_grant_permission(grant(perm)).await);
     }
-    // By key; the same range once more replaces what was granted.
+    // Sorted by key; granting the same range again replaces the permission.
     assert_eq!(permissions().await, [permission("a", "", Write), permission("b", "c", Read)]);
     accepted(wire.auth().role_grant_permission(grant(permission("a", "", Readwrite))).await);
     assert_eq!(permissions().await, [permission("a", "", Readwrite), permission("b", "c", Read)]);
@@ -102,14 +102,15 @@ pub async fn roles_have_permissions(wire: &Wire) {
         range_end: end.to_owned().into(),
     };
     accepted(wire.auth().role_revoke_permission(revoke("b", "c")).await);
-    let text = told(Code::FailedPrecondition, "etcdserver: permission is not granted to the role");
+    let text =
+        refusal(Code::FailedPrecondition, "etcdserver: permission is not granted to the role");
     assert_eq!(refused(wire.auth().role_revoke_permission(revoke("b", "c")).await), text);
     assert_eq!(permissions().await, [permission("a", "", Readwrite)]);
     let none = pb::AuthRoleGrantPermissionRequest { name: "reader".into(), perm: None };
-    let text = told(Code::InvalidArgument, "etcdserver: permission not given");
+    let text = refusal(Code::InvalidArgument, "etcdserver: permission not given");
     assert_eq!(refused(wire.auth().role_grant_permission(none).await), text);
     let reversed = grant(permission("c", "b", Read));
-    let text = told(Code::InvalidArgument, "etcdserver: permission key range is invalid");
+    let text = refusal(Code::InvalidArgument, "etcdserver: permission key range is invalid");
     let (code, message) = refused(wire.auth().role_grant_permission(reversed).await);
     // The text differs between versions.
     assert_eq!(code, text.0, "{message}");
@@ -117,10 +118,10 @@ pub async fn roles_have_permissions(wire: &Wire) {
 
 pub async fn enabling_needs_root(wire: &Wire) {
     let enable = async || wire.auth().auth_enable(pb::AuthEnableRequest {}).await;
-    let text = told(Code::FailedPrecondition, "etcdserver: root user does not exist");
+    let text = refusal(Code::FailedPrecondition, "etcdserver: root user does not exist");
     assert_eq!(refused(enable().await), text);
     add_user(wire, "root", "root").await;
-    let text = told(Code::FailedPrecondition, "etcdserver: root user does not have root role");
+    let text = refusal(Code::FailedPrecondition, "etcdserver: root user does not have root role");
     assert_eq!(refused(enable().await), text);
     add_role(wire, "root").await;
     grant_role(wire, "root", "root").await;
@@ -134,19 +135,19 @@ pub async fn enabling_twice_is_fine(wire: &Wire) {
     accepted(wire.auth().auth_enable(again).await);
 }
 
-pub async fn off_it_knows_no_passwords(wire: &Wire) {
+pub async fn login_is_refused_while_auth_is_off(wire: &Wire) {
     add_user(wire, "one", "secret").await;
     let request = pb::AuthenticateRequest { name: "one".into(), password: "secret".into() };
-    let text = told(Code::FailedPrecondition, "etcdserver: authentication is not enabled");
+    let text = refusal(Code::FailedPrecondition, "etcdserver: authentication is not enabled");
     assert_eq!(refused(wire.auth().authenticate(request).await), text);
 }
 
-pub async fn passwords_let_in(wire: &Wire) {
+pub async fn a_password_logs_in(wire: &Wire) {
     add_user(wire, "one", "secret").await;
     enable(wire).await;
     assert!(!log_in(wire, "one", "secret").await.token.is_empty());
     let text = "etcdserver: authentication failed, invalid user ID or password";
-    let text = told(Code::InvalidArgument, text);
+    let text = refusal(Code::InvalidArgument, text);
     for (name, password) in [("one", "wrong"), ("one", ""), ("none", "secret")] {
         let request = pb::AuthenticateRequest { name: name.into(), password: password.into() };
         assert_eq!(refused(wire.auth().authenticate(request).await), text, "{name} {password}");
@@ -177,7 +178,7 @@ pub async fn a_user_without_password(wire: &Wire) {
     enable(wire).await;
     let empty = pb::AuthenticateRequest { name: "one".into(), password: String::new() };
     let text = "auth: authentication failed, password was given for no password user";
-    assert_eq!(refused(wire.auth().authenticate(empty).await), told(Code::Unknown, text));
+    assert_eq!(refused(wire.auth().authenticate(empty).await), refusal(Code::Unknown, text));
 }
 
 pub async fn every_change_counts(wire: &Wire) {
@@ -193,7 +194,7 @@ pub async fn every_change_counts(wire: &Wire) {
 pub async fn root_stays_while_it_is_on(wire: &Wire) {
     let root = enable(wire).await;
     let user = root.request(pb::AuthUserDeleteRequest { name: "root".into() });
-    let text = told(Code::InvalidArgument, "etcdserver: invalid auth management");
+    let text = refusal(Code::InvalidArgument, "etcdserver: invalid auth management");
     assert_eq!(refused(wire.auth().user_delete(user).await), text);
     let role = root.request(pb::AuthRoleDeleteRequest { role: "root".into() });
     assert_eq!(refused(wire.auth().role_delete(role).await), text);
@@ -203,13 +204,13 @@ pub async fn root_stays_while_it_is_on(wire: &Wire) {
 
 pub async fn an_unnamed_user_is_refused(wire: &Wire) {
     let request = pb::AuthUserAddRequest { password: "x".into(), ..Default::default() };
-    let text = told(Code::InvalidArgument, "etcdserver: user name is empty");
+    let text = refusal(Code::InvalidArgument, "etcdserver: user name is empty");
     assert_eq!(refused(wire.auth().user_add(request).await), text);
 }
 
 pub async fn an_unnamed_role_is_refused(wire: &Wire) {
     let request = pb::AuthRoleAddRequest { name: String::new() };
-    let text = told(Code::InvalidArgument, "etcdserver: role name is empty");
+    let text = refusal(Code::InvalidArgument, "etcdserver: role name is empty");
     assert_eq!(refused(wire.auth().role_add(request).await), text);
 }
 
@@ -220,17 +221,17 @@ pub async fn disabling_lets_everyone_in(wire: &Wire) {
     put(wire, "a", "1").await;
 }
 
-pub async fn a_wrong_token_is_told(wire: &Wire) {
+pub async fn a_wrong_token_is_refused(wire: &Wire) {
     enable(wire).await;
     let stranger = super::users::As { wire: wire.clone(), token: "none.1".into() };
     let answer = stranger.wire.kv().range(stranger.request(get_of("a"))).await;
-    let text = told(Code::Unauthenticated, "etcdserver: invalid auth token");
+    let text = refusal(Code::Unauthenticated, "etcdserver: invalid auth token");
     assert_eq!(refused(answer), text);
 }
 
-pub async fn no_token_is_told(wire: &Wire) {
+pub async fn a_missing_token_is_refused(wire: &Wire) {
     enable(wire).await;
-    let text = told(Code::InvalidArgument, "etcdserver: user name is empty");
+    let text = refusal(Code::InvalidArgument, "etcdserver: user name is empty");
     assert_eq!(refused(wire.kv().range(get_of("a")).await), text);
     assert_eq!(refused(wire.kv().put(put_of("a", "1")).await), text);
     assert_eq!(refused(wire.auth().user_list(pb::AuthUserListRequest {}).await), text);

@@ -1,4 +1,4 @@
-//! What a case on the wire is, and what it speaks through.
+//! The type of a gRPC case, and its connection.
 
 use std::pin::Pin;
 
@@ -13,7 +13,7 @@ use store_proto::v3electionpb::election_client::ElectionClient;
 use store_proto::v3lockpb::lock_client::LockClient;
 use tonic::transport::Channel;
 
-/// A connection to a store that nobody else uses.
+/// A connection to a store without other users.
 #[derive(Clone)]
 pub(crate) struct Wire(pub Channel);
 
@@ -48,7 +48,7 @@ pub(crate) struct WireCase {
 }
 
 impl WireCase {
-    /// Runs the case. Where the store differs, the panic's message tells how.
+    /// Runs the case. It panics with the difference if the server fails it.
     pub async fn holds_for(&self, channel: Channel) -> bool {
         tokio::spawn((self.run)(Wire(channel))).await.is_ok()
     }

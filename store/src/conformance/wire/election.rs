@@ -1,4 +1,4 @@
-//! `v3electionpb.Election` on the wire.
+//! gRPC cases for `v3electionpb.Election`.
 
 use super::*;
 use store_proto::v3electionpb::{
@@ -8,7 +8,7 @@ use store_proto::v3electionpb::{
 async fn campaign(wire: &Wire, name: &str, lease: i64, value: &str) -> LeaderKey {
     let request =
         CampaignRequest { name: name.to_owned().into(), lease, value: value.to_owned().into() };
-    accepted(wire.election().campaign(request).await).leader.expect("the leader's key is told")
+    accepted(wire.election().campaign(request).await).leader.expect("the leader's key is returned")
 }
 
 fn who(name: &str) -> LeaderRequest {
@@ -16,7 +16,7 @@ fn who(name: &str) -> LeaderRequest {
 }
 
 async fn leader(wire: &Wire, name: &str) -> mvccpb::KeyValue {
-    accepted(wire.election().leader(who(name)).await).kv.expect("the leader's value is told")
+    accepted(wire.election().leader(who(name)).await).kv.expect("the leader's value is returned")
 }
 
 pub async fn a_candidate_leads(wire: &Wire) {
@@ -41,7 +41,7 @@ pub async fn a_leader_proclaims(wire: &Wire) {
     assert_eq!(leader(wire, "name").await.value.as_ref(), b"second");
 }
 
-pub async fn who_does_not_lead_does_not_proclaim(wire: &Wire) {
+pub async fn only_the_leader_proclaims(wire: &Wire) {
     let lease = grant(wire, 1, 60).await;
     let key = campaign(wire, "name", lease, "me").await;
     let wrong = LeaderKey { rev: key.rev + 7, ..key };
@@ -70,10 +70,10 @@ pub async fn resigning_makes_way(wire: &Wire) {
 pub async fn leaders_are_observed(wire: &Wire) {
     let lease = grant(wire, 1, 60).await;
     let key = campaign(wire, "name", lease, "one").await;
-    let mut told = accepted(wire.election().observe(who("name")).await);
+    let mut actual = accepted(wire.election().observe(who("name")).await);
     let mut next = async || {
-        let answer = told.message().await.expect("the stream goes on").expect("there is more");
-        answer.kv.expect("the leader's value is told").value
+        let answer = actual.message().await.expect("the stream goes on").expect("there is more");
+        answer.kv.expect("the leader's value is returned").value
     };
     assert_eq!(next().await.as_ref(), b"one");
     let request = ProclaimRequest { leader: Some(key), value: "two".to_owned().into() };

@@ -1,4 +1,4 @@
-//! `etcdserverpb.KV` on the wire.
+//! gRPC cases for `etcdserverpb.KV`.
 
 use super::*;
 
@@ -12,7 +12,7 @@ pub async fn headers_tell_cluster_member_and_term(wire: &Wire) {
 }
 
 pub async fn an_empty_key_is_refused_everywhere(wire: &Wire) {
-    let no_key = told(Code::InvalidArgument, "etcdserver: key is not provided");
+    let no_key = refusal(Code::InvalidArgument, "etcdserver: key is not provided");
     assert_eq!(refused(wire.kv().put(put_of("", "1")).await), no_key);
     assert_eq!(refused(wire.kv().range(get_of("")).await), no_key);
     let delete = pb::DeleteRangeRequest::default();
@@ -24,7 +24,7 @@ pub async fn an_empty_key_is_refused_everywhere(wire: &Wire) {
 pub async fn unknown_orders_are_refused(wire: &Wire) {
     let order = pb::RangeRequest { sort_order: 7, ..all() };
     let target = pb::RangeRequest { sort_target: 9, ..all() };
-    let text = told(Code::InvalidArgument, "etcdserver: invalid sort option");
+    let text = refusal(Code::InvalidArgument, "etcdserver: invalid sort option");
     assert_eq!(refused(wire.kv().range(order).await), text);
     assert_eq!(refused(wire.kv().range(target).await), text);
 }
@@ -32,7 +32,7 @@ pub async fn unknown_orders_are_refused(wire: &Wire) {
 pub async fn a_range_from_the_future(wire: &Wire) {
     let request = pb::RangeRequest { revision: 5, ..all() };
     let text = "etcdserver: mvcc: required revision is a future revision";
-    assert_eq!(refused(wire.kv().range(request).await), told(Code::OutOfRange, text));
+    assert_eq!(refused(wire.kv().range(request).await), refusal(Code::OutOfRange, text));
 }
 
 pub async fn a_range_from_before_compaction(wire: &Wire) {
@@ -43,9 +43,9 @@ pub async fn a_range_from_before_compaction(wire: &Wire) {
     accepted(wire.kv().compact(compaction).await);
     let request = pb::RangeRequest { revision: 2, ..all() };
     let text = "etcdserver: mvcc: required revision has been compacted";
-    assert_eq!(refused(wire.kv().range(request).await), told(Code::OutOfRange, text));
+    assert_eq!(refused(wire.kv().range(request).await), refusal(Code::OutOfRange, text));
     let txn = pb::TxnRequest { success: vec![range_op(request_at(2))], ..Default::default() };
-    assert_eq!(refused(wire.kv().txn(txn).await), told(Code::OutOfRange, text));
+    assert_eq!(refused(wire.kv().txn(txn).await), refusal(Code::OutOfRange, text));
 }
 
 fn request_at(revision: i64) -> pb::RangeRequest {
@@ -63,17 +63,18 @@ fn put_op(key: &str) -> pb::RequestOp {
 pub async fn compaction_refusals(wire: &Wire) {
     put(wire, "a", "1").await; // 2
     let compact = |revision| pb::CompactionRequest { revision, physical: false };
-    let future = told(Code::OutOfRange, "etcdserver: mvcc: required revision is a future revision");
+    let future =
+        refusal(Code::OutOfRange, "etcdserver: mvcc: required revision is a future revision");
     assert_eq!(refused(wire.kv().compact(compact(3)).await), future);
     accepted(wire.kv().compact(compact(2)).await);
-    let gone = told(Code::OutOfRange, "etcdserver: mvcc: required revision has been compacted");
+    let gone = refusal(Code::OutOfRange, "etcdserver: mvcc: required revision has been compacted");
     assert_eq!(refused(wire.kv().compact(compact(2)).await), gone);
     assert_eq!(refused(wire.kv().compact(compact(1)).await), gone);
 }
 
 pub async fn duplicate_keys(wire: &Wire) {
     let txn = pb::TxnRequest { success: vec![put_op("a"), put_op("a")], ..Default::default() };
-    let text = told(Code::InvalidArgument, "etcdserver: duplicate key given in txn request");
+    let text = refusal(Code::InvalidArgument, "etcdserver: duplicate key given in txn request");
     assert_eq!(refused(wire.kv().txn(txn).await), text);
     assert_eq!(revision(wire).await, 1);
 }
@@ -81,13 +82,13 @@ pub async fn duplicate_keys(wire: &Wire) {
 pub async fn an_operation_that_is_none(wire: &Wire) {
     let nothing = pb::RequestOp { request: None };
     let txn = pb::TxnRequest { success: vec![nothing], ..Default::default() };
-    let text = told(Code::InvalidArgument, "etcdserver: key not found");
+    let text = refusal(Code::InvalidArgument, "etcdserver: key not found");
     assert_eq!(refused(wire.kv().txn(txn).await), text);
 }
 
 pub async fn too_many_operations(wire: &Wire) {
     let many = |count: usize| (0..count).map(|at| put_op(&at.to_string())).collect::<Vec<_>>();
-    let text = told(Code::InvalidArgument, "etcdserver: too many operations in txn request");
+    let text = refusal(Code::InvalidArgument, "etcdserver: too many operations in txn request");
     let txn = pb::TxnRequest { success: many(129), ..Default::default() };
     assert_eq!(refused(wire.kv().txn(txn).await), text);
     let txn = pb::TxnRequest { failure: many(129), ..Default::default() };
@@ -98,13 +99,13 @@ pub async fn too_many_operations(wire: &Wire) {
 
 pub async fn a_request_over_the_limit(wire: &Wire) {
     let request = put_of("a", &"v".repeat(1_600_000));
-    let text = told(Code::InvalidArgument, "etcdserver: request is too large");
+    let text = refusal(Code::InvalidArgument, "etcdserver: request is too large");
     assert_eq!(refused(wire.kv().put(request).await), text);
 }
 
 pub async fn unknown_leases(wire: &Wire) {
     let request = pb::PutRequest { lease: 99, ..put_of("a", "1") };
-    let text = told(Code::NotFound, "etcdserver: requested lease not found");
+    let text = refusal(Code::NotFound, "etcdserver: requested lease not found");
     assert_eq!(refused(wire.kv().put(request.clone()).await), text);
     let operation = pb::request_op::Request::RequestPut(request);
     let success = vec![pb::RequestOp { request: Some(operation) }];
@@ -112,12 +113,12 @@ pub async fn unknown_leases(wire: &Wire) {
     assert_eq!(refused(wire.kv().txn(txn).await), text);
 }
 
-pub async fn what_is_ignored_may_not_be_given(wire: &Wire) {
+pub async fn ignored_fields_must_be_empty(wire: &Wire) {
     let value = pb::PutRequest { ignore_value: true, ..put_of("a", "1") };
-    let text = told(Code::InvalidArgument, "etcdserver: value is provided");
+    let text = refusal(Code::InvalidArgument, "etcdserver: value is provided");
     assert_eq!(refused(wire.kv().put(value).await), text);
     let lease = pb::PutRequest { ignore_lease: true, lease: 5, ..put_of("a", "1") };
-    let text = told(Code::InvalidArgument, "etcdserver: lease is provided");
+    let text = refusal(Code::InvalidArgument, "etcdserver: lease is provided");
     assert_eq!(refused(wire.kv().put(lease).await), text);
 }
 
@@ -173,7 +174,7 @@ pub async fn a_range_stream_tells_the_same(wire: &Wire) {
                 count = count.max(piece.count);
             }
             Ok(None) => break,
-            // Before 3.7 the refusal comes with the first piece.
+            // Before 3.7 the error comes with the first message.
             Err(status) => return assert_eq!(status.code(), Code::Unimplemented),
         }
     }

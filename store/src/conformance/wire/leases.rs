@@ -1,13 +1,16 @@
-//! `etcdserverpb.Lease` on the wire.
+//! gRPC cases for `etcdserverpb.Lease`.
 
 use super::*;
 
 pub async fn refusals_of_grants(wire: &Wire) {
     grant(wire, 5, 60).await;
     let again = wire.lease().lease_grant(pb::LeaseGrantRequest { id: 5, ttl: 60 }).await;
-    assert_eq!(refused(again), told(Code::FailedPrecondition, "etcdserver: lease already exists"));
+    assert_eq!(
+        refused(again),
+        refusal(Code::FailedPrecondition, "etcdserver: lease already exists")
+    );
     let long = pb::LeaseGrantRequest { id: 6, ttl: 9_000_000_001 };
-    let text = told(Code::OutOfRange, "etcdserver: too large lease TTL");
+    let text = refusal(Code::OutOfRange, "etcdserver: too large lease TTL");
     assert_eq!(refused(wire.lease().lease_grant(long).await), text);
 }
 
@@ -15,11 +18,11 @@ async fn keep_alive(wire: &Wire, ids: Vec<i64>) -> Vec<pb::LeaseKeepAliveRespons
     let requests = ids.into_iter().map(|id| pb::LeaseKeepAliveRequest { id });
     let stream = futures::stream::iter(requests.collect::<Vec<_>>());
     let mut answers = accepted(wire.lease().lease_keep_alive(stream).await);
-    let mut told = Vec::new();
+    let mut actual = Vec::new();
     while let Some(answer) = answers.message().await.expect("the stream goes on") {
-        told.push(answer);
+        actual.push(answer);
     }
-    told
+    actual
 }
 
 pub async fn an_unknown_lease_is_no_error_to_keep_alive(wire: &Wire) {
@@ -38,8 +41,8 @@ pub async fn keep_alives_answer_in_order(wire: &Wire) {
         grant(wire, id, 60 + id).await;
     }
     let answers = keep_alive(wire, vec![3, 1, 9, 2, 3]).await;
-    let told: Vec<_> = answers.iter().map(|answer| (answer.id, answer.ttl)).collect();
-    assert_eq!(told, [(3, 63), (1, 61), (9, 0), (2, 62), (3, 63)]);
+    let actual: Vec<_> = answers.iter().map(|answer| (answer.id, answer.ttl)).collect();
+    assert_eq!(actual, [(3, 63), (1, 61), (9, 0), (2, 62), (3, 63)]);
 }
 
 pub async fn an_unknown_lease_has_minus_one_second(wire: &Wire) {
@@ -51,7 +54,7 @@ pub async fn an_unknown_lease_has_minus_one_second(wire: &Wire) {
 
 pub async fn revoking_an_unknown_lease(wire: &Wire) {
     let answer = wire.lease().lease_revoke(pb::LeaseRevokeRequest { id: 77 }).await;
-    let text = told(Code::NotFound, "etcdserver: requested lease not found");
+    let text = refusal(Code::NotFound, "etcdserver: requested lease not found");
     assert_eq!(refused(answer), text);
 }
 

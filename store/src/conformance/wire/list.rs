@@ -1,4 +1,4 @@
-//! The list of all cases on the wire.
+//! The list of all gRPC cases.
 
 use super::case::WireCase;
 use super::*;
@@ -27,7 +27,7 @@ pub(crate) fn cases() -> Vec<WireCase> {
             too_many_operations,
             a_request_over_the_limit,
             unknown_leases,
-            what_is_ignored_may_not_be_given,
+            ignored_fields_must_be_empty,
             inner_headers_carry_the_revision_alone,
             a_count_only_answer,
             physical_compaction_answers_alike,
@@ -80,7 +80,7 @@ pub(crate) fn cases() -> Vec<WireCase> {
             an_unknown_service_has_no_health,
         },
         alarms::{
-            no_space_stops_what_takes_space,
+            a_nospace_alarm_refuses_growing_writes,
             no_space_lets_the_rest_through,
             an_alarm_is_listed_and_disarmed,
             an_alarm_may_be_raised_twice,
@@ -90,7 +90,7 @@ pub(crate) fn cases() -> Vec<WireCase> {
             the_list_has_no_revision,
             a_learner_is_added_and_removed,
             a_peer_url_is_taken_once,
-            unknown_members_are_told,
+            unknown_members_are_refused,
             a_voter_is_not_promoted,
             a_learner_that_never_came_is_not_promoted,
             urls_are_checked,
@@ -108,20 +108,20 @@ pub(crate) fn cases() -> Vec<WireCase> {
             a_candidate_leads,
             nobody_leads_at_first,
             a_leader_proclaims,
-            who_does_not_lead_does_not_proclaim,
+            only_the_leader_proclaims,
             resigning_makes_way,
             leaders_are_observed,
         },
         auth::{
             off_at_first,
-            users_come_and_go,
+            users_are_added_and_deleted,
             roles_come_and_go,
             users_have_roles,
             roles_have_permissions,
             enabling_needs_root,
             enabling_twice_is_fine,
-            off_it_knows_no_passwords,
-            passwords_let_in,
+            login_is_refused_while_auth_is_off,
+            a_password_logs_in,
             a_changed_password,
             a_user_without_password,
             every_change_counts,
@@ -129,8 +129,8 @@ pub(crate) fn cases() -> Vec<WireCase> {
             an_unnamed_user_is_refused,
             an_unnamed_role_is_refused,
             disabling_lets_everyone_in,
-            a_wrong_token_is_told,
-            no_token_is_told,
+            a_wrong_token_is_refused,
+            a_missing_token_is_refused,
         },
         permissions::{
             root_may_do_everything,

@@ -1,4 +1,4 @@
-//! `v3lockpb.Lock` on the wire.
+//! gRPC cases for `v3lockpb.Lock`.
 
 use super::*;
 use store_proto::v3lockpb::{LockRequest, LockResponse, UnlockRequest};
@@ -26,7 +26,7 @@ pub async fn unlocking_frees_it(wire: &Wire) {
     let locked = lock(wire, "name", lease).await;
     unlock(wire, &locked.key).await;
     assert!(get(wire, "name/1").await.is_empty());
-    // Once more is no error.
+    // Unlocking again is no error.
     unlock(wire, &locked.key).await;
 }
 

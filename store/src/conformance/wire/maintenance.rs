@@ -1,4 +1,4 @@
-//! `etcdserverpb.Maintenance` and health on the wire.
+//! gRPC cases for `etcdserverpb.Maintenance` and health checks.
 
 use super::*;
 use store_proto::health::HealthCheckRequest;
@@ -37,7 +37,7 @@ pub async fn a_snapshot_counts_down(wire: &Wire) {
     }
     assert!(remaining.is_sorted_by(|before, after| before >= after), "{remaining:?}");
     assert_eq!(remaining.last(), Some(&0));
-    // Pages, and a sha256: what stock clients check.
+    // Whole pages and a sha256, which stock clients check.
     assert_eq!(total % 512, 32);
 }
 
@@ -66,7 +66,7 @@ pub async fn equal_content_hashes_alike(wire: &Wire) {
 pub async fn a_hash_of_the_future(wire: &Wire) {
     let answer = wire.maintenance().hash_kv(pb::HashKvRequest { revision: 9 }).await;
     let text = "etcdserver: mvcc: required revision is a future revision";
-    assert_eq!(refused(answer), told(Code::OutOfRange, text));
+    assert_eq!(refused(answer), refusal(Code::OutOfRange, text));
 }
 
 pub async fn a_hash_from_before_compaction(wire: &Wire) {
@@ -77,7 +77,7 @@ pub async fn a_hash_from_before_compaction(wire: &Wire) {
     accepted(wire.kv().compact(compaction).await);
     let answer = wire.maintenance().hash_kv(pb::HashKvRequest { revision: 2 }).await;
     let text = "etcdserver: mvcc: required revision has been compacted";
-    assert_eq!(refused(answer), told(Code::OutOfRange, text));
+    assert_eq!(refused(answer), refusal(Code::OutOfRange, text));
     assert_eq!(hash_at(wire, 5).await.compact_revision, 4);
 }
 
@@ -86,7 +86,7 @@ pub async fn leadership_moves_to_members_alone(wire: &Wire) {
     let (code, text) = refused(answer);
     let expected = [
         (Code::FailedPrecondition, "etcdserver: bad leader transferee"),
-        // What a follower answers, whoever the target is.
+        // The error of a follower, whatever the target.
         (Code::FailedPrecondition, "etcdserver: not leader"),
     ];
     assert!(expected.contains(&(code, text.as_str())), "{code:?} {text}");
@@ -98,11 +98,11 @@ pub async fn downgrades_are_checked(wire: &Wire) {
     };
     use pb::downgrade_request::DowngradeAction::{Cancel, Validate};
     let validate = |version| wire.maintenance().downgrade_of(ask(Validate, version));
-    let text = told(Code::InvalidArgument, "etcdserver: wrong downgrade target version format");
+    let text = refusal(Code::InvalidArgument, "etcdserver: wrong downgrade target version format");
     assert_eq!(refused(validate("three").await), text);
-    let text = told(Code::InvalidArgument, "etcdserver: invalid downgrade target version");
+    let text = refusal(Code::InvalidArgument, "etcdserver: invalid downgrade target version");
     assert_eq!(refused(validate("3.0.0").await), text);
-    // Cancelling what does not go on is fine.
+    // Cancelling without a downgrade in progress is accepted.
     let cancelled = accepted(wire.maintenance().downgrade_of(ask(Cancel, "")).await);
     assert!(cancelled.version.starts_with("3."), "{}", cancelled.version);
 }

@@ -1,8 +1,8 @@
-//! Cases on the wire: what stock clients see of the services, down to codes, texts and headers.
+//! gRPC conformance cases: services as stock clients see them, including codes, texts and headers.
 //!
-//! As with the cases of the [`Store`](crate::Store) face, each runs on a store of its own, and the
-//! same list is run against our server, a cluster of ours, and a real etcd. A case uses nothing but
-//! a connected channel.
+//! Like the cases for the [`Store`](crate::Store) trait, each runs on a store of its own, and the
+//! same list runs against this crate's server, a cluster of such members, and a real etcd. A case
+//! uses only a connected channel.
 
 mod alarms;
 mod auth;
@@ -15,13 +15,13 @@ mod list;
 mod lock;
 mod maintenance;
 mod permissions;
+mod shorthand;
 mod users;
 mod watch_answers;
 mod watch_ids;
 mod watching;
-mod words;
 
 pub(crate) use case::Wire;
 pub(crate) use list::cases;
 
-use self::words::*;
+use self::shorthand::*;

@@ -1,4 +1,4 @@
-//! What users may do once authentication is on.
+//! gRPC cases for the permissions of users while authentication is enabled.
 
 use super::users::{As, add_role, add_user, enable, grant_role, log_in};
 use super::watching::{Stream, create};
@@ -7,7 +7,7 @@ use store_proto::authpb;
 use store_proto::authpb::permission::Type::{self, Read, Readwrite, Write};
 
 fn denied() -> (Code, String) {
-    told(Code::PermissionDenied, "etcdserver: permission denied")
+    refusal(Code::PermissionDenied, "etcdserver: permission denied")
 }
 
 /// A user with the given permissions, and root.
@@ -74,7 +74,7 @@ pub async fn a_stranger_may_do_nothing(wire: &Wire) {
     assert_eq!(user.put("a").await, Err(denied()));
     assert_eq!(user.get("a", "").await, Err(denied()));
     assert_eq!(user.delete("a", "").await, Err(denied()));
-    // An empty transaction touches nothing.
+    // An empty transaction needs no permission.
     assert_eq!(user.txn(pb::TxnRequest::default()).await, Ok(()));
 }
 
@@ -143,7 +143,7 @@ pub async fn transactions_need_all_of_it(wire: &Wire) {
     let both = |success, failure| pb::TxnRequest { success, failure, ..Default::default() };
     assert_eq!(user.txn(both(vec![put_op("a"), get_op("r")], vec![get_op("a")])).await, Ok(()));
     assert_eq!(user.txn(both(vec![put_op("r")], vec![])).await, Err(denied()));
-    // The branch that is not taken counts as well.
+    // The branch that is not taken is checked as well.
     assert_eq!(user.txn(both(vec![put_op("a")], vec![put_op("b")])).await, Err(denied()));
     assert_eq!(user.txn(both(vec![put_op("a"), get_op("b")], vec![])).await, Err(denied()));
 }
@@ -170,6 +170,9 @@ pub async fn watches_need_reading(wire: &Wire) {
     assert_eq!(answer.watch_id, -1);
     let reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
     assert_eq!(answer.cancel_reason, reason);
+    // The refused watch has taken no id.
+    stream.create(create("a")).await;
+    assert_eq!((created.watch_id, stream.next().await.watch_id), (0, 1));
 }
 
 pub async fn deleting_needs_writing(wire: &Wire) {
@@ -194,7 +197,7 @@ pub async fn administration_is_for_root(wire: &Wire) {
         Ok(stream) => stream.into_inner().message().await.expect_err("it is refused"),
     };
     assert_eq!((refusal.code(), refusal.message().to_owned()), denied());
-    // One's own account is told.
+    // Users may read their own account.
     let own = user.request(pb::AuthUserGetRequest { name: "one".into() });
     assert_eq!(accepted(wire.auth().user_get(own).await).roles, ["role"]);
     let other = user.request(pb::AuthUserGetRequest { name: "root".into() });
@@ -218,7 +221,7 @@ pub async fn leases_of_hidden_keys_stay(wire: &Wire) {
     assert_eq!(outcome(wire.lease().lease_revoke(revoke).await), Err(denied()));
     let keys = user.request(pb::LeaseTimeToLiveRequest { id: 5, keys: true });
     assert_eq!(outcome(wire.lease().lease_time_to_live(keys).await), Err(denied()));
-    // Attaching to it a key of one's own is writing to what hangs on it.
+    // Attaching a key to a lease needs write permission on all its keys.
     let attach = user.request(pb::PutRequest { lease: 5, ..put_of("a", "1") });
     assert_eq!(outcome(wire.kv().put(attach).await), Err(denied()));
 }
@@ -232,7 +235,7 @@ pub async fn a_revoked_permission_ends(wire: &Wire) {
         range_end: Vec::new().into(),
     };
     accepted(wire.auth().role_revoke_permission(root.request(revoke)).await);
-    // A simple token of before says nothing of what was granted then.
+    // A simple token does not contain the old permissions.
     assert_eq!(user.put("a").await, Err(denied()));
 }
 
@@ -240,7 +243,7 @@ pub async fn a_revoked_role_ends(wire: &Wire) {
     let (user, root) = with(wire, &[(Readwrite, "a", "")]).await;
     let revoke = pb::AuthUserRevokeRoleRequest { name: "one".into(), role: "role".into() };
     accepted(wire.auth().user_revoke_role(root.request(revoke)).await);
-    // Taking a role away ends the user's tokens.
+    // Revoking a role invalidates the user's tokens.
     let again = log_in(wire, "one", "secret").await;
     assert_eq!(again.put("a").await, Err(denied()));
     assert!(user.put("a").await.is_err());

@@ -1,8 +1,8 @@
-//! Users and roles, set up in few words.
+//! Helper functions that create users and roles.
 
 use super::*;
 
-/// A connection that shows a token.
+/// A connection with a token.
 pub(super) struct As {
     pub wire: Wire,
     pub token: String,
@@ -42,7 +42,7 @@ pub(super) async fn log_in(wire: &Wire, name: &str, password: &str) -> As {
     As { wire: wire.clone(), token }
 }
 
-/// Makes root with password `root`, and turns authentication on.
+/// Creates root with password `root`, and enables authentication.
 pub(super) async fn enable(wire: &Wire) -> As {
     add_user(wire, "root", "root").await;
     add_role(wire, "root").await;

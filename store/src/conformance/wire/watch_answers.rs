@@ -1,11 +1,11 @@
-//! What a watch stream answers.
+//! gRPC cases for the responses of a watch stream.
 
 use pb::watch_create_request::FilterType;
 
 use super::watching::{Stream, create, create_all};
 use super::*;
 
-/// Types, keys and values of the events of an answer.
+/// Type, key and value of the events of a response.
 fn events(answer: &pb::WatchResponse) -> Vec<(mvccpb::event::EventType, String, String)> {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let event = |event: &mvccpb::Event| {
@@ -26,13 +26,13 @@ pub async fn created_comes_first(wire: &Wire) {
     let created = stream.next().await;
     assert!(created.created && created.events.is_empty());
     assert_eq!(created.header.expect("a header").revision, 3);
-    let mut told = Vec::new();
-    while told.len() < 2 {
+    let mut actual = Vec::new();
+    while actual.len() < 2 {
         let answer = stream.next().await;
         assert!(answer.header.expect("a header").revision >= 2);
-        told.extend(events(&answer));
+        actual.extend(events(&answer));
     }
-    assert_eq!(told, [(PUT, "a".into(), "1".into()), (PUT, "a".into(), "2".into())]);
+    assert_eq!(actual, [(PUT, "a".into(), "1".into()), (PUT, "a".into(), "2".into())]);
 }
 
 pub async fn puts_may_be_left_out(wire: &Wire) {
@@ -53,11 +53,11 @@ pub async fn deletes_may_be_left_out(wire: &Wire) {
     put(wire, "a", "1").await;
     delete(wire, "a").await;
     put(wire, "a", "2").await;
-    let mut told = Vec::new();
-    while told.len() < 2 {
-        told.extend(events(&stream.next().await));
+    let mut actual = Vec::new();
+    while actual.len() < 2 {
+        actual.extend(events(&stream.next().await));
     }
-    assert_eq!(told, [(PUT, "a".into(), "1".into()), (PUT, "a".into(), "2".into())]);
+    assert_eq!(actual, [(PUT, "a".into(), "1".into()), (PUT, "a".into(), "2".into())]);
 }
 
 pub async fn leaving_out_both_tells_nothing(wire: &Wire) {
@@ -83,14 +83,14 @@ pub async fn previous_values_only_when_asked(wire: &Wire) {
     stream.next().await;
     put(wire, "a", "1").await;
     put(wire, "a", "2").await;
-    let mut told = [Vec::new(), Vec::new()];
-    while told.iter().map(Vec::len).sum::<usize>() < 4 {
+    let mut actual = [Vec::new(), Vec::new()];
+    while actual.iter().map(Vec::len).sum::<usize>() < 4 {
         let answer = stream.next().await;
         let previous = answer.events.into_iter().map(|event| event.prev_kv.map(|kv| kv.value));
-        told[answer.watch_id as usize].extend(previous);
+        actual[answer.watch_id as usize].extend(previous);
     }
-    assert_eq!(told[0], [None, None]);
-    assert_eq!(told[1], [None, Some("1".to_owned().into())]);
+    assert_eq!(actual[0], [None, None]);
+    assert_eq!(actual[1], [None, Some("1".to_owned().into())]);
 }
 
 pub async fn a_compacted_start_is_cancelled(wire: &Wire) {
@@ -111,7 +111,7 @@ pub async fn large_revisions_are_cut_when_asked(wire: &Wire) {
     let mut stream = Stream::open(wire);
     stream.create(pb::WatchCreateRequest { fragment: true, ..create_all() }).await;
     stream.next().await;
-    // Together more than the limit on a request, which bounds a piece as well.
+    // Together larger than the request limit, which also bounds a fragment.
     let value = "v".repeat(12_000);
     for start in 0..3 {
         let put = |at: usize| {
@@ -135,7 +135,7 @@ pub async fn progress_answers_with_the_revision(wire: &Wire) {
     stream.create(create("a")).await;
     stream.next().await;
     put(wire, "b", "1").await; // 2, which the watch does not see
-    // etcd may skip a request that comes before its watch is level.
+    // etcd may ignore a progress request before its watch is synced.
     loop {
         stream.ask_progress().await;
         let answer = stream.next().await;
@@ -168,19 +168,19 @@ pub async fn one_stream_carries_many_watches_in_order(wire: &Wire) {
             put(wire, key, &round.to_string()).await; // 2 to 16
         }
     }
-    let mut told = [const { Vec::new() }; 4];
-    while told.iter().map(Vec::len).sum::<usize>() < 30 {
+    let mut actual = [const { Vec::new() }; 4];
+    while actual.iter().map(Vec::len).sum::<usize>() < 30 {
         let answer = stream.next().await;
         let revisions = answer.events.iter().map(|event| {
             let kv = event.kv.as_ref().expect("a key");
             kv.mod_revision
         });
-        told[answer.watch_id as usize].extend(revisions);
+        actual[answer.watch_id as usize].extend(revisions);
     }
-    assert_eq!(told[0], [2, 5, 8, 11, 14]);
-    assert_eq!(told[1], [3, 6, 9, 12, 15]);
-    assert_eq!(told[2], [4, 7, 10, 13, 16]);
-    assert_eq!(told[3], (2..=16).collect::<Vec<_>>());
+    assert_eq!(actual[0], [2, 5, 8, 11, 14]);
+    assert_eq!(actual[1], [3, 6, 9, 12, 15]);
+    assert_eq!(actual[2], [4, 7, 10, 13, 16]);
+    assert_eq!(actual[3], (2..=16).collect::<Vec<_>>());
 }
 
 pub async fn a_put_by_transaction_arrives_in_one_answer(wire: &Wire) {

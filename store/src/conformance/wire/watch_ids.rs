@@ -1,4 +1,4 @@
-//! Ids of watches on one stream.
+//! gRPC cases for watch ids on one stream.
 
 use super::watching::{Stream, create};
 use super::*;

@@ -1,4 +1,4 @@
-//! One watch stream, written to and read by hand.
+//! A raw watch stream for the cases.
 
 use store_proto::etcdserverpb::watch_request::RequestUnion;
 use tokio::sync::mpsc;
@@ -8,7 +8,7 @@ use tonic::Streaming;
 
 use super::*;
 
-/// Requests on their way.
+/// Requests in flight.
 const REQUESTS: usize = 16;
 
 pub(super) struct Stream {
@@ -16,7 +16,7 @@ pub(super) struct Stream {
     answers: Answers,
 }
 
-/// etcd opens its side of a stream with the first answer.
+/// etcd opens its side of the stream with the first response.
 enum Answers {
     Opening(JoinHandle<Result<Response<Streaming<pb::WatchResponse>>, Status>>),
     Open(Box<Streaming<pb::WatchResponse>>),

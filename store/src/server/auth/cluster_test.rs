@@ -1,4 +1,4 @@
-//! Users on three members: what one member was told, all of them hold to.
+//! Authentication on a cluster of three members.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::peer::testing::TestCluster;
 use crate::server::access::Access;
 use crate::server::kv::KvService;
 
-/// The services of one member, without a socket between.
+/// The services of one member, called without a socket.
 struct Services {
     auth: AuthService,
     kv: KvService,
@@ -57,7 +57,7 @@ fn code<T>(answer: Result<Response<T>, Status>) -> Result<(), Code> {
     answer.map(drop).map_err(|status| status.code())
 }
 
-/// root, and ann who may do everything with `a`.
+/// Users: root, and ann with full permission on `a`.
 async fn set_up(store: &Embedded) {
     let user = |name: &str| Change::UserAdd {
         name: name.into(),
@@ -83,11 +83,11 @@ async fn set_up(store: &Embedded) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_token_of_one_member_is_good_on_all() {
+async fn a_token_of_one_member_is_valid_on_all() {
     let mut cluster = TestCluster::in_memory(3).await;
     let members: Vec<_> = (0..3).map(|number| Services::of(cluster.store(number))).collect();
     set_up(cluster.store(cluster.follower().await)).await;
-    // At once on members that may not have heard of it yet.
+    // Immediately on members that may lag behind.
     for member in &members {
         assert_eq!(member.put(None, "a").await, Err(Code::InvalidArgument));
         assert_eq!(member.get(None, "a").await, Err(Code::InvalidArgument));
@@ -105,7 +105,7 @@ async fn a_token_of_one_member_is_good_on_all() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_one_member_takes_away_is_gone_on_all() {
+async fn a_permission_revoked_on_one_member_is_revoked_on_all() {
     const ROUNDS: usize = 5;
     let mut cluster = TestCluster::in_memory(3).await;
     let members: Vec<_> = (0..3).map(|number| Services::of(cluster.store(number))).collect();

@@ -1,4 +1,5 @@
-//! The same random requests to a real etcd and to ours: every answer, code and text alike.
+//! Comparison with a real etcd: the same random auth requests to both, and equal responses, codes
+//! and texts.
 
 use std::collections::BTreeMap;
 
@@ -12,16 +13,16 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use crate::Config;
-use crate::remote::testing::{Etcd, installed};
+use crate::remote::testing::Etcd;
 use crate::server::testing::Served;
 
-/// Requests of one run.
+/// Number of requests of one run.
 const STEPS: usize = 400;
 /// Each seed is a run on a store of its own.
 const SEEDS: [u64; 3] = [1, 2, 3];
 
 const USERS: [&str; 4] = ["root", "ann", "bob", ""];
-/// Who asks; nobody shows no token.
+/// Users that send requests; `nobody` sends no token.
 const CALLERS: [&str; 5] = ["root", "ann", "ann", "bob", "nobody"];
 const CALLERS_OF_CHANGES: [&str; 8] =
     ["root", "root", "root", "root", "root", "ann", "bob", "nobody"];
@@ -59,7 +60,7 @@ fn one_of<T: Copy>(random: &mut StdRng, choices: &[T]) -> T {
 }
 
 impl Step {
-    /// Users who matter, before anything is left to chance.
+    /// Initial users and roles, with authentication enabled.
     fn prologue() -> Vec<Self> {
         let mut steps = Vec::new();
         for name in ["root", "ann", "bob"] {
@@ -76,7 +77,7 @@ impl Step {
         steps
     }
 
-    /// Requests on keys more often than changes, and these more often than what ends everything.
+    /// Random requests: mostly on keys, fewer changes, and rarely one that disables authentication.
     fn random(random: &mut StdRng) -> Self {
         let (user, role) = (one_of(random, &USERS), one_of(random, &ROLES));
         let (key, end) = (one_of(random, &KEYS), one_of(random, &ENDS));
@@ -108,13 +109,13 @@ impl Step {
     }
 }
 
-/// One of the two stores, with the tokens of those who have logged in.
+/// One of the two stores, with the tokens of logged-in users.
 struct Side {
     channel: Channel,
     tokens: BTreeMap<&'static str, String>,
 }
 
-/// What is told, less what differs between any two stores: ids and terms.
+/// A response without ids and terms, which differ between stores.
 fn answer<T: std::fmt::Debug>(
     answer: Result<Response<T>, Status>,
     tell: impl Fn(T) -> String,
@@ -144,23 +145,25 @@ impl Side {
         request
     }
 
-    /// What `user` is told, who shows a token if it has one.
+    /// Sends a request as `user`, with its token if it has one.
     async fn take(&mut self, user: &str, step: Step) -> String {
         let mut auth = AuthClient::new(self.channel.clone());
         let mut kv = KvClient::new(self.channel.clone());
         match step {
             Step::Enable => {
-                let told = auth.auth_enable(self.request_of(user, pb::AuthEnableRequest {})).await;
-                answer(told, |told| header(told.header))
+                let actual =
+                    auth.auth_enable(self.request_of(user, pb::AuthEnableRequest {})).await;
+                answer(actual, |actual| header(actual.header))
             }
             Step::Disable => {
-                let told =
+                let actual =
                     auth.auth_disable(self.request_of(user, pb::AuthDisableRequest {})).await;
-                answer(told, |told| header(told.header))
+                answer(actual, |actual| header(actual.header))
             }
             Step::Status => {
-                let told = auth.auth_status(self.request_of(user, pb::AuthStatusRequest {})).await;
-                answer(told, |told| format!("{} {}", told.enabled, told.auth_revision))
+                let actual =
+                    auth.auth_status(self.request_of(user, pb::AuthStatusRequest {})).await;
+                answer(actual, |actual| format!("{} {}", actual.enabled, actual.auth_revision))
             }
             Step::UserAdd { name, no_password } => {
                 let request = self.request_of(
@@ -172,20 +175,21 @@ impl Side {
                         ..Default::default()
                     },
                 );
-                answer(auth.user_add(request).await, |told| header(told.header))
+                answer(auth.user_add(request).await, |actual| header(actual.header))
             }
             Step::UserGet(name) => {
                 let request = self.request_of(user, pb::AuthUserGetRequest { name: name.into() });
-                answer(auth.user_get(request).await, |told| format!("{:?}", told.roles))
+                answer(auth.user_get(request).await, |actual| format!("{:?}", actual.roles))
             }
             Step::UserList => {
-                let told = auth.user_list(self.request_of(user, pb::AuthUserListRequest {})).await;
-                answer(told, |told| format!("{:?}", told.users))
+                let actual =
+                    auth.user_list(self.request_of(user, pb::AuthUserListRequest {})).await;
+                answer(actual, |actual| format!("{:?}", actual.users))
             }
             Step::UserDelete(name) => {
                 let request =
                     self.request_of(user, pb::AuthUserDeleteRequest { name: name.into() });
-                answer(auth.user_delete(request).await, |told| header(told.header))
+                answer(auth.user_delete(request).await, |actual| header(actual.header))
             }
             Step::UserPassword(name) => {
                 let request = self.request_of(
@@ -196,42 +200,43 @@ impl Side {
                         ..Default::default()
                     },
                 );
-                answer(auth.user_change_password(request).await, |told| header(told.header))
+                answer(auth.user_change_password(request).await, |actual| header(actual.header))
             }
             Step::Grant { user: name, role } => {
                 let grant = pb::AuthUserGrantRoleRequest { user: name.into(), role: role.into() };
-                let told = auth.user_grant_role(self.request_of(user, grant)).await;
-                answer(told, |told| header(told.header))
+                let actual = auth.user_grant_role(self.request_of(user, grant)).await;
+                answer(actual, |actual| header(actual.header))
             }
             Step::Revoke { user: name, role } => {
                 let revoke = pb::AuthUserRevokeRoleRequest { name: name.into(), role: role.into() };
-                let told = auth.user_revoke_role(self.request_of(user, revoke)).await;
-                answer(told, |told| header(told.header))
+                let actual = auth.user_revoke_role(self.request_of(user, revoke)).await;
+                answer(actual, |actual| header(actual.header))
             }
             Step::RoleAdd(name) => {
                 let request = self.request_of(user, pb::AuthRoleAddRequest { name: name.into() });
-                answer(auth.role_add(request).await, |told| header(told.header))
+                answer(auth.role_add(request).await, |actual| header(actual.header))
             }
             Step::RoleGet(role) => {
                 let request = self.request_of(user, pb::AuthRoleGetRequest { role: role.into() });
-                answer(auth.role_get(request).await, |told| format!("{:?}", told.perm))
+                answer(auth.role_get(request).await, |actual| format!("{:?}", actual.perm))
             }
             Step::RoleList => {
-                let told = auth.role_list(self.request_of(user, pb::AuthRoleListRequest {})).await;
-                answer(told, |told| format!("{:?}", told.roles))
+                let actual =
+                    auth.role_list(self.request_of(user, pb::AuthRoleListRequest {})).await;
+                answer(actual, |actual| format!("{:?}", actual.roles))
             }
             Step::RoleDelete(role) => {
                 let request =
                     self.request_of(user, pb::AuthRoleDeleteRequest { role: role.into() });
-                answer(auth.role_delete(request).await, |told| header(told.header))
+                answer(auth.role_delete(request).await, |actual| header(actual.header))
             }
             Step::Permit { role, kind, key, end } => {
                 let perm =
                     authpb::Permission { perm_type: kind, key: key.into(), range_end: end.into() };
                 let perm = Some(perm);
                 let grant = pb::AuthRoleGrantPermissionRequest { name: role.into(), perm };
-                let told = auth.role_grant_permission(self.request_of(user, grant)).await;
-                answer(told, |told| header(told.header))
+                let actual = auth.role_grant_permission(self.request_of(user, grant)).await;
+                answer(actual, |actual| header(actual.header))
             }
             Step::Forbid { role, key, end } => {
                 let request = self.request_of(
@@ -242,16 +247,16 @@ impl Side {
                         range_end: end.into(),
                     },
                 );
-                answer(auth.role_revoke_permission(request).await, |told| header(told.header))
+                answer(auth.role_revoke_permission(request).await, |actual| header(actual.header))
             }
             Step::LogIn { name, password } => {
                 let request =
                     pb::AuthenticateRequest { name: name.into(), password: password.into() };
-                let told = auth.authenticate(request).await;
-                if let Ok(told) = &told {
-                    self.tokens.insert(name, told.get_ref().token.clone());
+                let actual = auth.authenticate(request).await;
+                if let Ok(actual) = &actual {
+                    self.tokens.insert(name, actual.get_ref().token.clone());
                 }
-                answer(told, |told| header(told.header))
+                answer(actual, |actual| header(actual.header))
             }
             Step::Get { key, end } => {
                 let request = self.request_of(
@@ -262,22 +267,22 @@ impl Side {
                         ..Default::default()
                     },
                 );
-                answer(kv.range(request).await, |told| format!("{:?}", told.kvs))
+                answer(kv.range(request).await, |actual| format!("{:?}", actual.kvs))
             }
             Step::Put { key, prev_kv } => {
                 let request = self.request_of(
                     user,
                     pb::PutRequest { key: key.into(), prev_kv, ..Default::default() },
                 );
-                answer(kv.put(request).await, |told| format!("{:?}", told.prev_kv))
+                answer(kv.put(request).await, |actual| format!("{:?}", actual.prev_kv))
             }
             Step::Delete { key, end, prev_kv } => {
                 let request = self.request_of(
                     user,
                     pb::DeleteRangeRequest { key: key.into(), range_end: end.into(), prev_kv },
                 );
-                let told = kv.delete_range(request).await;
-                answer(told, |told| format!("{} {:?}", told.deleted, told.prev_kvs))
+                let actual = kv.delete_range(request).await;
+                answer(actual, |actual| format!("{} {:?}", actual.deleted, actual.prev_kvs))
             }
         }
     }
@@ -285,10 +290,7 @@ impl Side {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_answers_alike() {
-    let Some(program) = installed() else {
-        eprintln!("SKIPPED: no etcd in PATH, so users were not held against etcd itself");
-        return;
-    };
+    let Some(program) = tests::find_etcd("etcd") else { return };
     let mut denied = 0;
     for seed in SEEDS {
         let mut etcd = Etcd::start(&program);
@@ -299,10 +301,10 @@ async fn etcd_answers_alike() {
         let mut steps: Vec<_> = Step::prologue().into_iter().map(|step| ("root", step)).collect();
         for _ in 0..STEPS {
             let step = Step::random(&mut random);
-            // Those who may do nothing change little: root asks for most changes.
+            // Users without permissions change little, so root sends most changes.
             let asks = match step {
                 Step::Get { .. } | Step::Put { .. } | Step::Delete { .. } => &CALLERS[..],
-                // etcd before 3.7 tells root alone.
+                // etcd before 3.7 allows this to root alone.
                 Step::Status => &["root"],
                 _ => &CALLERS_OF_CHANGES[..],
             };
@@ -310,13 +312,13 @@ async fn etcd_answers_alike() {
         }
         for (at, (user, step)) in steps.iter().enumerate() {
             let expected = theirs.take(user, step.clone()).await;
-            let told = ours.take(user, step.clone()).await;
+            let actual = ours.take(user, step.clone()).await;
             denied += usize::from(expected.ends_with("permission denied"));
             let before = &steps[..at];
-            assert_eq!(told, expected, "seed {seed}: {user} asks {step:?} after {before:#?}");
+            assert_eq!(actual, expected, "seed {seed}: {user} asks {step:?} after {before:#?}");
         }
         served.stop().await;
     }
-    // Otherwise the runs have shown little.
+    // Otherwise the runs have tested little.
     assert!(denied > SEEDS.len() * STEPS / 40, "{denied} denied");
 }

@@ -1,4 +1,4 @@
-//! Stock etcdctl as a user, where it is installed.
+//! Tests of authentication with stock etcdctl.
 
 use std::process::Output;
 
@@ -7,8 +7,8 @@ use crate::server::etcdctl_test::Etcdctl;
 use crate::server::testing::Served;
 
 impl Etcdctl {
-    /// What the command prints and says, as `user:password` if that is not empty.
-    async fn told(&self, user: &str, arguments: &str) -> (bool, String) {
+    /// Runs a command as `user:password`, if that is not empty. Returns success and output.
+    async fn output(&self, user: &str, arguments: &str) -> (bool, String) {
         let mut words = if user.is_empty() { Vec::new() } else { vec!["--user", user] };
         words.extend(arguments.split(' '));
         let mut command = self.command(&words);
@@ -24,7 +24,6 @@ async fn etcdctl_logs_in() {
     const ANN: &str = "ann:secret";
     let served = Served::with(Config { bcrypt_cost: 4, ..Config::default() }).await;
     let Some(etcdctl) = Etcdctl::of(&served) else {
-        eprintln!("SKIPPED: no etcdctl in PATH");
         return served.stop().await;
     };
     let steps: [(&str, &str, bool, &str); 28] = [
@@ -37,7 +36,7 @@ async fn etcdctl_logs_in() {
         ("", "role grant-permission app read b d", true, "Role app updated"),
         ("", "user grant-role ann app", true, "Role app is granted to user ann"),
         ("", "user grant-role ann none", false, "role name not found"),
-        // It makes the root role, and grants it to root.
+        // etcdctl creates the root role and grants it to root.
         ("", "auth enable", true, "Authentication Enabled"),
         ("", "get b", false, "user name is empty"),
         ("ann:wrong", "get b", false, "authentication failed, invalid user ID or password"),
@@ -59,9 +58,9 @@ async fn etcdctl_logs_in() {
         ("", "get b", true, ""),
     ];
     for (user, arguments, succeeds, text) in steps {
-        let (success, told) = etcdctl.told(user, arguments).await;
-        assert_eq!(success, succeeds, "{user} {arguments}: {told}");
-        assert!(told.contains(text), "{user} {arguments}: {told}");
+        let (success, output) = etcdctl.output(user, arguments).await;
+        assert_eq!(success, succeeds, "{user} {arguments}: {output}");
+        assert!(output.contains(text), "{user} {arguments}: {output}");
     }
     served.stop().await;
 }

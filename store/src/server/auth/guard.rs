@@ -1,13 +1,14 @@
-//! Asks, for each request, whether it is permitted.
+//! Permission checks of client requests.
 //!
-//! The order is etcd's turned round: a request is permitted here, by the member that received it,
-//! and what it proposes carries the revision of users and roles that permitted it. If that has
-//! changed when the command is applied, it is refused there, and permitted anew here. A read is
-//! looked at again after it, in the same way. While users do not matter this costs one load before
-//! and, for reads, one after.
+//! etcd checks permissions at apply. Here the member that receives a request checks them, and the
+//! proposal carries the auth revision (of users and roles) that was checked. If that has changed
+//! when the command is applied, it is refused there and checked again here. A read is checked
+//! against the auth revision again after it has run. While authentication is off this costs one
+//! atomic load before a request and, for reads, one after.
 //!
-//! A member may lag behind. So nothing is refused on old news where the request asks for the latest:
-//! a refusal is decided again on a state that holds everything acknowledged before.
+//! A member may lag behind, so a request that needs the latest state is never refused on stale
+//! data: before a refusal the check is repeated on a state that holds everything acknowledged
+//! before.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -22,14 +23,14 @@ use crate::error::Error;
 use crate::mvcc::State;
 use crate::server::access::Caller;
 
-/// How often a request is permitted anew because users or roles changed meanwhile. Whoever changes
-/// them faster than that sees a client refused, which proves itself again and retries.
+/// Attempts when users or roles change during a request. Past that the client is refused,
+/// authenticates again and retries.
 const ATTEMPTS: usize = 8;
 
-/// How long a member that lags waits for the entry that made a token.
-const TOKEN_PATIENCE: Duration = Duration::from_secs(5);
+/// Timeout for a lagging member to apply the entry that created a token.
+const TOKEN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Which state decides.
+/// The state that a permission check reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server) enum Freshness {
     /// One that holds everything acknowledged before the request.
@@ -38,13 +39,13 @@ pub(in crate::server) enum Freshness {
     Local,
 }
 
-/// Who somebody is; the revision is that of the proof, if it tells one.
+/// An authenticated user, with the auth revision that its token names, if any.
 struct Identity {
     user: Arc<str>,
     revision: Option<u64>,
 }
 
-/// Decides on behalf of one member. Clones are handles to the same.
+/// Permission checks of one member. Clones are handles to the same.
 #[derive(Clone)]
 pub(in crate::server) struct Guard {
     store: Arc<Embedded>,
@@ -63,8 +64,8 @@ impl Guard {
         self.store.published.state.load().side.auth.enabled
     }
 
-    /// Runs a read that `check` permits. What it answers is told only if the users and roles that
-    /// permitted it are those it was read under.
+    /// Runs a read that `check` permits. Its result is returned only if users and roles have not
+    /// changed meanwhile.
     pub(in crate::server) async fn read<T, R>(
         &self,
         caller: &Caller,
@@ -92,8 +93,8 @@ impl Guard {
         Err(Refusal::OldRevision.into())
     }
 
-    /// Runs a write that `check` permits: whatever it proposes is refused at apply, and permitted
-    /// anew, if the users and roles that permitted it have changed.
+    /// Runs a write that `check` permits. What it proposes is refused at apply, and checked again
+    /// here, if users or roles have changed meanwhile.
     pub(in crate::server) async fn write<T, R>(
         &self,
         caller: &Caller,
@@ -116,15 +117,15 @@ impl Guard {
         Err(Refusal::OldRevision.into())
     }
 
-    /// Whether the caller may do what takes the root role.
+    /// Refuses callers without the root role.
     pub(in crate::server) async fn root(&self, caller: &Caller) -> Result<(), Error> {
         self.check(caller, Freshness::Latest, |rights| rights.root()).await
     }
 
-    /// Whether the caller has proved to be some user. Decided on this member's own state, so that
-    /// a member without a quorum still tells how it is.
-    pub(in crate::server) async fn known(&self, caller: &Caller) -> Result<(), Error> {
-        self.check(caller, Freshness::Local, |rights| rights.known()).await
+    /// Refuses unauthenticated callers. Reads this member's own state, so that a member without a
+    /// quorum still reports its status.
+    pub(in crate::server) async fn authenticated(&self, caller: &Caller) -> Result<(), Error> {
+        self.check(caller, Freshness::Local, |rights| rights.authenticated()).await
     }
 
     async fn check(
@@ -139,7 +140,7 @@ impl Guard {
         self.permit(caller, freshness, &check).await.map(drop)
     }
 
-    /// The permit that `check` gives the caller.
+    /// Runs `check` for the caller; the permit holds the auth revision it was checked at.
     async fn permit(
         &self,
         caller: &Caller,
@@ -156,8 +157,8 @@ impl Guard {
         }
     }
 
-    /// Who the caller proves to be: by a token, which must be good if there is one, else by a
-    /// certificate.
+    /// Authenticates the caller: by its token, which must be valid if there is one, else by its
+    /// client certificate.
     async fn identify(&self, caller: &Caller) -> Result<Option<Identity>, Refusal> {
         if !self.enabled() {
             return Ok(None);
@@ -181,7 +182,7 @@ impl Guard {
                     None => {
                         let made_at = token_index(token)?;
                         let settled = || published.applied_index() >= made_at;
-                        published.tokens.wait_for(token, settled, TOKEN_PATIENCE).await?
+                        published.tokens.wait_for(token, settled, TOKEN_TIMEOUT).await?
                     }
                 };
                 Some(Identity { user, revision: None })
@@ -195,8 +196,8 @@ impl Guard {
     }
 }
 
-/// Why a watch was not opened, as etcd words it: what is refused for the sake of users and roles is
-/// told with its code, as Go prints a status.
+/// The `cancel_reason` of a watch that is refused. As in etcd, auth errors are written with their
+/// code, as Go prints a status.
 pub(in crate::server) fn cancel_reason(status: &Status) -> String {
     let text = status.message();
     match status.code() {

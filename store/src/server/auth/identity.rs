@@ -1,37 +1,32 @@
-//! Who a request says it is from, and how it proves that.
+//! Credentials of a request: its token or its client certificate.
 
 use tonic::metadata::MetadataMap;
 
 use crate::server::PeerCertificates;
 use crate::server::access::Caller;
 
-/// Where a token is found, gRPC's own name first; the other is that of HTTP.
+/// Metadata fields that hold the token: gRPC's own first, then HTTP's.
 const TOKEN_FIELDS: [&str; 2] = ["token", "authorization"];
 
-/// What the JSON gateway marks its requests with. They come over a connection of its own, so the
-/// certificate on it is nobody's proof.
+/// Metadata that marks requests of the JSON gateway. They arrive on the gateway's own connection,
+/// whose certificate does not identify the user.
 const GATEWAY_FIELD: &str = "grpcgateway-accept";
 
-/// The token of a request, if it has one.
+/// The token of a request.
 pub(super) fn token(metadata: &MetadataMap) -> Option<&str> {
     let field = TOKEN_FIELDS.iter().find_map(|field| metadata.get(*field))?;
-    // What is no text is no token of ours, and is refused as one.
+    // A value that is not text is no valid token, and is refused as such.
     let token = field.to_str().unwrap_or_default();
     Some(token.strip_prefix("Bearer ").unwrap_or(token))
 }
 
-/// The common name on the certificate that the client's connection was verified by.
+/// The common name of the verified client certificate.
 pub(in crate::server) fn common_name(caller: &Caller) -> Option<String> {
     if caller.metadata.contains_key(GATEWAY_FIELD) {
         return None;
     }
     let certificates = caller.extensions.get::<PeerCertificates>()?;
-    let certificate = certificates.0.first()?;
-    let (_, certificate) = x509_parser::parse_x509_certificate(certificate).ok()?;
-    // Of several names the last counts, as in Go.
-    let name = certificate.subject().iter_common_name().last();
-    let name = name.and_then(|name| name.as_str().ok()).unwrap_or_default();
-    Some(name.to_owned())
+    Some(certs::common_name(certificates.0.first()?).unwrap_or_default())
 }
 
 #[cfg(test)]

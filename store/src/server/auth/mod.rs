@@ -1,5 +1,5 @@
-//! Users and roles on the wire: `etcdserverpb.Auth`, and the [`Guard`] that every other service has
-//! its requests pass.
+//! Authentication and authorization of clients: the `etcdserverpb.Auth` service, and [`Guard`],
+//! which checks the requests of all other services.
 
 #[cfg(test)]
 mod cluster_test;

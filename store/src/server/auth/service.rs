@@ -1,4 +1,4 @@
-//! `etcdserverpb.Auth`.
+//! The `etcdserverpb.Auth` service: users, roles and tokens.
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -23,10 +23,10 @@ use crate::server::access::{Access, Caller};
 use crate::server::convert;
 use crate::types::Header;
 
-/// Passwords hashed at once, so that logins leave a core for everything else.
+/// Passwords hashed at the same time, so that logins leave processor time for requests.
 const HASHES_AT_ONCE: usize = 2;
 
-/// How often a password is looked at again because users or roles changed while it was hashed.
+/// Attempts to log in when users or roles change while the password is hashed.
 const LOGIN_ATTEMPTS: usize = 8;
 
 pub(in crate::server) struct AuthService {
@@ -43,7 +43,7 @@ impl AuthService {
         &self.access.guard
     }
 
-    /// Has every member apply a change, if the caller is root.
+    /// Proposes a change of users or roles. The caller must be root.
     async fn change(
         &self,
         caller: &Caller,
@@ -72,14 +72,14 @@ impl AuthService {
         Ok(self.guard().read(caller, Freshness::Latest, check, run).await?)
     }
 
-    /// Hashes on a thread that may be slow.
+    /// Hashes a password on a blocking thread.
     async fn hash(&self, password: String) -> Result<Bytes, Status> {
         let cost = self.access.store.config.bcrypt_cost;
-        let hash = self.slowly(move || auth::hash_password(&password, cost)).await;
+        let hash = self.blocking(move || auth::hash_password(&password, cost)).await;
         Ok(hash.map_err(Error::from)?)
     }
 
-    async fn slowly<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+    async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         let turn = Arc::clone(&self.hashing).acquire_owned().await;
         let work = move || {
             // Held by the work itself, which goes on when its request is cancelled.
@@ -89,23 +89,23 @@ impl AuthService {
         tokio::task::spawn_blocking(work).await.expect("hashing does not panic")
     }
 
-    /// The user's facts if the password is right, with the revision they are of.
+    /// Checks a password. Returns the auth revision it was checked at.
     async fn log_in(&self, name: &str, password: &str) -> Result<u64, Error> {
         let state = self.access.store.published.state.load_full();
-        let facts = &state.side.auth;
-        let hash = match facts.authenticate(name) {
+        let auth = &state.side.auth;
+        let hash = match auth.authenticate(name) {
             Ok(user) => user.password.clone(),
-            Err(Refusal::AuthFailed) if has_no_password(facts, name) => {
+            Err(Refusal::AuthFailed) if has_no_password(auth, name) => {
                 return Err(Refusal::NoPasswordUser.into());
             }
             Err(refusal) => return Err(refusal.into()),
         };
         let password = password.to_owned();
-        let right = self.slowly(move || auth::password_matches(&password, &hash)).await;
-        if right { Ok(facts.revision) } else { Err(Refusal::AuthFailed.into()) }
+        let right = self.blocking(move || auth::password_matches(&password, &hash)).await;
+        if right { Ok(auth.revision) } else { Err(Refusal::AuthFailed.into()) }
     }
 
-    /// A token for `name`, whose password was right at `revision`.
+    /// Creates a token for `name`, whose password was right at `revision`.
     async fn token(&self, name: &str, revision: u64) -> Result<Reply, Error> {
         let store = &self.access.store;
         match &store.config.auth_token {
@@ -126,8 +126,8 @@ impl AuthService {
     }
 }
 
-fn has_no_password(facts: &auth::Auth, name: &str) -> bool {
-    facts.users.get(name).is_some_and(|user| user.no_password)
+fn has_no_password(auth: &auth::Auth, name: &str) -> bool {
+    auth.users.get(name).is_some_and(|user| user.no_password)
 }
 
 fn header_of(reply: Reply) -> Header {
@@ -137,7 +137,7 @@ fn header_of(reply: Reply) -> Header {
     }
 }
 
-/// Answers with nothing but a header.
+/// Proposes a change whose response is a header alone.
 macro_rules! header_alone {
     ($self:ident, $request:ident, $answer:ident, $change:expr) => {{
         let (caller, message) = Caller::of($request);
@@ -164,18 +164,18 @@ impl Auth for AuthService {
         header_alone!(self, request, AuthDisableResponse, change)
     }
 
-    /// Anybody may ask, but a token that is shown must be good.
+    /// No login is needed, but a token that is sent must be valid.
     async fn auth_status(
         &self,
         request: Request<pb::AuthStatusRequest>,
     ) -> Result<Response<pb::AuthStatusResponse>, Status> {
         let (caller, _) = Caller::of(request);
-        let status = |facts: &auth::Auth| Ok((facts.enabled, facts.revision));
+        let status = |auth: &auth::Auth| Ok((auth.enabled, auth.revision));
         let (header, (enabled, auth_revision)) = self.read(&caller, |_| Ok(()), status).await?;
         Ok(Response::new(pb::AuthStatusResponse { header, enabled, auth_revision }))
     }
 
-    /// As in etcd, whoever has changed since the password was looked at is looked at again.
+    /// As in etcd, the password is checked again if users or roles changed since.
     async fn authenticate(
         &self,
         request: Request<pb::AuthenticateRequest>,
@@ -210,14 +210,14 @@ impl Auth for AuthService {
         Ok(Response::new(pb::AuthUserAddResponse { header }))
     }
 
-    /// Root may see every user, and everyone itself.
+    /// Root may read every user, other users only themselves.
     async fn user_get(
         &self,
         request: Request<pb::AuthUserGetRequest>,
     ) -> Result<Response<pb::AuthUserGetResponse>, Status> {
         let (caller, pb::AuthUserGetRequest { name }) = Caller::of(request);
-        let roles = |facts: &auth::Auth| {
-            let user = facts.users.get(&name).ok_or(Refusal::UserNotFound)?;
+        let roles = |auth: &auth::Auth| {
+            let user = auth.users.get(&name).ok_or(Refusal::UserNotFound)?;
             Ok(user.roles.iter().cloned().collect())
         };
         let (header, roles) = self.read(&caller, |rights| rights.see_user(&name), roles).await?;
@@ -229,7 +229,7 @@ impl Auth for AuthService {
         request: Request<pb::AuthUserListRequest>,
     ) -> Result<Response<pb::AuthUserListResponse>, Status> {
         let (caller, _) = Caller::of(request);
-        let names = |facts: &auth::Auth| Ok(facts.users.keys().cloned().collect());
+        let names = |auth: &auth::Auth| Ok(auth.users.keys().cloned().collect());
         let (header, users) = self.read(&caller, |rights| rights.root(), names).await?;
         Ok(Response::new(pb::AuthUserListResponse { header, users }))
     }
@@ -242,7 +242,7 @@ impl Auth for AuthService {
         header_alone!(self, request, AuthUserDeleteResponse, change)
     }
 
-    /// A hash that was made elsewhere is taken where no password is given, as in etcd.
+    /// As in etcd, `hashed_password` is used if `password` is empty.
     async fn user_change_password(
         &self,
         request: Request<pb::AuthUserChangePasswordRequest>,
@@ -290,17 +290,17 @@ impl Auth for AuthService {
         header_alone!(self, request, AuthRoleAddResponse, change)
     }
 
-    /// Root may see every role, and everyone those it has. Root's own role lists everything,
-    /// whatever was granted to it.
+    /// Root may read every role, other users only their own roles. The root role is shown with
+    /// every permission, whatever was granted to it.
     async fn role_get(
         &self,
         request: Request<pb::AuthRoleGetRequest>,
     ) -> Result<Response<pb::AuthRoleGetResponse>, Status> {
         let (caller, pb::AuthRoleGetRequest { role }) = Caller::of(request);
-        let permissions = |facts: &auth::Auth| {
-            let found = facts.roles.get(&role).ok_or(Refusal::RoleNotFound)?;
+        let permissions = |auth: &auth::Auth| {
+            let found = auth.roles.get(&role).ok_or(Refusal::RoleNotFound)?;
             Ok(match role.as_str() {
-                ROOT => vec![everything()],
+                ROOT => vec![every_key()],
                 _ => found.permissions.iter().map(to_wire).collect(),
             })
         };
@@ -314,7 +314,7 @@ impl Auth for AuthService {
         request: Request<pb::AuthRoleListRequest>,
     ) -> Result<Response<pb::AuthRoleListResponse>, Status> {
         let (caller, _) = Caller::of(request);
-        let names = |facts: &auth::Auth| Ok(facts.roles.keys().cloned().collect());
+        let names = |auth: &auth::Auth| Ok(auth.roles.keys().cloned().collect());
         let (header, roles) = self.read(&caller, |rights| rights.root(), names).await?;
         Ok(Response::new(pb::AuthRoleListResponse { header, roles }))
     }
@@ -353,8 +353,8 @@ impl Auth for AuthService {
     }
 }
 
-/// What the root role is shown to permit.
-fn everything() -> authpb::Permission {
+/// The permission that is shown for the root role: read and write every key.
+fn every_key() -> authpb::Permission {
     authpb::Permission {
         perm_type: authpb::permission::Type::Readwrite.into(),
         key: Bytes::new(),
@@ -376,7 +376,7 @@ fn to_wire(permission: &Permission) -> authpb::Permission {
     }
 }
 
-/// etcd stores a kind that it does not know, and permits nothing by it. Here it is refused.
+/// etcd stores an unknown permission type, which then permits nothing. Here it is refused.
 fn from_wire(permission: authpb::Permission) -> Result<Permission, Error> {
     use authpb::permission::Type;
     let kind = match Type::try_from(permission.perm_type) {

@@ -1,5 +1,5 @@
-//! Users, tokens and certificates end to end, over TLS: what a list of cases that a real etcd
-//! proves cannot show, because it needs a server of its own settings.
+//! End-to-end tests of users, tokens and certificates over TLS, for cases that need a server with
+//! special settings.
 
 use std::time::Duration;
 
@@ -15,38 +15,38 @@ use crate::Config;
 use crate::auth::TokenSpec;
 use crate::server::testing::Served;
 
-/// Hashes that cost next to nothing.
+/// The cheapest bcrypt cost.
 const CHEAP: u32 = 4;
 
-/// The common name of the certificate that test clients show.
+/// Common name of the test clients' certificate.
 const CERTIFIED: &str = "client";
 
 fn config() -> Config {
     Config { bcrypt_cost: CHEAP, ..Config::default() }
 }
 
-/// A client that shows a token, if it has one.
+/// A client with an optional token.
 #[derive(Clone)]
 struct Client {
     channel: Channel,
     token: Option<String>,
 }
 
-type Told<T> = Result<T, (Code, String)>;
+type Outcome<T> = Result<T, (Code, String)>;
 
-fn told<T>(answer: Result<tonic::Response<T>, Status>) -> Told<T> {
+fn result<T>(answer: Result<tonic::Response<T>, Status>) -> Outcome<T> {
     match answer {
         Ok(answer) => Ok(answer.into_inner()),
         Err(status) => Err((status.code(), status.message().to_owned())),
     }
 }
 
-fn refused<T>(code: Code, text: &str) -> Told<T> {
+fn refused<T>(code: Code, text: &str) -> Outcome<T> {
     Err((code, format!("etcdserver: {text}")))
 }
 
 impl Client {
-    /// A bare connection: one that asks for the status first would be turned away.
+    /// A plain connection: `Remote::connect` reads the status, which would be refused.
     async fn of(served: &Served) -> Self {
         let options = served.options();
         let tls = options.tls.expect("the server wants TLS");
@@ -72,25 +72,25 @@ impl Client {
         request
     }
 
-    async fn log_in(&self, name: &str, password: &str) -> Told<Self> {
+    async fn log_in(&self, name: &str, password: &str) -> Outcome<Self> {
         let request = pb::AuthenticateRequest { name: name.into(), password: password.into() };
-        let token = told(self.auth().authenticate(request).await)?.token;
+        let token = result(self.auth().authenticate(request).await)?.token;
         Ok(Self { token: Some(token), ..self.clone() })
     }
 
-    async fn get(&self, key: &str) -> Told<i64> {
+    async fn get(&self, key: &str) -> Outcome<i64> {
         let request =
             self.request(pb::RangeRequest { key: key.to_owned().into(), ..Default::default() });
-        told(KvClient::new(self.channel.clone()).range(request).await).map(|answer| answer.count)
+        result(KvClient::new(self.channel.clone()).range(request).await).map(|answer| answer.count)
     }
 
-    async fn put(&self, key: &str) -> Told<()> {
+    async fn put(&self, key: &str) -> Outcome<()> {
         let request =
             self.request(pb::PutRequest { key: key.to_owned().into(), ..Default::default() });
-        told(KvClient::new(self.channel.clone()).put(request).await).map(drop)
+        result(KvClient::new(self.channel.clone()).put(request).await).map(drop)
     }
 
-    async fn user(&self, name: &str, password: Option<&str>, roles: &[&str]) -> Told<()> {
+    async fn user(&self, name: &str, password: Option<&str>, roles: &[&str]) -> Outcome<()> {
         let options = authpb::UserAddOptions { no_password: password.is_none() };
         let request = self.request(pb::AuthUserAddRequest {
             name: name.into(),
@@ -98,18 +98,18 @@ impl Client {
             options: Some(options),
             ..Default::default()
         });
-        told(self.auth().user_add(request).await)?;
+        result(self.auth().user_add(request).await)?;
         for role in roles {
             let grant = pb::AuthUserGrantRoleRequest { user: name.into(), role: (*role).into() };
-            told(self.auth().user_grant_role(self.request(grant)).await)?;
+            result(self.auth().user_grant_role(self.request(grant)).await)?;
         }
         Ok(())
     }
 
-    /// A role that may do everything with keys of this prefix of one letter.
-    async fn role(&self, name: &str) -> Told<()> {
+    /// Creates a role with full permission on keys with a prefix of one letter.
+    async fn role(&self, name: &str) -> Outcome<()> {
         let add = self.request(pb::AuthRoleAddRequest { name: name.into() });
-        told(self.auth().role_add(add).await)?;
+        result(self.auth().role_add(add).await)?;
         let range = crate::KeyRange::prefix(name.to_owned());
         let perm = authpb::Permission {
             perm_type: authpb::permission::Type::Readwrite.into(),
@@ -117,20 +117,20 @@ impl Client {
             range_end: range.end,
         };
         let grant = pb::AuthRoleGrantPermissionRequest { name: name.into(), perm: Some(perm) };
-        told(self.auth().role_grant_permission(self.request(grant)).await).map(drop)
+        result(self.auth().role_grant_permission(self.request(grant)).await).map(drop)
     }
 
-    async fn enable(&self) -> Told<()> {
-        told(self.auth().auth_enable(self.request(pb::AuthEnableRequest {})).await).map(drop)
+    async fn enable(&self) -> Outcome<()> {
+        result(self.auth().auth_enable(self.request(pb::AuthEnableRequest {})).await).map(drop)
     }
 
     async fn revision(&self) -> u64 {
         let status = self.auth().auth_status(self.request(pb::AuthStatusRequest {})).await;
-        told(status).expect("the status is told").auth_revision
+        result(status).expect("the status is returned").auth_revision
     }
 
-    /// root, and ann who has what begins with `a`.
-    async fn set_up(&self) -> Told<()> {
+    /// Users: root, and ann with full permission on keys that begin with `a`.
+    async fn set_up(&self) -> Outcome<()> {
         self.role("a").await?;
         self.user("ann", Some("secret"), &["a"]).await?;
         self.user("root", Some("root"), &["root"]).await?;
@@ -139,7 +139,7 @@ impl Client {
 }
 
 #[tokio::test]
-async fn an_expired_token_is_told() -> Told<()> {
+async fn an_expired_token_is_refused() -> Outcome<()> {
     let served = Served::with(Config { auth_token_ttl: Duration::ZERO, ..config() }).await;
     let client = Client::of(&served).await;
     client.set_up().await?;
@@ -150,7 +150,7 @@ async fn an_expired_token_is_told() -> Told<()> {
 }
 
 #[tokio::test]
-async fn a_certificate_names_its_user_where_that_is_asked_for() -> Told<()> {
+async fn a_certificate_identifies_its_user_if_configured() -> Outcome<()> {
     for client_cert_auth in [false, true] {
         let served = Served::with(Config { client_cert_auth, ..config() }).await;
         let client = Client::of(&served).await;
@@ -163,7 +163,7 @@ async fn a_certificate_names_its_user_where_that_is_asked_for() -> Told<()> {
         } else {
             assert_eq!(client.put("c").await, refused(Code::InvalidArgument, "user name is empty"));
         }
-        // A token goes before the certificate, good or bad.
+        // The token takes precedence over the certificate, valid or not.
         let ann = client.log_in("ann", "secret").await?;
         assert_eq!(ann.put("a").await, Ok(()));
         assert_eq!(ann.put("c").await, refused(Code::PermissionDenied, "permission denied"));
@@ -178,7 +178,7 @@ async fn a_certificate_names_its_user_where_that_is_asked_for() -> Told<()> {
 }
 
 #[tokio::test]
-async fn a_jwt_is_good_until_users_change() -> Told<()> {
+async fn a_jwt_is_good_until_users_change() -> Outcome<()> {
     let files = tempfile::tempdir().expect("a directory is made");
     let key = files.path().join("key");
     let pair = certs::Authority::generate("test")
@@ -199,7 +199,7 @@ async fn a_jwt_is_good_until_users_change() -> Told<()> {
     assert_eq!(ann.put("a").await, old());
     assert_eq!(ann.get("a").await.map(drop), old());
     assert_eq!(root.get("a").await.map(drop), old());
-    // Administration does not ask for the revision.
+    // Administrative requests ignore the auth revision.
     root.user("cay", Some("secret"), &[]).await?;
     assert_eq!(client.log_in("ann", "secret").await?.put("a").await, Ok(()));
     let liar = Client { token: ann.token.map(|token| token + "x"), ..client };
@@ -209,7 +209,7 @@ async fn a_jwt_is_good_until_users_change() -> Told<()> {
 }
 
 #[tokio::test]
-async fn without_tokens_nobody_logs_in() -> Told<()> {
+async fn without_tokens_nobody_logs_in() -> Outcome<()> {
     let served = Served::with(Config { auth_token: TokenSpec::None, ..config() }).await;
     let client = Client::of(&served).await;
     client.set_up().await?;
@@ -220,9 +220,9 @@ async fn without_tokens_nobody_logs_in() -> Told<()> {
     Ok(())
 }
 
-/// Whoever holds a simple token does not notice that others' rights change.
+/// A simple token stays valid when other users' permissions change.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn writes_go_on_while_roles_change() -> Told<()> {
+async fn writes_go_on_while_roles_change() -> Outcome<()> {
     const ROLES: usize = 40;
     let served = Served::with(config()).await;
     let client = Client::of(&served).await;
@@ -233,7 +233,7 @@ async fn writes_go_on_while_roles_change() -> Told<()> {
         for at in 0..ROLES {
             root.role(&format!("role{at}")).await?;
         }
-        Told::Ok(root.revision().await)
+        Outcome::Ok(root.revision().await)
     });
     let mut written = 0;
     while !changing.is_finished() || written == 0 {
@@ -248,7 +248,7 @@ async fn writes_go_on_while_roles_change() -> Told<()> {
 }
 
 #[tokio::test]
-async fn users_and_their_passwords_survive_a_restart() -> Told<()> {
+async fn users_and_their_passwords_survive_a_restart() -> Outcome<()> {
     let files = tempfile::tempdir().expect("a directory is made");
     let config = || Config { data_dir: Some(files.path().to_owned()), ..config() };
     let served = Served::with(config()).await;
@@ -269,21 +269,21 @@ async fn users_and_their_passwords_survive_a_restart() -> Told<()> {
 }
 
 #[tokio::test]
-async fn a_lease_is_kept_by_those_who_may_write_its_keys() -> Told<()> {
+async fn a_lease_is_renewed_only_with_write_permission() -> Outcome<()> {
     let served = Served::with(config()).await;
     let client = Client::of(&served).await;
     client.set_up().await?;
     let (root, ann) = (client.log_in("root", "root").await?, client.log_in("ann", "secret").await?);
     let leases = || LeaseClient::new(client.channel.clone());
     let grant = pb::LeaseGrantRequest { id: 7, ttl: 600 };
-    let stranger = told(leases().lease_grant(grant).await).map(drop);
+    let stranger = result(leases().lease_grant(grant).await).map(drop);
     assert_eq!(stranger, refused(Code::InvalidArgument, "user name is empty"));
-    told(leases().lease_grant(ann.request(grant)).await)?;
+    result(leases().lease_grant(ann.request(grant)).await)?;
     let keep = async |client: &Client| {
         let requests = futures::stream::once(async { pb::LeaseKeepAliveRequest { id: 7 } });
         let mut request = client.request(()).map(|()| requests);
         request.set_timeout(Duration::from_secs(10));
-        let mut answers = told(leases().lease_keep_alive(request).await)?;
+        let mut answers = result(leases().lease_keep_alive(request).await)?;
         match answers.message().await {
             Ok(answer) => Ok(answer.expect("the request is answered").ttl),
             Err(status) => Err((status.code(), status.message().to_owned())),
@@ -292,12 +292,12 @@ async fn a_lease_is_kept_by_those_who_may_write_its_keys() -> Told<()> {
     assert_eq!(keep(&ann).await, Ok(600));
     assert_eq!(keep(&client).await, refused(Code::InvalidArgument, "user name is empty"));
     let hidden = pb::PutRequest { key: "z".into(), lease: 7, ..Default::default() };
-    told(KvClient::new(client.channel.clone()).put(root.request(hidden)).await)?;
+    result(KvClient::new(client.channel.clone()).put(root.request(hidden)).await)?;
     assert_eq!(keep(&ann).await, refused(Code::PermissionDenied, "permission denied"));
     assert_eq!(keep(&root).await, Ok(600));
-    let list = told(leases().lease_leases(ann.request(pb::LeaseLeasesRequest {})).await);
+    let list = result(leases().lease_leases(ann.request(pb::LeaseLeasesRequest {})).await);
     assert_eq!(list.map(drop), refused(Code::PermissionDenied, "permission denied"));
-    let list = told(leases().lease_leases(root.request(pb::LeaseLeasesRequest {})).await)?;
+    let list = result(leases().lease_leases(root.request(pb::LeaseLeasesRequest {})).await)?;
     assert_eq!(list.leases.len(), 1);
     served.stop().await;
     Ok(())

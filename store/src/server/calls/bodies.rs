@@ -1,4 +1,4 @@
-//! The bodies of a call, seen as they pass.
+//! Request and response bodies of a call, counted and limited as they pass.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,15 +11,15 @@ use bytes::Bytes;
 use http::HeaderMap;
 use http_body::{Frame, SizeHint};
 use store_proto::reflect::METHODS;
-use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::{Code, Status};
 
 use super::counts::CallCounts;
+use super::ending::Ending;
 use super::frames::Frames;
 use crate::error::Error;
 use crate::server::gateway::too_large;
 
-/// A call whose end is counted once.
+/// A call in progress. Its end is counted once.
 pub(in crate::server) struct Call {
     method: usize,
     counts: Arc<CallCounts>,
@@ -33,7 +33,7 @@ impl Call {
         Self { method, counts, ended: false, began: Instant::now() }
     }
 
-    pub(super) fn note_end(&mut self, headers: &HeaderMap) {
+    pub(super) fn record_end(&mut self, headers: &HeaderMap) {
         if let Some(code) = headers.get("grpc-status") {
             self.end(Code::from_bytes(code.as_bytes()));
         }
@@ -47,34 +47,40 @@ impl Call {
         self.counts.of(self.method).received.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// A message of so many bytes, its prefix among them, is sent.
+    /// Counts a sent message of so many bytes, frame header included.
     pub(in crate::server) fn sent(&self, bytes: usize) {
         self.counts.sent_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
         self.counts.of(self.method).sent.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(in crate::server) fn end(&mut self, code: Code) {
-        if !std::mem::replace(&mut self.ended, true) {
-            self.counts.of(self.method).ended(code);
+        if std::mem::replace(&mut self.ended, true) {
+            return;
+        }
+        let (counts, method) = (self.counts.of(self.method), &METHODS[self.method]);
+        counts.ended(code);
+        // Streams last as long as their clients like.
+        if method.client_streams || method.server_streams {
+            return;
+        }
+        let (took, expected) = (self.began.elapsed(), self.counts.slow_after);
+        counts.seconds.record(took);
+        if took > expected {
+            tracing::warn!(method = method.path, ?took, ?expected, "request took too long");
         }
     }
 }
 
 impl Drop for Call {
-    /// A call that is dropped before its end was given up by the client, or by a server that stops.
+    /// A call that is dropped before its end was cancelled by the client, or by a server that
+    /// stops.
     fn drop(&mut self) {
         self.end(Code::Cancelled);
-        let method = &METHODS[self.method];
-        let unary = !method.client_streams && !method.server_streams;
-        let took = self.began.elapsed();
-        if unary && took > self.counts.slow_after {
-            tracing::warn!(call = method.path, ?took, "a request took long");
-        }
     }
 }
 
-/// A request's body. A message over the limit ends it with gRPC's refusal.
-pub(super) struct Asked {
+/// A request body. A message over the limit ends it with gRPC's error.
+pub(super) struct RequestBody {
     pub inner: Body,
     pub method: usize,
     pub counts: Arc<CallCounts>,
@@ -82,7 +88,7 @@ pub(super) struct Asked {
     pub limit: usize,
 }
 
-impl http_body::Body for Asked {
+impl http_body::Body for RequestBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -114,35 +120,35 @@ impl http_body::Body for Asked {
     }
 }
 
-/// An answer's body.
-pub(super) struct Answered {
+/// A response body.
+pub(super) struct ResponseBody {
     pub inner: Body,
     pub call: Call,
     pub frames: Frames,
-    /// For a stream that needs a leader: ready when it has to end.
-    pub lost: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+    /// `None` for a call that the server never ends early.
+    pub ending: Option<Ending>,
 }
 
-impl Answered {
-    /// Ends the answer for want of a leader.
-    fn cut(&mut self) -> Frame<Bytes> {
+impl ResponseBody {
+    /// Ends the response with an error.
+    fn cut(&mut self, error: Error) -> Frame<Bytes> {
         self.inner = Body::empty();
-        self.lost = None;
-        let trailers = trailers(&Error::NoLeader.into());
-        self.call.note_end(&trailers);
+        self.ending = None;
+        let trailers = trailers(&error.into());
+        self.call.record_end(&trailers);
         Frame::trailers(trailers)
     }
 }
 
-/// A refusal as the end of an answer.
+/// A status as HTTP/2 trailers.
 fn trailers(status: &Status) -> HeaderMap {
     let mut trailers = HeaderMap::new();
-    // Its words are ASCII, which a header takes.
+    // The text is ASCII, which a header takes.
     let _ = status.add_header(&mut trailers);
     trailers
 }
 
-impl http_body::Body for Answered {
+impl http_body::Body for ResponseBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -150,10 +156,10 @@ impl http_body::Body for Answered {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        if let Some(lost) = &mut self.lost
-            && lost.as_mut().poll(context).is_ready()
+        if let Some(ending) = &mut self.ending
+            && let Poll::Ready(error) = ending.as_mut().poll(context)
         {
-            return Poll::Ready(Some(Ok(self.cut())));
+            return Poll::Ready(Some(Ok(self.cut(error))));
         }
         let polled = Pin::new(&mut self.inner).poll_frame(context);
         if let Poll::Ready(Some(Ok(frame))) = &polled {
@@ -163,14 +169,15 @@ impl http_body::Body for Answered {
                 call.counts.sent_bytes.fetch_add(data.len() as u64, Ordering::Relaxed);
                 call.counts.of(call.method).sent.fetch_add(begun, Ordering::Relaxed);
             } else if let Some(trailers) = frame.trailers_ref() {
-                self.call.note_end(trailers);
+                self.call.record_end(trailers);
+                self.ending = None;
             }
         }
         polled
     }
 
     fn is_end_stream(&self) -> bool {
-        self.inner.is_end_stream() && self.lost.is_none()
+        self.inner.is_end_stream() && self.ending.is_none()
     }
 
     fn size_hint(&self) -> SizeHint {
@@ -181,7 +188,7 @@ impl http_body::Body for Answered {
 #[cfg(test)]
 mod tests {
     use store_proto::reflect;
-    use tokio_util::sync::CancellationToken;
+    use tokio::sync::oneshot;
 
     use super::*;
 
@@ -203,9 +210,9 @@ mod tests {
                 http::HeaderValue::from_static(code),
             )])
         };
-        call.note_end(&HeaderMap::new());
-        call.note_end(&headers("0"));
-        call.note_end(&headers("5"));
+        call.record_end(&HeaderMap::new());
+        call.record_end(&headers("0"));
+        call.record_end(&headers("5"));
         drop(call);
         drop(Call::start(put(), counts.clone()));
         assert_eq!(handled(&counts), [("OK", 1), ("Canceled", 1)]);
@@ -220,7 +227,7 @@ mod tests {
     #[tokio::test]
     async fn a_message_over_the_limit_ends_the_request() {
         let counts = Arc::new(CallCounts::default());
-        let body = |length: u8| Asked {
+        let body = |length: u8| RequestBody {
             inner: Body::from(vec![0, 0, 0, 0, length, 1, 2, 3]),
             method: put(),
             counts: counts.clone(),
@@ -231,30 +238,30 @@ mod tests {
         let refused = frame(&mut body(4)).await.expect("it ends with an error");
         let error = refused.expect_err("it is too large");
         let status = Status::from_error(Box::new(error));
-        let told = (status.code(), status.message());
+        let actual = (status.code(), status.message());
         let expected = "grpc: received message larger than max (4 vs. 3)";
-        assert_eq!(told, (Code::ResourceExhausted, expected));
+        assert_eq!(actual, (Code::ResourceExhausted, expected));
         assert_eq!(counts.of(put()).received.load(Ordering::Relaxed), 2);
     }
 
     #[tokio::test]
-    async fn a_stream_without_a_leader_ends_with_etcds_words() {
+    async fn a_stream_that_the_server_ends_has_the_error_in_its_trailers() {
         let counts = Arc::new(CallCounts::default());
-        let token = CancellationToken::new();
+        let (end, ending) = oneshot::channel();
         let endless = futures::stream::pending::<Result<Bytes, std::convert::Infallible>>();
-        let mut body = Answered {
+        let mut body = ResponseBody {
             inner: Body::from_stream(endless),
             call: Call::start(put(), counts.clone()),
             frames: Frames::default(),
-            lost: Some(Box::pin(token.clone().cancelled_owned())),
+            ending: Some(Box::pin(async move { ending.await.expect("the test sends it") })),
         };
         assert!(futures::FutureExt::now_or_never(frame(&mut body)).is_none());
-        token.cancel();
+        end.send(Error::NoLeader).expect("the body waits for it");
         let last = frame(&mut body).await.expect("it ends").expect("it ends in order");
         let trailers = last.into_trailers().expect("it ends with trailers");
         let status = Status::from_header_map(&trailers).expect("it is a refusal");
-        let told = (status.code(), status.message());
-        assert_eq!(told, (Code::Unavailable, "etcdserver: no leader"));
+        let actual = (status.code(), status.message());
+        assert_eq!(actual, (Code::Unavailable, "etcdserver: no leader"));
         assert!(frame(&mut body).await.is_none());
         drop(body);
         assert_eq!(handled(&counts), [("Unavailable", 1)]);

@@ -1,7 +1,7 @@
-//! Counts of what gRPC clients asked and how it ended, for `/metrics`.
+//! Counters of gRPC calls for `/metrics`.
 //!
-//! Labels come from the contract's methods and gRPC's codes, so no client can make them grow; of
-//! the versions that clients claim to be only the first few are told apart.
+//! Labels come from the protocol's methods and gRPC's codes, so clients cannot grow them. Of the
+//! versions that clients report, only the first few get a label of their own.
 
 use std::sync::RwLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,10 +10,12 @@ use std::time::Duration;
 use store_proto::reflect::METHODS;
 use tonic::Code;
 
-/// gRPC's codes.
+use crate::histogram::Histogram;
+
+/// Number of gRPC status codes.
 const CODES: usize = 17;
 
-/// Claimed versions that are told apart; later ones count as `other`.
+/// Client versions with a label of their own; later ones count as `other`.
 const MAX_VERSIONS: usize = 32;
 
 #[derive(Debug, Default)]
@@ -21,6 +23,8 @@ pub(in crate::server) struct MethodCounts {
     pub started: AtomicU64,
     pub received: AtomicU64,
     pub sent: AtomicU64,
+    /// Time from the request's headers to the end of the response, for unary methods.
+    pub seconds: Histogram,
     handled: [AtomicU64; CODES],
 }
 
@@ -29,7 +33,7 @@ impl MethodCounts {
         self.handled[i32::from(code) as usize].fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Calls that ended with each code that occurred.
+    /// Number of ended calls by status code, for codes that occurred.
     pub(in crate::server) fn handled(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let counts = self.handled.iter().enumerate();
         let counts = counts.map(|(code, count)| (code, count.load(Ordering::Relaxed)));
@@ -39,7 +43,7 @@ impl MethodCounts {
     }
 }
 
-/// Requests of clients that claim to be of one version.
+/// Requests of clients that report one version.
 #[derive(Debug)]
 struct Version {
     kind: &'static str,
@@ -47,15 +51,14 @@ struct Version {
     count: AtomicU64,
 }
 
-/// The counts of one member.
+/// The counters of one member.
 #[derive(Debug)]
 pub(in crate::server) struct CallCounts {
-    /// As [`METHODS`].
+    /// In the order of [`METHODS`].
     methods: Box<[MethodCounts]>,
     pub received_bytes: AtomicU64,
     pub sent_bytes: AtomicU64,
-    /// Unary calls that take longer are told in the log, as etcd's
-    /// `--warning-unary-request-duration` has it.
+    /// Unary calls that take longer are logged: etcd's `--warning-unary-request-duration`.
     pub slow_after: Duration,
     versions: RwLock<Vec<Version>>,
 }
@@ -81,7 +84,8 @@ impl CallCounts {
         &self.methods[method]
     }
 
-    /// Every method with its labels (service, method, type) and counts, those never called too.
+    /// Every method with its labels (service, method, type) and counters, including methods never
+    /// called.
     pub(in crate::server) fn methods(
         &self,
     ) -> impl Iterator<Item = ([&'static str; 3], &MethodCounts)> {
@@ -97,7 +101,7 @@ impl CallCounts {
         labels.zip(&self.methods)
     }
 
-    /// A request of a client that claims to be of this version.
+    /// Counts a request by the version that its client reports.
     pub(super) fn version(&self, kind: &'static str, version: &str) {
         let known = |versions: &[Version], version: &str| {
             let mut versions = versions.iter();
@@ -116,13 +120,13 @@ impl CallCounts {
         }
     }
 
-    /// Requests by type and claimed version.
+    /// Requests by type and reported version.
     pub(in crate::server) fn versions(&self) -> Vec<(&'static str, String, u64)> {
         let versions = self.versions.read().expect("no code panics while it holds the versions");
-        let told = |one: &Version| {
+        let row = |one: &Version| {
             (one.kind, one.version.clone().into_string(), one.count.load(Ordering::Relaxed))
         };
-        versions.iter().map(told).collect()
+        versions.iter().map(row).collect()
     }
 }
 
@@ -154,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_are_told_apart_up_to_a_bound() {
+    fn versions_have_labels_up_to_a_bound() {
         let counts = CallCounts::default();
         for version in 0..MAX_VERSIONS + 10 {
             counts.version("unary", &version.to_string());

@@ -1,20 +1,21 @@
-//! Where gRPC messages begin in a body, found without keeping any of it.
+//! Parser of gRPC message boundaries in a body. It keeps none of the content.
 
-/// A message's head: whether it is compressed, and its length.
+/// A message's frame header: compressed flag and length.
 const HEAD_BYTES: usize = 5;
 
-/// Follows a body through its chunks.
+/// Tracks message boundaries across the chunks of a body.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::server) struct Frames {
     head: [u8; HEAD_BYTES],
-    /// Bytes of the head that are known.
+    /// Bytes of the frame header received so far.
     known: usize,
-    /// Bytes of the present message that are yet to come.
+    /// Bytes of the current message still to come.
     rest: usize,
 }
 
 impl Frames {
-    /// Takes a chunk. Answers how many messages began in it, and the length of the largest.
+    /// Processes a chunk. Returns the number of messages that began in it and the length of the
+    /// largest.
     pub(in crate::server) fn pass(&mut self, mut chunk: &[u8]) -> (u64, usize) {
         let (mut begun, mut largest) = (0, 0);
         while !chunk.is_empty() {

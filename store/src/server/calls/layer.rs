@@ -1,49 +1,50 @@
-//! The layer itself.
+//! The tower layer around all gRPC services.
 
 use std::convert::Infallible;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::{Duration, Instant};
 
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::HeaderMap;
 use store_proto::reflect::{self, METHODS, Method};
+use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tower::{Layer, Service};
 
-use super::bodies::{Answered, Asked, Call};
+use super::bodies::{Call, RequestBody, ResponseBody};
 use super::counts::CallCounts;
+use super::ending::ending;
 use super::frames::Frames;
-use super::leaders::Leaders;
+use super::leader_monitor::LeaderMonitor;
 use crate::Embedded;
 use crate::error::Error;
 
-/// Metadata by which a client asks for a leader, and tells its version.
+/// Metadata by which a client requires a leader and reports its version.
 const REQUIRE_LEADER: &str = "hasleader";
 const CLIENT_VERSION: &str = "client-api-version";
 
-/// What a learner answers, besides linearizable ranges, which the service refuses.
+/// Methods that a learner serves. (The service itself refuses linearizable ranges there.)
 const FOR_LEARNERS: [&str; 3] = [
     "/etcdserverpb.KV/Range",
     "/etcdserverpb.Maintenance/Status",
     "/etcdserverpb.Maintenance/Snapshot",
 ];
 
-/// Surrounds a service that answers gRPC.
+/// The layer; clones share its state.
 #[derive(Clone)]
 pub(in crate::server) struct CallLayer(Arc<Shared>);
 
 struct Shared {
     counts: Arc<CallCounts>,
-    leaders: Leaders,
+    leaders: LeaderMonitor,
     /// Largest message, in bytes.
     limit: usize,
-    /// A call of one message that takes longer is logged.
-    slow: Duration,
+    /// Ends long-lived calls when it is cancelled.
+    shutdown: CancellationToken,
 }
 
 impl CallLayer {
@@ -51,19 +52,23 @@ impl CallLayer {
         store: Arc<Embedded>,
         counts: Arc<CallCounts>,
         limit: usize,
+        shutdown: CancellationToken,
     ) -> Self {
-        let slow = store.config.care.warning_unary_request_duration;
-        Self(Arc::new(Shared { counts, leaders: Leaders::new(store), limit, slow }))
+        Self(Arc::new(Shared { counts, leaders: LeaderMonitor::new(store), limit, shutdown }))
     }
 
-    /// Counts a call of the method with the index `at` as begun.
+    /// Counts a call of method `at` (its index in [`METHODS`]) as started.
     pub(in crate::server) fn start(&self, at: usize) -> Call {
         Call::start(at, Arc::clone(&self.0.counts))
     }
 
-    /// Refuses a unary call that is refused whatever its message.
-    pub(in crate::server) fn admit(&self, at: usize, headers: &HeaderMap) -> Result<(), Status> {
-        self.0.admit(&METHODS[at], headers).map(|_| ())
+    /// Runs the checks that depend on headers alone, for a unary call.
+    pub(in crate::server) fn check_headers(
+        &self,
+        at: usize,
+        headers: &HeaderMap,
+    ) -> Result<(), Status> {
+        self.0.check_headers(&METHODS[at], headers).map(|_| ())
     }
 
     /// Largest message, in bytes.
@@ -101,56 +106,57 @@ where
 
     fn call(&mut self, request: Request) -> Self::Future {
         let Some(at) = reflect::index(request.uri().path()) else {
-            // A service takes all paths below its name, and has no words for an unknown method.
+            // tonic's services take every path below their name, and have no error text for an
+            // unknown method.
             return Box::pin(async move { Ok(unknown(request).await) });
         };
         let shared = &self.shared;
         let mut call = Call::start(at, Arc::clone(&shared.counts));
-        let needs_leader = match shared.admit(&METHODS[at], request.headers()) {
+        let needs_leader = match shared.check_headers(&METHODS[at], request.headers()) {
             Ok(needs_leader) => needs_leader,
             Err(refusal) => {
                 let response = refusal.into_http::<Body>();
-                call.note_end(response.headers());
+                call.record_end(response.headers());
                 return Box::pin(std::future::ready(Ok(response)));
             }
         };
-        let lost = needs_leader.then(|| Box::pin(shared.leaders.lost()));
+        let ending = ending(&METHODS[at], needs_leader, &shared.leaders, &shared.shutdown);
         let (counts, limit) = (Arc::clone(&shared.counts), shared.limit);
-        let asked = |inner| Asked { inner, method: at, counts, frames: Frames::default(), limit };
+        let asked =
+            |inner| RequestBody { inner, method: at, counts, frames: Frames::default(), limit };
         let answer = self.inner.call(request.map(|inner| Body::new(asked(inner))));
-        let (began, slow) = (Instant::now(), shared.slow);
         Box::pin(async move {
-            let response = answer.await?;
-            note_slow(&METHODS[at], began.elapsed(), slow);
-            // An answer without messages ends in its head.
-            call.note_end(response.headers());
+            let (response, ending) = match ending {
+                None => (answer.await?, None),
+                Some(mut ending) => tokio::select! {
+                    biased;
+                    response = answer => (response?, Some(ending)),
+                    error = &mut ending => (Status::from(error).into_http::<Body>(), None),
+                },
+            };
+            // A response without messages has its status in the headers.
+            call.record_end(response.headers());
             let frames = Frames::default();
-            Ok(response.map(|inner| Body::new(Answered { inner, call, frames, lost })))
+            Ok(response.map(|inner| Body::new(ResponseBody { inner, call, frames, ending })))
         })
     }
 }
 
-/// Logs a unary call that took long, as etcd does. Streams take as long as their clients like.
-fn note_slow(method: &Method, took: Duration, expected: Duration) {
-    if took > expected && !method.client_streams && !method.server_streams {
-        tracing::warn!(method = method.path, ?took, ?expected, "request took too long");
-    }
-}
-
 impl Shared {
-    /// Refuses what is refused whatever the message. Whether the call is a stream that goes on
-    /// only while there is a leader.
-    fn admit(&self, method: &'static Method, headers: &HeaderMap) -> Result<bool, Status> {
+    /// Runs the checks that depend on headers alone. Returns true for a stream that must end when
+    /// the leader is lost.
+    fn check_headers(&self, method: &'static Method, headers: &HeaderMap) -> Result<bool, Status> {
         if let Some(encoding) = headers.get("grpc-encoding")
             && encoding != "identity"
         {
             let name = encoding.to_str().unwrap_or_default();
-            let told = format!("grpc: Decompressor is not installed for grpc-encoding \"{name}\"");
-            return Err(Status::unimplemented(told));
+            let message =
+                format!("grpc: Decompressor is not installed for grpc-encoding \"{name}\"");
+            return Err(Status::unimplemented(message));
         }
         if self.leaders.is_learner() && !FOR_LEARNERS.contains(&method.path) {
-            let told = "etcdserver: rpc not supported for learner";
-            return Err(Status::failed_precondition(told));
+            let message = "etcdserver: rpc not supported for learner";
+            return Err(Status::failed_precondition(message));
         }
         let stream = method.client_streams || method.server_streams;
         let kind = if stream { "stream" } else { "unary" };
@@ -166,7 +172,7 @@ impl Shared {
     }
 }
 
-/// Answers what no service has: gRPC in gRPC's words, the rest in HTTP's.
+/// Response to an unknown path or method: a gRPC status for gRPC clients, 404 for others.
 pub(in crate::server) async fn unknown(request: Request) -> Response {
     let content = request.headers().get(http::header::CONTENT_TYPE);
     let is_grpc =
@@ -175,12 +181,12 @@ pub(in crate::server) async fn unknown(request: Request) -> Response {
         return crate::server::http::not_found().into_response();
     }
     let path = request.uri().path();
-    let told = match path.strip_prefix('/').and_then(|path| path.rsplit_once('/')) {
+    let message = match path.strip_prefix('/').and_then(|path| path.rsplit_once('/')) {
         None => format!("malformed method name: {path:?}"),
         Some((service, method)) => match METHODS.iter().any(|known| known.service == service) {
             true => format!("unknown method {method} for service {service}"),
             false => format!("unknown service {service}"),
         },
     };
-    Status::unimplemented(told).into_http::<Body>()
+    Status::unimplemented(message).into_http::<Body>()
 }

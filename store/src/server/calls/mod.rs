@@ -1,16 +1,16 @@
-//! What surrounds every gRPC call: it is counted, its messages are held to the size limit, and what
-//! etcd refuses before it looks at a request is refused here (no leader where the client asked for
-//! one, learners, unknown compression).
+//! Middleware of every gRPC call: metrics, the message size limit, and the checks that need only
+//! headers (`hasleader` without a leader, learners, unsupported compression).
 //!
-//! One layer instead of one for each concern: a call passes it millions of times.
+//! One layer instead of one for each concern, for the sake of speed.
 
 mod bodies;
 mod counts;
+mod ending;
 mod frames;
 mod layer;
-mod leaders;
+mod leader_monitor;
 #[cfg(test)]
-mod leaders_test;
+mod leader_monitor_test;
 
 pub(super) use bodies::Call;
 pub(super) use counts::{CallCounts, MethodCounts};

@@ -1,4 +1,4 @@
-//! `v3electionpb.Election`.
+//! The `v3electionpb.Election` service: leader election among clients.
 
 use std::pin::Pin;
 
@@ -10,7 +10,9 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::queue::{Desk, created_at, enqueue, key_of, oldest, prefix_of, read_at, told};
+use super::queue::{
+    Session, as_unknown, created_at, enqueue_txn, key_of, oldest, prefix_of, read_at,
+};
 use crate::server::access::{Access, Caller};
 use crate::server::convert;
 use crate::types::*;
@@ -19,33 +21,33 @@ const NOT_LEADER: &str = "election: not leader";
 const NO_LEADER: &str = "election: no leader";
 const NO_LEADER_KEY: &str = "\"leader\" field must be provided";
 
-/// Proclamations that may wait for a slow observer; then the observer is fed from history.
+/// Values queued for a slow observer; beyond that the observer is fed from history.
 const ANSWERS_IN_FLIGHT: usize = 16;
 
 pub(in crate::server) struct ElectionService(pub Access);
 
 #[tonic::async_trait]
 impl Election for ElectionService {
-    /// Answers once the caller leads. A lease that campaigns already only gets its value changed.
+    /// Returns once the caller leads. If its lease campaigns already, only the value is changed.
     async fn campaign(
         &self,
         request: Request<pb::CampaignRequest>,
     ) -> Result<Response<pb::CampaignResponse>, Status> {
         let (caller, request) = Caller::of(request);
-        campaign(&self.0, caller, request).await.map(Response::new).map_err(told)
+        campaign(&self.0, caller, request).await.map(Response::new).map_err(as_unknown)
     }
 
-    /// Gives the leader another value without another election.
+    /// Changes the leader's value without a new election.
     async fn proclaim(
         &self,
         request: Request<pb::ProclaimRequest>,
     ) -> Result<Response<pb::ProclaimResponse>, Status> {
         let (caller, request) = Caller::of(request);
         let Some(leader) = request.leader else { return Err(Status::unknown(NO_LEADER_KEY)) };
-        let desk = Desk { access: &self.0, caller: &caller };
-        let lease = desk.session(leader.lease).await.map_err(told)?;
+        let session = Session { access: &self.0, caller: &caller };
+        let lease = session.lease_or_grant(leader.lease).await.map_err(as_unknown)?;
         let claim = Claim { key: leader.key, revision: leader.rev, lease };
-        let header = claim.proclaim(desk, request.value).await.map_err(told)?;
+        let header = claim.proclaim(session, request.value).await.map_err(as_unknown)?;
         Ok(Response::new(pb::ProclaimResponse { header: convert::header(header) }))
     }
 
@@ -55,7 +57,7 @@ impl Election for ElectionService {
     ) -> Result<Response<pb::LeaderResponse>, Status> {
         let (caller, request) = Caller::of(request);
         let range = oldest(&prefix_of(&request.name));
-        let answer = self.0.range(&caller, range).await.map_err(told)?;
+        let answer = self.0.range(&caller, range).await.map_err(as_unknown)?;
         match answer.kvs.into_iter().next() {
             Some(kv) => Ok(Response::new(leader_response(answer.header, kv))),
             None => Err(Status::unknown(NO_LEADER)),
@@ -64,9 +66,9 @@ impl Election for ElectionService {
 
     type ObserveStream = Pin<Box<dyn Stream<Item = Result<pb::LeaderResponse, Status>> + Send>>;
 
-    /// The leader's values as they are proclaimed, from leader to leader. As in etcd, values that
-    /// a later one has overtaken between two leaders may be left out, and the stream ends, without
-    /// a word, when the store cannot go on.
+    /// Streams the leader's values across elections. As in etcd, a value that is replaced while
+    /// leadership changes may be skipped, and the stream ends without an error when the store
+    /// cannot go on.
     async fn observe(
         &self,
         request: Request<pb::LeaderRequest>,
@@ -89,22 +91,22 @@ impl Election for ElectionService {
         Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
     }
 
-    /// Gives leadership up. Who does not lead (any more) is answered all the same.
+    /// Gives up leadership. Not leading is no error.
     async fn resign(
         &self,
         request: Request<pb::ResignRequest>,
     ) -> Result<Response<pb::ResignResponse>, Status> {
         let (caller, request) = Caller::of(request);
         let Some(leader) = request.leader else { return Err(Status::unknown(NO_LEADER_KEY)) };
-        let desk = Desk { access: &self.0, caller: &caller };
-        let lease = desk.session(leader.lease).await.map_err(told)?;
+        let session = Session { access: &self.0, caller: &caller };
+        let lease = session.lease_or_grant(leader.lease).await.map_err(as_unknown)?;
         let claim = Claim { key: leader.key, revision: leader.rev, lease };
-        let header = claim.resign(desk).await.map_err(told)?;
+        let header = claim.resign(session).await.map_err(as_unknown)?;
         Ok(Response::new(pb::ResignResponse { header: convert::header(header) }))
     }
 }
 
-/// A candidate's key, and the revision at which it was created.
+/// A candidate's key, its create revision and its lease.
 #[derive(Clone, Debug)]
 struct Claim {
     key: Bytes,
@@ -113,7 +115,7 @@ struct Claim {
 }
 
 impl Claim {
-    async fn proclaim(&self, desk: Desk<'_>, value: Bytes) -> Result<Header, Status> {
+    async fn proclaim(&self, session: Session<'_>, value: Bytes) -> Result<Header, Status> {
         let (key, lease) = (convert::key_range(self.key.clone(), Bytes::new())?.key, self.lease);
         let put = PutRequest { key, value, lease, ..PutRequest::default() };
         let txn = Txn {
@@ -121,18 +123,18 @@ impl Claim {
             success: vec![RequestOp::Put(put)],
             failure: Vec::new(),
         };
-        let answer = desk.txn(txn).await?;
+        let answer = session.txn(txn).await?;
         if answer.succeeded { Ok(answer.header) } else { Err(Status::unknown(NOT_LEADER)) }
     }
 
-    async fn resign(&self, desk: Desk<'_>) -> Result<Header, Status> {
+    async fn resign(&self, session: Session<'_>) -> Result<Header, Status> {
         let range = convert::key_range(self.key.clone(), Bytes::new())?;
         let txn = Txn {
             compare: vec![created_at(&self.key, self.revision)],
             success: vec![RequestOp::DeleteRange(DeleteRangeRequest { range, prev_kv: false })],
             failure: Vec::new(),
         };
-        Ok(desk.txn(txn).await?.header)
+        Ok(session.txn(txn).await?.header)
     }
 }
 
@@ -142,12 +144,12 @@ async fn campaign(
     request: pb::CampaignRequest,
 ) -> Result<pb::CampaignResponse, Status> {
     let mut candidate = Candidate { access, caller, claim: None };
-    let desk = Desk { access, caller: &candidate.caller };
-    let lease = desk.session(request.lease).await?;
+    let session = Session { access, caller: &candidate.caller };
+    let lease = session.lease_or_grant(request.lease).await?;
     let prefix = prefix_of(&request.name);
     let key = key_of(&prefix, lease);
-    let txn = enqueue(&key, request.value.clone(), lease);
-    let answer = desk.take_place(&key, txn).await?;
+    let txn = enqueue_txn(&key, request.value.clone(), lease);
+    let answer = session.enqueue(&key, txn).await?;
     let mut claim = Claim { key: key.clone(), revision: answer.header.revision, lease };
     let mut header = answer.header;
     let standing = read_at(&answer, 0);
@@ -155,12 +157,13 @@ async fn campaign(
         claim.revision = standing.create_revision;
     }
     candidate.claim = Some(claim.clone());
-    let desk = Desk { access, caller: &candidate.caller };
+    let session = Session { access, caller: &candidate.caller };
     if standing.is_some_and(|standing| standing.value != request.value) {
-        claim.proclaim(desk, request.value).await?;
+        claim.proclaim(session, request.value).await?;
     }
-    let waited = desk.wait_for_older(&prefix, claim.revision - 1).await;
-    // As in etcd, who fails here keeps the key until its lease ends; who goes away resigns.
+    let waited = session.wait_for_older(&prefix, claim.revision - 1).await;
+    // As in etcd, a candidate that fails here keeps its key until its lease expires; one that is
+    // cancelled resigns.
     candidate.claim = None;
     waited?;
     header.revision = answer.header.revision;
@@ -170,7 +173,7 @@ async fn campaign(
     })
 }
 
-/// Resigns for a caller that goes away while it waits, or whose value is refused.
+/// Resigns for a caller that is cancelled while it waits, or whose value is refused.
 struct Candidate<'a> {
     access: &'a Access,
     caller: Caller,
@@ -181,9 +184,9 @@ impl Drop for Candidate<'_> {
     fn drop(&mut self) {
         let Some(claim) = self.claim.take() else { return };
         let (access, caller) = (self.access.clone(), std::mem::take(&mut self.caller));
-        // Nobody waits for it: one request, which the store's own timeout bounds.
+        // Detached: one request, bounded by the store's own timeout.
         tokio::spawn(async move {
-            if let Err(refusal) = claim.resign(Desk { access: &access, caller: &caller }).await {
+            if let Err(refusal) = claim.resign(Session { access: &access, caller: &caller }).await {
                 tracing::debug!(%refusal, "a candidate's key stays until its lease ends");
             }
         });
@@ -194,7 +197,7 @@ fn leader_response(header: Header, kv: KeyValue) -> pb::LeaderResponse {
     pb::LeaderResponse { header: convert::header(header), kv: Some(convert::key_value(kv)) }
 }
 
-/// Follows an election for one stream.
+/// Streams one election to one client.
 struct Observer {
     access: Access,
     caller: Caller,
@@ -230,7 +233,7 @@ impl Observer {
         }
     }
 
-    /// Tells what the leader proclaims from `start`'s revision on, until its key is deleted.
+    /// Streams the leader's values from `start`'s revision on, until its key is deleted.
     async fn follow(&self, key: Bytes, start: Header) -> Result<(), Status> {
         let mut watcher = self.watch(KeyRange::single(key), start.revision).await?;
         loop {

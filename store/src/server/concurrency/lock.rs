@@ -1,11 +1,11 @@
-//! `v3lockpb.Lock`.
+//! The `v3lockpb.Lock` service: distributed locks.
 
 use bytes::Bytes;
 use store_proto::v3lockpb as pb;
 use store_proto::v3lockpb::lock_server::Lock;
 use tonic::{Request, Response, Status};
 
-use super::queue::{Desk, enqueue, key_of, oldest, prefix_of, read_at, told};
+use super::queue::{Session, as_unknown, enqueue_txn, key_of, oldest, prefix_of, read_at};
 use crate::server::access::{Access, Caller};
 use crate::server::convert;
 use crate::types::*;
@@ -14,25 +14,25 @@ pub(in crate::server) struct LockService(pub Access);
 
 #[tonic::async_trait]
 impl Lock for LockService {
-    /// Answers once the lock is held, with the key that holds it. A lease that already holds the
-    /// lock gets it again.
+    /// Returns the owner key once the lock is held. A lease that already holds the lock gets it
+    /// again.
     async fn lock(
         &self,
         request: Request<pb::LockRequest>,
     ) -> Result<Response<pb::LockResponse>, Status> {
         let (caller, request) = Caller::of(request);
-        lock(&self.0, caller, request).await.map(Response::new).map_err(told)
+        lock(&self.0, caller, request).await.map(Response::new).map_err(as_unknown)
     }
 
-    /// Deletes the key, whatever it is; a key that does not exist is no error.
+    /// Deletes the key without checking that it is a lock's; a missing key is no error.
     async fn unlock(
         &self,
         request: Request<pb::UnlockRequest>,
     ) -> Result<Response<pb::UnlockResponse>, Status> {
         let (caller, request) = Caller::of(request);
-        let range = convert::key_range(request.key, Bytes::new()).map_err(told)?;
+        let range = convert::key_range(request.key, Bytes::new()).map_err(as_unknown)?;
         let delete = DeleteRangeRequest { range, prev_kv: false };
-        let deleted = self.0.delete_range(&caller, delete).await.map_err(told)?;
+        let deleted = self.0.delete_range(&caller, delete).await.map_err(as_unknown)?;
         Ok(Response::new(pb::UnlockResponse { header: convert::header(deleted.header) }))
     }
 }
@@ -42,16 +42,16 @@ async fn lock(
     caller: Caller,
     request: pb::LockRequest,
 ) -> Result<pb::LockResponse, Status> {
-    let mut place = Place { access, caller, key: None };
-    let desk = Desk { access, caller: &place.caller };
-    let lease = desk.session(request.lease).await?;
+    let mut place = QueuedKey { access, caller, key: None };
+    let session = Session { access, caller: &place.caller };
+    let lease = session.lease_or_grant(request.lease).await?;
     let prefix = prefix_of(&request.name);
     let key = key_of(&prefix, lease);
-    let mut txn = enqueue(&key, Bytes::new(), lease);
-    // Who holds the lock, so that one request is enough when nobody else wants it.
+    let mut txn = enqueue_txn(&key, Bytes::new(), lease);
+    // Reads the present owner too, so that one request is enough when the lock is free.
     txn.success.push(RequestOp::Range(oldest(&prefix)));
     txn.failure.push(RequestOp::Range(oldest(&prefix)));
-    let answer = desk.take_place(&key, txn).await?;
+    let answer = session.enqueue(&key, txn).await?;
     let mine = match read_at(&answer, 0) {
         Some(kv) => kv.create_revision,
         None => answer.header.revision,
@@ -61,8 +61,8 @@ async fn lock(
         return Ok(pb::LockResponse { header: convert::header(answer.header), key });
     }
     place.key = Some(key.clone());
-    let desk = Desk { access, caller: &place.caller };
-    let waited = wait(desk, &prefix, &key, mine).await;
+    let session = Session { access, caller: &place.caller };
+    let waited = wait(session, &prefix, &key, mine).await;
     if waited.is_ok() {
         place.key = None;
     }
@@ -70,33 +70,38 @@ async fn lock(
     Ok(pb::LockResponse { header: convert::header(header), key })
 }
 
-/// Waits until everyone before has gone, and makes sure of having outlived them.
-async fn wait(desk: Desk<'_>, prefix: &Bytes, key: &Bytes, created: i64) -> Result<Header, Status> {
-    desk.wait_for_older(prefix, created - 1).await?;
+/// Waits until all older keys are gone, then checks that its own key still exists.
+async fn wait(
+    session: Session<'_>,
+    prefix: &Bytes,
+    key: &Bytes,
+    created: i64,
+) -> Result<Header, Status> {
+    session.wait_for_older(prefix, created - 1).await?;
     let range = KeyRange::single(key.clone());
-    let answer = desk.range(RangeRequest { range, ..RangeRequest::default() }).await?;
+    let answer = session.range(RangeRequest { range, ..RangeRequest::default() }).await?;
     if answer.kvs.is_empty() {
         return Err(Status::unknown("mutex: session is expired"));
     }
     Ok(answer.header)
 }
 
-/// A place in the queue, given up by a caller that goes away or fails while it waits.
-struct Place<'a> {
+/// A waiter's key, deleted if the caller is cancelled or fails while it waits.
+struct QueuedKey<'a> {
     access: &'a Access,
     caller: Caller,
     key: Option<Bytes>,
 }
 
-impl Drop for Place<'_> {
+impl Drop for QueuedKey<'_> {
     fn drop(&mut self) {
         let Some(key) = self.key.take() else { return };
         let (access, caller) = (self.access.clone(), std::mem::take(&mut self.caller));
-        // Nobody waits for it: one request, which the store's own timeout bounds.
+        // Detached: one request, bounded by the store's own timeout.
         tokio::spawn(async move {
             let delete = DeleteRangeRequest { range: KeyRange::single(key), prev_kv: false };
             if let Err(refusal) = access.delete_range(&caller, delete).await {
-                tracing::debug!(%refusal, "a place in a lock's queue stays until its lease ends");
+                tracing::debug!(%refusal, "a cancelled waiter's key stays until its lease expires");
             }
         });
     }
@@ -117,7 +122,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_goes_away_at_any_moment_keeps_no_place() {
+    async fn a_cancelled_waiter_leaves_no_key() {
         let store = Embedded::open(Config::default()).await.expect("the store opens");
         let access = Access::new(store.clone());
         for lease in 1..=2 {
@@ -125,11 +130,11 @@ mod tests {
         }
         let request = |lease| pb::LockRequest { name: "name".into(), lease };
         lock(&access, Caller::default(), request(1)).await.expect("the lock is free");
-        // One that waits is never done, so each number of looks ends it somewhere else.
-        for looks in 0..40 {
+        // A waiter never finishes, so each number of polls cancels it at another step.
+        for polls in 0..40 {
             {
                 let mut waiting = pin!(lock(&access, Caller::default(), request(2)));
-                for _ in 0..looks {
+                for _ in 0..polls {
                     let looked = waiting.as_mut().poll(&mut Context::from_waker(Waker::noop()));
                     assert!(looked.is_pending(), "somebody else holds the lock");
                     tokio::task::yield_now().await;

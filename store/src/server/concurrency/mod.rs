@@ -1,12 +1,12 @@
-//! `v3lockpb.Lock` and `v3electionpb.Election`: what etcd's client library does with keys, leases
-//! and watches, done by the server for clients that have no such library.
+//! Locks and elections served by the member (`v3lockpb.Lock`, `v3electionpb.Election`), for clients
+//! without etcd's concurrency library.
 //!
-//! Whoever wants a name puts `name/` and its lease in hexadecimal, bound to that lease. The oldest
-//! key holds the name; each other waits for the one before it to go. The keys are those of the
-//! libraries, so both kinds of clients may contend for one name.
+//! A contender puts `name/` followed by its lease id in hexadecimal, attached to that lease. The
+//! oldest key owns the name; each contender waits for the one before it to be deleted. The keys are
+//! those of etcd's library, so both kinds of clients can contend for one name.
 //!
-//! As in etcd, refusals of the store are told as `Unknown` with the store's words: there they pass
-//! through a client of the server itself, which keeps the words and loses the code.
+//! As in etcd, errors of the store are returned with code `Unknown` and the store's text: there
+//! they pass through an internal client, which loses the code.
 
 mod election;
 mod lock;

@@ -1,4 +1,4 @@
-//! The queue of keys behind a name.
+//! The queue of keys under a lock's or election's name.
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
@@ -8,24 +8,30 @@ use crate::error::Error;
 use crate::server::access::{Access, Caller};
 use crate::types::*;
 
-/// TTL of the lease of who brings none, in seconds.
+/// TTL in seconds of the lease that is granted to a caller without one.
 const SESSION_TTL: i64 = 60;
 
-/// What the caller is told of a refusal.
-pub(super) fn told(refusal: Status) -> Status {
+/// An error of the store as these services return it: code `Unknown`, same text.
+///
+/// A member that stops keeps the code `Unavailable`, so that clients retry elsewhere: in etcd they
+/// lose the connection.
+pub(super) fn as_unknown(refusal: Status) -> Status {
+    if refusal.message() == Error::Stopped.to_string() {
+        return refusal;
+    }
     Status::unknown(refusal.message())
 }
 
-/// The store as one caller sees it.
+/// Access to the store with one caller's permissions.
 #[derive(Clone, Copy)]
-pub(super) struct Desk<'a> {
+pub(super) struct Session<'a> {
     pub access: &'a Access,
     pub caller: &'a Caller,
 }
 
-impl Desk<'_> {
-    /// The lease to hold keys by: the caller's, or a new one.
-    pub(super) async fn session(self, lease: i64) -> Result<i64, Status> {
+impl Session<'_> {
+    /// The caller's lease, or a newly granted one for id 0.
+    pub(super) async fn lease_or_grant(self, lease: i64) -> Result<i64, Status> {
         if lease != 0 {
             return Ok(lease);
         }
@@ -40,26 +46,25 @@ impl Desk<'_> {
         self.access.txn(self.caller, txn).await
     }
 
-    /// Takes a place in the queue with [`enqueue`]. A caller that goes away while the store is at
-    /// it does not keep the place: nobody would come to give it up, and all behind it would wait
-    /// for its lease to end.
-    pub(super) async fn take_place(self, key: &Bytes, txn: Txn) -> Result<TxnResponse, Status> {
+    /// Runs the transaction of [`enqueue_txn`]. If the caller is cancelled meanwhile, the key is
+    /// deleted again: otherwise all waiters behind it would wait for its lease to expire.
+    pub(super) async fn enqueue(self, key: &Bytes, txn: Txn) -> Result<TxnResponse, Status> {
         let (sender, answer) = oneshot::channel();
-        let give_up =
-            GiveUp { access: self.access.clone(), caller: self.caller.clone(), key: key.clone() };
-        let (access, caller, place) = (self.access.clone(), self.caller.clone(), give_up.clone());
+        let cleanup =
+            Cleanup { access: self.access.clone(), caller: self.caller.clone(), key: key.clone() };
+        let (access, caller, place) = (self.access.clone(), self.caller.clone(), cleanup.clone());
         tokio::spawn(async move {
             let answer = access.txn(&caller, txn).await;
             if let Err(Ok(taken)) = sender.send(answer) {
-                place.give_up(&taken).await;
+                place.cleanup(&taken).await;
             }
         });
-        let mut arriving = Arriving { answer: Some(answer), give_up };
-        arriving.answer().await
+        let mut pending = PendingEnqueue { answer: Some(answer), cleanup };
+        pending.answer().await
     }
 
-    /// Waits until no key under `prefix` is left that was created at `before` or earlier: until
-    /// then watches the youngest of them.
+    /// Waits until no key under `prefix` with a create revision of `before` or less is left, by
+    /// watching the youngest of them.
     pub(super) async fn wait_for_older(self, prefix: &Bytes, before: i64) -> Result<(), Status> {
         loop {
             let youngest = RangeRequest {
@@ -93,18 +98,18 @@ impl Desk<'_> {
     }
 }
 
-/// Gives a place up that was taken for someone who is not there any more.
+/// Deletes a key that was put for a caller that is cancelled.
 #[derive(Clone)]
-struct GiveUp {
+struct Cleanup {
     access: Access,
     caller: Caller,
     key: Bytes,
 }
 
-impl GiveUp {
-    async fn give_up(self, taken: &TxnResponse) {
+impl Cleanup {
+    async fn cleanup(self, taken: &TxnResponse) {
         if !taken.succeeded {
-            return; // The key was there before, and is somebody's.
+            return; // The key existed before and belongs to another request.
         }
         let range = KeyRange::single(self.key.clone());
         let txn = Txn {
@@ -113,20 +118,20 @@ impl GiveUp {
             failure: Vec::new(),
         };
         if let Err(refusal) = self.access.txn(&self.caller, txn).await {
-            tracing::debug!(%refusal, "a place in a queue stays until its lease ends");
+            tracing::debug!(%refusal, "a cancelled waiter's key stays until its lease expires");
         }
     }
 }
 
 type Taken = Result<TxnResponse, Status>;
 
-/// A place that is being taken. Dropped before it has answered, it gives the place up.
-struct Arriving {
+/// A pending [`enqueue_txn`]. Dropped before its response, it deletes the key again.
+struct PendingEnqueue {
     answer: Option<oneshot::Receiver<Taken>>,
-    give_up: GiveUp,
+    cleanup: Cleanup,
 }
 
-impl Arriving {
+impl PendingEnqueue {
     async fn answer(&mut self) -> Taken {
         let Some(answer) = &mut self.answer else { return Err(Error::Stopped.into()) };
         let taken = answer.await;
@@ -135,30 +140,30 @@ impl Arriving {
     }
 }
 
-impl Drop for Arriving {
+impl Drop for PendingEnqueue {
     fn drop(&mut self) {
         let Some(mut answer) = self.answer.take() else { return };
-        // From here on the other side learns that nobody listens; what it sent before is here.
+        // After `close` the sender's `send` fails; what it sent before is still here.
         answer.close();
         if let Ok(Ok(taken)) = answer.try_recv() {
-            let give_up = self.give_up.clone();
-            tokio::spawn(async move { give_up.give_up(&taken).await });
+            let cleanup = self.cleanup.clone();
+            tokio::spawn(async move { cleanup.cleanup(&taken).await });
         }
     }
 }
 
-/// What all keys of a name begin with.
+/// The prefix of all keys of a name.
 pub(super) fn prefix_of(name: &[u8]) -> Bytes {
     [name, b"/"].concat().into()
 }
 
-/// The key of a lease under a prefix. As Go prints it: a sign, then the magnitude.
+/// The key of a lease under a prefix, formatted as Go does: sign, then magnitude in hexadecimal.
 pub(super) fn key_of(prefix: &[u8], lease: i64) -> Bytes {
     let sign = if lease < 0 { "-" } else { "" };
     [prefix, format!("{sign}{:x}", lease.unsigned_abs()).as_bytes()].concat().into()
 }
 
-/// Asks for the key under `prefix` that was created first.
+/// A request for the oldest key under `prefix`.
 pub(super) fn oldest(prefix: &Bytes) -> RangeRequest {
     RangeRequest {
         range: KeyRange::prefix(prefix.clone()),
@@ -169,7 +174,7 @@ pub(super) fn oldest(prefix: &Bytes) -> RangeRequest {
     }
 }
 
-/// Holds while `key` was created at `revision`, 0 for "does not exist".
+/// True if `key` was created at `revision`; 0 means that it does not exist.
 pub(super) fn created_at(key: &Bytes, revision: i64) -> Compare {
     Compare {
         range: KeyRange::single(key.clone()),
@@ -178,8 +183,8 @@ pub(super) fn created_at(key: &Bytes, revision: i64) -> Compare {
     }
 }
 
-/// Takes a place in the queue unless the key has one, which is then read.
-pub(super) fn enqueue(key: &Bytes, value: Bytes, lease: i64) -> Txn {
+/// Puts the key unless it exists; then reads it.
+pub(super) fn enqueue_txn(key: &Bytes, value: Bytes, lease: i64) -> Txn {
     let put = PutRequest { key: key.clone(), value, lease, ..PutRequest::default() };
     let get = RangeRequest { range: KeyRange::single(key.clone()), ..RangeRequest::default() };
     Txn {
@@ -189,7 +194,7 @@ pub(super) fn enqueue(key: &Bytes, value: Bytes, lease: i64) -> Txn {
     }
 }
 
-/// The first key that the operation at `at` of a transaction has read.
+/// The first key of the range response at position `at` of a transaction.
 pub(super) fn read_at(answer: &TxnResponse, at: usize) -> Option<&KeyValue> {
     match answer.responses.get(at) {
         Some(ResponseOp::Range(range)) => range.kvs.first(),

@@ -1,5 +1,5 @@
-//! Who waits for a lock or an election: over the gateway, so that a real etcd proves what is
-//! expected where one is installed.
+//! Tests of waiting for locks and elections, over the gateway, so that a real etcd proves the
+//! expectations where one is installed.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use crate::remote::testing::{Etcd, installed};
+use crate::remote::testing::Etcd;
 use crate::server::testing::{HttpStream, Plain, ask};
 
 const PAUSE: Duration = Duration::from_millis(10);
@@ -22,7 +22,7 @@ async fn post(address: SocketAddr, path: &str, body: &str) -> (u16, Value) {
     (answer.status, serde_json::from_str(&answer.body).expect("answers are JSON"))
 }
 
-/// Waits until a key is there, or is not.
+/// Waits until a key exists, or does not.
 async fn until(address: SocketAddr, key: &str, there: bool) {
     let range = format!("{{\"key\":\"{}\"}}", encoded(key));
     loop {
@@ -48,12 +48,12 @@ async fn unlock(address: SocketAddr, key: &str) {
 async fn locks(address: SocketAddr) {
     let held = lock(address, 1).await.whole().await;
     assert_eq!(held.status, 200, "{}", held.body);
-    // Who goes away while it waits leaves no key behind.
+    // A waiter that disconnects leaves no key behind.
     let gone = lock(address, 2).await;
     until(address, "lock/2", true).await;
     drop(gone);
     until(address, "lock/2", false).await;
-    // Who waits gets the lock when its turn comes.
+    // The next waiter gets the lock.
     let second = lock(address, 2).await;
     until(address, "lock/2", true).await;
     let third = lock(address, 3).await;
@@ -62,7 +62,7 @@ async fn locks(address: SocketAddr) {
     let second = second.whole().await;
     assert_eq!(second.status, 200, "{}", second.body);
     assert!(second.body.contains(&encoded("lock/2")), "{}", second.body);
-    // Whose lease ends meanwhile is told so in its turn.
+    // A waiter whose lease expired gets an error when its turn comes.
     assert_eq!(post(address, "/v3/lease/revoke", "{\"ID\":3}").await.0, 200);
     until(address, "lock/3", false).await;
     unlock(address, "lock/2").await;
@@ -107,18 +107,15 @@ async fn wait_in_turn(address: SocketAddr) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_waits_is_served_in_turn() {
+async fn waiters_are_served_in_order() {
     let plain = Plain::start().await;
     wait_in_turn(plain.address).await;
     plain.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn etcd_itself_serves_so() {
-    let Some(program) = installed() else {
-        eprintln!("SKIPPED: no etcd in PATH, so locks were not held against etcd itself");
-        return;
-    };
+async fn etcd_passes_the_same_lock_cases() {
+    let Some(program) = tests::find_etcd("etcd") else { return };
     let mut etcd = Etcd::start(&program);
     etcd.connect().await;
     wait_in_turn(etcd.address()).await;

@@ -1,4 +1,4 @@
-//! gRPC calls in process.
+//! In-process gRPC calls of the JSON gateway.
 
 use axum::Router;
 use axum::body::Body;
@@ -11,14 +11,14 @@ use tower::ServiceExt;
 
 use crate::server::ConnectionId;
 
-/// Headers with this prefix are metadata of the call.
+/// HTTP headers with this prefix become metadata of the call.
 const METADATA_PREFIX: &str = "grpc-metadata-";
 
-/// A frame's head: whether it is compressed, and its length.
+/// Length of a frame header: compressed flag and message length.
 const HEAD_BYTES: usize = 5;
 
-/// The request of a call: the metadata that the headers carry, and whose connection it is. The
-/// certificate of the connection is not passed on: as in etcd, it names no user here.
+/// Builds the gRPC request from HTTP headers and the connection's id. As in etcd, the connection's
+/// certificate is not passed on, so it does not identify a user here.
 pub(super) fn request(
     method: &'static Method,
     headers: &HeaderMap,
@@ -40,7 +40,7 @@ fn metadata(headers: &HeaderMap) -> HeaderMap {
     let mut metadata = HeaderMap::new();
     for (name, value) in headers {
         if let Some(name) = name.as_str().strip_prefix(METADATA_PREFIX) {
-            // What is reserved for gRPC itself is no metadata.
+            // Headers reserved for gRPC are not metadata.
             if let Ok(name) = HeaderName::try_from(name)
                 && !name.as_str().starts_with("grpc-")
                 && ![header::CONTENT_TYPE, header::TE].contains(&name)
@@ -56,7 +56,7 @@ fn metadata(headers: &HeaderMap) -> HeaderMap {
     metadata
 }
 
-/// Makes the call. A refusal without an answer before it is an error here.
+/// Makes the call. An error without any response message before it is returned here.
 pub(super) async fn call(grpc: Router, request: Request<Body>) -> Result<Answers, Status> {
     let response = match grpc.oneshot(request).await {
         Ok(response) => response,
@@ -67,7 +67,7 @@ pub(super) async fn call(grpc: Router, request: Request<Body>) -> Result<Answers
     Ok(Answers { body, buffer: BytesMut::new() })
 }
 
-/// What headers or trailers tell of the call's end, if it is bad.
+/// The status in headers or trailers, if it is an error.
 fn refusal(headers: &HeaderMap) -> Result<(), Status> {
     match Status::from_header_map(headers) {
         Some(status) if status.code() != Code::Ok => Err(status),
@@ -75,14 +75,14 @@ fn refusal(headers: &HeaderMap) -> Result<(), Status> {
     }
 }
 
-/// The messages of an answer, as they come.
+/// The response messages as they arrive.
 pub(super) struct Answers {
     body: Body,
     buffer: BytesMut,
 }
 
 impl Answers {
-    /// The next message, `None` at a good end.
+    /// The next message, `None` after the last one of a successful call.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Status> {
         loop {
             if let Some(message) = self.take() {
@@ -107,7 +107,7 @@ impl Answers {
         }
     }
 
-    /// A whole message from the buffer.
+    /// Takes a complete message from the buffer.
     fn take(&mut self) -> Option<Bytes> {
         let head = self.buffer.get(..HEAD_BYTES)?;
         let length = u32::from_be_bytes([head[1], head[2], head[3], head[4]]) as usize;
@@ -133,7 +133,7 @@ mod tests {
             (header::COOKIE, HeaderValue::from_static("secret")),
         ]);
         let metadata = metadata(&headers);
-        let told: Vec<_> =
+        let actual: Vec<_> =
             metadata.iter().map(|(name, value)| (name.as_str(), value.as_bytes())).collect();
         let expected: [(&str, &[u8]); 4] = [
             ("authorization", b"token.1"),
@@ -141,7 +141,7 @@ mod tests {
             ("content-type", b"application/grpc"),
             ("te", b"trailers"),
         ];
-        assert_eq!(told.len(), expected.len(), "{told:?}");
-        assert!(expected.iter().all(|one| told.contains(one)), "{told:?}");
+        assert_eq!(actual.len(), expected.len(), "{actual:?}");
+        assert!(expected.iter().all(|one| actual.contains(one)), "{actual:?}");
     }
 }

@@ -1,5 +1,5 @@
-//! Protobuf to JSON, as grpc-gateway writes it for etcd: names as in the contract, 64-bit integers
-//! as strings, bytes in base64, enums by name, and nothing that is not set.
+//! Protobuf to JSON, as grpc-gateway writes it for etcd: field names as in the `.proto` files,
+//! 64-bit integers as strings, bytes in base64, enums by name, unset fields left out.
 
 use std::fmt::Write;
 
@@ -8,14 +8,14 @@ use base64::engine::general_purpose::STANDARD;
 use prost::encoding::{WireType, decode_key, decode_varint};
 use store_proto::reflect::{Enum, Field, Kind, Message};
 
-/// What is not the encoding of its message. The store's own answers always are.
+/// Bytes that do not decode as the message. The store's own responses always do.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("malformed {message}")]
 pub(super) struct Malformed {
     message: &'static str,
 }
 
-/// One value of a field as it stands in the message.
+/// An encoded field value.
 #[derive(Clone, Copy)]
 enum Value<'a> {
     Number(u64),
@@ -30,7 +30,7 @@ pub(super) fn emit(
 ) -> Result<(), Malformed> {
     let malformed = Malformed { message: message.name };
     let mut values = values(message, wire).ok_or_else(|| malformed.clone())?;
-    // Values of one field stay in their order.
+    // The sort is stable: values of a repeated field keep their order.
     values.sort_by_key(|(field, _)| *field);
     out.push('{');
     let mut rest = values.as_slice();
@@ -53,7 +53,7 @@ pub(super) fn emit(
     Ok(())
 }
 
-/// The fields of a message, by their place in its table. Unknown fields are left out.
+/// The fields of a message, by index into its table. Unknown fields are skipped.
 fn values<'a>(message: &'static Message, mut wire: &'a [u8]) -> Option<Vec<(usize, Value<'a>)>> {
     let mut values = Vec::new();
     while !wire.is_empty() {
@@ -66,7 +66,7 @@ fn values<'a>(message: &'static Message, mut wire: &'a [u8]) -> Option<Vec<(usiz
                 wire = rest;
                 Value::Bytes(bytes)
             }
-            // The contract has no field of these.
+            // No message uses these wire types.
             WireType::SixtyFourBit
             | WireType::ThirtyTwoBit
             | WireType::StartGroup
@@ -142,7 +142,7 @@ fn emit_value(
     Ok(())
 }
 
-/// A value without a name is told as its number.
+/// An unknown value is written as its number.
 fn emit_enum(one: &Enum, number: i32, out: &mut String) -> std::fmt::Result {
     match one.values.iter().find(|(_, known)| *known == number) {
         Some((name, _)) => write!(out, "\"{name}\""),
@@ -178,12 +178,12 @@ mod tests {
             more: true,
             count: 2,
         };
-        let told = concat!(
+        let expected = concat!(
             r#"{"header":{"cluster_id":"18446744073709551615","revision":"-2"},"#,
             r#""kvs":[{"key":"Zm9v","mod_revision":"3","value":"//4="},{}],"#,
             r#""more":true,"count":"2"}"#,
         );
-        assert_eq!(json(&reflect::ETCDSERVERPB_RANGERESPONSE, &range), told);
+        assert_eq!(json(&reflect::ETCDSERVERPB_RANGERESPONSE, &range), expected);
         let member = pb::Member {
             id: 7,
             name: "a \"quoted\" name".into(),
@@ -191,14 +191,14 @@ mod tests {
             is_learner: true,
             ..Default::default()
         };
-        let told = concat!(
+        let expected = concat!(
             r#"{"ID":"7","name":"a \"quoted\" name","#,
             r#""peerURLs":["http://a","http://b"],"isLearner":true}"#,
         );
-        assert_eq!(json(&reflect::ETCDSERVERPB_MEMBER, &member), told);
+        assert_eq!(json(&reflect::ETCDSERVERPB_MEMBER, &member), expected);
         let event = mvccpb::Event { r#type: 1, kv: Some(kv), prev_kv: None };
-        let told = r#"{"type":"DELETE","kv":{"key":"Zm9v","mod_revision":"3","value":"//4="}}"#;
-        assert_eq!(json(&reflect::MVCCPB_EVENT, &event), told);
+        let expected = r#"{"type":"DELETE","kv":{"key":"Zm9v","mod_revision":"3","value":"//4="}}"#;
+        assert_eq!(json(&reflect::MVCCPB_EVENT, &event), expected);
         let alarm = pb::AlarmMember { member_id: 1, alarm: 9 };
         assert_eq!(
             json(&reflect::ETCDSERVERPB_ALARMMEMBER, &alarm),
@@ -208,9 +208,9 @@ mod tests {
         assert_eq!(json(&reflect::ETCDSERVERPB_HASHRESPONSE, &hash), r#"{"hash":4294967295}"#);
     }
 
-    /// A set member of a oneof is told even where it is zero.
+    /// A set member of a oneof is written even if it is zero.
     #[test]
-    fn a_oneof_is_told_when_it_is_set() {
+    fn a_set_oneof_is_written() {
         let target_union = Some(pb::compare::TargetUnion::Version(0));
         let compare = pb::Compare { target_union, ..Default::default() };
         assert_eq!(json(&reflect::ETCDSERVERPB_COMPARE, &compare), r#"{"version":"0"}"#);
@@ -220,15 +220,15 @@ mod tests {
             }],
             ..Default::default()
         };
-        let told = r#"{"responses":[{"response_put":{}}]}"#;
-        assert_eq!(json(&reflect::ETCDSERVERPB_TXNRESPONSE, &empty), told);
+        let expected = r#"{"responses":[{"response_put":{}}]}"#;
+        assert_eq!(json(&reflect::ETCDSERVERPB_TXNRESPONSE, &empty), expected);
     }
 
     #[test]
     fn packed_numbers_are_a_list_and_garbage_is_refused() {
         let create = pb::WatchCreateRequest { filters: vec![0, 1, 5], ..Default::default() };
-        let told = r#"{"filters":["NOPUT","NODELETE",5]}"#;
-        assert_eq!(json(&reflect::ETCDSERVERPB_WATCHCREATEREQUEST, &create), told);
+        let expected = r#"{"filters":["NOPUT","NODELETE",5]}"#;
+        assert_eq!(json(&reflect::ETCDSERVERPB_WATCHCREATEREQUEST, &create), expected);
         for wire in [&[0x0a, 5, 1][..], &[0x0a], &[0x09, 1], &[0x08, 1]] {
             let refused = emit(&reflect::ETCDSERVERPB_PUTREQUEST, wire, &mut String::new());
             assert!(refused.is_err(), "{wire:?}");

@@ -1,16 +1,16 @@
-//! The gateway on the wire. The same requests go to a real etcd where one is installed, which
-//! proves what is expected.
+//! Tests of the gateway over HTTP. The same requests are sent to a real etcd where one is
+//! installed, which proves the expectations.
 
 use std::net::SocketAddr;
 
 use serde_json::{Value, json};
 
-use crate::remote::testing::{Etcd, installed};
+use crate::remote::testing::Etcd;
 use crate::server::testing::{HttpStream, Plain, ask};
 
-/// What differs between any two stores is taken out of headers.
-fn told(text: &str) -> Value {
-    // Go's protobuf varies its spaces, so that nobody relies on its texts.
+/// Removes ids and terms, which differ between stores, from headers.
+fn normalized(text: &str) -> Value {
+    // Go's protobuf varies the white space in its error texts on purpose.
     let text = text.replace('\u{a0}', " ");
     let Ok(mut value) = serde_json::from_str(&text) else { return Value::from(text) };
     neutral(&mut value);
@@ -22,9 +22,9 @@ fn neutral(value: &mut Value) {
         Value::Object(fields) => {
             if let Some(Value::Object(header)) = fields.get_mut("header") {
                 for name in ["cluster_id", "member_id", "raft_term"] {
-                    // Headers inside a transaction have none.
+                    // Headers inside a transaction have no such fields.
                     let id = header.remove(name);
-                    assert!(id.is_none_or(|id| id.is_string()), "{name} is told as a string");
+                    assert!(id.is_none_or(|id| id.is_string()), "{name} is a string");
                 }
             }
             fields.values_mut().for_each(neutral);
@@ -42,7 +42,7 @@ fn refusal(code: i32, message: &str) -> Value {
     json!({"code": code, "message": message})
 }
 
-/// Requests in their order, each with what it is answered.
+/// Requests in order, each with its expected response.
 fn conversation() -> Vec<(&'static str, &'static str, u16, Value)> {
     let foo = json!({"key": "Zm9v", "create_revision": "2", "mod_revision": "2", "version": "1", "value": "YmFy"});
     let read = json!({"header": at(2), "kvs": [foo], "count": "1"});
@@ -275,7 +275,7 @@ async fn converse(address: SocketAddr) {
     for (path, body, status, expected) in conversation() {
         let answer = ask(address, "POST", path, &[], body).await;
         let head = answer.head.to_ascii_lowercase();
-        assert_eq!((answer.status, told(&answer.body)), (status, expected), "{path} {body}");
+        assert_eq!((answer.status, normalized(&answer.body)), (status, expected), "{path} {body}");
         assert!(head.contains("content-type: application/json"), "{path} {head}");
         assert!(head.contains("access-control-allow-origin: *"), "{path} {head}");
         let metadata = head.contains("grpc-metadata-content-type: application/grpc");
@@ -283,23 +283,26 @@ async fn converse(address: SocketAddr) {
     }
     for method in ["GET", "PUT"] {
         let answer = ask(address, method, "/v3/kv/range", &[], "").await;
-        assert_eq!((answer.status, told(&answer.body)), (501, refusal(12, "Method Not Allowed")));
+        assert_eq!(
+            (answer.status, normalized(&answer.body)),
+            (501, refusal(12, "Method Not Allowed"))
+        );
     }
     let options = ask(address, "OPTIONS", "/v3/kv/range", &[], "").await;
     assert_eq!((options.status, options.body.as_str()), (200, ""));
     streams(address).await;
 }
 
-/// After the conversation: revision 10 and no lease.
+/// State after these requests: revision 10 and no lease.
 async fn streams(address: SocketAddr) {
     let kept = ask(address, "POST", "/v3/lease/keepalive", &[], r#"{"ID":"1"} {"ID":2}"#).await;
-    let lines: Vec<Value> = kept.body.lines().map(told).collect();
+    let lines: Vec<Value> = kept.body.lines().map(normalized).collect();
     let gone = |id: &str| json!({"result": {"header": at(10), "ID": id}});
     assert_eq!((kept.status, lines), (200, vec![gone("1"), gone("2")]));
-    // The watch goes on when its client has no more to ask.
+    // The watch continues after the client has finished its requests.
     let watch = r#"{"create_request":{"key":"dw==","filters":["NODELETE"]}}"#;
     let mut watched = HttpStream::open(address, "/v3/watch", watch).await;
-    let created = told(&watched.lines(1).await[0]);
+    let created = normalized(&watched.lines(1).await[0]);
     assert_eq!(created, json!({"result": {"header": at(10), "created": true}}));
     let mut observed =
         HttpStream::open(address, "/v3/election/observe", r#"{"name":"bw=="}"#).await;
@@ -307,12 +310,12 @@ async fn streams(address: SocketAddr) {
         let answer = ask(address, "POST", "/v3/kv/put", &[], body).await;
         assert_eq!(answer.status, 200);
     }
-    let event = told(&watched.lines(2).await[1]);
+    let event = normalized(&watched.lines(2).await[1]);
     let kv = json!({
         "key": "dw==", "create_revision": "11", "mod_revision": "11", "version": "1", "value": "MQ==",
     });
     assert_eq!(event, json!({"result": {"header": at(11), "events": [{"kv": kv}]}}));
-    let leader = told(&observed.lines(1).await[0]);
+    let leader = normalized(&observed.lines(1).await[0]);
     let kv = json!({
         "key": "by8x", "create_revision": "12", "mod_revision": "12", "version": "1", "value": "MQ==",
     });
@@ -327,33 +330,25 @@ async fn requests_are_answered_as_etcd_answers_them() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn etcd_itself_answers_so() {
-    let Some(program) = installed() else {
-        eprintln!("SKIPPED: no etcd in PATH, so the gateway was not held against etcd itself");
-        return;
-    };
+async fn etcd_passes_the_same_gateway_cases() {
+    let Some(program) = tests::find_etcd("etcd") else { return };
     let mut etcd = Etcd::start(&program);
-    let remote = etcd.connect().await;
-    let version = crate::Store::status(&*remote).await.expect("status is told").version;
-    if version.starts_with("3.4.") || version.starts_with("3.5.") {
-        eprintln!("SKIPPED: etcd {version} has another gateway");
-        return;
-    }
+    etcd.connect().await;
     converse(etcd.address()).await;
 }
 
 #[tokio::test]
-async fn what_is_malformed_from_the_start_is_refused() {
+async fn a_malformed_first_message_is_refused() {
     let plain = Plain::start().await;
     let answer = ask(plain.address, "POST", "/v3/watch", &[], "{").await;
-    assert_eq!((answer.status, told(&answer.body)), (400, refusal(3, "unexpected EOF")));
+    assert_eq!((answer.status, normalized(&answer.body)), (400, refusal(3, "unexpected EOF")));
     let huge = format!("{{\"key\":\"{}\"}}", "A".repeat(5 << 20));
     let answer = ask(plain.address, "POST", "/v3/kv/range", &[], &huge).await;
     assert_eq!(answer.status, 429, "{}", answer.body);
     let large = format!("{{\"key\":\"{}\"}}", "A".repeat(3 << 20));
     let answer = ask(plain.address, "POST", "/v3/kv/range", &[], &large).await;
-    let told_of = told(&answer.body);
+    let actual = normalized(&answer.body);
     let message = "grpc: received message larger than max (2359301 vs. 2097152)";
-    assert_eq!((answer.status, told_of), (429, refusal(8, message)));
+    assert_eq!((answer.status, actual), (429, refusal(8, message)));
     plain.stop().await;
 }

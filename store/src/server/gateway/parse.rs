@@ -1,9 +1,8 @@
-//! JSON to protobuf, as protojson reads it for grpc-gateway: names as in the contract or in camel
-//! case, integers as numbers or strings, enums by name or number, any base64, and what is unknown
-//! left out.
+//! JSON to protobuf, as protojson reads it for grpc-gateway: field names as in the `.proto` files
+//! or in camel case, integers as numbers or strings, enums by name or number, any base64; unknown
+//! fields are ignored.
 //!
-//! The text has been scanned: it is JSON. What remains to refuse is told in protojson's words, with
-//! its positions.
+//! The text is known to be valid JSON. Remaining errors have protojson's texts and positions.
 
 use base64::Engine;
 use base64::alphabet;
@@ -12,7 +11,7 @@ use base64::engine::general_purpose::{GeneralPurpose, GeneralPurposeConfig};
 use prost::encoding::{WireType, encode_key, encode_varint};
 use store_proto::reflect::{Enum, Field, Kind, Message};
 
-/// Messages nested deeper than this are refused: parsing recurses, and so does prost.
+/// Deepest nesting of messages: parsing recurses, and so does prost.
 const MAX_DEPTH: usize = 90;
 
 const LENIENT: GeneralPurposeConfig = GeneralPurposeConfig::new()
@@ -21,7 +20,7 @@ const LENIENT: GeneralPurposeConfig = GeneralPurposeConfig::new()
 const STANDARD: GeneralPurpose = GeneralPurpose::new(&alphabet::STANDARD, LENIENT);
 const URL_SAFE: GeneralPurpose = GeneralPurpose::new(&alphabet::URL_SAFE, LENIENT);
 
-/// The encoding of the `message` that `text`, one JSON value, tells.
+/// Encodes `text`, one JSON value, as a `message`.
 pub(super) fn parse(message: &'static Message, text: &[u8]) -> Result<Vec<u8>, String> {
     let mut out = Vec::with_capacity(text.len());
     Parser { text, at: 0 }.message(message, &mut out, 0)?;
@@ -33,7 +32,7 @@ struct Parser<'a> {
     at: usize,
 }
 
-/// One token: where it begins and what it is. Of an object or array the opening bracket alone.
+/// A JSON token and its position. For an object or array, the opening bracket alone.
 #[derive(Clone, Copy)]
 struct Token<'a> {
     at: usize,
@@ -69,7 +68,7 @@ impl<'a> Parser<'a> {
         self.text.get(self.at).copied()
     }
 
-    /// Whether the next token is this punctuation, which is then taken.
+    /// Consumes the next token if it is this punctuation, and returns true if so.
     fn take(&mut self, punctuation: u8) -> bool {
         self.skip_space();
         let found = self.peek() == Some(punctuation);
@@ -106,7 +105,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Passes over a value whose first token was taken.
+    /// Skips a value whose first token was consumed.
     fn skip(&mut self, first: Token<'_>) {
         let mut depth = usize::from(matches!(first.raw, b"{" | b"["));
         while depth > 0 {
@@ -210,7 +209,8 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// One value with its key. Numbers of a list are not packed, which any decoder takes.
+    /// Encodes one value with its field key. Repeated numbers are not packed, which every decoder
+    /// accepts.
     fn value(
         &mut self,
         field: &'static Field,
@@ -238,7 +238,7 @@ impl<'a> Parser<'a> {
                 put_bytes(field, &base64(&text).ok_or_else(invalid)?, out);
             }
             Kind::Enum(one) => {
-                // A name that is unknown counts as not told.
+                // An unknown name is ignored, as if the field were absent.
                 if let Some(number) = enum_value(one, token).map_err(|Invalid| invalid())? {
                     put_number(field, number as i64 as u64, out);
                 }
@@ -289,7 +289,7 @@ fn base64(text: &str) -> Option<Vec<u8>> {
     engine.decode(text).ok()
 }
 
-/// A value that its kind does not have.
+/// The value is invalid for its field's type.
 struct Invalid;
 
 fn enum_value(one: &Enum, token: Token<'_>) -> Result<Option<i32>, Invalid> {
@@ -324,7 +324,7 @@ fn number(kind: Kind, token: Token<'_>) -> Option<u64> {
     }
 }
 
-/// Digits of the largest exponent that a 64-bit integer may be told with.
+/// Largest absolute exponent accepted in a 64-bit integer.
 const MAX_EXPONENT: i32 = 30;
 
 /// A JSON number that is an integer, whatever its form: `12`, `1.20e1`, `120e-1`.
@@ -436,14 +436,14 @@ mod tests {
 
     #[test]
     fn messages_nest_and_a_oneof_holds_one() {
-        let told = txn(
+        let actual = txn(
             r#"{"compare":[{"target":"VERSION","key":"YQ==","version":"0","result":"GREATER"}],
                 "success":[{"requestPut":{"key":"YQ==","value":"MQ=="}},{"request_range":{}}],
                 "failure":[]}"#,
         )
         .expect("it is a transaction");
-        assert_eq!(told.compare[0].target_union, Some(pb::compare::TargetUnion::Version(0)));
-        assert_eq!((told.success.len(), told.failure.len()), (2, 0));
+        assert_eq!(actual.compare[0].target_union, Some(pb::compare::TargetUnion::Version(0)));
+        assert_eq!((actual.success.len(), actual.failure.len()), (2, 0));
         let twice = txn(r#"{"compare":[{"version":"1","mod_revision":"2"}]}"#);
         let refusal = "proto: (line 1:28): error parsing \"mod_revision\", \
                        oneof etcdserverpb.Compare.target_union is already set";

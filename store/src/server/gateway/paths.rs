@@ -1,8 +1,8 @@
-//! Which path of the gateway is which method of gRPC.
+//! Table of the gateway's paths and their gRPC methods.
 
 use store_proto::reflect::{self, Method};
 
-/// Paths below `/v3/` with the methods they name.
+/// Paths below `/v3/` and the methods they call.
 const PATHS: &[(&str, &str)] = &[
     ("kv/range", "/etcdserverpb.KV/Range"),
     ("kv/put", "/etcdserverpb.KV/Put"),
@@ -57,7 +57,7 @@ const PATHS: &[(&str, &str)] = &[
     ("election/resign", "/v3electionpb.Election/Resign"),
 ];
 
-/// The method behind a path below `/v3/`.
+/// The method of a path below `/v3/`.
 pub(super) fn method(path: &str) -> Option<&'static Method> {
     let (_, method) = PATHS.iter().find(|(known, _)| *known == path)?;
     reflect::method(method)

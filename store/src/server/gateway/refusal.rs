@@ -1,10 +1,10 @@
-//! Refusals as JSON, and gRPC's codes as those of HTTP.
+//! Error responses of the gateway: gRPC statuses as JSON bodies and HTTP status codes.
 
 use http::StatusCode;
 use serde_json::json;
 use tonic::{Code, Status};
 
-/// The HTTP status that a code is told with.
+/// The HTTP status for a gRPC code, as in grpc-gateway.
 pub(super) fn http_status(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,
@@ -25,8 +25,8 @@ pub(super) fn http_status(code: Code) -> StatusCode {
     }
 }
 
-/// `{"code":…,"message":…}`. As in etcd, whose gateway leaves out what is empty, an absence of
-/// details is not told.
+/// `{"code":…,"message":…}`. As in etcd, whose gateway omits empty fields, there is no empty
+/// `details`.
 pub(super) fn body(status: &Status) -> serde_json::Value {
     json!({"code": i32::from(status.code()), "message": status.message()})
 }

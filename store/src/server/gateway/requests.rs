@@ -1,4 +1,4 @@
-//! A body's JSON as the frames of a gRPC call.
+//! Conversion of a request body from JSON to gRPC frames.
 
 use axum::body::Body;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -9,10 +9,11 @@ use tonic::Status;
 use super::parse::parse;
 use super::scan::{Scan, UNFINISHED, scan};
 
-/// JSON of a message is longer than its protobuf: base64 adds a third, names and escapes the rest.
+/// Bound on the JSON size of a message as a multiple of its protobuf size: base64 adds a third,
+/// names and escapes the rest.
 const JSON_PER_PROTOBUF: usize = 2;
 
-/// A message with gRPC's head before it: not compressed, and its length.
+/// A gRPC frame: header (uncompressed, length) and message.
 fn frame(wire: &[u8]) -> Bytes {
     let mut frame = BytesMut::with_capacity(wire.len() + 5);
     frame.put_u8(0);
@@ -22,18 +23,18 @@ fn frame(wire: &[u8]) -> Bytes {
     frame.freeze()
 }
 
-/// What gRPC itself would say of a message of so many bytes.
+/// grpc-go's error for a message over the size limit.
 pub(in crate::server) fn too_large(bytes: usize, limit: usize) -> Status {
-    let told = format!("grpc: received message larger than max ({bytes} vs. {limit})");
-    Status::resource_exhausted(told)
+    let message = format!("grpc: received message larger than max ({bytes} vs. {limit})");
+    Status::resource_exhausted(message)
 }
 
 fn parsed(message: &'static Message, json: &[u8]) -> Result<Bytes, Status> {
     Ok(frame(&parse(message, json).map_err(Status::invalid_argument)?))
 }
 
-/// The one message of a body: its first value. An empty body is an empty message, and what follows
-/// the first value is not looked at.
+/// Reads the single message of a unary call: the first JSON value. An empty body is an empty
+/// message; anything after the first value is ignored.
 pub(super) async fn only(
     message: &'static Message,
     body: Body,
@@ -56,7 +57,7 @@ fn is_length_limit(error: &axum::Error) -> bool {
     std::error::Error::source(error).is_some_and(|source| source.to_string().contains("limit"))
 }
 
-/// The messages of a body, one after another while it arrives.
+/// The messages of a streaming request, parsed while the body arrives.
 pub(super) struct Requests {
     message: &'static Message,
     body: axum::body::BodyDataStream,
@@ -93,8 +94,8 @@ impl Requests {
         }
     }
 
-    /// `first`, then the others. As in grpc-gateway, what cannot be read ends the requests and
-    /// not the answers.
+    /// `first`, then the others. As in grpc-gateway, invalid JSON ends the requests but not the
+    /// responses.
     pub(super) fn frames(
         self,
         first: Option<Bytes>,

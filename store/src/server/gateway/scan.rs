@@ -1,22 +1,22 @@
-//! Where one JSON value ends and the next begins, in a body that may still be arriving.
+//! Scanner that splits a stream of JSON values, which may still be arriving.
 
 use serde::de::IgnoredAny;
 use serde_json::Deserializer;
 
-/// What a buffer begins with.
+/// Result of [`scan`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Scan {
-    /// A whole value, from its first byte to behind its last.
+    /// A complete value at this range.
     Value(std::ops::Range<usize>),
-    /// Nothing but white space.
+    /// Only white space.
     Nothing,
-    /// A value that goes on behind the buffer.
+    /// An incomplete value.
     Unfinished,
-    /// No JSON, in Go's words.
+    /// Invalid JSON, with the error text of Go's `encoding/json`.
     Syntax(String),
 }
 
-/// Looks at the front of `buffer`. A number at its very end counts as whole.
+/// Scans the first value of `buffer`. A number at the very end counts as complete.
 pub(super) fn scan(buffer: &[u8]) -> Scan {
     let Some(start) = buffer.iter().position(|byte| !byte.is_ascii_whitespace()) else {
         return Scan::Nothing;
@@ -26,14 +26,14 @@ pub(super) fn scan(buffer: &[u8]) -> Scan {
         None => Scan::Nothing,
         Some(Ok(_)) => Scan::Value(start..start + values.byte_offset()),
         Some(Err(error)) if error.is_eof() => Scan::Unfinished,
-        Some(Err(error)) => Scan::Syntax(in_gos_words(&buffer[start..], &error)),
+        Some(Err(error)) => Scan::Syntax(go_error_text(&buffer[start..], &error)),
     }
 }
 
-/// What a body that ends within a value is refused with.
+/// Error for a body that ends inside a value.
 pub(super) const UNFINISHED: &str = "unexpected EOF";
 
-fn in_gos_words(text: &[u8], error: &serde_json::Error) -> String {
+fn go_error_text(text: &[u8], error: &serde_json::Error) -> String {
     let expected = error.to_string();
     let place = if expected.starts_with("key must be a string") {
         "looking for beginning of object key string"
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_found_one_by_one() {
+    fn values_are_scanned_one_by_one() {
         let cases: [(&str, Scan); 8] = [
             ("", Scan::Nothing),
             (" \r\n\t", Scan::Nothing),
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_json_is_refused_as_go_does() {
+    fn invalid_json_is_refused_with_gos_texts() {
         let cases = [
             ("{key", "invalid character 'k' looking for beginning of object key string"),
             ("{\"a\" 1}", "invalid character '1' after object key"),

@@ -1,4 +1,4 @@
-//! HTTP in and out.
+//! HTTP handlers of the JSON gateway.
 
 use axum::Router;
 use axum::body::Body;
@@ -21,18 +21,18 @@ use crate::server::auth::common_name;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
-/// What every answer of a call has in grpc-gateway: the headers of the call as metadata.
+/// The call's response headers, which grpc-gateway returns as `Grpc-Metadata-*`.
 const METADATA: (HeaderName, HeaderValue) = (
     HeaderName::from_static("grpc-metadata-content-type"),
     HeaderValue::from_static("application/grpc"),
 );
 
-/// What a client with a certificate is told while certificates name users: the gateway's own
-/// connection would make it someone else.
+/// etcd's error for a client with a certificate when certificates identify users: through the
+/// gateway the certificate would be ignored.
 const NAMED_BY_CERTIFICATE: &str = "CommonName of client sending a request against gateway will \
                                     be ignored and not used as expected";
 
-/// Where calls go, and on whose behalf.
+/// State of the gateway's handlers.
 #[derive(Clone)]
 struct Gateway {
     grpc: Router,
@@ -40,7 +40,7 @@ struct Gateway {
 }
 
 impl Gateway {
-    /// As in etcd, nobody whose certificate would name a user is served here.
+    /// As in etcd, clients whose certificate would identify a user are refused.
     fn refuses(&self, extensions: &Extensions) -> bool {
         let store = &self.access.store;
         if !store.config.client_cert_auth || !store.published.state.load().side.auth.enabled {
@@ -56,7 +56,7 @@ pub(in crate::server) fn router(grpc: Router, access: Access) -> Router {
     Router::new()
         .route("/v3/", any(serve))
         .route("/v3/{*path}", any(serve))
-        // As etcd has it, for clients of old.
+        // Kept for old clients, as in etcd.
         .route("/v3beta/{*path}", any(serve))
         .with_state(Gateway { grpc, access })
 }
@@ -104,7 +104,7 @@ async fn streamed(
     let (head, body) = http.into_parts();
     let body = if method.client_streams {
         let mut requests = Requests::new(method.input, body, gateway.access.message_bytes());
-        // What is malformed from the start is refused, where later it only ends the requests.
+        // An invalid first message is an error; a later one only ends the requests.
         let first = requests.next().await?;
         Body::from_stream(requests.frames(first))
     } else {
@@ -120,7 +120,7 @@ fn write(message: &'static Message, wire: &[u8], out: &mut String) -> Result<(),
     emit(message, wire, out).map_err(|malformed| Status::internal(malformed.to_string()))
 }
 
-/// `{"result":…}` for each message, `{"error":…}` for a bad end.
+/// One line per message: `{"result":…}`, or `{"error":…}` if the call fails.
 fn lines(
     message: &'static Message,
     answers: Answers,

@@ -1,4 +1,4 @@
-//! Which web pages may ask: etcd's `--cors`.
+//! Cross-origin requests: etcd's `--cors`.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, Method, StatusCode, header};
 
-/// Origins whose pages may read answers.
+/// Allowed origins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Origins {
     /// etcd's default.
@@ -18,7 +18,7 @@ pub enum Origins {
 }
 
 impl Origins {
-    /// What an answer says of the request's origin, if it may read it.
+    /// The `Access-Control-Allow-Origin` header for a request's origin, if it is allowed.
     fn allowed(&self, origin: Option<&HeaderValue>) -> Option<HeaderValue> {
         match self {
             Self::Any => Some(HeaderValue::from_static("*")),
@@ -30,7 +30,7 @@ impl Origins {
     }
 }
 
-/// Adds what browsers want to know to every answer, and answers what they ask beforehand.
+/// Adds CORS headers to every response, and serves preflight requests.
 pub(in crate::server) fn allow_origins(router: Router, origins: Origins) -> Router {
     router.layer(axum::middleware::from_fn_with_state(origins, serve))
 }

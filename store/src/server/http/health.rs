@@ -1,4 +1,4 @@
-//! `/health`, and how often it was well.
+//! The `/health` endpoint and the counters of health checks.
 
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
@@ -8,27 +8,26 @@ use http::StatusCode;
 use http::header::CONTENT_TYPE;
 
 use super::probes::{CHECKS, Check};
-use super::{Host, Parameters, given, not_get, refuse};
+use super::{Host, Parameters, not_get, refuse, values_of};
 use crate::{AlarmKind, Embedded, Store};
 
-/// How checks of health ended.
+/// Counters of health checks.
 #[derive(Debug)]
 pub(in crate::server) struct HealthCounts {
-    pub well: AtomicU64,
-    pub unwell: AtomicU64,
-    /// Of each of [`CHECKS`]: how often it went well and not, and how it ended last (-1: never
-    /// ran).
+    pub succeeded: AtomicU64,
+    pub failed: AtomicU64,
+    /// For each of [`CHECKS`]: successes, failures, and the last result (-1: never ran).
     pub checks: [(AtomicU64, AtomicU64, AtomicI64); CHECKS.len()],
 }
 
 impl Default for HealthCounts {
     fn default() -> Self {
         let checks = std::array::from_fn(|_| (0.into(), 0.into(), (-1).into()));
-        Self { well: 0.into(), unwell: 0.into(), checks }
+        Self { succeeded: 0.into(), failed: 0.into(), checks }
     }
 }
 
-/// What an alarm is called.
+/// etcd's name of an alarm.
 pub(super) fn alarm_name(kind: AlarmKind) -> &'static str {
     match kind {
         AlarmKind::NoSpace => "NOSPACE",
@@ -36,9 +35,8 @@ pub(super) fn alarm_name(kind: AlarmKind) -> &'static str {
     }
 }
 
-/// A linearizable read decides, so that a member without a quorum is not called healthy. With
-/// `serializable=true` the member's own state is enough; `exclude=NOSPACE` does not mind that
-/// alarm.
+/// Healthy if a linearizable read succeeds, which needs a quorum. With `serializable=true` a local
+/// read is enough; `exclude=NOSPACE` ignores that alarm.
 pub(super) async fn serve(
     method: http::Method,
     State(host): State<Host>,
@@ -47,23 +45,27 @@ pub(super) async fn serve(
     if let Some(refusal) = not_get(&method) {
         return refusal;
     }
-    // As in etcd, of several values the first counts.
+    // As in etcd, the first of several values counts.
     let asked = parameters.iter().find(|(name, _)| name == "serializable");
     let serializable = asked.is_some_and(|(_, value)| value == "true");
-    let excluded: Vec<&str> = given(&parameters, "exclude").collect();
-    let unwell = unwell(&host.store, &excluded, serializable).await;
-    let count = if unwell.is_none() { &host.counts.well } else { &host.counts.unwell };
+    let excluded: Vec<&str> = values_of(&parameters, "exclude").collect();
+    let failure = unhealthy_reason(&host.store, &excluded, serializable).await;
+    let count = if failure.is_none() { &host.counts.succeeded } else { &host.counts.failed };
     count.fetch_add(1, Ordering::Relaxed);
-    let reason = serde_json::Value::from(unwell.as_deref().unwrap_or_default());
-    let body = format!("{{\"health\":\"{}\",\"reason\":{reason}}}", unwell.is_none());
-    match unwell {
+    let reason = serde_json::Value::from(failure.as_deref().unwrap_or_default());
+    let body = format!("{{\"health\":\"{}\",\"reason\":{reason}}}", failure.is_none());
+    match failure {
         None => ([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response(),
         Some(_) => refuse(StatusCode::SERVICE_UNAVAILABLE, &body),
     }
 }
 
-/// What is wrong, if anything is.
-async fn unwell(store: &Embedded, excluded: &[&str], serializable: bool) -> Option<String> {
+/// The reason why the member is unhealthy, if it is.
+async fn unhealthy_reason(
+    store: &Embedded,
+    excluded: &[&str],
+    serializable: bool,
+) -> Option<String> {
     let state = store.published.state.load_full();
     let mut alarms = state.side.alarms.iter().map(|alarm| alarm_name(alarm.kind));
     if let Some(alarm) = alarms.find(|alarm| !excluded.contains(alarm)) {

@@ -1,4 +1,4 @@
-//! Plain HTTP beside gRPC: health, probes, version, measures.
+//! HTTP endpoints beside gRPC: health, probes, version, metrics.
 
 mod cors;
 mod health;
@@ -25,14 +25,14 @@ pub(super) use version::cluster_version;
 use super::metrics::{self, Meters};
 use crate::Embedded;
 
-/// What the handlers share.
+/// State shared by the handlers.
 #[derive(Clone)]
 struct Host {
     store: Arc<Embedded>,
     counts: Arc<HealthCounts>,
 }
 
-/// Health, probes, version and measures: what `--listen-metrics-urls` serves alone.
+/// Health, probes, version and metrics: everything that `--listen-metrics-urls` serves.
 pub(super) fn health_router(store: Arc<Embedded>, meters: Meters) -> Router {
     let host = Host { store, counts: Arc::clone(&meters.health) };
     let measured =
@@ -53,7 +53,7 @@ async fn metrics_page(State((host, meters)): State<(Host, Meters)>) -> Response 
     ([(CONTENT_TYPE, metrics::CONTENT_TYPE)], page).into_response()
 }
 
-/// An answer as Go's `http.Error` writes it: plain text and a line end.
+/// An error response as Go's `http.Error` writes it: plain text and a newline.
 fn refuse(status: StatusCode, text: &str) -> Response {
     let headers = [
         (CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8")),
@@ -62,7 +62,7 @@ fn refuse(status: StatusCode, text: &str) -> Response {
     (status, headers, format!("{text}\n")).into_response()
 }
 
-/// What everything but GET is refused with.
+/// The error for methods other than GET.
 fn not_get(method: &http::Method) -> Option<Response> {
     if method == http::Method::GET {
         return None;
@@ -76,11 +76,11 @@ pub(super) fn not_found() -> Response {
     refuse(StatusCode::NOT_FOUND, "404 page not found")
 }
 
-/// The parameters of a query, repeated ones several times.
+/// Query parameters in order, including repeated ones.
 type Parameters = axum::extract::Query<Vec<(String, String)>>;
 
-/// What a parameter was given, without empty values.
-fn given<'a>(parameters: &'a Parameters, name: &'a str) -> impl Iterator<Item = &'a str> {
+/// The non-empty values of a parameter.
+fn values_of<'a>(parameters: &'a Parameters, name: &'a str) -> impl Iterator<Item = &'a str> {
     let named = parameters.iter().filter(move |(known, _)| known == name);
     named.map(|(_, value)| value.as_str()).filter(|value| !value.is_empty())
 }

@@ -1,4 +1,4 @@
-//! For the peer port: what etcd's members ask each other over HTTP.
+//! HTTP endpoints of the peer port: `/version` and `/members`, as etcd's members serve them.
 
 use std::sync::Arc;
 

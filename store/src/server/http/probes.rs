@@ -1,4 +1,4 @@
-//! `/livez` and `/readyz`, made of named checks as etcd's are.
+//! The `/livez` and `/readyz` endpoints, made of named checks as in etcd.
 
 use std::sync::atomic::Ordering;
 
@@ -8,11 +8,11 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderValue, StatusCode};
 
 use super::health::{HealthCounts, alarm_name};
-use super::{Host, Parameters, given, not_found, not_get, refuse};
+use super::{Host, Parameters, not_found, not_get, refuse, values_of};
 use crate::types::RangeRequest;
 use crate::{AlarmKind, Embedded, KeyRange, Store};
 
-/// What liveness and readiness are made of, under etcd's names.
+/// A check of liveness or readiness, under etcd's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server) enum Check {
     DataCorruption,
@@ -24,7 +24,7 @@ pub(in crate::server) enum Check {
 pub(in crate::server) const LIVE: &str = "livez";
 pub(in crate::server) const READY: &str = "readyz";
 
-/// Which checks each probe has.
+/// The checks of each probe.
 pub(in crate::server) const CHECKS: [(&str, Check); 5] = [
     (LIVE, Check::SerializableRead),
     (READY, Check::DataCorruption),
@@ -43,7 +43,7 @@ impl Check {
         }
     }
 
-    /// Refuses with what is wrong.
+    /// Runs the check; the error is the reason for the failure.
     pub(super) async fn run(self, store: &Embedded) -> Result<(), String> {
         match self {
             Self::DataCorruption => {
@@ -91,8 +91,8 @@ pub(super) async fn ready_check(Path(check): Path<String>, probed: Probed) -> Re
     probe(READY, Some(check), probed).await
 }
 
-/// Runs the checks of a probe, or one of them. What failed is told with the others, what went well
-/// when asked (`verbose`); `exclude` leaves checks out, and those that do not exist are ignored.
+/// Runs the checks of a probe, or a single one. Failures are listed together with the other checks,
+/// successes only with `verbose`; `exclude` skips checks, and unknown names in it are ignored.
 async fn probe(
     probe: &'static str,
     only: Option<String>,
@@ -100,7 +100,7 @@ async fn probe(
 ) -> Response {
     let excluded: Vec<&str> = match only {
         Some(_) => Vec::new(),
-        None => given(&parameters, "exclude").collect(),
+        None => values_of(&parameters, "exclude").collect(),
     };
     let wanted = |check: Check| match &only {
         Some(only) => check.name() == only,

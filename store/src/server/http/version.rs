@@ -1,4 +1,4 @@
-//! `/version`.
+//! The `/version` endpoint.
 
 use axum::response::{IntoResponse, Response};
 use http::header::CONTENT_TYPE;
@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::ETCD_VERSION;
 
-/// The minor version that the cluster agrees on, as etcd writes it: `3.6.0`.
+/// The cluster version as etcd writes it: `3.6.0`.
 pub(in crate::server) fn cluster_version() -> String {
     let minor = ETCD_VERSION.rsplit_once('.').map_or(ETCD_VERSION, |(minor, _)| minor);
     format!("{minor}.0")

@@ -1,4 +1,4 @@
-//! What gRPC clients asked.
+//! Metrics of gRPC calls and client traffic.
 
 use std::sync::atomic::Ordering;
 
@@ -13,7 +13,7 @@ pub(super) fn write(page: &mut Page, counts: &CallCounts) {
     let name = "etcd_network_client_grpc_sent_bytes_total";
     page.counter(name, "Bytes sent to gRPC clients.", sent);
     let name = "etcd_server_client_requests_total";
-    page.head(name, "counter", "Requests by type and by the version that the client tells.");
+    page.head(name, "counter", "Requests by type and client version.");
     for (kind, version, count) in counts.versions() {
         page.labelled(name, &[("client_api_version", &version), ("type", kind)], count);
     }
@@ -28,6 +28,14 @@ pub(super) fn write(page: &mut Page, counts: &CallCounts) {
                 ("grpc_type", kind),
             ];
             page.labelled(name, &labels, count);
+        }
+    }
+    let name = "grpc_server_handling_seconds";
+    page.head(name, "histogram", "Time to handle unary calls.");
+    for ([service, method, kind], counts) in counts.methods() {
+        if counts.seconds.count() > 0 {
+            let labels = [("grpc_method", method), ("grpc_service", service), ("grpc_type", kind)];
+            page.histogram(name, &labels, &counts.seconds);
         }
     }
     let mut by_method = |name: &str, help: &str, count: fn(&_) -> u64| {

@@ -1,7 +1,9 @@
-//! `/metrics` in Prometheus' text format, under etcd's names, so that its dashboards and alerts
-//! work. Only what is really measured is there.
+//! The `/metrics` page in Prometheus' text format, under etcd's names, so that etcd's dashboards
+//! and alerts work. Values that are not measured are left out.
 
 mod calls;
+#[cfg(test)]
+mod exposition_test;
 mod page;
 mod process;
 mod server;
@@ -14,10 +16,10 @@ use super::calls::CallCounts;
 use super::http::HealthCounts;
 use crate::Embedded;
 
-/// The content type of the text format.
+/// Content type of Prometheus' text format.
 pub(super) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// What the services count. Clones share the counts.
+/// Counters of the services. Clones share them.
 #[derive(Clone)]
 pub(super) struct Meters {
     pub calls: Arc<CallCounts>,
@@ -25,7 +27,7 @@ pub(super) struct Meters {
     pub access: Access,
 }
 
-/// The page. Made when it is asked for: between two looks, counts cost an addition each.
+/// Renders the page. Between two scrapes a counter costs one atomic addition.
 pub(super) fn page(store: &Embedded, meters: &Meters) -> String {
     let mut page = Page::default();
     server::write(&mut page, store, meters);

@@ -1,10 +1,10 @@
-//! The text format.
+//! Writer of Prometheus' text format.
 
 use std::fmt::{Display, Write};
 
-use crate::wal::SyncTimes;
+use crate::histogram::Histogram;
 
-/// A page under construction. Writing into a string cannot fail, so the results are dropped.
+/// A page being written. Writing to a string cannot fail, so the results are dropped.
 #[derive(Default)]
 pub(super) struct Page(String);
 
@@ -21,8 +21,11 @@ impl Page {
         let _ = writeln!(self.0, "{name} {value}");
     }
 
-    /// A value with labels, whose text is escaped.
+    /// A sample with labels; their values are escaped.
     pub(super) fn labelled(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
+        if labels.is_empty() {
+            return self.value(name, value);
+        }
         let _ = write!(self.0, "{name}{{");
         for (at, (label, text)) in labels.iter().enumerate() {
             let comma = if at > 0 { "," } else { "" };
@@ -50,15 +53,29 @@ impl Page {
         self.value(name, value);
     }
 
-    pub(super) fn histogram(&mut self, name: &str, help: &str, times: &SyncTimes) {
-        self.head(name, "histogram", help);
+    /// The samples of a histogram. [`Page::head`] comes first, once for all `labels`.
+    pub(super) fn histogram(&mut self, name: &str, labels: &[(&str, &str)], times: &Histogram) {
+        let cumulative = times.cumulative();
+        self.buckets(name, labels, cumulative, times.count(), times.total_seconds());
+    }
+
+    /// As [`Page::histogram`], of `count` values. `cumulative` has the upper bounds in seconds.
+    pub(super) fn buckets(
+        &mut self,
+        name: &str,
+        labels: &[(&str, &str)],
+        cumulative: Vec<(f64, u64)>,
+        count: u64,
+        total_seconds: f64,
+    ) {
         let bucket = format!("{name}_bucket");
-        for (bound, count) in times.cumulative() {
-            self.labelled(&bucket, &[("le", &bound.to_string())], count);
+        for (bound, within) in cumulative {
+            let bound = bound.to_string();
+            self.labelled(&bucket, &[labels, &[("le", bound.as_str())]].concat(), within);
         }
-        self.labelled(&bucket, &[("le", "+Inf")], times.count());
-        self.value(&format!("{name}_sum"), times.total_seconds());
-        self.value(&format!("{name}_count"), times.count());
+        self.labelled(&bucket, &[labels, &[("le", "+Inf")]].concat(), count);
+        self.labelled(&format!("{name}_sum"), labels, total_seconds);
+        self.labelled(&format!("{name}_count"), labels, count);
     }
 }
 

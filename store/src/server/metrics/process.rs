@@ -1,5 +1,5 @@
-//! What the system knows of this process, under the names of Prometheus' Go client. Read from
-//! `/proc` when the page is made; what cannot be read is left out.
+//! Process metrics (`process_*`) under the names of Prometheus' Go client, read from `/proc` when
+//! the page is rendered. Values that cannot be read are left out.
 
 use std::fs;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -9,11 +9,11 @@ use super::page::Page;
 /// Clock ticks per second in `/proc`: the kernel's `USER_HZ`, 100 wherever this runs.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// What `/proc/self/stat` tells.
+/// Values of `/proc/self/stat`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Stat {
     cpu_seconds: f64,
-    /// Since the machine's start.
+    /// Start time of the process, since boot.
     start_seconds: f64,
     virtual_bytes: u64,
 }
@@ -34,7 +34,7 @@ pub(super) fn write(page: &mut Page) {
         page.gauge("process_resident_memory_bytes", "Memory in use, in bytes.", bytes);
     }
     if let Ok(descriptors) = fs::read_dir("/proc/self/fd") {
-        // Not the one that this look opened.
+        // Not counting the descriptor that reads the directory.
         let open = descriptors.count().saturating_sub(1);
         page.gauge("process_open_fds", "Open file descriptors.", open);
         page.gauge("os_fd_used", "Open file descriptors.", open);
@@ -53,7 +53,7 @@ pub(super) fn write(page: &mut Page) {
 }
 
 fn stat(text: &str) -> Option<Stat> {
-    // The second field is the program's name in brackets, and may hold anything.
+    // The second field is the program's name in brackets, which may contain anything.
     let fields: Vec<&str> = text.rsplit_once(')')?.1.split_ascii_whitespace().collect();
     let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
     Some(Stat {
@@ -63,7 +63,7 @@ fn stat(text: &str) -> Option<Stat> {
     })
 }
 
-/// When the process began, given how long after the machine's start that was.
+/// Start time of the process since 1970, from its start after boot.
 fn start_time(after_boot: f64) -> Option<Duration> {
     let uptime = fs::read_to_string("/proc/uptime").ok()?;
     let uptime: f64 = uptime.split_ascii_whitespace().next()?.parse().ok()?;
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_proc_tells_is_read() {
+    fn proc_files_are_parsed() {
         let text = "7 (a (b) c) S 1 7 7 0 -1 4194560 1 2 3 4 250 50 0 0 20 0 4 0 12345 987654 21";
         let expected = Stat { cpu_seconds: 3.0, start_seconds: 123.45, virtual_bytes: 987_654 };
         assert_eq!(stat(text), Some(expected));

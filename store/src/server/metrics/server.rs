@@ -1,9 +1,10 @@
-//! The member: Raft, keys, disk, health.
+//! Metrics of the member: Raft, keys, disk, health checks.
 
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::Meters;
 use super::page::Page;
+use crate::peer::Traffic;
 use crate::server::http::{CHECKS, cluster_version};
 use crate::{ETCD_VERSION, Embedded};
 
@@ -48,19 +49,24 @@ pub(super) fn write(page: &mut Page, store: &Embedded, meters: &Meters) {
     page.head("etcd_server_id", "gauge", "This member's id in hexadecimal.");
     let id = format!("{:x}", store.published.identity.member_id);
     page.labelled("etcd_server_id", &[("server_id", &id)], 1);
-    let quota = store.config.care.quota().unwrap_or(0);
-    page.gauge("etcd_server_quota_backend_bytes", "Bytes that the store may take.", quota);
     known_peers(page, store);
-    keys(page, &measures);
-    done(page, store);
+    storage(page, &measures);
+    counters(page, store);
     if let Some(times) = &measures.syncs {
-        let help = "How long the write-ahead log's syncs took.";
-        page.histogram("etcd_disk_wal_fsync_duration_seconds", help, times);
+        let name = "etcd_disk_wal_fsync_duration_seconds";
+        page.head(name, "histogram", "Duration of the write-ahead log's syncs.");
+        page.buckets(name, &[], times.cumulative(), times.count(), times.total_seconds());
     }
+    if let Some(mailbox) = store.published.mailbox.get() {
+        let name = "etcd_disk_backend_commit_duration_seconds";
+        page.head(name, "histogram", "Duration of flushes of the applied state to disk.");
+        page.histogram(name, &[], &mailbox.flushes);
+    }
+    peers(page, store);
     health(page, meters);
 }
 
-fn keys(page: &mut Page, measures: &crate::care::Measures) {
+fn storage(page: &mut Page, measures: &crate::maintenance::Measures) {
     page.gauge("etcd_mvcc_db_total_size_in_bytes", "Bytes on disk.", measures.size);
     page.gauge(
         "etcd_mvcc_db_total_size_in_use_in_bytes",
@@ -81,10 +87,10 @@ fn keys(page: &mut Page, measures: &crate::care::Measures) {
     );
 }
 
-/// As in etcd, one series for each member that this one knows, itself among them.
+/// As in etcd, one sample for each known member, this one included.
 fn known_peers(page: &mut Page, store: &Embedded) {
     let name = "etcd_network_known_peers";
-    page.head(name, "gauge", "The members that this one knows.");
+    page.head(name, "gauge", "Members known to this one.");
     let local = format!("{:x}", store.published.identity.member_id);
     for member in store.known_members() {
         let remote = format!("{:x}", member.id);
@@ -92,8 +98,40 @@ fn known_peers(page: &mut Page, store: &Embedded) {
     }
 }
 
-/// What was done since the start.
-fn done(page: &mut Page, store: &Embedded) {
+/// Traffic with each other member, under etcd's labels.
+fn peers(page: &mut Page, store: &Embedded) {
+    let traffic: Vec<_> = store.links.traffic.all().into_iter().collect();
+    if traffic.is_empty() {
+        return;
+    }
+    type Count = fn(&Traffic) -> &AtomicU64;
+    let counts: [(&str, &str, &str, Count); 3] = [
+        ("etcd_network_peer_sent_bytes_total", "To", "Bytes sent to a member.", |of| {
+            &of.sent_bytes
+        }),
+        ("etcd_network_peer_received_bytes_total", "From", "Bytes received from a member.", |of| {
+            &of.received_bytes
+        }),
+        ("etcd_network_peer_sent_failures_total", "To", "Failed calls to a member.", |of| {
+            &of.failures
+        }),
+    ];
+    for (name, label, help, count) in counts {
+        page.head(name, "counter", help);
+        for (member, traffic) in &traffic {
+            let count = count(traffic).load(Ordering::Relaxed);
+            page.labelled(name, &[(label, &format!("{member:x}"))], count);
+        }
+    }
+    let name = "etcd_network_peer_round_trip_time_seconds";
+    page.head(name, "histogram", "Time from a heartbeat to its response.");
+    for (member, traffic) in traffic.iter().filter(|(_, of)| of.round_trips.count() > 0) {
+        page.histogram(name, &[("To", &format!("{member:x}"))], &traffic.round_trips);
+    }
+}
+
+/// Counters since the start of the process.
+fn counters(page: &mut Page, store: &Embedded) {
     let meters = &store.published.meters;
     let (watchers, slow) = store.published.hub.watchers();
     page.gauge("etcd_debugging_mvcc_watcher_total", "Watchers.", watchers);
@@ -109,7 +147,7 @@ fn done(page: &mut Page, store: &Embedded) {
         ("etcd_mvcc_put_total", "Puts applied.", &meters.puts),
         ("etcd_mvcc_delete_total", "Deletes applied.", &meters.deletes),
         ("etcd_mvcc_txn_total", "Transactions applied that changed something.", &meters.txns),
-        ("etcd_mvcc_range_total", "Ranges that clients asked for.", &meters.ranges),
+        ("etcd_mvcc_range_total", "Range requests.", &meters.ranges),
         ("etcd_debugging_mvcc_events_total", "Events sent to clients.", &meters.events),
         ("etcd_debugging_lease_granted_total", "Leases granted.", &meters.leases_granted),
         ("etcd_debugging_lease_revoked_total", "Leases revoked.", &meters.leases_revoked),
@@ -118,7 +156,7 @@ fn done(page: &mut Page, store: &Embedded) {
             "Leases that ran out.",
             &meters.leases_expired,
         ),
-        ("etcd_debugging_lease_renewed_total", "Renewals asked for.", &meters.leases_renewed),
+        ("etcd_debugging_lease_renewed_total", "Lease renewals.", &meters.leases_renewed),
     ] {
         page.counter(name, help, count.load(Ordering::Relaxed));
     }
@@ -126,12 +164,12 @@ fn done(page: &mut Page, store: &Embedded) {
 
 fn health(page: &mut Page, meters: &Meters) {
     let counts = &meters.health;
-    let well = counts.well.load(Ordering::Relaxed);
-    page.counter("etcd_server_health_success", "Checks of /health that went well.", well);
-    let unwell = counts.unwell.load(Ordering::Relaxed);
-    page.counter("etcd_server_health_failures", "Checks of /health that did not.", unwell);
+    let succeeded = counts.succeeded.load(Ordering::Relaxed);
+    page.counter("etcd_server_health_success", "Successful /health checks.", succeeded);
+    let failed = counts.failed.load(Ordering::Relaxed);
+    page.counter("etcd_server_health_failures", "Failed /health checks.", failed);
     let name = "etcd_server_healthcheck";
-    page.head(name, "gauge", "How each check of /livez and /readyz ended last.");
+    page.head(name, "gauge", "Last result of each check of /livez and /readyz.");
     let each = || CHECKS.iter().zip(&counts.checks);
     for ((probe, check), (_, _, last)) in each() {
         let last = last.load(Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! `etcdserverpb.Watch`: one actor per stream owns all watches of that stream.
+//! The `etcdserverpb.Watch` service: one actor per stream owns all watches of that stream.
 
 mod open;
 mod stream;
@@ -14,25 +14,23 @@ use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::watch_server::Watch;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
 use self::stream::WatchStream;
 use super::access::{Access, Caller};
 use crate::Embedded;
 
-/// Answers that may wait for a slow client. Beyond that its stream stands still, the store's
-/// channels fill, and the store feeds it from history: no write waits for a reader.
+/// Responses queued for a slow client. Beyond that its stream stops, the store's channels fill, and
+/// the store feeds it from history: no write waits for a reader.
 const ANSWERS_IN_FLIGHT: usize = 64;
 
 pub(super) struct WatchService {
     access: Access,
-    shutdown: CancellationToken,
 }
 
 impl WatchService {
-    pub(super) fn new(access: Access, shutdown: CancellationToken) -> Self {
-        Self { access, shutdown }
+    pub(super) fn new(access: Access) -> Self {
+        Self { access }
     }
 }
 
@@ -48,20 +46,16 @@ impl Watch for WatchService {
         let (answers, stream) = mpsc::channel(ANSWERS_IN_FLIGHT);
         let (caller, requests) = Caller::of(request);
         let actor = WatchStream::new(self.access.clone(), caller, answers);
-        let shutdown = self.shutdown.clone();
         let open = OpenStream::of(self.access.store.clone());
         tokio::spawn(async move {
             let _open = open;
-            tokio::select! {
-                () = actor.run(requests) => {}
-                () = shutdown.cancelled() => {}
-            }
+            actor.run(requests).await;
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
     }
 }
 
-/// Counts a stream while it is open.
+/// Counts an open stream for the metrics.
 struct OpenStream(Arc<Embedded>);
 
 impl OpenStream {

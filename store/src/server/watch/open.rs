@@ -1,4 +1,4 @@
-//! One watch of a stream: what its client asked for.
+//! One watch of a stream, with its filters and progress state.
 
 use futures::stream::AbortHandle;
 use store_proto::etcdserverpb as pb;
@@ -8,15 +8,15 @@ use super::super::convert;
 use crate::types::{Event, EventType};
 use crate::watch::Progress;
 
-/// What the client wants of the events.
+/// Event filters of a watch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct EventFilter {
     pub no_put: bool,
     pub no_delete: bool,
     pub prev_kv: bool,
 }
 
-impl Wanted {
+impl EventFilter {
     pub(super) fn of(request: &pb::WatchCreateRequest) -> Self {
         Self {
             no_put: request.filters().any(|filter| filter == FilterType::Noput),
@@ -25,8 +25,8 @@ impl Wanted {
         }
     }
 
-    /// The event as it is sent, `None` when a filter drops it.
-    pub(super) fn cut(self, event: &Event) -> Option<store_proto::mvccpb::Event> {
+    /// The event as a protobuf message, `None` if it is filtered out.
+    pub(super) fn apply(self, event: &Event) -> Option<store_proto::mvccpb::Event> {
         let dropped = match event.event_type {
             EventType::Put => self.no_put,
             EventType::Delete => self.no_delete,
@@ -36,7 +36,7 @@ impl Wanted {
 }
 
 pub(super) struct OpenWatch {
-    pub wanted: Wanted,
+    pub filter: EventFilter,
     pub fragment: bool,
     pub progress_notify: bool,
     pub start_revision: i64,
@@ -44,6 +44,6 @@ pub(super) struct OpenWatch {
     pub abort: AbortHandle,
     /// Nothing was sent since the last progress tick.
     pub quiet: bool,
-    /// A progress item is owed under this watch's own id.
+    /// A progress notification under this watch's id is pending.
     pub owes_periodic: bool,
 }

@@ -1,9 +1,9 @@
-//! The actor behind one watch stream.
+//! The actor of one watch stream.
 //!
-//! It alone touches the stream's watches: requests, store items and progress ticks arrive in one
-//! loop, so that `created` precedes events, events precede `canceled`, and progress overtakes
-//! nothing. Manual progress (id -1) is a round: every synced watch is asked, and the answer goes
-//! out when the last of them has passed its own mark.
+//! It owns the stream's watches: requests, store items and progress ticks arrive in one loop, so
+//! that `created` precedes events, events precede `canceled`, and progress never overtakes events.
+//! Manual progress (id -1) is a round: every synced watch is asked, and the response is sent when
+//! the last of them has delivered everything up to the revision.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -15,10 +15,9 @@ use prost::Message;
 use rand::Rng;
 use store_proto::etcdserverpb as pb;
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Status, Streaming};
+use tonic::{Code, Status, Streaming};
 
-use super::open::{OpenWatch, Wanted};
+use super::open::{EventFilter, OpenWatch};
 use crate::Store as _;
 use crate::error::Error;
 use crate::server::access::{Access, Caller};
@@ -26,39 +25,43 @@ use crate::server::auth::cancel_reason;
 use crate::server::convert;
 use crate::types::*;
 
-/// Word of the revision on quiet watches comes no more often than this, as in etcd.
+/// Shortest interval of progress notifications, as in etcd.
 const LEAST_PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
-/// The id that stands for "no watch": refusals and manual progress.
+/// Watch id of responses for no watch: refused requests and manual progress.
 const NO_WATCH: i64 = -1;
 
 type Answer = Result<pb::WatchResponse, Status>;
 
-/// The client is gone.
-struct Gone;
+/// The stream is over: its client is gone, or it was ended with an error.
+struct Ended;
 
 pub(super) struct WatchStream {
     access: Access,
-    /// Who asks for every watch of this stream.
+    /// The caller, whose permissions apply to every watch of this stream.
     caller: Caller,
     answers: mpsc::Sender<Answer>,
     open: HashMap<i64, OpenWatch>,
     items: SelectAll<BoxStream<'static, (i64, Option<WatchItem>)>>,
     next_id: i64,
-    /// Watches that the manual progress round still waits for, and the least revision so far.
+    /// Watches that the current manual progress round waits for, and the least revision reported so
+    /// far.
     round: Option<(HashSet<i64>, i64)>,
+    /// The greatest revision that the client has been told. Manual progress never goes below it.
+    told: i64,
 }
 
 impl WatchStream {
     pub(super) fn new(access: Access, caller: Caller, answers: mpsc::Sender<Answer>) -> Self {
         let items = SelectAll::new();
-        Self { access, caller, answers, open: HashMap::new(), items, next_id: 0, round: None }
+        let open = HashMap::new();
+        Self { access, caller, answers, open, items, next_id: 0, round: None, told: 0 }
     }
 
-    /// Runs until the client goes away. One that has no more to ask is answered on.
+    /// Runs until the client disconnects. A client that closes its request side still gets events.
     pub(super) async fn run(mut self, mut requests: Streaming<pb::WatchRequest>) {
         let interval = self.access.store.config.watch_progress_notify_interval;
         let interval = interval.max(LEAST_PROGRESS_INTERVAL);
-        // Clients that came together are not all told at once.
+        // Spreads the notifications of clients that connected together.
         let jitter = interval.mul_f64(rand::rng().random_range(0.0..0.1));
         let mut ticks = tokio::time::interval(interval + jitter);
         ticks.reset();
@@ -72,7 +75,7 @@ impl WatchStream {
                         Ok(())
                     }
                     Err(refusal) => {
-                        // The client may be gone, which ends the stream just as well.
+                        // The client may be gone already.
                         let _ = self.answers.send(Err(refusal)).await;
                         return;
                     }
@@ -83,50 +86,71 @@ impl WatchStream {
                 _ = ticks.tick() => { self.tick(); Ok(()) }
                 () = self.answers.closed() => return,
             };
-            if let Err(Gone) = outcome {
+            if let Err(Ended) = outcome {
                 return;
             }
         }
     }
 
-    async fn send(&mut self, response: pb::WatchResponse) -> Result<(), Gone> {
-        self.answers.send(Ok(response)).await.map_err(|_| Gone)
+    async fn send(&mut self, response: pb::WatchResponse) -> Result<(), Ended> {
+        let revision = response.header.as_ref().map_or(0, |header| header.revision);
+        self.told = self.told.max(revision);
+        self.answers.send(Ok(response)).await.map_err(|_| Ended)
+    }
+
+    /// Ends the whole stream. Clients resume their watches on another member, or here after a
+    /// restart; a `canceled` response would end them for good.
+    async fn end(&mut self, status: Status) -> Result<(), Ended> {
+        // The client may be gone already.
+        let _ = self.answers.send(Err(status)).await;
+        Err(Ended)
     }
 
     fn header(&self, revision: i64) -> Option<pb::ResponseHeader> {
         convert::header(self.access.store.published.header(revision))
     }
 
-    async fn request(&mut self, request: pb::WatchRequest) -> Result<(), Gone> {
+    async fn request(&mut self, request: pb::WatchRequest) -> Result<(), Ended> {
         use pb::watch_request::RequestUnion;
         match request.request_union {
             Some(RequestUnion::CreateRequest(create)) => self.create(create).await,
             Some(RequestUnion::CancelRequest(cancel)) => self.cancel(cancel.watch_id).await,
-            Some(RequestUnion::ProgressRequest(_)) => self.start_progress_round().await,
+            Some(RequestUnion::ProgressRequest(_)) => {
+                self.start_progress_round();
+                Ok(())
+            }
             None => Ok(()),
         }
     }
 
-    async fn create(&mut self, create: pb::WatchCreateRequest) -> Result<(), Gone> {
+    async fn create(&mut self, create: pb::WatchCreateRequest) -> Result<(), Ended> {
         let Some(range) = watched_range(&create.key, &create.range_end) else {
             return self.refuse("mvcc: watcher range is empty").await;
         };
         if create.start_revision < 0 {
             return self.refuse(&Error::Compacted { compact_revision: 0 }.to_string()).await;
         }
+        let request = WatchRequest { range, start_revision: create.start_revision };
+        let watcher = match self.access.watch(&self.caller, request).await {
+            Ok(watcher) => watcher,
+            Err(status) if matches!(status.code(), Code::Unavailable | Code::Internal) => {
+                return self.end(status).await;
+            }
+            Err(status) => return self.refuse(&cancel_reason(&status)).await,
+        };
+        // As in etcd, a watch that is not permitted takes no id.
         let Some(id) = self.choose_id(create.watch_id) else {
             let reason = "mvcc: duplicate watch ID provided on the WatchStream";
             return self.refuse(reason).await;
         };
-        let request = WatchRequest { range, start_revision: create.start_revision };
-        let watcher = match self.access.watch(&self.caller, request).await {
-            Ok(watcher) => watcher,
-            Err(status) => return self.refuse(&cancel_reason(&status)).await,
-        };
         let (created_revision, progress) = (watcher.created_revision, watcher.progress());
-        let items = ReceiverStream::new(watcher.items)
+        let items = stream::unfold(watcher.items, |mut items| async move {
+            let item = items.recv().await?;
+            Some((item, items))
+        });
+        let items = items
             .map(move |item| (id, Some(item)))
-            // The store has ended the watch.
+            // `None`: the store has ended the watch.
             .chain(stream::once(async move { (id, None) }));
         let (abort, registration) = stream::AbortHandle::new_pair();
         self.items.push(Abortable::new(items, registration).boxed());
@@ -135,7 +159,7 @@ impl WatchStream {
             revision => revision,
         };
         let watch = OpenWatch {
-            wanted: Wanted::of(&create),
+            filter: EventFilter::of(&create),
             fragment: create.fragment,
             progress_notify: create.progress_notify,
             start_revision,
@@ -154,7 +178,7 @@ impl WatchStream {
         .await
     }
 
-    /// As etcd: 0 asks for the next free id, any other is taken unless it is in use.
+    /// As in etcd, 0 takes the next free id; any other id is used unless it is taken.
     fn choose_id(&mut self, requested: i64) -> Option<i64> {
         if requested != 0 {
             return (!self.open.contains_key(&requested)).then_some(requested);
@@ -166,7 +190,7 @@ impl WatchStream {
         Some(self.next_id - 1)
     }
 
-    async fn refuse(&mut self, reason: &str) -> Result<(), Gone> {
+    async fn refuse(&mut self, reason: &str) -> Result<(), Ended> {
         self.send(pb::WatchResponse {
             header: self.header(self.access.store.current_revision()),
             watch_id: NO_WATCH,
@@ -179,7 +203,7 @@ impl WatchStream {
     }
 
     /// An unknown id is ignored, as in etcd.
-    async fn cancel(&mut self, id: i64) -> Result<(), Gone> {
+    async fn cancel(&mut self, id: i64) -> Result<(), Ended> {
         if !self.forget(id) {
             return Ok(());
         }
@@ -199,14 +223,14 @@ impl WatchStream {
         true
     }
 
-    async fn item(&mut self, id: i64, item: Option<WatchItem>) -> Result<(), Gone> {
-        // What was under way when its watch was cancelled is dropped.
+    async fn item(&mut self, id: i64, item: Option<WatchItem>) -> Result<(), Ended> {
+        // Items of a watch that was cancelled meanwhile are dropped.
         let Some(watch) = self.open.get_mut(&id) else { return Ok(()) };
         match item {
             Some(WatchItem::Events { revision, events }) => {
                 watch.quiet = false;
-                let (wanted, fragment) = (watch.wanted, watch.fragment);
-                let events = events.iter().filter_map(|event| wanted.cut(event)).collect();
+                let (filter, fragment) = (watch.filter, watch.fragment);
+                let events = events.iter().filter_map(|event| filter.apply(event)).collect();
                 self.send_events(id, revision, events, fragment).await
             }
             Some(WatchItem::Progress { revision }) => {
@@ -229,18 +253,7 @@ impl WatchStream {
                 self.send(response).await?;
                 self.passed(id, i64::MAX).await
             }
-            None => {
-                self.forget(id);
-                let response = pb::WatchResponse {
-                    header: self.header(self.access.store.current_revision()),
-                    watch_id: id,
-                    canceled: true,
-                    cancel_reason: "etcdserver: server stopped".to_owned(),
-                    ..Default::default()
-                };
-                self.send(response).await?;
-                self.passed(id, i64::MAX).await
-            }
+            None => self.end(Error::Stopped.into()).await,
         }
     }
 
@@ -250,9 +263,9 @@ impl WatchStream {
         revision: i64,
         events: Vec<store_proto::mvccpb::Event>,
         fragment: bool,
-    ) -> Result<(), Gone> {
+    ) -> Result<(), Ended> {
         if events.is_empty() {
-            return Ok(()); // A filter dropped them all.
+            return Ok(()); // All events were filtered out.
         }
         let meters = &self.access.store.published.meters;
         meters.events.fetch_add(events.len() as u64, std::sync::atomic::Ordering::Relaxed);
@@ -289,27 +302,28 @@ impl WatchStream {
         }
     }
 
-    /// Asks every watch that has begun; one with a future start has nothing to be behind with.
-    async fn start_progress_round(&mut self) -> Result<(), Gone> {
+    /// Asks every watch for its progress, unless a round is under way.
+    ///
+    /// As in etcd, there is no answer while a watch has a future start: a client that resumes on a
+    /// member that lags has seen more than that member could tell.
+    fn start_progress_round(&mut self) {
         let current = self.access.store.current_revision();
-        if self.open.is_empty() || self.round.is_some() {
-            return Ok(());
+        let in_future = |watch: &OpenWatch| watch.start_revision > current + 1;
+        if self.round.is_some() || self.open.values().any(in_future) {
+            return;
         }
         let mut waiting = HashSet::new();
         for (id, watch) in &self.open {
-            if watch.start_revision <= current + 1
-                && let Some(progress) = &watch.progress
-            {
+            if let Some(progress) = &watch.progress {
                 waiting.insert(*id);
                 progress.request();
             }
         }
-        self.round = Some((waiting, current));
-        self.finish_round().await
+        self.round = (!waiting.is_empty()).then_some((waiting, i64::MAX));
     }
 
-    /// Notes that watch `id` has been given everything up to `revision`.
-    async fn passed(&mut self, id: i64, revision: i64) -> Result<(), Gone> {
+    /// Records that watch `id` has delivered everything up to `revision`.
+    async fn passed(&mut self, id: i64, revision: i64) -> Result<(), Ended> {
         if let Some((waiting, least)) = &mut self.round
             && waiting.remove(&id)
         {
@@ -318,32 +332,41 @@ impl WatchStream {
         self.finish_round().await
     }
 
-    async fn finish_round(&mut self) -> Result<(), Gone> {
+    async fn finish_round(&mut self) -> Result<(), Ended> {
         let Some((waiting, revision)) = &self.round else { return Ok(()) };
         if !waiting.is_empty() {
             return Ok(());
         }
-        let header = self.header(*revision);
+        let revision = *revision;
         self.round = None;
+        if revision < self.told {
+            // One watch was told of a later revision before another had answered: ask again.
+            self.start_progress_round();
+            return Ok(());
+        }
+        if revision == i64::MAX {
+            return Ok(()); // Every watch has ended.
+        }
+        let header = self.header(revision);
         self.send(pb::WatchResponse { header, watch_id: NO_WATCH, ..Default::default() }).await
     }
 }
 
-/// The range to watch: an empty key is every key from the start, as in etcd; an end that does not
-/// lie behind the key is refused.
+/// The range to watch: an empty key means every key, as in etcd; `None` if the end is not greater
+/// than the key.
 fn watched_range(key: &Bytes, end: &Bytes) -> Option<KeyRange> {
     let key = if key.is_empty() { Bytes::from_static(b"\0") } else { key.clone() };
     let reversed = !end.is_empty() && end.as_ref() != b"\0" && end <= &key;
     (!reversed).then(|| KeyRange { key, end: end.clone() })
 }
 
-/// What an event costs in an answer beside itself, and an answer beside its events: keys, lengths
+/// Protobuf overhead of an event in a response, and of a response beside its events: tags, lengths
 /// and a header at their longest.
 const EVENT_OVERHEAD_BYTES: usize = 6;
 const ANSWER_OVERHEAD_BYTES: usize = 64;
 
-/// Cuts one revision's events into pieces of less than `limit` bytes. As in etcd, an event larger
-/// than that has a piece of its own.
+/// Splits one revision's events into fragments of less than `limit` bytes. As in etcd, a larger
+/// event gets a fragment of its own.
 fn cut_fragments(
     events: Vec<store_proto::mvccpb::Event>,
     limit: usize,

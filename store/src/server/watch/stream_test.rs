@@ -1,5 +1,5 @@
-//! The watch stream over gRPC. Each case drives one raw stream, so that it sees every answer; those
-//! that etcd shares are held against etcd as well, where it is installed.
+//! Tests of the watch stream over gRPC. Each case drives one raw stream and sees every response;
+//! cases that also hold for etcd run against etcd too, where it is installed.
 
 use std::future::Future;
 
@@ -13,7 +13,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use crate::remote::Remote;
-use crate::remote::testing::{Etcd, installed};
+use crate::remote::testing::Etcd;
 use crate::server::testing::Served;
 use crate::{DeleteRangeRequest, KeyRange, PutRequest, Store};
 
@@ -26,7 +26,7 @@ struct Stream {
 impl Stream {
     async fn open(remote: &Remote) -> Self {
         let (requests, outgoing) = mpsc::channel(1024);
-        // A server may answer the call itself only once a request is there.
+        // A server may respond to the call only after the first request.
         let warm_up = pb::WatchCreateRequest { watch_id: WARM_UP, ..on("warm-up") };
         requests
             .send(ask(RequestUnion::CreateRequest(warm_up)))
@@ -36,7 +36,7 @@ impl Stream {
         let mut client = remote.watches();
         tokio::spawn(async move {
             let answers = client.watch(ReceiverStream::new(outgoing)).await;
-            // Dropped receivers mean that the test is over.
+            // A dropped receiver means that the test is over.
             let _ = sender.send(answers.map(tonic::Response::into_inner));
         });
         let answers = incoming.await.expect("the call ends").expect("the stream opens");
@@ -64,7 +64,7 @@ impl Stream {
     }
 
     async fn next(&mut self) -> pb::WatchResponse {
-        let answer = tokio::time::timeout(PATIENCE, self.answers.message()).await;
+        let answer = tokio::time::timeout(TIMEOUT, self.answers.message()).await;
         let answer = answer.expect("an answer comes").expect("the stream goes on");
         answer.expect("the stream goes on")
     }
@@ -78,10 +78,10 @@ impl Stream {
     }
 }
 
-/// A missing answer fails the test rather than hang it.
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(60);
+/// A missing response fails the test instead of blocking it.
+const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
 
-/// The id of the watch that opens a stream, out of the way of every other.
+/// Id of the watch that opens a stream, different from all others.
 const WARM_UP: i64 = 1 << 40;
 
 fn ask(request: RequestUnion) -> pb::WatchRequest {
@@ -179,7 +179,7 @@ async fn a_cancelled_watch_tells_nothing_more(store: &Remote) {
     put(store, "a", "2").await;
     put(store, "a", "3").await;
     assert_eq!([stream.next().await.watch_id, stream.next().await.watch_id], [1, 1]);
-    // A free id may be taken again; an unknown one is not there to be cancelled.
+    // A released id may be used again; cancelling an unknown id is ignored.
     stream.cancel(99).await;
     let again = pb::WatchCreateRequest { watch_id: 5, ..on("a") };
     assert_eq!(stream.created(again.clone()).await.watch_id, 5);
@@ -242,7 +242,7 @@ async fn progress_on_a_quiet_stream(store: &Remote) {
     assert_eq!(revision(&progress), last);
 }
 
-/// What etcd does as well, 3.4 included.
+/// Cases that etcd passes as well, 3.4 included.
 async fn shared_cases<F, S, Fut>(mut start: F)
 where
     F: FnMut() -> Fut,
@@ -271,7 +271,7 @@ where
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn our_streams_do_as_etcds() {
+async fn streams_behave_like_etcds() {
     shared_cases(|| async {
         let served = Served::start().await;
         (served.connect().await, served)
@@ -280,11 +280,8 @@ async fn our_streams_do_as_etcds() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn etcds_streams_do_so() {
-    let Some(program) = installed() else {
-        eprintln!("SKIPPED: no etcd in PATH, so the cases were not held against etcd itself");
-        return;
-    };
+async fn etcd_passes_the_same_stream_cases() {
+    let Some(program) = tests::find_etcd("etcd") else { return };
     shared_cases(|| async {
         let mut etcd = Etcd::start(&program);
         (etcd.connect().await, etcd)
@@ -304,8 +301,8 @@ async fn a_negative_start_is_refused() {
     served.stop().await;
 }
 
-/// Writes run beside many requests for progress: whenever a revision is told to be passed, all of
-/// its events must have come before.
+/// Writes and progress requests run concurrently: when progress reports a revision, all events up
+/// to it must have arrived.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn progress_overtakes_no_event() {
     const WRITES: i64 = 500;
@@ -322,9 +319,9 @@ async fn progress_overtakes_no_event() {
             }
         }
     });
-    let (mut seen, mut told) = ([1; 2], 1);
+    let (mut seen, mut actual) = ([1; 2], 1);
     stream.ask_progress().await;
-    while told < 1 + WRITES {
+    while actual < 1 + WRITES {
         let answer = stream.next().await;
         let at = usize::try_from(answer.watch_id).ok();
         match at {
@@ -332,13 +329,14 @@ async fn progress_overtakes_no_event() {
                 for event in &answer.events {
                     let event_revision = event.kv.as_ref().expect("a key").mod_revision;
                     assert_eq!(event_revision, seen[id] + 1, "each revision once and in order");
-                    assert!(event_revision > told, "progress {told} overtook {event_revision}");
+                    assert!(event_revision > actual, "progress {actual} overtook {event_revision}");
                     seen[id] = event_revision;
                 }
             }
             None => {
-                told = revision(&answer);
-                assert!(seen.iter().all(|seen| *seen >= told), "{seen:?} at {told}");
+                actual = revision(&answer);
+                // Neither is an event missing, nor was a later one sent before.
+                assert!(seen.iter().all(|seen| *seen == actual), "{seen:?} at {actual}");
                 stream.ask_progress().await;
             }
         }
@@ -347,7 +345,27 @@ async fn progress_overtakes_no_event() {
     served.stop().await;
 }
 
-/// A watch that is created and asked about at once is answered, however the store moves meanwhile.
+/// A client resumes at a member that lags: it must not be told of a revision before its start.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_watch_from_a_future_revision_is_told_no_older_progress() {
+    let served = Served::start().await;
+    let remote = served.connect().await;
+    let mut stream = Stream::open(&remote).await;
+    stream.created(pb::WatchCreateRequest { start_revision: 5, ..on("a") }).await;
+    stream.ask_progress().await;
+    for _ in 0..4 {
+        put(&remote, "a", "").await;
+    }
+    let first = stream.next().await;
+    assert_eq!((first.watch_id, first.events.len(), revision(&first)), (0, 1, 5));
+    stream.ask_progress().await;
+    let progress = stream.next().await;
+    assert_eq!((progress.watch_id, revision(&progress)), (-1, 5));
+    served.stop().await;
+}
+
+/// A progress request right after the creation of a watch is always answered, whatever is written
+/// meanwhile.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn progress_right_after_creation_is_answered() {
     let served = Served::start().await;
@@ -390,7 +408,7 @@ async fn a_large_revision_is_cut_into_fragments_when_asked() {
     let with_previous = pb::WatchCreateRequest { prev_kv: true, ..on_all() };
     stream.created(pb::WatchCreateRequest { fragment: true, ..with_previous.clone() }).await;
     stream.created(with_previous).await;
-    // A small request, and twice the limit of a message in what the watches are told.
+    // Each request is small, but the events of the revision are twice the message limit.
     let everything = DeleteRangeRequest { range: KeyRange::prefix(""), prev_kv: false };
     served.store.delete_range(everything).await.expect("the delete is accepted");
     let (mut keys, mut pieces, mut whole) = (Vec::new(), 0, 0);
@@ -433,10 +451,10 @@ async fn many_watches_share_a_stream() {
     served.stop().await;
 }
 
-/// Nobody reads the stream while more is written than all queues on the way hold; then all of it is
-/// read, whole and in order.
+/// Nobody reads the stream while more is written than all queues hold; then all events arrive,
+/// whole and in order.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_reader_that_stands_still_delays_nobody() {
+async fn a_stalled_watcher_delays_no_other() {
     const WRITES: usize = 3000;
     let served = Served::start().await;
     let remote = served.connect().await;

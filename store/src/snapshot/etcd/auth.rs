@@ -1,4 +1,4 @@
-//! Users and roles in etcd's file.
+//! Users and roles in etcd's database file.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! A state as etcd's database file.
+//! Export of a state to etcd's database file.
 
 use std::collections::{BTreeMap, HashSet};
 use std::io;
@@ -17,19 +17,19 @@ use crate::snapshot::encode::Sink;
 use crate::snapshot::format::{HASH, Meta};
 use crate::types::*;
 
-/// A file about to be written.
+/// A state that is ready to be exported.
 #[derive(Debug)]
 pub(in crate::snapshot) struct Export {
     meta: Meta,
     state: State,
-    /// Revisions and keys of what was there before the compaction, oldest first: etcd orders by
-    /// revision, the state by key. Values stay where they are.
+    /// Revisions and keys from before the compaction, oldest first: etcd orders by revision, the
+    /// state by key. Values are not copied.
     base: Vec<(i64, Bytes)>,
     plan: Plan,
 }
 
 impl Export {
-    /// Finds out how large the file will be.
+    /// Computes the size of the file.
     pub(in crate::snapshot) fn new(meta: Meta, state: State) -> Result<Self, WriteError> {
         let base = state.base().filter(|kv| kv.mod_revision < state.compacted);
         let mut base: Vec<_> = base.map(|kv| (kv.mod_revision, kv.key)).collect();
@@ -40,7 +40,7 @@ impl Export {
         Ok(Self { meta, state, base, plan })
     }
 
-    /// Bytes of the file.
+    /// Size of the file in bytes.
     pub(in crate::snapshot) fn size(&self) -> u64 {
         self.plan.size() + HASH as u64
     }
@@ -66,7 +66,7 @@ impl Export {
     }
 }
 
-/// Puts everything, buckets in order of their names.
+/// Writes all buckets in the order of their names.
 fn fill(
     meta: &Meta,
     state: &State,
@@ -124,7 +124,7 @@ fn put_keys(
             records.put(revision, event.event_type, &event.kv)?;
         }
     }
-    // What changed in the compact revision is in its changes, unless those are not known.
+    // The changes of the compact revision are written from history, if that still has them.
     for kv in state.base().filter(|kv| kv.mod_revision == first) {
         if !at_compaction.contains(&kv.key) {
             records.put(first, EventType::Put, &kv)?;
@@ -209,5 +209,6 @@ fn put_meta(meta: &Meta, state: &State, writer: &mut Writer<'_>) -> Result<(), W
     writer.put(b"term", &term.max(1).to_be_bytes())
 }
 
-/// The layout that is written: etcd's since 3.6. 3.5 has the same but for this word.
+/// The storage version that is written: etcd's since 3.6. 3.5 has the same layout without this
+/// entry.
 const STORAGE_VERSION: &str = "3.6.0";

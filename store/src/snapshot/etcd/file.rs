@@ -1,4 +1,4 @@
-//! A snapshot file of etcd's on disk, with or without its hash.
+//! An etcd snapshot file on disk, with or without its sha256.
 
 use std::fs::File;
 use std::io::{self, Read, Seek};
@@ -16,12 +16,12 @@ use crate::snapshot::progress::{OnProgress, Phase, Progress};
 /// Bytes that are hashed at a time.
 const HASH_PIECE: usize = 1 << 20;
 
-/// What to make of the hash behind the pages.
+/// Handling of the sha256 after the pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::snapshot) enum HashCheck {
-    /// It must be there and right.
+    /// It must be present and valid.
     Demanded,
-    /// It must be right if it is there.
+    /// It must be valid if present.
     IfThere,
     Skipped,
 }
@@ -49,7 +49,7 @@ impl DatabaseFile {
         Ok(Some(found))
     }
 
-    /// Whether a hash follows the pages, told by the length as etcdutl does: pages are whole
+    /// True if a sha256 follows the pages. As in etcdutl, the file length tells: pages are whole
     /// sectors.
     fn has_hash(&self) -> bool {
         self.source.length % BLOCK as u64 == HASH as u64
@@ -105,8 +105,7 @@ impl DatabaseFile {
         super::scan(&self.source).map_err(|error| self.error(error))
     }
 
-    /// What `etcdutl hashkv` tells of the file, without the checks of the revision: the hash, the
-    /// compaction, and the latest revision.
+    /// The result of `etcdutl hashkv`, without its checks of the revision.
     pub(in crate::snapshot) fn hash_kv(&self, revision: i64) -> Result<KeyHash, SnapshotError> {
         hash_kv(&self.source, revision).map_err(|error| self.error(error))
     }
@@ -129,7 +128,7 @@ impl DatabaseFile {
     }
 }
 
-/// Tells how much was read.
+/// Reports how much was read.
 struct Watched<'a> {
     source: &'a FileSource,
     on_progress: OnProgress<'a>,
@@ -143,7 +142,7 @@ impl Source for Watched<'_> {
 
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.source.read_at(buffer, offset)?;
-        // A page's header is read before the page: so the sum exceeds the length a little.
+        // Page headers are read twice, so the sum slightly exceeds the length.
         let total = self.source.length;
         self.done.set((self.done.get() + buffer.len() as u64).min(total));
         (self.on_progress)(Progress { phase: Phase::Reading, done: self.done.get(), total });

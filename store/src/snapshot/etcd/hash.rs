@@ -1,4 +1,4 @@
-//! What `etcdutl hashkv` tells of etcd's file, by the same rules.
+//! `etcdutl hashkv` for etcd's database file, by the same rules.
 
 use std::collections::HashMap;
 
@@ -9,7 +9,7 @@ use super::import::{Buckets, ImportError, MetaBucket};
 use super::record::ChangeId;
 use crate::bolt::{Reader, Source};
 
-/// The hash of the bucket `key`, as far as a compaction has not passed it.
+/// The hash of the bucket `key`, without compacted records.
 #[derive(Debug)]
 pub(in crate::snapshot) struct KeyHash {
     pub(in crate::snapshot) hash: u32,
@@ -17,10 +17,10 @@ pub(in crate::snapshot) struct KeyHash {
     pub(in crate::snapshot) latest: i64,
 }
 
-/// Hashes what etcd does of the records up to `revision` (0 or less: all). Of those that a
-/// compaction has passed these are the ones that a compaction at `revision` would leave: each key's
-/// last, unless it is a tombstone; or all, if that leaves nothing. The file is read twice, because
-/// which record is a key's last is known at the end; what is kept in between is one number per key.
+/// Hashes the same records up to `revision` (0 or less: all) as etcd does. Of the compacted records
+/// these are the ones that a compaction at `revision` would keep: each key's last, unless it is a
+/// tombstone; or all, if that leaves none. The file is read twice, because a key's last record is
+/// known only at the end; in between, one number per key is kept.
 pub(in crate::snapshot) fn hash_kv(
     source: &dyn Source,
     revision: i64,
@@ -65,8 +65,8 @@ impl Keys {
         Ok(())
     }
 
-    /// Whether a change that the compaction has passed counts. A tombstone of the compaction's own
-    /// revision never does: not all versions of etcd keep it.
+    /// True if a compacted change is hashed. A tombstone of the compaction's own revision never
+    /// does: not all versions of etcd keep it.
     fn leave(&self, id: ChangeId, compacted: i64, value: &[u8]) -> Result<bool, &'static str> {
         if id.revision == compacted && id.tombstone {
             return Ok(false);

@@ -1,4 +1,4 @@
-//! Reads etcd's database file, trusting nothing.
+//! Import of etcd's database file. Input is untrusted.
 
 use bytes::Bytes;
 use prost::Message;
@@ -12,7 +12,7 @@ use crate::bolt::{BoltError, Bucket, Cursor, Reader, Source, Value};
 use crate::mvcc::{Rebuild, Side, State};
 use crate::types::*;
 
-/// Why a database file was not taken.
+/// Errors of an import.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::snapshot) enum ImportError {
     #[error(transparent)]
@@ -21,7 +21,7 @@ pub(in crate::snapshot) enum ImportError {
     Record { offset: u64, reason: &'static str },
 }
 
-/// What a file holds.
+/// The content of a file.
 #[derive(Debug)]
 pub(in crate::snapshot) struct Imported {
     pub(in crate::snapshot) state: State,
@@ -53,7 +53,7 @@ pub(in crate::snapshot) fn import(source: &dyn Source) -> Result<Imported, Impor
         pending: (0, Vec::new()),
     };
     let keys = buckets.read(b"key", keys, KeyBucket::take)?;
-    // What is left means nothing here, but must be whole.
+    // The remaining buckets are not used, but must be undamaged.
     buckets.read_rest()?;
     reader.check_complete()?;
     Ok(Imported {
@@ -64,10 +64,10 @@ pub(in crate::snapshot) fn import(source: &dyn Source) -> Result<Imported, Impor
     })
 }
 
-/// What one entry is refused for.
+/// The reason why an entry is refused.
 type Refusal = &'static str;
 
-/// The buckets of a file that were not read yet.
+/// The buckets of a file that have not been read yet.
 pub(super) struct Buckets<'r> {
     reader: &'r Reader<'r>,
     left: Vec<(Bytes, Bucket)>,
@@ -186,7 +186,7 @@ fn take_lease(rebuild: &mut Rebuild, key: &[u8], value: &[u8]) -> Result<(), Ref
 struct KeyBucket {
     rebuild: Rebuild,
     compacted: i64,
-    /// Of the last record, or the compaction.
+    /// Revision of the last record, or of the compaction.
     revision: i64,
     /// The changes of the revision that is being read.
     pending: (i64, Vec<(EventType, KeyValue)>),

@@ -1,4 +1,4 @@
-//! What etcd keeps in its file and sends nobody.
+//! Messages that etcd stores in its database but never sends.
 
 use serde::{Deserialize, Serialize};
 

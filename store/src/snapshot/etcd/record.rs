@@ -6,7 +6,7 @@ use store_proto::mvccpb;
 const LENGTH: usize = 17;
 const TOMBSTONE: u8 = b't';
 
-/// Which change a record is: the revision, and its place among that revision's changes.
+/// Id of a change: the revision, and its position among that revision's changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ChangeId {
     pub(super) revision: i64,
@@ -15,7 +15,7 @@ pub(super) struct ChangeId {
 }
 
 impl ChangeId {
-    /// Reads a record's key; `None` for anything that etcd would not write.
+    /// Parses a record's key; `None` for anything that etcd would not write.
     pub(super) fn read(bytes: &[u8]) -> Option<Self> {
         let (number, mark) = bytes.split_at_checked(LENGTH)?;
         let tombstone = match mark {

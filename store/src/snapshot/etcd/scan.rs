@@ -1,4 +1,4 @@
-//! What `etcdutl snapshot status` tells of etcd's file, by the same rules.
+//! `etcdutl snapshot status` for etcd's database file, by the same rules.
 
 use std::collections::HashSet;
 
@@ -9,12 +9,12 @@ use super::import::ImportError;
 use super::record::ChangeId;
 use crate::bolt::{Bucket, Cursor, Reader, Source, Value};
 
-/// What a file holds, told without building a state of it.
+/// Summary of a file, computed without building a state.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(in crate::snapshot) struct Scan {
     /// CRC-32C over all names, keys and values.
     pub(in crate::snapshot) hash: u32,
-    /// Of the last record.
+    /// Revision of the last record.
     pub(in crate::snapshot) revision: i64,
     /// Keys whose last record is no tombstone.
     pub(in crate::snapshot) keys: u64,

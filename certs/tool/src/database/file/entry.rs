@@ -1,4 +1,4 @@
-//! A line of the file: a record, in place of the one with its key.
+//! A line of the file: a record, which replaces the former one with its key.
 
 use serde::{Deserialize, Serialize};
 

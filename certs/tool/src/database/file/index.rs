@@ -1,4 +1,4 @@
-//! What all lines of the file together say.
+//! Current records, built from all lines of the file.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use crate::database::{CertificateRecord, Key, ResponseRecord};
 pub struct Index {
     pub certificates: BTreeMap<Key, CertificateRecord>,
     pub responses: BTreeMap<Key, ResponseRecord>,
-    /// Lines that made it.
+    /// Number of lines in the file.
     pub lines: usize,
 }
 
-/// Lines of no use that a file may have however small it is.
-const SPARED_LINES: usize = 1000;
+/// Number of obsolete lines that are tolerated in a file of any size.
+const MIN_GARBAGE_LINES: usize = 1000;
 
 impl Index {
     pub fn apply(&mut self, entry: Entry) {
@@ -33,12 +33,12 @@ impl Index {
         self.certificates.len() + self.responses.len()
     }
 
-    /// Whether more than half of the lines are of no use any more.
+    /// True if more than half of the lines are obsolete.
     pub fn is_mostly_garbage(&self) -> bool {
-        self.lines > 2 * self.live() + SPARED_LINES
+        self.lines > 2 * self.live() + MIN_GARBAGE_LINES
     }
 
-    /// Lines that say the same as all that came before.
+    /// The current records as new lines, for compaction.
     pub fn entries(&self) -> impl Iterator<Item = Entry> + '_ {
         let certificates = self.certificates.values().cloned().map(Entry::Certificate);
         certificates.chain(self.responses.values().cloned().map(Entry::Response))

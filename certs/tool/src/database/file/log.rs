@@ -1,4 +1,4 @@
-//! The file itself: locking, reading what is new, appending, writing anew.
+//! The database file: locking, reading new lines, appending and compaction.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -11,14 +11,14 @@ use crate::database::DatabaseError;
 
 const FILE_NAME: &str = "certificates.jsonl";
 
-/// Replacements of the file that are followed in one operation. Each is a rewrite by somebody else,
-/// and those are rare.
+/// Maximum number of times that one operation reopens a replaced file. Each is a compaction by another
+/// process, which is rare.
 const MAX_REOPENINGS: usize = 16;
 
 pub struct Log {
     path: PathBuf,
     file: File,
-    /// Up to where the file is in `index`; the end of a line.
+    /// End of the last line that is in `index`.
     position: u64,
     index: Index,
 }
@@ -37,24 +37,24 @@ impl Log {
         &self.index
     }
 
-    /// Has everything read anew the next time.
+    /// Discards the index, so that the whole file is read again.
     pub fn forget(&mut self) {
         (self.position, self.index) = (0, Index::default());
     }
 
-    /// Runs `work` while nobody else has the file, on all that is in it.
+    /// Locks the file, reads new lines and runs `work`.
     pub fn locked<T>(
         &mut self,
         work: impl FnOnce(&mut Self) -> Result<T, DatabaseError>,
     ) -> Result<T, DatabaseError> {
         self.lock()?;
         let done = self.catch_up().and_then(|()| work(self));
-        // Unlocking fails only for what is no file; closing it would unlock it too.
+        // Unlocking a regular file does not fail, and closing it unlocks it too.
         let _ = self.file.unlock();
         done
     }
 
-    /// Appends and syncs. Needs the lock.
+    /// Appends an entry and syncs. Requires the lock.
     pub fn append(&mut self, entry: Entry) -> Result<(), DatabaseError> {
         let line = entry.line();
         let written = self
@@ -63,14 +63,14 @@ impl Log {
             .and_then(|_| self.file.write_all(&line))
             .and_then(|()| self.file.sync_data());
         if let Err(source) = written {
-            // Nothing of it may be believed by the next who reads.
+            // Remove a partial line.
             let _ = self.file.set_len(self.position);
             return Err(self.failed("write", source));
         }
         self.position += line.len() as u64;
         self.index.apply(entry);
         if self.index.is_mostly_garbage() {
-            self.rewrite()?;
+            self.compact()?;
         }
         Ok(())
     }
@@ -78,17 +78,17 @@ impl Log {
     fn lock(&mut self) -> Result<(), DatabaseError> {
         for _ in 0..MAX_REOPENINGS {
             self.file.lock().map_err(|source| self.failed("lock", source))?;
-            if self.is_in_place()? {
+            if self.is_current()? {
                 return Ok(());
             }
-            // Somebody wrote the file anew, or took it away.
+            // Another process compacted or removed the file.
             self.file = open_file(&self.path)?;
             self.forget();
         }
         Err(DatabaseError::Unsettled { path: self.path.clone() })
     }
 
-    fn is_in_place(&self) -> Result<bool, DatabaseError> {
+    fn is_current(&self) -> Result<bool, DatabaseError> {
         let held = self.file.metadata().map_err(|source| self.failed("read", source))?;
         match std::fs::metadata(&self.path) {
             Ok(named) => Ok((named.dev(), named.ino()) == (held.dev(), held.ino())),
@@ -97,11 +97,11 @@ impl Log {
         }
     }
 
-    /// Reads what was appended since the last time, and cuts off what a crash left.
+    /// Reads lines that were appended since the last call, and truncates an incomplete last line.
     fn catch_up(&mut self) -> Result<(), DatabaseError> {
         let length = self.file.metadata().map_err(|source| self.failed("read", source))?.len();
         if length < self.position {
-            // Restored from elsewhere, under the same inode.
+            // The file was overwritten, for example by a restore.
             self.forget();
         }
         if length == self.position {
@@ -119,8 +119,8 @@ impl Log {
                     self.index.apply(entry);
                     self.position += line.len() as u64;
                 }
-                // The last line was not acknowledged if it is not whole.
-                _ if lines.peek().is_none() => return self.cut_off(line.len()),
+                // An incomplete last line was never acknowledged.
+                _ if lines.peek().is_none() => return self.truncate_incomplete(line.len()),
                 Ok(_) => unreachable!("only the last line can lack its end"),
                 Err(error) => {
                     let (path, line) = (self.path.clone(), self.index.lines + 1);
@@ -132,9 +132,9 @@ impl Log {
         Ok(())
     }
 
-    fn cut_off(&mut self, bytes: usize) -> Result<(), DatabaseError> {
+    fn truncate_incomplete(&mut self, bytes: usize) -> Result<(), DatabaseError> {
         crate::log::warning!(
-            "{}: {bytes} bytes at its end, which were never acknowledged, are cut off",
+            "{}: removed an incomplete last entry of {bytes} bytes, which was never acknowledged",
             self.path.display()
         );
         self.file
@@ -143,9 +143,9 @@ impl Log {
             .map_err(|source| self.failed("repair", source))
     }
 
-    /// Writes what is of use to a new file, which takes the place of this one. Needs the lock, and
-    /// has that of the new file before others can see it.
-    fn rewrite(&mut self) -> Result<(), DatabaseError> {
+    /// Writes the current records to a new file, which replaces this one. Requires the lock, and locks
+    /// the new file before it is visible to others.
+    fn compact(&mut self) -> Result<(), DatabaseError> {
         let mut name = self.path.clone().into_os_string();
         name.push(".new");
         let temporary = PathBuf::from(name);
@@ -189,7 +189,7 @@ fn open_file(path: &Path) -> Result<File, DatabaseError> {
     options().truncate(false).open(path).map_err(failed)
 }
 
-/// So that the name itself survives a crash.
+/// Syncs the directory, so that a new file's name survives a crash.
 fn sync_directory(path: &Path) -> Result<(), DatabaseError> {
     let directory = match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_torn_end_is_cut_off_wherever_it_is_torn() {
+    fn an_incomplete_last_line_is_truncated() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("db");
         let first = Entry::Certificate(certificate("1"));
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_in_the_middle_is_told_with_its_line() {
+    fn damage_in_the_middle_is_reported_with_its_line() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("db");
         let line = |serial| Entry::Certificate(certificate(serial)).line();

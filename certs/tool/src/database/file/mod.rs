@@ -1,9 +1,9 @@
-//! The database as one file that is only appended to: a line of JSON for each change.
+//! The database as an append-only file with one line of JSON per change.
 //!
-//! A change is acknowledged once its line is on disk. What a crash leaves of a line that was not
-//! is cut off by the next who writes. Each operation holds a lock on the file, and first reads what
-//! other processes appended since the last. When most lines are of no use any more, the file is
-//! written anew and renamed into place; who waits for the lock notices by the inode.
+//! A change is acknowledged when its line is synced to disk. An incomplete line after a crash is
+//! truncated by the next operation. Each operation locks the file and first reads the lines that other
+//! processes appended. When most lines are obsolete the file is compacted into a new one and renamed;
+//! processes that wait for the lock detect this by the inode.
 
 mod entry;
 mod index;
@@ -23,20 +23,20 @@ use super::{CertificateRecord, Database, DatabaseError, Filter, Key, ResponseRec
 pub struct FileDatabase(Arc<Mutex<Log>>);
 
 impl FileDatabase {
-    /// Makes the file, readable by its owner alone, when it is not there. In a directory it is
-    /// called `certificates.jsonl`.
+    /// Creates the file with mode 0600 if it does not exist. In a directory it is named
+    /// `certificates.jsonl`.
     pub fn open(path: &Path) -> Result<Self, DatabaseError> {
         Ok(Self(Arc::new(Mutex::new(Log::open(path)?))))
     }
 
-    /// Does what blocks where it may.
+    /// Runs blocking work on the blocking thread pool.
     async fn with_log<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut Log) -> Result<T, DatabaseError> + Send + 'static,
     ) -> Result<T, DatabaseError> {
         let log = Arc::clone(&self.0);
         let working = tokio::task::spawn_blocking(move || {
-            // A panic elsewhere leaves at worst an index that is read anew from the file.
+            // After a panic the index may be inconsistent and is read again.
             let mut log = log.lock().unwrap_or_else(|poisoned| {
                 let mut log = poisoned.into_inner();
                 log.forget();

@@ -1,4 +1,4 @@
-//! `bundle`, and the bundles that go with what is signed.
+//! The endpoint `bundle`, and bundles in responses of signing endpoints.
 
 use certs::x509::{Certificate, PrivateKey};
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -6,7 +6,7 @@ use rustls::server::ParsedCertificate;
 use serde_json::{Map, Value};
 use time::OffsetDateTime;
 
-use super::{Answering, presented};
+use super::{EndpointFuture, server_chain};
 use crate::bundle::{Flavor, bundle as put_together};
 use crate::serve::answer::{Failure, Success, code};
 use crate::serve::app::App;
@@ -19,7 +19,7 @@ pub(super) fn needs_roots(app: &App) -> Result<(), String> {
     app.pools.as_ref().map(|_| ()).map_err(Clone::clone)
 }
 
-pub(super) fn bundle(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn bundle(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let document = call.document()?;
         let root = document.root();
@@ -38,15 +38,15 @@ pub(super) fn bundle(app: &App, call: Call) -> Answering<'_> {
                 let key = text("private_key")?.map(PrivateKey::from_pem).transpose();
                 (given, key.map_err(|error| Failure::numbered(code::PRIVATE_KEY_PARSE, error))?)
             }
-            (None, Some(domain)) => (presented(domain, text("ip")?).await?, None),
+            (None, Some(domain)) => (server_chain(domain, text("ip")?).await?, None),
             (None, None) => return Err(Failure::bad_request("no valid parameter sets found")),
         };
         Ok(Success::new(bundled(app, &given, key.as_ref(), flavor)?))
     })
 }
 
-/// `result` with the bundle of `certificate`, where this server makes some.
-pub(super) fn beside(
+/// Adds the bundle of `certificate` to `result`, if this server makes bundles.
+pub(super) fn with_bundle(
     app: &App,
     mut result: Map<String, Value>,
     certificate: &str,
@@ -70,7 +70,7 @@ fn bundled(
     Ok(made.map_err(|error| Failure::numbered(code::CERTIFICATE_VERIFY, error))?.to_json())
 }
 
-/// Whether the first certificate is for a host or an address.
+/// Fails if the first certificate is not valid for the host or address `name`.
 fn check_name(given: &[Certificate], name: &str) -> Result<(), Failure> {
     let Some(leaf) = given.first() else { return Ok(()) };
     let der = CertificateDer::from(leaf.der());

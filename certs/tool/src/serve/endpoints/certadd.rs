@@ -1,4 +1,4 @@
-//! `certadd`: puts a certificate that was issued elsewhere into the database.
+//! The endpoint `certadd`: adds a certificate that was issued elsewhere to the database.
 
 use certs::x509::{Certificate, Reason, Serial};
 use serde::Deserialize;
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use super::{Answering, database};
+use super::{EndpointFuture, database};
 use crate::database::{CertificateRecord, Key, Status};
 use crate::ocsp::hex;
 use crate::serve::answer::{Failure, Success};
@@ -38,10 +38,10 @@ struct Request {
     common_name: String,
 }
 
-/// How Go writes a time that is not there.
+/// Go's encoding of an unset time.
 const NO_TIME: &str = "0001-01-01T00:00:00Z";
 
-pub(super) fn certadd(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn certadd(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let request: Request = call.json("Unable to parse certificate addition request")?;
         let record = record(request)?;
@@ -50,7 +50,7 @@ pub(super) fn certadd(app: &App, call: Call) -> Answering<'_> {
     })
 }
 
-/// The record, when all that is said of the certificate is so.
+/// Checks the request against the certificate and makes the record.
 fn record(request: Request) -> Result<CertificateRecord, Failure> {
     let refuse = |message: &str| Err(Failure::bad_request(message));
     if request.serial_number.is_empty() {

@@ -1,10 +1,10 @@
-//! `newkey`, `newcert` and `init_ca`: keys that are made here and sent away.
+//! The endpoints `newkey`, `newcert` and `init_ca`, which generate keys for the client.
 
 use certs::x509::{Certificate, Hash, PrivateKey, Request};
 use serde_json::{Map, Value, json};
 use time::OffsetDateTime;
 
-use super::{Answering, bundle};
+use super::{EndpointFuture, bundle};
 use crate::authority;
 use crate::ocsp::hex;
 use crate::request::RequestSpec;
@@ -16,7 +16,7 @@ use crate::sign::SignRequest;
 const NO_HOSTS: &str = "This certificate lacks a \"hosts\" field. This makes it unsuitable for \
     websites: clients look for the server's name there, and nowhere else.";
 
-pub(super) fn newkey(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn newkey(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let spec = RequestSpec::read(&call.document()?.root())?;
         let (key, request) = generate(app, spec).await?;
@@ -26,7 +26,7 @@ pub(super) fn newkey(app: &App, call: Call) -> Answering<'_> {
     })
 }
 
-pub(super) fn newcert(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn newcert(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let document = call.document()?;
         let root = document.root();
@@ -39,10 +39,10 @@ pub(super) fn newcert(app: &App, call: Call) -> Answering<'_> {
             return Err(Failure::bad_request("authentication required"));
         }
         let (key, request) = generate(app, spec).await?;
-        let mut ask = SignRequest::new(request.clone());
-        ask.profile = profile;
-        ask.label = root.text_of("label")?.unwrap_or_default().to_owned();
-        let certificate = app.signer.sign(&ask, OffsetDateTime::now_utc()).await?;
+        let mut sign_request = SignRequest::new(request.clone());
+        sign_request.profile = profile;
+        sign_request.label = root.text_of("label")?.unwrap_or_default().to_owned();
+        let certificate = app.signer.issue(&sign_request, OffsetDateTime::now_utc()).await?;
         let mut result = material(&key, &request)?;
         let der = Certificate::from_pem(&certificate).map_err(Failure::internal)?;
         result.insert("certificate".to_owned(), certificate.as_str().into());
@@ -51,7 +51,7 @@ pub(super) fn newcert(app: &App, call: Call) -> Answering<'_> {
             json!({"certificate_request": sums(request.der()), "certificate": sums(der.der())}),
         );
         let success = match root.boolean_of("bundle")? {
-            true => bundle::beside(app, result, &certificate)?,
+            true => bundle::with_bundle(app, result, &certificate)?,
             false => Success::new(result),
         };
         Ok(match without_hosts {
@@ -61,10 +61,11 @@ pub(super) fn newcert(app: &App, call: Call) -> Answering<'_> {
     })
 }
 
-pub(super) fn init_ca(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn init_ca(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let spec = RequestSpec::read(&call.document()?.root())?;
-        let made = app.heavy(move || authority::create(&spec, OffsetDateTime::now_utc())).await?;
+        let made =
+            app.run_blocking(move || authority::create(&spec, OffsetDateTime::now_utc())).await?;
         let (key, _, certificate) = made.map_err(Failure::bad_request)?;
         let key = key.to_pem().map_err(Failure::internal)?;
         Ok(Success::new(json!({"private_key": key, "certificate": certificate.to_pem()})))
@@ -75,7 +76,7 @@ async fn generate(app: &App, spec: RequestSpec) -> Result<(PrivateKey, Request),
     if spec.authority.is_some() {
         return Err(Failure::bad_request("ca section only permitted in initca"));
     }
-    let made = app.heavy(move || spec.generate()).await?;
+    let made = app.run_blocking(move || spec.generate()).await?;
     made.map_err(|error| Failure::numbered(code::GENERATION, error))
 }
 
@@ -87,7 +88,7 @@ fn material(key: &PrivateKey, request: &Request) -> Result<Map<String, Value>, F
     Ok(result)
 }
 
-/// Digests by which people compare. CFSSL's has MD5 too, which is left out: nobody should.
+/// Fingerprints. CFSSL's MD5 is left out because it is broken.
 fn sums(der: &[u8]) -> Value {
     let upper = |hash: Hash| hex(&hash.of(der)).to_ascii_uppercase();
     json!({"sha-1": upper(Hash::Sha1), "sha-256": upper(Hash::Sha256)})

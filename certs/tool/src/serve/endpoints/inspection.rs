@@ -1,15 +1,15 @@
-//! `certinfo`.
+//! The endpoint `certinfo`.
 
 use certs::x509::Certificate;
 
-use super::{Answering, presented};
+use super::{EndpointFuture, server_chain};
 use crate::database::Key;
 use crate::describe::CertificateInfo;
 use crate::serve::answer::{Failure, Success, code};
 use crate::serve::app::App;
 use crate::serve::dispatch::Call;
 
-pub(super) fn certinfo(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn certinfo(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let document = call.document()?;
         let root = document.root();
@@ -21,7 +21,7 @@ pub(super) fn certinfo(app: &App, call: Call) -> Answering<'_> {
         let certificate = match (text("certificate")?, text("domain")?) {
             (Some(pem), _) => parse(pem)?,
             (None, Some(domain)) => {
-                let shown = presented(domain, text("ip")?).await?;
+                let shown = server_chain(domain, text("ip")?).await?;
                 shown.into_iter().next().ok_or_else(|| Failure::internal("nothing was shown"))?
             }
             (None, None) => match (text("serial")?, text("authority_key_id")?) {

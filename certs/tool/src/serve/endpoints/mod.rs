@@ -1,4 +1,4 @@
-//! The endpoints: each a name, a method, what it needs, and a function.
+//! Table of all endpoints with their methods, prerequisites and functions.
 
 mod bundle;
 mod certadd;
@@ -21,15 +21,15 @@ use super::app::App;
 use super::dispatch::Call;
 use crate::database::Database;
 
-type Answering<'a> = Pin<Box<dyn Future<Output = Result<Success, Failure>> + Send + 'a>>;
+type EndpointFuture<'a> = Pin<Box<dyn Future<Output = Result<Success, Failure>> + Send + 'a>>;
 
 pub(super) struct Endpoint {
-    /// What stands after the prefix of the path.
+    /// The path after the prefix.
     pub name: &'static str,
     pub method: Method,
-    /// What is missing for it, if anything.
+    /// Fails with the missing prerequisite.
     pub needs: fn(&App) -> Result<(), String>,
-    pub handle: for<'a> fn(&'a App, Call) -> Answering<'a>,
+    pub handle: for<'a> fn(&'a App, Call) -> EndpointFuture<'a>,
 }
 
 pub(super) const ALL: &[Endpoint] = &[
@@ -141,10 +141,10 @@ fn database(app: &App) -> Result<&Arc<dyn Database>, Failure> {
     app.database.as_ref().ok_or_else(|| Failure::internal("no database is configured"))
 }
 
-/// What the listener of `domain` shows, looked at where waiting for it holds up nobody.
-async fn presented(domain: &str, ip: Option<&str>) -> Result<Vec<Certificate>, Failure> {
+/// Reads the certificates of the server at `domain` on the blocking thread pool.
+async fn server_chain(domain: &str, ip: Option<&str>) -> Result<Vec<Certificate>, Failure> {
     let endpoint = crate::bundle::Endpoint::parse(domain, ip);
-    let looking = tokio::task::spawn_blocking(move || crate::bundle::presented_by(&endpoint));
-    let shown = looking.await.map_err(|_| Failure::internal("the request broke off"))?;
-    shown.map_err(|error| Failure::numbered(code::DIAL, format_args!("{error:#}")))
+    let fetching = tokio::task::spawn_blocking(move || crate::bundle::fetch_chain(&endpoint));
+    let chain = fetching.await.map_err(|_| Failure::internal("the request was interrupted"))?;
+    chain.map_err(|error| Failure::numbered(code::DIAL, format_args!("{error:#}")))
 }

@@ -1,4 +1,4 @@
-//! `revoke`, `crl`, `gencrl` and `ocspsign`.
+//! The endpoints `revoke`, `crl`, `gencrl` and `ocspsign`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -9,10 +9,10 @@ use serde::Deserialize;
 use serde_json::json;
 use time::OffsetDateTime;
 
-use super::{Answering, database};
+use super::{EndpointFuture, database};
 use crate::database::Key;
 use crate::flag::parse_duration;
-use crate::ocsp::sign::{day, sign as sign_answer};
+use crate::ocsp::sign::{day, sign_response};
 use crate::revocation::{crl, gencrl};
 use crate::serve::answer::{Failure, Success, code};
 use crate::serve::app::App;
@@ -29,7 +29,7 @@ struct RevokeRequest {
     reason: String,
 }
 
-pub(super) fn revoke(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn revoke(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let request: RevokeRequest = call.json("Unable to parse revocation request")?;
         if request.serial.is_empty() {
@@ -45,7 +45,7 @@ pub(super) fn revoke(app: &App, call: Call) -> Answering<'_> {
     })
 }
 
-pub(super) fn crl(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn crl(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let lifetime = match call.query.get("expiry").filter(|text| !text.is_empty()) {
             None => gencrl::WEEK,
@@ -54,7 +54,7 @@ pub(super) fn crl(app: &App, call: Call) -> Answering<'_> {
         };
         let issuer = app.issuer().ok_or_else(|| Failure::internal("no CA key is here"))?;
         let now = OffsetDateTime::now_utc();
-        let signing = crl::sign(database(app)?.as_ref(), issuer, lifetime, now);
+        let signing = crl::sign_list(database(app)?.as_ref(), issuer, lifetime, now);
         let der = signing.await.map_err(|error| Failure::internal(format_args!("{error:#}")))?;
         Ok(Success::new(STANDARD.encode(der)))
     })
@@ -69,12 +69,12 @@ struct CrlRequest {
     serial_number: Option<Vec<String>>,
     #[serde(default)]
     issuing_key: String,
-    /// Seconds; a week without them.
+    /// Seconds; a week if empty.
     #[serde(default)]
     expire_time: String,
 }
 
-pub(super) fn gencrl(_app: &App, call: Call) -> Answering<'_> {
+pub(super) fn gencrl(_app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let request: CrlRequest = call.json("Unable to parse CRL request")?;
         let seconds = match request.expire_time.as_str() {
@@ -121,7 +121,7 @@ fn good() -> String {
     "good".to_owned()
 }
 
-pub(super) fn ocspsign(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn ocspsign(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let request: OcspSignRequest = call.json("Unable to parse sign request")?;
         let certificate = Certificate::from_pem(&request.certificate).map_err(|error| {
@@ -144,7 +144,7 @@ pub(super) fn ocspsign(app: &App, call: Call) -> Answering<'_> {
             let message = "Certificate not issued by this issuer";
             Failure::numbered(code::OCSP_ISSUER_MISMATCH, message)
         })?;
-        let der = sign_answer(responder, &certificate, status, hash, interval, now)
+        let der = sign_response(responder, &certificate, status, hash, interval, now)
             .map_err(|error| Failure::internal(format_args!("{error:#}")))?;
         Ok(Success::new(json!({"ocspResponse": STANDARD.encode(der)})))
     })

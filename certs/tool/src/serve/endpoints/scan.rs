@@ -1,20 +1,20 @@
-//! `scan` and `scaninfo`.
+//! The endpoints `scan` and `scaninfo`.
 
 use std::time::Duration;
 
-use super::Answering;
+use super::EndpointFuture;
 use crate::flag::parse_duration;
 use crate::scan::{Scan, describe};
 use crate::serve::answer::{Failure, Success};
 use crate::serve::app::App;
 use crate::serve::dispatch::Call;
 
-/// How long a host may be scanned: CFSSL's bounds.
+/// Default and limits of a scan's timeout, as in CFSSL.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const MIN_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
-pub(super) fn scan(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn scan(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let text = |name: &str| call.query.get(name).map(String::as_str).unwrap_or_default();
         let timeout = timeout(text("timeout"))?;
@@ -43,6 +43,6 @@ fn timeout(text: &str) -> Result<Duration, Failure> {
     }
 }
 
-pub(super) fn scaninfo(_app: &App, _call: Call) -> Answering<'_> {
+pub(super) fn scaninfo(_app: &App, _call: Call) -> EndpointFuture<'_> {
     Box::pin(async { Ok(Success::new(describe())) })
 }

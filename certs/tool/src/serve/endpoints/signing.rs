@@ -1,9 +1,9 @@
-//! `info`, `sign` and `authsign`.
+//! The endpoints `info`, `sign` and `authsign`.
 
 use serde_json::{Map, Value};
 use time::OffsetDateTime;
 
-use super::{Answering, bundle};
+use super::{EndpointFuture, bundle};
 use crate::json::Document;
 use crate::remote::AuthenticatedRequest;
 use crate::serve::answer::{Failure, Success};
@@ -11,7 +11,7 @@ use crate::serve::app::App;
 use crate::serve::dispatch::Call;
 use crate::sign::SignRequest;
 
-pub(super) fn info(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn info(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let document = call.document()?;
         let root = document.root();
@@ -22,24 +22,24 @@ pub(super) fn info(app: &App, call: Call) -> Answering<'_> {
     })
 }
 
-pub(super) fn sign(app: &App, call: Call) -> Answering<'_> {
+pub(super) fn sign(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
-        let ask = SignRequest::read(&call.document()?.root())?;
-        if app.profile(&ask.profile)?.auth_key.is_some() {
+        let sign_request = SignRequest::read(&call.document()?.root())?;
+        if app.profile(&sign_request.profile)?.auth_key.is_some() {
             return Err(Failure::bad_request("authentication required"));
         }
-        answer(app, &ask).await
+        answer(app, &sign_request).await
     })
 }
 
-/// The token is looked at before the request is: who cannot prove that it may ask learns nothing
-/// of what it asks.
-pub(super) fn authsign(app: &App, call: Call) -> Answering<'_> {
+/// Verifies the token before it parses the request, so that unauthenticated clients learn nothing from
+/// error messages.
+pub(super) fn authsign(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let wrapped: AuthenticatedRequest =
             call.json("Unable to parse authenticated sign request")?;
-        let text = String::from_utf8(wrapped.request.clone())
-            .map_err(|_| Failure::bad_request("request: it is not text"))?;
+        let text = textfile::into_text(wrapped.request.clone())
+            .map_err(|error| Failure::bad_request(format_args!("request: {error}")))?;
         let document = Document::parse("request", text)?;
         let profile = document.root().text_of("profile")?.unwrap_or_default();
         let profile = app.profile(profile)?;
@@ -54,17 +54,17 @@ pub(super) fn authsign(app: &App, call: Call) -> Answering<'_> {
     })
 }
 
-async fn answer(app: &App, ask: &SignRequest) -> Result<Success, Failure> {
-    let certificate = app.signer.sign(ask, OffsetDateTime::now_utc()).await?;
+async fn answer(app: &App, sign_request: &SignRequest) -> Result<Success, Failure> {
+    let certificate = app.signer.issue(sign_request, OffsetDateTime::now_utc()).await?;
     let mut result = Map::new();
     result.insert("certificate".to_owned(), Value::from(certificate.as_str()));
-    if !ask.bundle {
+    if !sign_request.bundle {
         return Ok(Success::new(result));
     }
-    bundle::beside(app, result, &certificate)
+    bundle::with_bundle(app, result, &certificate)
 }
 
-/// What is served of `sign` and `authsign`: CFSSL's rules.
+/// `sign` is served if a profile needs no authentication, `authsign` if one does, as in CFSSL.
 pub(super) fn needs_open_profile(app: &App) -> Result<(), String> {
     app.signer.check()?;
     match app.signer.profiles().any(|profile| profile.auth_key.is_none()) {

@@ -1,0 +1,50 @@
+//! Resources of admissionregistration.k8s.io: webhooks and policies that check and change writes.
+
+mod binding;
+mod expression;
+mod match_resources;
+mod mutating_policy;
+mod rule;
+mod validating_policy;
+mod webhook;
+mod webhook_client;
+mod webhook_configuration;
+
+use crate::resource::{Column, Resource, Strategy};
+
+const GROUP: &str = "admissionregistration.k8s.io";
+
+/// Warnings about objects that have no effect yet.
+const NO_WEBHOOKS: &str =
+    "the configuration is stored, but this server does not call admission webhooks yet";
+const NO_POLICIES: &str =
+    "the object is stored, but this server does not evaluate admission policies yet";
+
+pub fn rows() -> Vec<Resource> {
+    vec![
+        mutating_policy::row(),
+        binding::mutating_row(),
+        webhook_configuration::mutating_row(),
+        validating_policy::row(),
+        binding::validating_row(),
+        webhook_configuration::validating_row(),
+    ]
+}
+
+/// What the kinds of this group share.
+fn row(
+    kind: &'static str,
+    plural: &'static str,
+    strategy: impl Strategy + 'static,
+    mut columns: Vec<Column>,
+) -> Resource {
+    columns.insert(0, Column::object_name());
+    columns.push(Column::age());
+    Resource::row(kind, plural, strategy)
+        .in_group(GROUP)
+        .in_category("api-extensions")
+        .cluster_scoped()
+        .with_generation()
+        .updating_known_versions()
+        .columns(columns)
+}

@@ -1,0 +1,72 @@
+//! ValidatingWebhookConfiguration and MutatingWebhookConfiguration.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::{NO_WEBHOOKS, row, webhook};
+use crate::resource::fields::{items, text};
+use crate::resource::{Column, Resource, Strategy};
+use crate::validation::FieldError;
+
+pub fn validating_row() -> Resource {
+    let (kind, plural) = ("ValidatingWebhookConfiguration", "validatingwebhookconfigurations");
+    row(kind, plural, WebhookStrategy, columns())
+}
+
+pub fn mutating_row() -> Resource {
+    let (kind, plural) = ("MutatingWebhookConfiguration", "mutatingwebhookconfigurations");
+    row(kind, plural, WebhookStrategy, columns())
+}
+
+fn columns() -> Vec<Column> {
+    vec![Column::new("Webhooks", "integer", "Number of webhooks.").count("webhooks")]
+}
+
+/// For both kinds: fields that only one of them has are unknown to the other's schema.
+struct WebhookStrategy;
+
+impl Strategy for WebhookStrategy {
+    fn validate(&self, configuration: &Value) -> Vec<FieldError> {
+        let mut errors = Vec::new();
+        let mut seen = BTreeSet::new();
+        for (index, webhook) in items(configuration, "webhooks").iter().enumerate() {
+            let path = format!("webhooks[{index}]");
+            errors.extend(webhook::validate(webhook, &path));
+            let name = text(webhook, "name");
+            if !name.is_empty() && !seen.insert(name) {
+                errors.push(FieldError::duplicate(format!("{path}.name"), name));
+            }
+        }
+        errors
+    }
+
+    fn warnings(&self, _configuration: &Value) -> Vec<String> {
+        vec![NO_WEBHOOKS.to_owned()]
+    }
+
+    fn update_warnings(&self, configuration: &Value, _old: &Value) -> Vec<String> {
+        self.warnings(configuration)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::validation::aggregate;
+
+    #[test]
+    fn webhooks_have_different_names() {
+        let webhook = json!({"name": "check.example.com", "sideEffects": "None",
+            "clientConfig": {"url": "https://hook.example.com/x"},
+            "admissionReviewVersions": ["v1"]});
+        let configuration = json!({"webhooks": [webhook, webhook]});
+        assert_eq!(
+            aggregate(&WebhookStrategy.validate(&configuration)),
+            "webhooks[1].name: Duplicate value: \"check.example.com\""
+        );
+        assert_eq!(WebhookStrategy.validate(&json!({})), []);
+    }
+}

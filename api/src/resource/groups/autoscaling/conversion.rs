@@ -1,0 +1,144 @@
+//! HorizontalPodAutoscalers between the stored second version and the first, which only knows the
+//! use of CPU. What else there is goes into annotations, as upstream.
+
+use serde_json::{Map, Value, json};
+
+use super::old_metrics::{CURRENT, WANTED, from_old, to_old};
+use crate::resource::fields::{at, ensure, entry, text};
+
+const METRICS: &str = "autoscaling.alpha.kubernetes.io/metrics";
+const CURRENT_METRICS: &str = "autoscaling.alpha.kubernetes.io/current-metrics";
+const CONDITIONS: &str = "autoscaling.alpha.kubernetes.io/conditions";
+const BEHAVIOR: &str = "autoscaling.alpha.kubernetes.io/behavior";
+
+pub fn to_second(mut autoscaler: Value) -> Value {
+    let noted = |name| -> Option<Value> {
+        serde_json::from_str(entry(&autoscaler, "metadata.annotations", name)?).ok()
+    };
+    let all = |noted: Option<Value>, names| -> Vec<Value> {
+        let metrics = noted.as_ref().and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
+        metrics.iter().map(|metric| from_old(metric, names)).collect()
+    };
+    let (mut metrics, mut current) =
+        (all(noted(METRICS), &WANTED), all(noted(CURRENT_METRICS), &CURRENT));
+    let (behavior, conditions) = (noted(BEHAVIOR), noted(CONDITIONS));
+    if let Some(wanted) = take(&mut autoscaler, "spec", "targetCPUUtilizationPercentage") {
+        let target = json!({"type": "Utilization", "averageUtilization": wanted});
+        let cpu = json!({"type": "Resource", "resource": {"name": "cpu", "target": target}});
+        metrics.insert(0, cpu);
+    }
+    if let Some(used) = take(&mut autoscaler, "status", "currentCPUUtilizationPercentage") {
+        let now = json!({"averageUtilization": used});
+        let cpu = json!({"type": "Resource", "resource": {"name": "cpu", "current": now}});
+        current.insert(0, cpu);
+    }
+    insert(&mut autoscaler, "spec", "metrics", non_empty(metrics));
+    insert(&mut autoscaler, "spec", "behavior", behavior);
+    insert(&mut autoscaler, "status", "currentMetrics", non_empty(current));
+    insert(&mut autoscaler, "status", "conditions", conditions);
+    for name in [METRICS, CURRENT_METRICS, CONDITIONS, BEHAVIOR] {
+        take(&mut autoscaler, "metadata.annotations", name);
+    }
+    versioned(autoscaler, "autoscaling/v2")
+}
+
+pub fn to_first(mut autoscaler: Value) -> Value {
+    let list = |value: Option<Value>| match value {
+        Some(Value::Array(items)) => items,
+        _ => Vec::new(),
+    };
+    let mut metrics = list(take(&mut autoscaler, "spec", "metrics"));
+    let mut current = list(take(&mut autoscaler, "status", "currentMetrics"));
+    let wanted = take_cpu(&mut metrics, "resource.target.averageUtilization");
+    let used = take_cpu(&mut current, "resource.current.averageUtilization");
+    insert(&mut autoscaler, "spec", "targetCPUUtilizationPercentage", wanted);
+    insert(&mut autoscaler, "status", "currentCPUUtilizationPercentage", used);
+    let old = |metrics: &[Value], names| {
+        non_empty(metrics.iter().map(|metric| to_old(metric, names)).collect())
+    };
+    let conditions = take(&mut autoscaler, "status", "conditions");
+    for (name, value) in [
+        (METRICS, old(&metrics, &WANTED)),
+        (CURRENT_METRICS, old(&current, &CURRENT)),
+        (CONDITIONS, conditions),
+        (BEHAVIOR, take(&mut autoscaler, "spec", "behavior")),
+    ] {
+        if let Some(value) = value
+            && let Some(annotations) = ensure(&mut autoscaler, "metadata.annotations")
+        {
+            annotations.insert(name.to_owned(), value.to_string().into());
+        }
+    }
+    versioned(autoscaler, "autoscaling/v1")
+}
+
+/// Takes the first metric that is the use of CPU out of the list.
+fn take_cpu(metrics: &mut Vec<Value>, amount: &str) -> Option<Value> {
+    let is_cpu =
+        |metric: &Value| text(metric, "resource.name") == "cpu" && at(metric, amount).is_some();
+    let index = metrics.iter().position(is_cpu)?;
+    at(&metrics.remove(index), amount).cloned()
+}
+
+fn non_empty(items: Vec<Value>) -> Option<Value> {
+    (!items.is_empty()).then(|| items.into())
+}
+
+fn members<'a>(object: &'a mut Value, path: &str) -> Option<&'a mut Map<String, Value>> {
+    crate::resource::fields::at_mut(object, path)?.as_object_mut()
+}
+
+fn take(object: &mut Value, path: &str, field: &str) -> Option<Value> {
+    members(object, path)?.remove(field).filter(|value| !value.is_null())
+}
+
+fn insert(object: &mut Value, path: &str, field: &str, value: Option<Value>) {
+    if let Some(value) = value
+        && let Some(parent) = ensure(object, path)
+    {
+        parent.insert(field.to_owned(), value);
+    }
+}
+
+fn versioned(mut autoscaler: Value, version: &str) -> Value {
+    // Annotations that only held other fields leave no empty map.
+    if members(&mut autoscaler, "metadata.annotations").is_some_and(|map| map.is_empty()) {
+        take(&mut autoscaler, "metadata", "annotations");
+    }
+    if autoscaler.is_object() {
+        autoscaler["apiVersion"] = version.into();
+        autoscaler["kind"] = "HorizontalPodAutoscaler".into();
+    }
+    autoscaler
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn second() -> Value {
+        json!({"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler",
+            "metadata": {"name": "a"}, "spec": {"maxReplicas": 3,
+                "behavior": {"scaleUp": {"selectPolicy": "Max"}}, "metrics": [
+                {"type": "Resource", "resource": {"name": "cpu",
+                    "target": {"type": "Utilization", "averageUtilization": 70}}},
+                {"type": "Pods", "pods": {"metric": {"name": "rps"},
+                    "target": {"type": "AverageValue", "averageValue": "1"}}}]},
+            "status": {"desiredReplicas": 1, "conditions": [{"type": "AbleToScale"}]}})
+    }
+
+    #[test]
+    fn the_first_version_notes_what_it_does_not_know() {
+        let first = to_first(second());
+        assert_eq!(first["spec"], json!({"maxReplicas": 3, "targetCPUUtilizationPercentage": 70}));
+        assert_eq!(first["metadata"]["annotations"].as_object().map(Map::len), Some(3));
+        assert_eq!(to_second(first), second());
+    }
+
+    #[test]
+    fn a_simple_one_has_no_annotations() {
+        let first = json!({"apiVersion": "autoscaling/v1", "kind": "HorizontalPodAutoscaler",
+            "metadata": {"name": "a"}, "spec": {"targetCPUUtilizationPercentage": 50}});
+        assert_eq!(to_first(to_second(first.clone())), first);
+    }
+}

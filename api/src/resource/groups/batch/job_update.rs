@@ -1,0 +1,128 @@
+//! Updates of a Job: the fields that may change.
+
+use serde_json::Value;
+
+use super::job_status;
+use crate::resource::fields::{at, flag, has, number, same, same_at, text};
+use crate::resource::immutable;
+use crate::validation::FieldError;
+
+const IMMUTABLE: &str = "field is immutable";
+
+pub(super) fn validate(job: &Value, old: &Value) -> Vec<FieldError> {
+    let mut errors: Vec<FieldError> = validate_completions(job, old).into_iter().collect();
+    errors.extend(immutable(job, old, "spec.selector"));
+    errors.extend(validate_template(job, old));
+    for path in [
+        "spec.completionMode",
+        "spec.podFailurePolicy",
+        "spec.backoffLimitPerIndex",
+        "spec.managedBy",
+        "spec.successPolicy",
+    ] {
+        errors.extend(immutable(job, old, path));
+    }
+    errors
+}
+
+/// Indexed jobs can be scaled: completions and parallelism together.
+fn validate_completions(job: &Value, old: &Value) -> Option<FieldError> {
+    const PATH: &str = "spec.completions";
+    if text(job, "spec.completionMode") != "Indexed" {
+        return immutable(job, old, PATH);
+    }
+    let completions = number(job, PATH);
+    let is_scaled = completions == number(job, "spec.parallelism");
+    if same_at(job, old, PATH) || !has(job, PATH) || is_scaled {
+        return None;
+    }
+    let detail = "can only be modified in tandem with spec.parallelism";
+    Some(FieldError::invalid(PATH, completions, detail))
+}
+
+/// The template stays, but while a suspended job has no pods, a queue may decide where they will run
+/// and what they get.
+fn validate_template(job: &Value, old: &Value) -> Option<FieldError> {
+    let null = Value::Null;
+    let new = at(job, "spec.template").unwrap_or(&null);
+    let before = at(old, "spec.template").unwrap_or(&null);
+    let is_open = flag(old, "spec.suspend")
+        && (!has(old, "status.startTime") || job_status::has(old, "Suspended"))
+        && number(old, "status.active") == 0;
+    if !is_open {
+        return (!same(new, before))
+            .then(|| FieldError::invalid("spec.template", new.clone(), IMMUTABLE));
+    }
+    let spec = |template: &Value| at(template, "spec").map(fixed_part).unwrap_or_default();
+    (!same(&spec(new), &spec(before))).then(|| {
+        let shown = at(new, "spec").cloned().unwrap_or_default();
+        FieldError::invalid("spec.template.spec", shown, IMMUTABLE)
+    })
+}
+
+/// A pod spec without what may change while the job is suspended.
+fn fixed_part(spec: &Value) -> Value {
+    let mut spec = spec.clone();
+    let Some(members) = spec.as_object_mut() else { return spec };
+    for free in ["nodeSelector", "tolerations", "schedulingGates"] {
+        members.remove(free);
+    }
+    if let Some(Value::Object(affinity)) = members.get_mut("affinity") {
+        affinity.remove("nodeAffinity");
+    }
+    for list in ["containers", "initContainers"] {
+        let containers = members.get_mut(list).and_then(Value::as_array_mut);
+        for container in containers.into_iter().flatten().filter_map(Value::as_object_mut) {
+            container.remove("resources");
+        }
+    }
+    spec
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn job(suspend: bool) -> Value {
+        json!({"spec": {"suspend": suspend, "completions": 1, "parallelism": 1, "template": {
+            "metadata": {"labels": {"a": "b"}},
+            "spec": {"containers": [{"name": "a", "image": "i"}]}}}})
+    }
+
+    fn fields(suspend: bool, change: fn(&mut Value)) -> Vec<String> {
+        let old = job(suspend);
+        let mut new = old.clone();
+        change(&mut new["spec"]);
+        validate(&new, &old).into_iter().map(|error| error.field).collect()
+    }
+
+    #[test]
+    fn a_queue_may_place_the_pods_of_a_suspended_job() {
+        let place = |spec: &mut Value| {
+            spec["template"]["spec"]["nodeSelector"] = json!({"a": "b"});
+            spec["template"]["spec"]["containers"][0]["resources"] =
+                json!({"limits": {"cpu": "1"}});
+            spec["template"]["metadata"]["labels"]["c"] = json!("d");
+        };
+        assert!(fields(true, place).is_empty());
+        assert_eq!(fields(false, place), ["spec.template"]);
+        let image = |spec: &mut Value| {
+            spec["template"]["spec"]["containers"][0]["image"] = json!("x");
+        };
+        assert_eq!(fields(true, image), ["spec.template.spec"]);
+    }
+
+    #[test]
+    fn indexed_jobs_scale() {
+        assert_eq!(fields(false, |spec| spec["completions"] = json!(2)), ["spec.completions"]);
+        let mut old = job(false);
+        old["spec"]["completionMode"] = json!("Indexed");
+        let mut new = old.clone();
+        new["spec"]["completions"] = json!(2);
+        assert_eq!(validate(&new, &old).len(), 1);
+        new["spec"]["parallelism"] = json!(2);
+        assert_eq!(validate(&new, &old), []);
+    }
+}

@@ -1,0 +1,43 @@
+//! Table cells that volumes and claims share.
+
+use serde_json::Value;
+
+use crate::resource::fields::{at, has, items, text};
+use crate::resource::resources::amount;
+
+/// Access modes in their short forms: `RWO,ROX`.
+pub fn access_modes(object: &Value, path: &str) -> String {
+    let modes: Vec<&str> = items(object, path).iter().filter_map(Value::as_str).collect();
+    [
+        ("ReadWriteOnce", "RWO"),
+        ("ReadOnlyMany", "ROX"),
+        ("ReadWriteMany", "RWX"),
+        ("ReadWriteOncePod", "RWOP"),
+    ]
+    .into_iter()
+    .filter(|(mode, _)| modes.contains(mode))
+    .map(|(_, short)| short)
+    .collect::<Vec<_>>()
+    .join(",")
+}
+
+pub fn phase(object: &Value) -> &str {
+    let is_deleted = has(object, "metadata.deletionTimestamp");
+    if is_deleted { "Terminating" } else { text(object, "status.phase") }
+}
+
+pub fn size(object: &Value, path: &str) -> String {
+    amount(object, path, "storage").map_or_else(String::new, |size| size.to_string())
+}
+
+/// The class, from the older annotation if that is set.
+pub fn class(object: &Value) -> &str {
+    const ANNOTATION: &str = "volume.beta.kubernetes.io/storage-class";
+    crate::resource::fields::entry(object, "metadata.annotations", ANNOTATION)
+        .unwrap_or_else(|| text(object, "spec.storageClassName"))
+}
+
+pub fn text_or_unset(object: &Value, path: &str) -> String {
+    let value = at(object, path).and_then(Value::as_str);
+    value.filter(|value| !value.is_empty()).unwrap_or("<unset>").to_owned()
+}

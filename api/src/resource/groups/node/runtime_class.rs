@@ -1,0 +1,62 @@
+//! RuntimeClass.
+
+use serde_json::Value;
+
+use crate::resource::fields::{items, map};
+use crate::resource::pod_spec::validate_tolerations;
+use crate::resource::resources::validate_quantity;
+use crate::resource::{Check, Column, Resource, Strategy};
+use crate::validation::{FieldError, metadata, names};
+
+pub fn row() -> Resource {
+    Resource::row("RuntimeClass", "runtimeclasses", RuntimeClassStrategy)
+        .in_group("node.k8s.io")
+        .cluster_scoped()
+        .updating_known_versions()
+        .immutable_null("handler")
+        .required("handler")
+        .rule("handler", Check::Form(|handler| names::in_bytes(names::dns1123_label(handler))))
+        .columns(vec![
+            Column::object_name(),
+            Column::new("Handler", "string", "Configuration of the container runtime.")
+                .at("handler"),
+            Column::age(),
+        ])
+}
+
+struct RuntimeClassStrategy;
+
+impl Strategy for RuntimeClassStrategy {
+    fn validate(&self, class: &Value) -> Vec<FieldError> {
+        let overhead = map(class, "overhead.podFixed").into_iter().flatten();
+        // Upstream names the field `limits`, as in the resources of a container.
+        let mut errors: Vec<FieldError> = overhead
+            .filter_map(|(name, amount)| {
+                validate_quantity(amount, &format!("overhead.limits[{name}]"))
+            })
+            .collect();
+        if let Some(selector) = map(class, "scheduling.nodeSelector") {
+            errors.extend(metadata::validate_labels(selector, "scheduling.nodeSelector"));
+        }
+        let tolerations = items(class, "scheduling.tolerations");
+        errors.extend(validate_tolerations(tolerations, "scheduling.tolerations"));
+        errors
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn overhead_and_scheduling_are_checked() {
+        let class = json!({"handler": "kata", "overhead": {"podFixed": {"cpu": "-1"}},
+            "scheduling": {"nodeSelector": {"a": "b"}, "tolerations": [{"key": "a", "operator": "Exist"}]}});
+        let fields: Vec<String> =
+            row().validate(&class).into_iter().map(|error| error.field).collect();
+        assert_eq!(fields, ["overhead.limits[cpu]", "scheduling.tolerations[0].operator"]);
+        assert!(row().validate(&json!({"handler": "runc"})).is_empty());
+    }
+}

@@ -1,0 +1,89 @@
+//! Status of a ResourceClaim: which devices it got, and for whom they are reserved.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::device_claim::{UNKNOWN_REQUEST, request_names};
+use crate::resource::fields::{at, has, items, text};
+use crate::validation::{FieldError, values};
+
+const MAX_CONSUMERS: usize = 256;
+
+/// `pending`, `allocated,reserved`, `deleted,allocated`, …
+pub fn state(claim: &Value) -> String {
+    let is_deleted = has(claim, "metadata.deletionTimestamp");
+    let is_allocated = has(claim, "status.allocation");
+    let states = [
+        (is_deleted, "deleted"),
+        (!is_deleted && !is_allocated, "pending"),
+        (is_allocated, "allocated"),
+        (is_allocated && !items(claim, "status.reservedFor").is_empty(), "reserved"),
+    ];
+    states.iter().filter(|(is, _)| *is).map(|(_, state)| *state).collect::<Vec<_>>().join(",")
+}
+
+pub fn validate(claim: &Value, old: &Value) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    let known = at(claim, "spec.devices").map(request_names).unwrap_or_default();
+    for (index, result) in items(claim, "status.allocation.devices.results").iter().enumerate() {
+        let path = format!("status.allocation.devices.results[{index}]");
+        let request = text(result, "request");
+        if !known.contains(request) {
+            errors.push(FieldError::invalid(format!("{path}.request"), request, UNKNOWN_REQUEST));
+        }
+        for field in ["driver", "pool", "device"] {
+            errors.extend(values::required(result, field, &path));
+        }
+    }
+    // Devices are given and taken back, not exchanged.
+    if has(claim, "status.allocation") && has(old, "status.allocation") {
+        errors.extend(values::unchanged(claim, old, "status.allocation"));
+    }
+    errors.extend(validate_consumers(claim));
+    errors
+}
+
+fn validate_consumers(claim: &Value) -> Vec<FieldError> {
+    const PATH: &str = "status.reservedFor";
+    let consumers = items(claim, PATH);
+    let mut errors = Vec::new();
+    if consumers.len() > MAX_CONSUMERS {
+        errors.push(FieldError::too_many(PATH, consumers.len(), MAX_CONSUMERS));
+    }
+    if !consumers.is_empty() && !has(claim, "status.allocation") {
+        let detail = "may not be specified when `allocated` is not set";
+        errors.push(FieldError::forbidden(PATH, detail));
+    }
+    let mut seen = BTreeSet::new();
+    for (index, consumer) in consumers.iter().enumerate() {
+        let path = format!("{PATH}[{index}]");
+        for field in ["resource", "name", "uid"] {
+            errors.extend(values::required(consumer, field, &path));
+        }
+        if !seen.insert(text(consumer, "uid")) {
+            errors.push(FieldError::duplicate(path, consumer.clone()));
+        }
+    }
+    errors
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_allocated_devices_are_reserved() {
+        let result = json!({"request": "gpu", "driver": "a.b", "pool": "p", "device": "d"});
+        let consumer = json!({"resource": "pods", "name": "a", "uid": "1"});
+        let mut claim = json!({"spec": {"devices": {"requests": [{"name": "gpu"}]}},
+            "status": {"allocation": {"devices": {"results": [result]}}, "reservedFor": [consumer]}});
+        assert_eq!(validate(&claim, &json!({})), []);
+        assert_eq!(state(&claim), "allocated,reserved");
+        claim["status"]["allocation"] = Value::Null;
+        assert_eq!(validate(&claim, &json!({})).len(), 1);
+        assert_eq!(state(&claim), "pending");
+    }
+}

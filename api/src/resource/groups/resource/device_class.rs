@@ -1,0 +1,63 @@
+//! DeviceClass.
+
+use serde_json::Value;
+
+use super::{GROUP, device_request, driver_config};
+use crate::resource::fields::{at, text};
+use crate::resource::{Column, Resource, Strategy};
+use crate::validation::{FieldError, names, values};
+
+pub fn row() -> Resource {
+    Resource::row("DeviceClass", "deviceclasses", ClassStrategy)
+        .in_group(GROUP)
+        .cluster_scoped()
+        .with_generation()
+        .returning_deleted()
+        .named_by(validate_name)
+        .columns(vec![Column::object_name(), Column::age()])
+}
+
+fn validate_name(name: &str) -> Vec<String> {
+    names::in_bytes(names::dns1123_subdomain(name))
+}
+
+struct ClassStrategy;
+
+impl Strategy for ClassStrategy {
+    fn validate(&self, class: &Value) -> Vec<FieldError> {
+        let spec = at(class, "spec").unwrap_or(&Value::Null);
+        let mut errors = device_request::validate_selectors(spec, "spec.selectors");
+        errors.extend(driver_config::validate(spec, "spec"));
+        let resource = text(spec, "extendedResourceName");
+        if !resource.is_empty() {
+            errors.extend(validate_resource(resource));
+        }
+        errors
+    }
+}
+
+/// Validates the name under which containers ask for devices of the class.
+fn validate_resource(name: &str) -> Vec<FieldError> {
+    const PATH: &str = "spec.extendedResourceName";
+    if !name.contains('/') {
+        let detail = "a name must be a domain-prefixed path, such as 'example.com/my-prop'";
+        return vec![FieldError::invalid(PATH, name, detail)];
+    }
+    values::form(PATH, name, names::qualified_name)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn resources_have_a_domain() {
+        let with = |name: &str| {
+            ClassStrategy.validate(&json!({"spec": {"extendedResourceName": name}})).len()
+        };
+        assert_eq!((with("example.com/gpu"), with("gpu"), with("a b/c")), (0, 1, 1));
+        assert_eq!(ClassStrategy.validate(&json!({"spec": {"selectors": [{}]}})).len(), 1);
+    }
+}

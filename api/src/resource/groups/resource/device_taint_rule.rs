@@ -1,0 +1,61 @@
+//! DeviceTaintRule. When a taint was added is noted by the apiserver, which has the clock.
+
+use serde_json::{Value, json};
+
+use super::{GROUP, devices, driver_config};
+use crate::resource::age::since;
+use crate::resource::fields::{at, text};
+use crate::resource::{Column, Resource, Strategy};
+use crate::validation::FieldError;
+
+pub fn row() -> Resource {
+    let column = |name, path, description| Column::new(name, "string", description).at(path);
+    Resource::row("DeviceTaintRule", "devicetaintrules", RuleStrategy)
+        .in_group(GROUP)
+        .cluster_scoped()
+        .with_generation()
+        .updating_known_versions()
+        .status()
+        .columns(vec![
+            Column::object_name(),
+            column("Key", "spec.taint.key", "Key of the taint."),
+            column("Value", "spec.taint.value", "Value of the taint."),
+            column("Effect", "spec.taint.effect", "What the taint does."),
+            Column::new("TimeAdded", "string", "Time since the taint was added.")
+                .by(|rule, now| since(text(rule, "spec.taint.timeAdded"), now).into()),
+            Column::age(),
+        ])
+}
+
+struct RuleStrategy;
+
+impl Strategy for RuleStrategy {
+    fn prepare_for_create(&self, rule: &mut Value) {
+        rule["status"] = json!({});
+    }
+
+    fn validate(&self, rule: &Value) -> Vec<FieldError> {
+        const DRIVER: &str = "spec.deviceSelector.driver";
+        let mut errors = Vec::new();
+        if let Some(driver) = at(rule, DRIVER).and_then(Value::as_str) {
+            errors.extend(driver_config::validate_driver(driver, DRIVER, false));
+        }
+        let taint = at(rule, "spec.taint").unwrap_or(&Value::Null);
+        errors.extend(devices::validate_taint(taint, "spec.taint"));
+        errors
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rule_has_a_whole_taint() {
+        let taint = json!({"key": "a.b/c", "effect": "NoSchedule"});
+        assert_eq!(RuleStrategy.validate(&json!({"spec": {"taint": taint}})), []);
+        let odd = json!({"spec": {"taint": taint, "deviceSelector": {"driver": ""}}});
+        assert_eq!(RuleStrategy.validate(&odd).len(), 1);
+        assert_eq!(RuleStrategy.validate(&json!({})).len(), 3);
+    }
+}

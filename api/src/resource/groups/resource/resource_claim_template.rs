@@ -1,0 +1,39 @@
+//! ResourceClaimTemplate.
+
+use serde_json::Value;
+
+use super::{GROUP, device_claim};
+use crate::resource::fields::{at, map};
+use crate::resource::{Column, Resource, Strategy};
+use crate::validation::{FieldError, metadata, values};
+
+pub fn row() -> Resource {
+    Resource::row("ResourceClaimTemplate", "resourceclaimtemplates", TemplateStrategy)
+        .in_group(GROUP)
+        .returning_deleted()
+        .columns(vec![Column::object_name(), Column::age()])
+}
+
+struct TemplateStrategy;
+
+impl Strategy for TemplateStrategy {
+    fn validate(&self, template: &Value) -> Vec<FieldError> {
+        let mut errors = Vec::new();
+        if let Some(labels) = map(template, "spec.metadata.labels") {
+            errors.extend(metadata::validate_labels(labels, "spec.metadata.labels"));
+        }
+        if let Some(annotations) = map(template, "spec.metadata.annotations") {
+            let path = "spec.metadata.annotations";
+            errors.extend(metadata::validate_annotations(annotations, path));
+        }
+        let devices = at(template, "spec.spec.devices").unwrap_or(&Value::Null);
+        errors.extend(device_claim::validate(devices, "spec.spec.devices"));
+        errors
+    }
+
+    fn validate_update(&self, template: &Value, old: &Value) -> Vec<FieldError> {
+        let mut errors = self.validate(template);
+        errors.extend(values::unchanged(template, old, "spec"));
+        errors
+    }
+}

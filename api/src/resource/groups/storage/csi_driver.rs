@@ -1,0 +1,178 @@
+//! CSIDriver.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use crate::resource::fields::{at, ensure, has, items, number, same_at, text};
+use crate::resource::{Column, Resource, Strategy};
+use crate::validation::{FieldError, values};
+
+const MODES: [&str; 2] = ["Persistent", "Ephemeral"];
+const GROUP_POLICIES: [&str; 3] = ["File", "None", "ReadWriteOnceWithFSType"];
+/// Validity of a token for a driver: ten minutes to 2^32 seconds.
+const SHORTEST_TOKEN_SECONDS: i64 = 600;
+const LONGEST_TOKEN_SECONDS: i64 = 1 << 32;
+const SHORTEST_UPDATE_SECONDS: i64 = 10;
+
+pub fn row() -> Resource {
+    Resource::row("CSIDriver", "csidrivers", DriverStrategy)
+        .in_group("storage.k8s.io")
+        .cluster_scoped()
+        .returning_deleted()
+        .updating_known_versions()
+        .columns(vec![
+            Column::object_name(),
+            Column::new("AttachRequired", "boolean", "True if volumes must be attached.")
+                .at("spec.attachRequired"),
+            Column::new("PodInfoOnMount", "boolean", "True if the driver is told of the pod.")
+                .at("spec.podInfoOnMount"),
+            Column::new("StorageCapacity", "boolean", "True if capacity is tracked.")
+                .at("spec.storageCapacity"),
+            Column::new("TokenRequests", "string", "Audiences of tokens for the driver.")
+                .by(|driver, _| audiences(driver).into()),
+            Column::new("RequiresRepublish", "boolean", "True if volumes are published anew.")
+                .at("spec.requiresRepublish"),
+            Column::new("Modes", "string", "Kinds of volumes that the driver has.")
+                .by(|driver, _| join(items(driver, "spec.volumeLifecycleModes")).into()),
+            Column::age(),
+        ])
+}
+
+fn join(values: &[Value]) -> String {
+    values.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(",")
+}
+
+fn audiences(driver: &Value) -> String {
+    let requests = items(driver, "spec.tokenRequests");
+    if requests.is_empty() {
+        return "<unset>".to_owned();
+    }
+    requests.iter().map(|request| text(request, "audience")).collect::<Vec<_>>().join(",")
+}
+
+struct DriverStrategy;
+
+impl Strategy for DriverStrategy {
+    /// As upstream, a driver has a generation once its spec has changed.
+    fn prepare_for_update(&self, driver: &mut Value, old: &Value) {
+        let generation = number(old, "metadata.generation");
+        if !same_at(driver, old, "spec")
+            && let Some(metadata) = ensure(driver, "metadata")
+        {
+            metadata.insert("generation".to_owned(), (generation + 1).into());
+        }
+    }
+
+    fn validate(&self, driver: &Value) -> Vec<FieldError> {
+        let mut errors = validate_tokens(driver);
+        let seconds = at(driver, "spec.nodeAllocatableUpdatePeriodSeconds").and_then(Value::as_i64);
+        if let Some(seconds) = seconds.filter(|seconds| *seconds < SHORTEST_UPDATE_SECONDS) {
+            errors.push(FieldError::invalid(
+                "spec.nodeAllocatableUpdatePeriodSeconds",
+                seconds,
+                "must be greater than or equal to 10 seconds",
+            ));
+        }
+        for mode in items(driver, "spec.volumeLifecycleModes").iter().filter_map(Value::as_str) {
+            if !MODES.contains(&mode) {
+                errors.push(FieldError::not_supported("spec.volumeLifecycleModes", mode, &MODES));
+            }
+        }
+        errors.extend(values::one_of(driver, "spec.fsGroupPolicy", "", &GROUP_POLICIES));
+        if at(driver, "spec.serviceAccountTokenInSecrets") == Some(&Value::Bool(true))
+            && items(driver, "spec.tokenRequests").is_empty()
+        {
+            errors.push(FieldError::invalid(
+                "spec.serviceAccountTokenInSecrets",
+                true,
+                "must be unset when no tokenRequests are configured",
+            ));
+        }
+        errors
+    }
+
+    fn validate_update(&self, driver: &Value, old: &Value) -> Vec<FieldError> {
+        let mut errors = self.validate(driver);
+        // Upstream's name of the field.
+        errors.extend(
+            values::unchanged(driver, old, "spec.attachRequired")
+                .map(|error| FieldError { field: "spec.attachedRequired".to_owned(), ..error }),
+        );
+        errors.extend(values::unchanged(driver, old, "spec.volumeLifecycleModes"));
+        errors
+    }
+
+    fn warnings(&self, driver: &Value) -> Vec<String> {
+        if items(driver, "spec.tokenRequests").is_empty()
+            || has(driver, "spec.serviceAccountTokenInSecrets")
+        {
+            return Vec::new();
+        }
+        vec![
+            "spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to \
+             true to prevent possible logging of tokens in volume attributes"
+                .to_owned(),
+        ]
+    }
+}
+
+fn validate_tokens(driver: &Value) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    let mut seen = BTreeSet::new();
+    for (index, request) in items(driver, "spec.tokenRequests").iter().enumerate() {
+        let path = format!("spec.tokenRequests[{index}]");
+        let audience = text(request, "audience");
+        if !seen.insert(audience) {
+            errors.push(FieldError::duplicate(format!("{path}.audience"), audience));
+        }
+        let Some(seconds) = at(request, "expirationSeconds").and_then(Value::as_i64) else {
+            continue;
+        };
+        let detail = match seconds {
+            ..SHORTEST_TOKEN_SECONDS => "may not specify a duration less than 10 minutes",
+            SHORTEST_TOKEN_SECONDS..=LONGEST_TOKEN_SECONDS => continue,
+            _ => "may not specify a duration larger than 2^32 seconds",
+        };
+        errors.push(FieldError::invalid(format!("{path}.expirationSeconds"), seconds, detail));
+    }
+    errors
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn faults(errors: &[FieldError]) -> Vec<&str> {
+        errors.iter().map(|error| error.field.as_str()).collect()
+    }
+
+    #[test]
+    fn tokens_and_modes_are_checked() {
+        let driver = json!({"spec": {"volumeLifecycleModes": ["Inline"], "fsGroupPolicy": "x",
+            "nodeAllocatableUpdatePeriodSeconds": 5, "tokenRequests": [
+                {"audience": "a", "expirationSeconds": 5}, {"audience": "a"}]}});
+        assert_eq!(
+            faults(&DriverStrategy.validate(&driver)),
+            [
+                "spec.tokenRequests[0].expirationSeconds",
+                "spec.tokenRequests[1].audience",
+                "spec.nodeAllocatableUpdatePeriodSeconds",
+                "spec.volumeLifecycleModes",
+                "spec.fsGroupPolicy",
+            ]
+        );
+        assert_eq!(DriverStrategy.warnings(&driver).len(), 1);
+        assert_eq!(audiences(&driver), "a,a");
+        assert_eq!(audiences(&json!({})), "<unset>");
+    }
+
+    #[test]
+    fn whether_volumes_are_attached_stays() {
+        let old = json!({"spec": {"attachRequired": true}});
+        let new = json!({"spec": {"attachRequired": false, "podInfoOnMount": true}});
+        assert_eq!(faults(&DriverStrategy.validate_update(&new, &old)), ["spec.attachedRequired"]);
+    }
+}

@@ -1,0 +1,70 @@
+//! CSIStorageCapacity.
+
+use serde_json::Value;
+
+use crate::resource::fields::{at, text};
+use crate::resource::resources::validate_quantity;
+use crate::resource::{Column, Resource, Strategy};
+use crate::selector::validate_label_selector;
+use crate::validation::{FieldError, names, values};
+
+pub fn row() -> Resource {
+    Resource::row("CSIStorageCapacity", "csistoragecapacities", CapacityStrategy)
+        .in_group("storage.k8s.io")
+        .updating_known_versions()
+        .columns(vec![Column::object_name(), Column::created_at()])
+}
+
+struct CapacityStrategy;
+
+impl Strategy for CapacityStrategy {
+    /// Upstream does not check `maximumVolumeSize`.
+    fn validate(&self, capacity: &Value) -> Vec<FieldError> {
+        let class = text(capacity, "storageClassName");
+        let mut errors = values::form("storageClassName", class, names::dns1123_subdomain);
+        if let Some(topology) = at(capacity, "nodeTopology") {
+            errors.extend(validate_label_selector(topology, "nodeTopology"));
+        }
+        if let Some(amount) = at(capacity, "capacity") {
+            errors.extend(validate_quantity(amount, "capacity"));
+        }
+        errors
+    }
+
+    fn validate_update(&self, capacity: &Value, old: &Value) -> Vec<FieldError> {
+        let mut errors = self.validate(capacity);
+        // An absent selector selects no node, an empty one all.
+        let is_gone = at(capacity, "nodeTopology").is_some() != at(old, "nodeTopology").is_some();
+        match values::unchanged(capacity, old, "nodeTopology") {
+            None if is_gone => errors.push(FieldError::invalid(
+                "nodeTopology",
+                at(capacity, "nodeTopology").cloned().unwrap_or_default(),
+                "field is immutable",
+            )),
+            changed => errors.extend(changed),
+        }
+        errors.extend(values::unchanged(capacity, old, "storageClassName"));
+        errors
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn class_and_topology_stay() {
+        let old = json!({"storageClassName": "a", "nodeTopology": {}, "capacity": "1Gi"});
+        let fields = |new: Value| -> Vec<String> {
+            let errors = CapacityStrategy.validate_update(&new, &old);
+            errors.into_iter().map(|error| error.field).collect()
+        };
+        assert_eq!(
+            fields(json!({"storageClassName": "b", "capacity": "-1"})),
+            ["capacity", "nodeTopology", "storageClassName"]
+        );
+        assert!(fields(json!({"storageClassName": "a", "nodeTopology": {}})).is_empty());
+    }
+}

@@ -1,0 +1,128 @@
+//! StorageClass.
+
+use serde_json::Value;
+
+use super::topology;
+use crate::resource::fields::{items, map, text};
+use crate::resource::{Check, Column, Resource, Strategy};
+use crate::validation::{FieldError, names, values};
+
+/// Maximum number of parameters, and of bytes in their keys and values.
+const MAX_PARAMETERS: usize = 512;
+const MAX_PARAMETER_BYTES: usize = 256 * 1024;
+
+pub fn row() -> Resource {
+    Resource::row("StorageClass", "storageclasses", StorageClassStrategy)
+        .in_group("storage.k8s.io")
+        .cluster_scoped()
+        .short_names(&["sc"])
+        .returning_deleted()
+        .required("provisioner")
+        .rule("parameters", Check::MaxItems(MAX_PARAMETERS))
+        .one_of("reclaimPolicy", &["Delete", "Retain"])
+        .one_of("volumeBindingMode", &["Immediate", "WaitForFirstConsumer"])
+        .immutable_null("provisioner")
+        .immutable_null("parameters")
+        .immutable_null("reclaimPolicy")
+        .immutable_null("volumeBindingMode")
+        .columns(vec![
+            Column::object_name(),
+            Column::new("Provisioner", "string", "Name of the provisioner.").at("provisioner"),
+            Column::new("ReclaimPolicy", "string", "What becomes of a released volume.")
+                .at("reclaimPolicy")
+                .or("Delete"),
+            Column::new("VolumeBindingMode", "string", "When volumes are bound.")
+                .at("volumeBindingMode")
+                .or("Immediate"),
+            Column::new("AllowVolumeExpansion", "string", "True if volumes can grow.")
+                .at("allowVolumeExpansion")
+                .or("false"),
+            Column::age(),
+        ])
+}
+
+struct StorageClassStrategy;
+
+impl Strategy for StorageClassStrategy {
+    fn validate(&self, class: &Value) -> Vec<FieldError> {
+        let provisioner = text(class, "provisioner");
+        let mut errors = Vec::new();
+        if !provisioner.is_empty() {
+            errors.extend(validate_lower_case(provisioner, "provisioner"));
+        }
+        errors.extend(validate_parameters(class));
+        errors.extend(topology::validate(items(class, "allowedTopologies"), "allowedTopologies"));
+        errors
+    }
+}
+
+/// Validates a name whose upper case does not count; as upstream, errors show it without.
+pub(super) fn validate_lower_case(name: &str, path: &str) -> Vec<FieldError> {
+    values::form(path, &name.to_lowercase(), names::qualified_name)
+}
+
+/// Also used by VolumeAttributesClasses.
+pub(super) fn validate_parameters(class: &Value) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    let mut size = 0;
+    for (name, value) in map(class, "parameters").into_iter().flatten() {
+        if name.is_empty() {
+            errors.push(FieldError::invalid("parameters", "", "field can not be empty."));
+        }
+        size += name.len() + value.as_str().map_or(0, str::len);
+    }
+    if size > MAX_PARAMETER_BYTES {
+        errors.push(FieldError::too_long("parameters", MAX_PARAMETER_BYTES));
+    }
+    errors
+}
+
+/// Name of a CSI driver: a subdomain of at most 63 bytes, upper case allowed.
+pub(super) fn validate_driver_name(name: &str, path: &str) -> Vec<FieldError> {
+    const MAX_BYTES: usize = 63;
+    if name.is_empty() {
+        return vec![FieldError::required(path, "")];
+    }
+    let mut errors = Vec::new();
+    if name.len() > MAX_BYTES {
+        errors.push(FieldError::too_long(path, MAX_BYTES));
+    }
+    let faults = names::dns1123_subdomain(&name.to_lowercase()).into_iter();
+    errors.extend(faults.map(|fault| FieldError::invalid(path, name, fault)));
+    errors
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn provisioner_parameters_and_topologies_are_checked() {
+        let class = json!({"provisioner": "a b", "parameters": {"": "x"}, "allowedTopologies": [
+            {"matchLabelExpressions": [{"key": "zone"}, {"key": "zone", "values": ["a", "a"]}]}]});
+        let fields: Vec<String> =
+            row().validate(&class).into_iter().map(|error| error.field).collect();
+        let expressions = "allowedTopologies[0].matchLabelExpressions";
+        assert_eq!(
+            fields,
+            [
+                "provisioner".to_owned(),
+                "parameters".to_owned(),
+                format!("{expressions}[0].values"),
+                format!("{expressions}[1].values[1]"),
+                format!("{expressions}[1].key"),
+            ]
+        );
+        assert!(row().validate(&json!({"provisioner": "Example.com/p"})).is_empty());
+    }
+
+    #[test]
+    fn driver_names_are_short_domains() {
+        assert_eq!(validate_driver_name("CSI.example.com", "name"), []);
+        assert_eq!(validate_driver_name("", "name").len(), 1);
+        assert_eq!(validate_driver_name(&"a".repeat(64), "name").len(), 1);
+        assert_eq!(validate_driver_name("a b", "name").len(), 1);
+    }
+}

@@ -1,0 +1,80 @@
+//! Validation of claims that are made for a pod and go with it.
+
+use serde_json::Value;
+
+use super::super::fields::{at, has, map};
+use super::super::groups::core::validate_claim_spec;
+use crate::validation::{FieldError, metadata, names};
+
+/// Fields of a claim's metadata that a template cannot set.
+const NOT_IN_TEMPLATES: [&str; 7] = [
+    "name",
+    "generateName",
+    "namespace",
+    "resourceVersion",
+    "generation",
+    "ownerReferences",
+    "finalizers",
+];
+
+/// Validates a claim that is made for the pod, with the name of the pod and of the volume at `path`.
+pub(super) fn validate(source: &Value, volume: &str, pod: &str, path: &str) -> Vec<FieldError> {
+    let here = format!("{path}.ephemeral.volumeClaimTemplate");
+    let mut errors = Vec::new();
+    match at(source, "volumeClaimTemplate") {
+        None => errors.push(FieldError::required(here, "")),
+        Some(claim) => {
+            let here_metadata = format!("{here}.metadata");
+            if let Some(annotations) = map(claim, "metadata.annotations") {
+                let path = format!("{here_metadata}.annotations");
+                errors.extend(metadata::validate_annotations(annotations, &path));
+            }
+            if let Some(labels) = map(claim, "metadata.labels") {
+                let path = format!("{here_metadata}.labels");
+                errors.extend(metadata::validate_labels(labels, &path));
+            }
+            let set = |field: &&str| has(claim, &format!("metadata.{field}"));
+            errors.extend(NOT_IN_TEMPLATES.into_iter().filter(set).map(|field| {
+                FieldError::forbidden(format!("{here_metadata}.{field}"), "cannot be set")
+            }));
+            let spec = at(claim, "spec").unwrap_or(&Value::Null);
+            errors.extend(validate_claim_spec(spec, &format!("{here}.spec")));
+        }
+    }
+    if !pod.is_empty() && !volume.is_empty() {
+        let claim = format!("{pod}-{volume}");
+        for fault in names::dns1123_subdomain(&claim) {
+            let detail = format!("PVC name {claim:?}: {fault}");
+            errors.push(FieldError::invalid(format!("{path}.name"), volume, detail));
+        }
+    }
+    errors
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::validation::aggregate;
+
+    #[test]
+    fn templates() {
+        let check = |metadata: Value, pod: &str| {
+            let source = json!({"volumeClaimTemplate": {"metadata": metadata, "spec": {
+                "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}});
+            aggregate(&validate(&source, "data", pod, "v"))
+        };
+        assert_eq!(check(json!({"labels": {"a": "b"}}), "web"), "[]");
+        assert_eq!(
+            check(json!({"name": "x"}), "web"),
+            "v.ephemeral.volumeClaimTemplate.metadata.name: Forbidden: cannot be set"
+        );
+        let long = check(json!({}), &"a".repeat(250));
+        assert!(long.starts_with("v.name: Invalid value: \"data\": PVC name"), "{long}");
+        assert_eq!(
+            aggregate(&validate(&json!({}), "data", "", "v")),
+            "v.ephemeral.volumeClaimTemplate: Required value"
+        );
+    }
+}

@@ -1,0 +1,77 @@
+//! Checks of single fields that many kinds share.
+
+use serde_json::Value;
+
+use super::FieldError;
+use super::names::NameCheck;
+use crate::resource::fields::{at, number, same_at, text};
+
+/// Faults of a text that must have a form; unlike a rule of a row, an empty one is checked too.
+pub fn form(path: impl AsRef<str>, text: &str, check: NameCheck) -> Vec<FieldError> {
+    check(text).into_iter().map(|fault| FieldError::invalid(path.as_ref(), text, fault)).collect()
+}
+
+/// Refuses an absent or empty text.
+pub fn required(object: &Value, field: &str, path: &str) -> Option<FieldError> {
+    text(object, field).is_empty().then(|| FieldError::required(join(path, field), ""))
+}
+
+/// Refuses a text that is set and not one of these.
+pub fn one_of(object: &Value, field: &str, path: &str, known: &[&str]) -> Option<FieldError> {
+    let value = at(object, field)?.as_str()?;
+    (!known.contains(&value)).then(|| FieldError::not_supported(join(path, field), value, known))
+}
+
+pub fn not_negative(object: &Value, field: &str, path: &str) -> Option<FieldError> {
+    let value = number(object, field);
+    let detail = "must be greater than or equal to 0";
+    (value < 0).then(|| FieldError::invalid(join(path, field), value, detail))
+}
+
+/// Refuses a change of the field at `path`.
+pub fn unchanged(object: &Value, old: &Value, path: &str) -> Option<FieldError> {
+    if same_at(object, old, path) {
+        return None;
+    }
+    let shown = at(object, path).cloned().unwrap_or(Value::Null);
+    Some(FieldError::invalid(path, shown, "field is immutable"))
+}
+
+/// The path of a field in the object at `path`, which is empty for the whole object.
+fn join(path: &str, field: &str) -> String {
+    if path.is_empty() { field.to_owned() } else { format!("{path}.{field}") }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::validation::names;
+
+    #[test]
+    fn errors_have_the_whole_path() {
+        let driver = json!({"name": "A b", "mode": "x", "count": -1});
+        let texts = |errors: Vec<FieldError>| -> Vec<String> {
+            errors.iter().map(ToString::to_string).collect()
+        };
+        assert_eq!(form("spec.name", "", names::dns1123_label).len(), 1);
+        assert_eq!(
+            texts(required(&driver, "id", "spec").into_iter().collect()),
+            ["spec.id: Required value"]
+        );
+        assert_eq!(
+            texts(one_of(&driver, "mode", "", &["y"]).into_iter().collect()),
+            [r#"mode: Unsupported value: "x": supported values: "y""#]
+        );
+        assert_eq!(
+            texts(not_negative(&driver, "count", "spec").into_iter().collect()),
+            ["spec.count: Invalid value: -1: must be greater than or equal to 0"]
+        );
+        assert_eq!(unchanged(&driver, &driver, "name"), None);
+        assert_eq!(
+            texts(unchanged(&driver, &json!({}), "count").into_iter().collect()),
+            ["count: Invalid value: -1: field is immutable"]
+        );
+    }
+}

@@ -1,0 +1,103 @@
+//! PodSecurity: refuses pods that violate the standard of their namespace, and warns of them and of
+//! templates for them.
+
+use api::Status;
+use api::resource::fields::{at, items, text};
+use api::resource::pod_security::{Policy, show, violations};
+use serde_json::Value;
+
+use super::{Lister, Operation, Request};
+
+/// Where kinds have the template of their pods.
+const TEMPLATES: [(&str, &str, &str); 8] = [
+    ("", "podtemplates", "template"),
+    ("", "replicationcontrollers", "spec.template"),
+    ("apps", "daemonsets", "spec.template"),
+    ("apps", "deployments", "spec.template"),
+    ("apps", "replicasets", "spec.template"),
+    ("apps", "statefulsets", "spec.template"),
+    ("batch", "jobs", "spec.template"),
+    ("batch", "cronjobs", "spec.jobTemplate.spec.template"),
+];
+
+pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
+    let is_pod = request.is("", "pods");
+    let template = TEMPLATES.iter().find(|(group, plural, _)| request.is(group, plural));
+    let path = match template {
+        _ if is_pod => "",
+        Some((_, _, path)) => path,
+        None => return Ok(()),
+    };
+    let Some(object) = request.object.as_deref() else { return Ok(()) };
+    if is_pod && request.operation == Operation::Update && !runs_other_images(object, request.old) {
+        return Ok(());
+    }
+    let Some(namespace) = lister.get("", "namespaces", "", request.namespace) else {
+        return Ok(()); // The namespace plug-in has refused this.
+    };
+    let Some(pod) = at(object, path) else { return Ok(()) };
+    let policy = Policy::of(&namespace);
+    if is_pod {
+        let found = violations(policy.enforce, pod);
+        if !found.is_empty() {
+            let standard = policy.enforce.to_string();
+            let cause = format!("violates PodSecurity {standard:?}: {}", show(&found));
+            return Err(request.forbid(&cause));
+        }
+    }
+    let found = violations(policy.warn, pod);
+    if !found.is_empty() {
+        let standard = policy.warn.to_string();
+        let warning = format!("would violate PodSecurity {standard:?}: {}", show(&found));
+        request.warnings.push(warning);
+    }
+    Ok(())
+}
+
+/// Of what a changed pod can have, only images matter here.
+fn runs_other_images(pod: &Value, old: Option<&Value>) -> bool {
+    let images = |pod: &Value| -> Vec<String> {
+        let lists = ["spec.containers", "spec.initContainers", "spec.ephemeralContainers"];
+        let containers = lists.into_iter().flat_map(|list| items(pod, list));
+        containers.map(|container| text(container, "image").to_owned()).collect()
+    };
+    old.is_none_or(|old| images(old) != images(pod))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::super::testing::{Case, World};
+    use super::*;
+
+    fn world() -> World {
+        let namespace = json!({"metadata": {"name": "default", "labels": {
+            "pod-security.kubernetes.io/enforce": "baseline"}}, "status": {"phase": "Active"}});
+        World::default().with("namespaces", "", "default", namespace).account("default", "default")
+    }
+
+    #[test]
+    fn pods_are_refused_and_templates_warned_of() {
+        let pod = |context: Value| {
+            json!({"metadata": {"name": "p"}, "spec": {"containers": [
+                {"name": "web", "image": "i", "securityContext": context}]}})
+        };
+        let bad = pod(json!({"privileged": true}));
+        let detail = "privileged (container \"web\" must not set securityContext.privileged=true)";
+        assert_eq!(Case::new("", "pods").object(pod(json!({}))).outcome(&world()), "admitted");
+        assert_eq!(
+            Case::new("", "pods").object(bad.clone()).outcome(&world()),
+            format!(
+                "403 pods \"p\" is forbidden: violates PodSecurity \"baseline:latest\": {detail}"
+            )
+        );
+        let update = Case::new("", "pods").object(bad.clone()).old(bad.clone()).name("p");
+        assert_eq!(update.operation(Operation::Update).outcome(&world()), "admitted");
+        let deployment = json!({"metadata": {"name": "d"}, "spec": {"template": bad}});
+        assert_eq!(
+            Case::new("apps", "deployments").object(deployment).warnings(&world()),
+            [format!("would violate PodSecurity \"baseline:latest\": {detail}")]
+        );
+    }
+}

@@ -1,0 +1,101 @@
+//! The server's own writes of objects.
+
+use api::resource::fields::text;
+use api::{Identity, Status};
+use serde_json::Value;
+
+use super::BootstrapError;
+use crate::registry::{DeleteOptions, Endpoint, Kind, Registry, Scope, WriteOptions};
+
+/// Field manager of the objects that the server makes.
+const MANAGER: &str = "kube-apiserver";
+
+/// Policy for an object that exists already.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Existing {
+    Keep,
+    Replace,
+}
+
+fn identity() -> Identity {
+    Identity::new("system:apiserver", &["system:masters", "system:authenticated"])
+}
+
+fn scope<'a>(
+    kind: &'a Kind,
+    (namespace, name): (&'a str, &'a str),
+    subresource: &'a str,
+    identity: &'a Identity,
+    options: &'a WriteOptions,
+) -> Scope<'a> {
+    Scope { asked: kind, kind, namespace, name, subresource, identity, manager: MANAGER, options }
+}
+
+/// Creates an object unless it exists. One that exists is replaced if `existing` says so.
+pub async fn ensure(
+    registry: &Registry,
+    group: &str,
+    plural: &str,
+    object: Value,
+    existing: Existing,
+) -> Result<(), BootstrapError> {
+    let kind = registry
+        .resource(group, plural)
+        .ok_or_else(|| BootstrapError::NoResource(plural.to_owned()))?;
+    let (namespace, name) = (text(&object, "metadata.namespace"), text(&object, "metadata.name"));
+    let key = kind.suffix(namespace, name);
+    // What cannot be read is logged by the cache, and no reason not to start.
+    if kind.cache.is_unreadable(&key)
+        || existing == Existing::Keep && kind.cache.get(&key).is_some()
+    {
+        return Ok(());
+    }
+    let (identity, options) = (identity(), WriteOptions::default());
+    let scope = scope(&kind, (namespace, name), "", &identity, &options);
+    let mut warnings = Vec::new();
+    let created = registry.create(&scope, object.clone(), &mut warnings).await;
+    let outcome = match created {
+        Err(status) if status.code == 409 && existing == Existing::Replace => registry
+            .replace(&scope, Endpoint::Main, object.clone(), &mut warnings)
+            .await
+            .map(|_| ()),
+        Err(status) if status.code == 409 => Ok(()),
+        Err(status) => Err(status),
+        Ok(_) => Ok(()),
+    };
+    let name = name.to_owned();
+    outcome.map_err(|status| BootstrapError::Create { kind: plural.to_owned(), name, status })
+}
+
+/// Replaces the conditions in the status of a cluster-scoped object. One that is gone is no error.
+pub async fn set_conditions(
+    registry: &Registry,
+    kind: &Kind,
+    name: &str,
+    conditions: &Value,
+) -> Result<(), Status> {
+    let (identity, options) = (identity(), WriteOptions::default());
+    let scope = scope(kind, ("", name), "status", &identity, &options);
+    let mut change = |object: &Value, _: &mut Vec<String>| {
+        let mut object = object.clone();
+        object["status"]["conditions"] = conditions.clone();
+        Ok(object)
+    };
+    let written = registry.modify(&scope, Endpoint::Status, &mut Vec::new(), &mut change).await;
+    unless_gone(written.map(|_| ()))
+}
+
+/// Deletes a cluster-scoped object. One that is gone is no error.
+pub async fn delete(registry: &Registry, kind: &Kind, name: &str) -> Result<(), Status> {
+    let (identity, options) = (identity(), WriteOptions::default());
+    let scope = scope(kind, ("", name), "", &identity, &options);
+    let deleted = registry.delete(&scope, &DeleteOptions::default(), &mut Vec::new()).await;
+    unless_gone(deleted.map(|_| ()))
+}
+
+fn unless_gone(outcome: Result<(), Status>) -> Result<(), Status> {
+    match outcome {
+        Err(status) if status.code == 404 => Ok(()),
+        outcome => outcome,
+    }
+}

@@ -1,0 +1,317 @@
+//! The task that watches the store and fills every cache.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use bytes::Bytes;
+use store::{EventType, KeyRange, KeyValue, RangeRequest, Store, WatchItem, WatchRequest, Watcher};
+use tokio::sync::{Mutex, mpsc, oneshot, watch};
+use tokio_util::sync::CancellationToken;
+
+use super::ResourceCache;
+use crate::compaction;
+
+/// Prefix of all keys of the apiserver.
+const REGISTRY: &str = "/registry/";
+
+/// Keys per range request while loading; limits the size of one response of a remote store.
+const LOAD_PAGE: i64 = 10_000;
+
+/// Pause before a restart after an error of the store.
+const RESTART_PAUSE: Duration = Duration::from_millis(200);
+
+/// Waiting replacements of the caches: the registry makes one at a time.
+const REPLACEMENTS: usize = 1;
+
+/// Caches by storage prefix with the trailing slash.
+pub type Caches = HashMap<Bytes, Arc<ResourceCache>>;
+
+#[derive(Debug, thiserror::Error)]
+pub enum ReflectorError {
+    #[error("cannot load the registry: {0}")]
+    Load(store::Error),
+    #[error("cannot watch the store: {0}")]
+    Watch(store::Error),
+    #[error("the apiserver is stopping")]
+    Stopped,
+}
+
+/// A new set of caches for the reflector's task, which alone fills them.
+struct Replacement {
+    caches: Caches,
+    done: oneshot::Sender<Result<(), ReflectorError>>,
+}
+
+/// A key and its new state; absent when it was deleted.
+pub(super) type KeyChange = (Bytes, Option<KeyValue>);
+
+/// End of the store's watch.
+#[derive(Debug, PartialEq, Eq)]
+enum Interrupted {
+    /// Its history is gone: the caches are loaded again.
+    Compacted,
+    /// It can go on from where the caches are.
+    Closed,
+}
+
+pub struct Reflector {
+    store: Arc<dyn Store>,
+    caches: ArcSwap<Caches>,
+    revision: watch::Sender<i64>,
+    /// The revision to which the apiservers have compacted the store.
+    compacted: AtomicI64,
+    replacements: mpsc::Sender<Replacement>,
+    /// Locked by the task while it runs.
+    waiting: Mutex<mpsc::Receiver<Replacement>>,
+}
+
+impl Reflector {
+    pub fn new(store: Arc<dyn Store>, caches: Caches) -> Self {
+        let (replacements, waiting) = mpsc::channel(REPLACEMENTS);
+        Self {
+            store,
+            caches: ArcSwap::from_pointee(caches),
+            revision: watch::Sender::new(0),
+            compacted: AtomicI64::new(0),
+            replacements,
+            waiting: Mutex::new(waiting),
+        }
+    }
+
+    pub fn caches(&self) -> Arc<Caches> {
+        self.caches.load_full()
+    }
+
+    /// Fills these caches from now on, and no others. New ones are loaded before this returns;
+    /// watches of those that are gone end.
+    pub async fn replace_caches(&self, caches: Caches) -> Result<(), ReflectorError> {
+        let (done, replaced) = oneshot::channel();
+        let sent = self.replacements.send(Replacement { caches, done }).await;
+        sent.map_err(|_| ReflectorError::Stopped)?;
+        replaced.await.unwrap_or(Err(ReflectorError::Stopped))
+    }
+
+    /// The revision up to which all caches are complete.
+    pub fn revision(&self) -> i64 {
+        *self.revision.borrow()
+    }
+
+    /// The oldest revision that lists may show. The caches may have older ones, but then a list
+    /// would expire at one apiserver and go on at another.
+    pub fn compacted(&self) -> i64 {
+        self.compacted.load(Ordering::Relaxed)
+    }
+
+    /// Waits until all caches have everything up to `revision`; `false` on timeout.
+    pub async fn reached(&self, revision: i64, timeout: Duration) -> bool {
+        if self.revision() >= revision {
+            return true;
+        }
+        let mut announced = self.revision.subscribe();
+        let reached = announced.wait_for(|current| *current >= revision);
+        matches!(tokio::time::timeout(timeout, reached).await, Ok(Ok(_)))
+    }
+
+    /// Loads all caches and opens the watch that continues from that revision.
+    pub async fn start(&self) -> Result<Watcher, ReflectorError> {
+        let revision = self.load().await?;
+        let watcher = self.watch_after(revision).await?;
+        self.revision.send_replace(revision);
+        Ok(watcher)
+    }
+
+    async fn watch_after(&self, revision: i64) -> Result<Watcher, ReflectorError> {
+        let request =
+            WatchRequest { range: KeyRange::prefix(Bytes::new()), start_revision: revision + 1 };
+        self.store.watch(request).await.map_err(ReflectorError::Watch)
+    }
+
+    /// The watch that continues from where the caches are, after a lost connection. Clients' watches
+    /// go on.
+    async fn resume(&self, interrupted: &Interrupted) -> Result<Watcher, ReflectorError> {
+        if *interrupted == Interrupted::Closed {
+            let revision = self.revision();
+            if self.read_compaction(0).await? >= revision {
+                return self.watch_after(revision).await;
+            }
+            tracing::warn!("the store has gone back in time, as after a restore");
+        }
+        self.start().await
+    }
+
+    /// Loads every cache at one revision.
+    async fn load(&self) -> Result<i64, ReflectorError> {
+        let caches = self.caches();
+        let mut loaded: HashMap<Bytes, Vec<KeyValue>> = HashMap::new();
+        let revision = self
+            .read(KeyRange::prefix(REGISTRY), 0, |kv| {
+                if let Some(prefix) = prefix_of(&caches, &kv.key) {
+                    loaded.entry(prefix).or_default().push(kv);
+                }
+            })
+            .await?;
+        self.compacted.store(0, Ordering::Relaxed);
+        self.read_compaction(revision).await?;
+        for (prefix, cache) in caches.iter() {
+            cache.reset(loaded.get(prefix).map_or(&[], Vec::as_slice), revision);
+        }
+        Ok(revision)
+    }
+
+    /// Reads what is compacted at a revision (0: the newest), which is returned.
+    async fn read_compaction(&self, revision: i64) -> Result<i64, ReflectorError> {
+        let key = KeyRange::single(compaction::KEY);
+        self.read(key, revision, |kv| self.note_compaction(&kv)).await
+    }
+
+    fn note_compaction(&self, kv: &KeyValue) {
+        self.compacted.fetch_max(compaction::revision_of(&kv.value), Ordering::Relaxed);
+    }
+
+    /// Reads a range at a revision (0: the newest), which is returned.
+    async fn read(
+        &self,
+        mut range: KeyRange,
+        mut revision: i64,
+        mut take: impl FnMut(KeyValue),
+    ) -> Result<i64, ReflectorError> {
+        loop {
+            let request = RangeRequest {
+                range: range.clone(),
+                limit: LOAD_PAGE,
+                revision,
+                ..RangeRequest::default()
+            };
+            let answer = self.store.range(request).await.map_err(ReflectorError::Load)?;
+            if revision == 0 {
+                revision = answer.header.revision;
+            }
+            let last = answer.kvs.last().map(|kv| kv.key.clone());
+            answer.kvs.into_iter().for_each(&mut take);
+            match last {
+                Some(key) if answer.more => range.key = successor(&key),
+                _ => return Ok(revision),
+            }
+        }
+    }
+
+    /// Loads the new caches at the revision that the others have reached.
+    async fn replace(&self, caches: Caches) -> Result<(), ReflectorError> {
+        let (present, revision) = (self.caches(), self.revision());
+        let is_in = |all: &Caches, prefix: &Bytes, cache: &Arc<ResourceCache>| {
+            all.get(prefix).is_some_and(|known| Arc::ptr_eq(known, cache))
+        };
+        for (prefix, cache) in
+            caches.iter().filter(|(prefix, cache)| !is_in(&present, prefix, cache))
+        {
+            let mut kvs = Vec::new();
+            self.read(KeyRange::prefix(prefix.clone()), revision, |kv| kvs.push(kv)).await?;
+            cache.reset(&kvs, revision);
+        }
+        for (_, gone) in present.iter().filter(|(prefix, cache)| !is_in(&caches, prefix, cache)) {
+            gone.reset(&[], revision);
+        }
+        self.caches.store(Arc::new(caches));
+        Ok(())
+    }
+
+    /// Applies the store's events until cancelled. After an interruption it goes on, or loads again if
+    /// history was lost.
+    pub async fn run(self: Arc<Self>, mut watcher: Watcher, cancel: CancellationToken) {
+        let mut replacements = self.waiting.lock().await;
+        loop {
+            let interrupted = tokio::select! {
+                () = cancel.cancelled() => return replacements.close(),
+                interrupted = self.follow(&mut watcher, &mut replacements) => interrupted,
+            };
+            tracing::warn!(?interrupted, "the store's watch ended; it is opened again");
+            watcher = loop {
+                tokio::select! {
+                    () = cancel.cancelled() => return replacements.close(),
+                    () = tokio::time::sleep(RESTART_PAUSE) => {}
+                }
+                match self.resume(&interrupted).await {
+                    Ok(watcher) => break watcher,
+                    Err(error) => tracing::warn!(%error, "the registry is not readable yet"),
+                }
+            };
+        }
+    }
+
+    async fn follow(
+        &self,
+        watcher: &mut Watcher,
+        replacements: &mut mpsc::Receiver<Replacement>,
+    ) -> Interrupted {
+        loop {
+            let item = tokio::select! {
+                item = watcher.items.recv() => item,
+                Some(Replacement { caches, done }) = replacements.recv() => {
+                    // If nobody waits for the answer any more, the caches are replaced all the same.
+                    let _ = done.send(self.replace(caches).await);
+                    continue;
+                }
+            };
+            let Some(item) = item else { return Interrupted::Closed };
+            match item {
+                WatchItem::Events { revision, events } => {
+                    self.apply(revision, &events);
+                    self.revision.send_replace(revision);
+                }
+                WatchItem::Progress { revision } => {
+                    self.revision.send_if_modified(|current| {
+                        let newer = revision > *current;
+                        *current = revision.max(*current);
+                        newer
+                    });
+                }
+                WatchItem::Compacted { .. } => return Interrupted::Compacted,
+            }
+        }
+    }
+
+    fn apply(&self, revision: i64, events: &[store::Event]) {
+        let caches = self.caches.load();
+        // One revision rarely changes more than one or two resources.
+        let mut touched: Vec<(Bytes, Vec<KeyChange>)> = Vec::new();
+        for event in events {
+            if event.kv.key == compaction::KEY {
+                self.note_compaction(&event.kv);
+            }
+            let Some(prefix) = prefix_of(&caches, &event.kv.key) else { continue };
+            let kv = (event.event_type == EventType::Put).then(|| KeyValue::clone(&event.kv));
+            let change = (event.kv.key.clone(), kv);
+            match touched.iter_mut().find(|(known, _)| *known == prefix) {
+                Some((_, changes)) => changes.push(change),
+                None => touched.push((prefix, vec![change])),
+            }
+        }
+        for (prefix, changes) in touched {
+            if let Some(cache) = caches.get(&prefix) {
+                cache.apply(revision, &changes);
+            }
+        }
+    }
+}
+
+/// The resource prefix of a key: `/registry/pods/` or `/registry/services/specs/`.
+fn prefix_of(caches: &Caches, key: &Bytes) -> Option<Bytes> {
+    let mut slashes = key.iter().enumerate().filter(|(_, byte)| **byte == b'/').map(|(at, _)| at);
+    slashes
+        .by_ref()
+        .skip(2)
+        .take(2)
+        .map(|at| key.slice(..=at))
+        .find(|prefix| caches.contains_key(prefix))
+}
+
+/// The smallest key greater than `key`.
+fn successor(key: &[u8]) -> Bytes {
+    let mut next = Vec::with_capacity(key.len() + 1);
+    next.extend_from_slice(key);
+    next.push(0);
+    next.into()
+}

@@ -1,0 +1,255 @@
+//! Watchers of one resource, by what their selectors can match.
+//!
+//! A change wakes only the watchers that it can concern: of 5,000 kubelets that watch pods with
+//! `spec.nodeName=` it is the one of the pod's node. A watcher has no queue here, but a mark: the
+//! first change since it last looked that can concern it. It reads on from there in the ring.
+//!
+//! Rejected: one wake-up for all watchers of a resource. Each then filters every change, which for
+//! kubelets costs nodes times pods.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use bytes::Bytes;
+use tokio::sync::Notify;
+
+use super::{Change, Entry};
+
+/// The changes that can concern a watcher, in the narrowest form that its selectors allow.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Interest {
+    Everything,
+    Namespace(Box<str>),
+    /// Objects of this name, in any namespace.
+    Name(Box<str>),
+    /// One object, by its key after the resource's prefix.
+    Object(Bytes),
+    /// One value of a selectable field, by the field's position in the row.
+    Field {
+        at: usize,
+        value: Box<str>,
+    },
+}
+
+/// Mark of a watcher that no change concerns.
+const NOTHING: u64 = u64::MAX;
+
+#[derive(Debug)]
+struct Mark {
+    /// Sequence number of the first unread change that can concern the watcher.
+    first: AtomicU64,
+    woken: Notify,
+}
+
+impl Mark {
+    fn set(&self, sequence: u64) {
+        self.first.fetch_min(sequence, Ordering::AcqRel);
+        self.woken.notify_one();
+    }
+}
+
+#[derive(Debug, Default)]
+struct Groups {
+    /// By interest, then by the watcher's number.
+    marks: HashMap<Interest, HashMap<u64, Arc<Mark>>>,
+    /// Number of watchers for each selectable field that has any.
+    fields: BTreeMap<usize, usize>,
+    next_number: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Watchers(Mutex<Groups>);
+
+impl Watchers {
+    // No code panics while it holds the groups; their data would be valid all the same.
+    fn lock(&self) -> MutexGuard<'_, Groups> {
+        self.0.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
+    }
+
+    /// Registers a watcher. Every change that is applied afterwards marks it.
+    pub fn subscribe(self: &Arc<Self>, interest: Interest) -> Subscription {
+        let mark = Arc::new(Mark { first: AtomicU64::new(NOTHING), woken: Notify::new() });
+        let mut groups = self.lock();
+        let number = groups.next_number;
+        groups.next_number += 1;
+        if let Interest::Field { at, .. } = interest {
+            *groups.fields.entry(at).or_default() += 1;
+        }
+        groups.marks.entry(interest.clone()).or_default().insert(number, mark.clone());
+        drop(groups);
+        Subscription { watchers: self.clone(), interest, number, mark }
+    }
+
+    /// Wakes those whom these changes can concern.
+    pub fn announce(&self, changes: &[(u64, Arc<Change>)]) {
+        let groups = self.lock();
+        if groups.marks.is_empty() {
+            return;
+        }
+        for (sequence, change) in changes {
+            for interest in interests(change, groups.fields.keys().copied()) {
+                let marks = groups.marks.get(&interest).into_iter().flat_map(HashMap::values);
+                marks.for_each(|mark| mark.set(*sequence));
+            }
+        }
+    }
+
+    /// Wakes all, after the ring was reset.
+    pub fn announce_reset(&self) {
+        let groups = self.lock();
+        groups.marks.values().flat_map(HashMap::values).for_each(|mark| mark.set(0));
+    }
+
+    fn unsubscribe(&self, interest: &Interest, number: u64) {
+        let mut groups = self.lock();
+        if let Some(marks) = groups.marks.get_mut(interest) {
+            marks.remove(&number);
+            if marks.is_empty() {
+                groups.marks.remove(interest);
+            }
+        }
+        if let Interest::Field { at, .. } = interest
+            && let Some(count) = groups.fields.get_mut(at)
+        {
+            *count -= 1;
+            if *count == 0 {
+                groups.fields.remove(at);
+            }
+        }
+    }
+}
+
+/// All interests that a change can concern, each once. `fields` are those that are watched.
+fn interests(change: &Change, fields: impl Iterator<Item = usize>) -> Vec<Interest> {
+    let (current, previous) = (change.current.as_deref(), change.previous.as_deref());
+    let mut found = vec![Interest::Everything, Interest::Object(change.key.clone())];
+    let Some(either) = current.or(previous) else { return found };
+    found.push(Interest::Name(either.indexed.name.clone()));
+    if !either.indexed.namespace.is_empty() {
+        found.push(Interest::Namespace(either.indexed.namespace.clone()));
+    }
+    for at in fields {
+        let value = |entry: Option<&Entry>| entry.map(|entry| entry.fields.get(at).cloned());
+        let (now, before) = (value(current), value(previous));
+        let changed = if now == before { None } else { before };
+        for value in [now, changed].into_iter().flatten() {
+            found.push(Interest::Field { at, value: value.unwrap_or_default() });
+        }
+    }
+    found
+}
+
+/// A registered watcher. Dropping it ends the registration.
+#[derive(Debug)]
+pub struct Subscription {
+    watchers: Arc<Watchers>,
+    interest: Interest,
+    number: u64,
+    mark: Arc<Mark>,
+}
+
+impl Subscription {
+    /// Waits for a change since the last call that can concern the watcher.
+    pub async fn woken(&self) {
+        self.mark.woken.notified().await;
+    }
+
+    /// Takes the mark: the sequence number to read on from, or `None` if no change since the last
+    /// call can concern the watcher.
+    pub fn take(&self) -> Option<u64> {
+        let first = self.mark.first.swap(NOTHING, Ordering::AcqRel);
+        (first != NOTHING).then_some(first)
+    }
+}
+
+impl Drop for Subscription {
+    fn drop(&mut self) {
+        self.watchers.unsubscribe(&self.interest, self.number);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use store::KeyValue;
+
+    use super::*;
+
+    /// Position of `spec.nodeName` among the selectable fields of pods.
+    fn node_name(row: &api::resource::Resource) -> usize {
+        row.selectable_fields.iter().position(|field| field == "spec.nodeName").unwrap()
+    }
+
+    fn pods() -> Arc<api::resource::Resource> {
+        api::resource::builtin().into_iter().find(|row| row.plural == "pods").unwrap()
+    }
+
+    fn pod(name: &str, node: &str) -> Option<Arc<Entry>> {
+        let object = json!({
+            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": "ns"},
+            "spec": {"nodeName": node},
+        });
+        let value = api::object::encode(&object).into();
+        let kv = KeyValue { value, ..KeyValue::default() };
+        Some(Arc::new(Entry::read(&pods(), &kv).unwrap()))
+    }
+
+    fn change(name: &str, before: Option<Arc<Entry>>, now: Option<Arc<Entry>>) -> Arc<Change> {
+        Arc::new(Change::new(1, Bytes::from(format!("ns/{name}")), now, before))
+    }
+
+    #[test]
+    fn a_change_wakes_those_whom_it_can_concern() {
+        let at = node_name(&pods());
+        let node = |name: &str| Interest::Field { at, value: name.into() };
+        let interests = [
+            Interest::Everything,
+            Interest::Namespace("ns".into()),
+            Interest::Namespace("other".into()),
+            Interest::Name("a".into()),
+            Interest::Object(Bytes::from_static(b"ns/a")),
+            Interest::Object(Bytes::from_static(b"ns/b")),
+            node("n1"),
+            node("n2"),
+            node(""),
+        ];
+        let watchers = Arc::new(Watchers::default());
+        let subscriptions: Vec<_> =
+            interests.iter().map(|interest| watchers.subscribe(interest.clone())).collect();
+        let rows = [
+            // A pod is created, bound, changed on its node, and deleted.
+            (change("a", None, pod("a", "")), vec![0, 1, 3, 4, 8]),
+            (change("a", pod("a", ""), pod("a", "n1")), vec![0, 1, 3, 4, 6, 8]),
+            (change("a", pod("a", "n1"), pod("a", "n1")), vec![0, 1, 3, 4, 6]),
+            (change("a", pod("a", "n1"), None), vec![0, 1, 3, 4, 6]),
+            (change("b", None, pod("b", "n2")), vec![0, 1, 5, 7]),
+        ];
+        for (sequence, (change, expected)) in rows.into_iter().enumerate() {
+            let sequence = sequence as u64;
+            watchers.announce(&[(sequence, change)]);
+            let marked = subscriptions.iter().enumerate();
+            let marked: Vec<_> =
+                marked.filter_map(|(at, subscription)| Some((at, subscription.take()?))).collect();
+            let expected: Vec<_> = expected.into_iter().map(|at| (at, sequence)).collect();
+            assert_eq!(marked, expected);
+        }
+        drop(subscriptions);
+        let groups = watchers.lock();
+        assert!(groups.marks.is_empty() && groups.fields.is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_mark_is_the_first_unread_change() {
+        let watchers = Arc::new(Watchers::default());
+        let subscription = watchers.subscribe(Interest::Everything);
+        let made = change("a", None, pod("a", ""));
+        watchers.announce(&[(5, made.clone()), (6, made.clone())]);
+        watchers.announce(&[(7, made)]);
+        subscription.woken().await;
+        assert_eq!((subscription.take(), subscription.take()), (Some(5), None));
+        watchers.announce_reset();
+        subscription.woken().await;
+        assert_eq!(subscription.take(), Some(0));
+    }
+}

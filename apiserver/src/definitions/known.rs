@@ -1,0 +1,256 @@
+//! Definitions as they were last seen, and what follows from them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use api::custom_resource::definition::CLEANUP_FINALIZER;
+use api::custom_resource::status::{API_APPROVED, Used, accepted_names, is_true, status};
+use api::custom_resource::{Definition, Names, rows};
+use api::resource::Resource;
+use api::resource::fields::{at, entry, items};
+use serde_json::{Value, json};
+
+use crate::cache::{Entry, Objects};
+
+#[derive(Default)]
+pub struct Known {
+    /// By name, `widgets.example.com`.
+    definitions: BTreeMap<String, Seen>,
+}
+
+struct Seen {
+    revision: i64,
+    definition: Arc<Definition>,
+    /// The object without its schemas.
+    outline: Value,
+    rows: Vec<Arc<Resource>>,
+    /// What `rows` was made of, besides the definition.
+    served_as: (Names, bool),
+    /// The outline's status is not stored yet.
+    is_new_status: bool,
+}
+
+/// What has to be done. A status is there until it comes back in a newer definition.
+#[derive(Default)]
+pub struct Plan {
+    /// Set if other resources are served than before.
+    pub rows: Option<Vec<Arc<Resource>>>,
+    pub statuses: Vec<NewStatus>,
+    /// Deleted definitions that wait for their objects.
+    pub terminating: Vec<String>,
+}
+
+/// A status to write, unless the definition has changed after `revision`.
+#[derive(Debug, PartialEq)]
+pub struct NewStatus {
+    pub name: String,
+    pub revision: i64,
+    pub status: Value,
+}
+
+impl Known {
+    /// Takes the current definitions. `now` is the time of new conditions.
+    pub fn update(&mut self, objects: &Objects, now: &str) -> Plan {
+        let names: BTreeSet<&str> = objects.values().map(|entry| &*entry.indexed.name).collect();
+        let mut groups = BTreeSet::new();
+        let mut changed = false;
+        self.definitions.retain(|name, seen| {
+            let stays = names.contains(name.as_str());
+            if !stays {
+                changed = true;
+                groups.insert(seen.definition.group.clone());
+            }
+            stays
+        });
+        for entry in objects.values() {
+            groups.extend(self.see(entry));
+        }
+        let mut plan = Plan::default();
+        groups.iter().for_each(|group| self.settle(group, now));
+        for seen in self.definitions.values_mut() {
+            changed |= seen.renew_rows();
+        }
+        if changed {
+            let mut rows: Vec<_> =
+                self.definitions.values().flat_map(|seen| seen.rows.clone()).collect();
+            // Discovery has groups by name, and their best version first.
+            rows.sort_by_cached_key(|row| {
+                let priority = api::custom_resource::definition::priority(&row.version);
+                (row.group.to_string(), std::cmp::Reverse(priority), row.plural.to_string())
+            });
+            plan.rows = Some(rows);
+        }
+        let new = self.definitions.iter().filter(|(_, seen)| seen.is_new_status);
+        plan.statuses = new.map(|(name, seen)| seen.new_status(name)).collect();
+        let waiting = self.definitions.iter().filter(|(_, seen)| seen.waits_for_objects());
+        plan.terminating = waiting.map(|(name, _)| name.clone()).collect();
+        plan
+    }
+
+    pub fn definition(&self, name: &str) -> Option<(Arc<Definition>, Names)> {
+        let seen = self.definitions.get(name)?;
+        Some((seen.definition.clone(), accepted_names(&seen.outline)))
+    }
+
+    /// Takes one definition; returns its group if it has changed.
+    fn see(&mut self, entry: &Entry) -> Option<String> {
+        let name = &*entry.indexed.name;
+        let old = self.definitions.get(name);
+        if old.is_some_and(|old| old.revision == entry.mod_revision) {
+            return None;
+        }
+        let same = old.filter(|old| old.definition.adopt(&entry.value));
+        let definition = match same.map(|old| Ok(old.definition.clone())) {
+            Some(same) => same,
+            None => Definition::read(&entry.value).map(Arc::new),
+        };
+        let read = definition.and_then(|definition| Ok((definition, outline(entry)?)));
+        let (definition, outline) = match read {
+            Ok(read) => read,
+            Err(error) => {
+                tracing::error!(name, %error, "a stored CustomResourceDefinition cannot be read");
+                return None;
+            }
+        };
+        let group = definition.group.clone();
+        let (rows, served_as) = match self.definitions.remove(name) {
+            Some(old) if Arc::ptr_eq(&old.definition, &definition) => (old.rows, old.served_as),
+            _ => Default::default(),
+        };
+        let revision = entry.mod_revision;
+        let seen = Seen { revision, definition, outline, rows, served_as, is_new_status: false };
+        self.definitions.insert(name.to_owned(), seen);
+        Some(group)
+    }
+
+    /// Grants names within a group.
+    fn settle(&mut self, group: &str, now: &str) {
+        let in_group = |seen: &&mut Seen| seen.definition.group == group;
+        let mut used = Used::default();
+        for seen in self.definitions.values_mut().filter(in_group) {
+            used.add(&accepted_names(&seen.outline));
+        }
+        for seen in self.definitions.values_mut() {
+            if seen.definition.group != group || seen.is_deleting() {
+                continue;
+            }
+            let next = status(&seen.outline, &used, now);
+            if next != seen.outline["status"] {
+                seen.outline["status"] = next;
+                seen.is_new_status = true;
+                used.add(&accepted_names(&seen.outline));
+            }
+        }
+    }
+}
+
+impl Seen {
+    fn new_status(&self, name: &str) -> NewStatus {
+        let status = self.outline["status"].clone();
+        NewStatus { name: name.to_owned(), revision: self.revision, status }
+    }
+
+    fn is_deleting(&self) -> bool {
+        at(&self.outline, "metadata.deletionTimestamp").is_some()
+    }
+
+    fn waits_for_objects(&self) -> bool {
+        let finalizers = items(&self.outline, "metadata.finalizers");
+        self.is_deleting() && finalizers.iter().any(|finalizer| finalizer == CLEANUP_FINALIZER)
+    }
+
+    /// Makes the rows again if the definition or its status tells something else; true if so.
+    fn renew_rows(&mut self) -> bool {
+        let is_served =
+            is_true(&self.outline, "NamesAccepted") || is_true(&self.outline, "Established");
+        let names = if is_served { accepted_names(&self.outline) } else { Names::default() };
+        let served_as = (names, self.is_deleting());
+        if served_as == self.served_as {
+            return false;
+        }
+        self.served_as = served_as;
+        let (names, is_deleting) = &self.served_as;
+        self.rows = match names.plural.as_str() {
+            "" => Vec::new(),
+            _ => rows(&self.definition, names, *is_deleting).into_iter().map(Arc::new).collect(),
+        };
+        true
+    }
+}
+
+/// What the status depends on. Schemas and annotations can be large and are left out.
+fn outline(cached: &Entry) -> Result<Value, serde_json::Error> {
+    let object: Value = serde_json::from_slice(&cached.value)?;
+    let approval = entry(&object, "metadata.annotations", API_APPROVED);
+    Ok(json!({
+        "metadata": {
+            "annotations": { API_APPROVED: approval },
+            "deletionTimestamp": at(&object, "metadata.deletionTimestamp"),
+            "finalizers": items(&object, "metadata.finalizers"),
+        },
+        "spec": {
+            "group": object["spec"]["group"],
+            "names": object["spec"]["names"],
+            "preserveUnknownFields": at(&object, "spec.preserveUnknownFields"),
+        },
+        "status": object["status"],
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use api::object::encode;
+    use api::resource::builtin;
+    use store::KeyValue;
+
+    use super::*;
+
+    const NOW: &str = "2026-01-01T00:00:00Z";
+
+    fn object(
+        plural: &str,
+        kind: &str,
+        revision: i64,
+        status: &Value,
+    ) -> (bytes::Bytes, Arc<Entry>) {
+        let name = format!("{plural}.example.com");
+        let value = encode(&json!({
+            "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+            "metadata": {"name": name},
+            "spec": {"group": "example.com", "scope": "Namespaced",
+                "names": {"plural": plural, "singular": kind.to_lowercase(), "kind": kind,
+                          "listKind": format!("{kind}List")},
+                "versions": [{"name": "v1", "served": true, "storage": true,
+                    "schema": {"openAPIV3Schema": {"type": "object"}}}]},
+            "status": status,
+        }));
+        let kv = KeyValue { value: value.into(), mod_revision: revision, ..KeyValue::default() };
+        let table = builtin();
+        let row = table.iter().find(|row| row.plural == "customresourcedefinitions").unwrap();
+        (name.into(), Arc::new(Entry::read(row, &kv).unwrap()))
+    }
+
+    #[test]
+    fn a_definition_is_served_before_its_status_is_written() {
+        let mut known = Known::default();
+        let first =
+            known.update(&Objects::from_iter([object("widgets", "Widget", 1, &json!({}))]), NOW);
+        assert_eq!(first.rows.unwrap().len(), 1);
+        let [new] = first.statuses.as_slice() else { panic!("one status") };
+        assert_eq!((new.name.as_str(), new.revision), ("widgets.example.com", 1));
+        // The written status comes back.
+        let written = object("widgets", "Widget", 2, &new.status);
+        let again = known.update(&Objects::from_iter([written.clone()]), NOW);
+        assert!(again.rows.is_none() && again.statuses.is_empty());
+        // A second one wants the same kind; it gets it when the first one has gone.
+        let rival = object("gadgets", "Widget", 3, &json!({}));
+        let refused = known.update(&Objects::from_iter([written, rival]), NOW);
+        assert_eq!(refused.statuses[0].status["conditions"][0]["status"], "False");
+        assert!(refused.rows.is_none());
+        let rival = object("gadgets", "Widget", 4, &refused.statuses[0].status);
+        let alone = known.update(&Objects::from_iter([rival]), NOW);
+        assert_eq!(alone.rows.unwrap()[0].plural, "gadgets");
+        assert_eq!(alone.statuses[0].status["conditions"][0]["status"], "True");
+        assert!(known.update(&Objects::new(), NOW).rows.unwrap().is_empty());
+    }
+}

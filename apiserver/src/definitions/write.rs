@@ -1,0 +1,46 @@
+//! Writes of the definitions controller, which go past the rules for clients.
+
+use std::sync::Arc;
+
+use api::{Identity, Status};
+use serde_json::Value;
+
+use crate::registry::{Endpoint, Kind, Registry, Scope, WriteOptions};
+
+pub const GROUP: &str = "apiextensions.k8s.io";
+pub const PLURAL: &str = "customresourcedefinitions";
+
+pub fn identity() -> Identity {
+    Identity::new("system:apiserver", &["system:masters", "system:authenticated"])
+}
+
+/// Changes a definition; a missing one is no error. `change` gets the stored object and returns `None`
+/// to leave it as it is.
+pub async fn change(
+    registry: &Arc<Registry>,
+    kind: &Kind,
+    name: &str,
+    change: impl Fn(&Value) -> Option<Value> + Send,
+) -> Result<(), Status> {
+    let (identity, options) = (identity(), WriteOptions::default());
+    let scope = Scope {
+        kind,
+        asked: kind,
+        namespace: "",
+        name,
+        subresource: "status",
+        identity: &identity,
+        manager: "kube-apiserver",
+        options: &options,
+    };
+    let mut warnings = Vec::new();
+    let written = registry
+        .modify(&scope, Endpoint::Internal, &mut warnings, &mut move |object, _| {
+            Ok(change(object).unwrap_or_else(|| object.clone()))
+        })
+        .await;
+    match written {
+        Err(status) if status.code == 404 => Ok(()),
+        written => written.map(drop),
+    }
+}

@@ -1,0 +1,38 @@
+//! Hooks of DeviceTaintRules: note when the taint was added.
+
+use api::resource::fields::{at, at_mut, text};
+use serde_json::Value;
+
+use super::{Context, Hooks};
+use crate::clock::time_text;
+
+const TIME: &str = "spec.taint.timeAdded";
+
+pub struct RuleHooks;
+
+impl Hooks for RuleHooks {
+    fn prepare_for_create(&self, rule: &mut Value, context: &Context<'_>) {
+        if at(rule, TIME).is_none() {
+            note(rule, time_text(context.now).into());
+        }
+    }
+
+    /// Another effect is another taint.
+    fn prepare_for_update(&self, rule: &mut Value, old: &Value, context: &Context<'_>) {
+        const EFFECT: &str = "spec.taint.effect";
+        let same_time = at(rule, TIME) == at(old, TIME);
+        if text(rule, EFFECT) != text(old, EFFECT) && same_time {
+            note(rule, time_text(context.now).into());
+        } else if at(rule, TIME).is_none()
+            && let Some(time) = at(old, TIME)
+        {
+            note(rule, time.clone());
+        }
+    }
+}
+
+fn note(rule: &mut Value, time: Value) {
+    if let Some(taint) = at_mut(rule, "spec.taint").and_then(Value::as_object_mut) {
+        taint.insert("timeAdded".to_owned(), time);
+    }
+}

@@ -1,0 +1,115 @@
+//! Rules of single kinds that take more than the object itself: the client's identity, the clock,
+//! cryptography, keys that objects claim for themselves.
+//!
+//! Plain rules are in the resource table of the `api` crate; a kind without a file here has no
+//! others. The registry knows no kind by name: it calls the [`Hooks`] that [`hooks`] finds.
+
+mod api_service;
+mod certificate_signing_request;
+mod cluster_trust_bundle;
+mod device_taint_rule;
+mod limit_range;
+mod persistent_volume;
+mod pod;
+mod pod_certificate_request;
+mod secret;
+pub mod service;
+
+use api::resource::certificate_signing_request as csr;
+use api::resource::{Resource, apiregistration};
+use api::validation::FieldError;
+use api::{Identity, Status};
+use bytes::Bytes;
+use jiff::Timestamp;
+use serde_json::Value;
+
+use crate::cache::ResourceCache;
+use crate::clock::Sources;
+use service::ServiceNetwork;
+
+pub use api_service::condition as api_service_condition;
+pub use certificate_signing_request::parse as certificate_request;
+
+/// The hooks of a resource, by group and plural.
+pub fn hooks(row: &Resource) -> &'static dyn Hooks {
+    match (&*row.group, &*row.plural) {
+        ("", "limitranges") => &limit_range::RangeHooks,
+        ("", "persistentvolumes") => &persistent_volume::VolumeHooks,
+        ("", "pods") => &pod::PodHooks,
+        ("", "secrets") => &secret::SecretHooks,
+        ("", "services") => &service::ServiceHooks,
+        (apiregistration::GROUP, _) => &api_service::ApiServiceHooks,
+        (csr::GROUP, csr::PLURAL) => &certificate_signing_request::RequestHooks,
+        (csr::GROUP, "clustertrustbundles") => &cluster_trust_bundle::BundleHooks,
+        (csr::GROUP, "podcertificaterequests") => &pod_certificate_request::PodRequestHooks,
+        ("resource.k8s.io", "devicetaintrules") => &device_taint_rule::RuleHooks,
+        _ => &NoHooks,
+    }
+}
+
+struct NoHooks;
+
+impl Hooks for NoHooks {}
+
+/// A request, as far as preparation depends on it.
+pub struct Context<'a> {
+    pub identity: &'a Identity,
+    pub now: Timestamp,
+    pub sources: &'a dyn Sources,
+}
+
+/// What a kind adds to the write path. All methods are synchronous and may run several times for one
+/// request.
+pub trait Hooks: Send + Sync {
+    /// After the strategy's preparation of a new object.
+    fn prepare_for_create(&self, _object: &mut Value, _context: &Context<'_>) {}
+
+    /// After the strategy's preparation of a changed object, for every endpoint.
+    fn prepare_for_update(&self, _object: &mut Value, _old: &Value, _context: &Context<'_>) {}
+
+    fn validate(&self, _object: &Value) -> Vec<FieldError> {
+        Vec::new()
+    }
+
+    /// Validates a changed object, for every endpoint.
+    fn validate_update(&self, _object: &Value, _old: &Value) -> Vec<FieldError> {
+        Vec::new()
+    }
+
+    /// Warnings about a new or changed object.
+    fn warnings(&self, _object: &Value) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Decides which keys the object claims and releases in the transaction that writes it, and
+    /// sets the fields that depend on them. A create has no `old`, a deletion no `new`.
+    fn allocate(
+        &self,
+        _pool: &Pool<'_>,
+        _old: Option<&Value>,
+        _new: Option<&mut Value>,
+    ) -> Result<Allocation, Status> {
+        Ok(Allocation::default())
+    }
+}
+
+/// What an allocation chooses from.
+pub struct Pool<'a> {
+    pub row: &'a Resource,
+    /// The other objects of the kind. The transaction decides; the cache only avoids choosing what
+    /// is surely taken.
+    pub cache: &'a ResourceCache,
+    /// Claims that an earlier transaction of this write found taken.
+    pub taken: &'a [Bytes],
+    pub dry_run: bool,
+    pub network: &'a ServiceNetwork,
+    pub sources: &'a dyn Sources,
+}
+
+/// Keys beside the object's own that a write creates and deletes. A claim fails if the key exists.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Allocation {
+    /// With their values.
+    pub claims: Vec<(Bytes, Bytes)>,
+    pub releases: Vec<Bytes>,
+}

@@ -1,0 +1,26 @@
+//! IPAddress objects, each of which is the claim of a Service on its clusterIP.
+
+use api::resource::fields::text;
+use serde_json::{Value, json};
+
+use crate::clock::{Sources, time_text};
+
+pub const NETWORKING: &str = "networking.k8s.io";
+
+/// The IPAddress of a Service.
+pub fn ip_address(address: &str, service: &Value, sources: &dyn Sources) -> Value {
+    json!({
+        "apiVersion": format!("{NETWORKING}/v1"),
+        "kind": "IPAddress",
+        "metadata": {
+            "name": address,
+            "uid": sources.uid(),
+            "creationTimestamp": time_text(sources.now()),
+            "labels": {"ipaddress.kubernetes.io/ip-family": "IPv4",
+                "ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io"},
+        },
+        "spec": {"parentRef": {"resource": "services",
+            "namespace": text(service, "metadata.namespace"),
+            "name": text(service, "metadata.name")}},
+    })
+}

@@ -1,0 +1,73 @@
+//! Hooks of Services.
+
+use api::Status;
+use api::object::encode;
+use api::resource::fields::text;
+use bytes::Bytes;
+use serde_json::Value;
+
+use super::address::ip_address;
+use super::allocate::{ADDRESS_PREFIX, InUse, plan};
+use crate::kinds::{Allocation, Hooks, Pool};
+
+/// Keys that claimed addresses before IPAddresses did. They are released with the address.
+const FORMER_PREFIX: &str = "/registry/allocations/serviceips/";
+
+pub struct ServiceHooks;
+
+impl Hooks for ServiceHooks {
+    fn allocate(
+        &self,
+        pool: &Pool<'_>,
+        old: Option<&Value>,
+        mut new: Option<&mut Value>,
+    ) -> Result<Allocation, Status> {
+        let in_use = if new.is_some() { in_use(pool) } else { InUse::default() };
+        let keys = plan(pool.network, pool.sources, &in_use, old, new.as_deref_mut())?;
+        let service = new.as_deref().unwrap_or(&Value::Null);
+        let claims = keys.claims.into_iter().map(|key| {
+            let value = match address_of(&key) {
+                Some(address) => encode(&ip_address(address, service, pool.sources)).into(),
+                None => holder(service),
+            };
+            (key, value)
+        });
+        let former = keys.releases.iter().filter_map(|key| address_of(key));
+        let former: Vec<Bytes> =
+            former.map(|address| Bytes::from(format!("{FORMER_PREFIX}{address}"))).collect();
+        Ok(Allocation {
+            claims: claims.collect(),
+            releases: keys.releases.into_iter().chain(former).collect(),
+        })
+    }
+}
+
+/// The address that a key is for; `None` for that of a node port.
+fn address_of(key: &Bytes) -> Option<&str> {
+    std::str::from_utf8(key).ok()?.strip_prefix(ADDRESS_PREFIX)
+}
+
+/// Value of a node port's key, for people who look into the store.
+fn holder(service: &Value) -> Bytes {
+    let (namespace, name) = (text(service, "metadata.namespace"), text(service, "metadata.name"));
+    Bytes::from(format!("{namespace}/{name}"))
+}
+
+/// Addresses and ports of the other Services.
+fn in_use(pool: &Pool<'_>) -> InUse {
+    let mut in_use = InUse { dry_run: pool.dry_run, ..InUse::default() };
+    if in_use.dry_run {
+        return in_use;
+    }
+    pool.taken.iter().for_each(|claim| in_use.note(claim));
+    for entry in pool.cache.snapshot(0).objects.values() {
+        // Only Services with node ports need to be parsed; for the others the index is enough.
+        let has_ports =
+            !matches!(entry.field(pool.row, "spec.type"), Some("ClusterIP" | "ExternalName"));
+        match entry.field(pool.row, "spec.clusterIP") {
+            Some(address) if !has_ports => in_use.note_address(address),
+            _ => in_use.note_service(&entry.object().unwrap_or_default()),
+        }
+    }
+    in_use
+}

@@ -1,0 +1,183 @@
+//! Ownership of fields: the stage of a write between preparing and admission.
+//!
+//! It sees what the client wrote and the defaults, not what plug-ins and the server add. The decisions
+//! are in `api::apply`; here are the versions that are served, and the writer.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use api::apply::{self, Part, Shape, Versions, Writer};
+use api::resource::fields::number;
+use api::schema::Schema;
+use serde_json::Value;
+
+use super::core::Registry;
+use super::metadata::metadata_mut;
+use super::prepare::{Endpoint, Stored};
+use super::scope::Scope;
+use super::subresources::scale_of;
+use super::{Kind, Served};
+use crate::clock::time_text;
+
+/// Path of the number of replicas in the kinds that have a `/scale`.
+pub(super) const REPLICAS: [&str; 2] = ["spec", "replicas"];
+
+pub(super) const SCALE: &str = "autoscaling/v1";
+
+/// The versions of a scope's kind.
+pub(super) struct ServedVersions<'s> {
+    served: Arc<Served>,
+    scope: &'s Scope<'s>,
+    /// The version that the client asked for.
+    pub asked: String,
+}
+
+impl ServedVersions<'_> {
+    fn kind(&self, api_version: &str) -> Option<&Kind> {
+        if api_version == self.asked {
+            return Some(self.scope.asked);
+        }
+        let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
+        let kind = self.served.kind(group, version, &self.scope.kind.row.plural)?;
+        Arc::ptr_eq(&kind.cache, &self.scope.kind.cache).then_some(kind)
+    }
+}
+
+impl Versions for ServedVersions<'_> {
+    fn shape(&self, api_version: &str) -> Result<Option<Shape<'_>>, String> {
+        Ok(self.kind(api_version).map(Kind::shape))
+    }
+
+    fn view<'v>(&self, stored: &'v Value, api_version: &str) -> Cow<'v, Value> {
+        self.kind(api_version).map_or(Cow::Borrowed(stored), |kind| kind.view(stored))
+    }
+
+    fn stored<'v>(&self, object: &'v Value, api_version: &str) -> Cow<'v, Value> {
+        match self.kind(api_version) {
+            Some(kind) if kind.row.conversion.is_some() => {
+                Cow::Owned(kind.to_stored(object.clone()))
+            }
+            _ => Cow::Borrowed(object),
+        }
+    }
+}
+
+/// The one version of Scale.
+pub(super) struct ScaleVersion(pub &'static Schema);
+
+impl ScaleVersion {
+    pub fn get() -> Self {
+        Self(api::schema::lookup("autoscaling", "v1", "Scale").expect("the table has Scale"))
+    }
+}
+
+impl Versions for ScaleVersion {
+    fn shape(&self, api_version: &str) -> Result<Option<Shape<'_>>, String> {
+        Ok((api_version == SCALE).then(|| self.0.shape()))
+    }
+
+    fn view<'v>(&self, stored: &'v Value, _api_version: &str) -> Cow<'v, Value> {
+        Cow::Borrowed(stored)
+    }
+
+    fn stored<'v>(&self, object: &'v Value, _api_version: &str) -> Cow<'v, Value> {
+        Cow::Borrowed(object)
+    }
+}
+
+/// Takes the `managedFields` out of an object that a client sent.
+pub(super) fn take_sent(object: &mut Value) -> Option<Value> {
+    metadata_mut(object).remove("managedFields")
+}
+
+pub(super) fn part<'s>(scope: &Scope<'s>, endpoint: Endpoint) -> Part<'s> {
+    let row = &scope.kind.row;
+    match endpoint {
+        Endpoint::Status | Endpoint::Approval => Part::Status { without: &row.status_keeps },
+        Endpoint::Main | Endpoint::Subresource if row.has_status() => Part::AllButStatus,
+        Endpoint::Main | Endpoint::Subresource | Endpoint::Internal => Part::Whole,
+    }
+}
+
+impl Registry {
+    pub(super) fn versions<'s>(&self, scope: &'s Scope<'s>) -> ServedVersions<'s> {
+        ServedVersions { served: self.served(), scope, asked: scope.asked.row.api_version() }
+    }
+
+    /// The `managedFields` of a new object in its stored version.
+    pub(super) fn own_new(&self, scope: &Scope<'_>, object: &Value) -> String {
+        let versions = self.versions(scope);
+        let now = time_text(self.sources.now());
+        let writer = Writer {
+            manager: scope.manager,
+            api_version: &versions.asked,
+            subresource: scope.subresource,
+            now: &now,
+            part: part(scope, Endpoint::Main),
+        };
+        let view = scope.asked.view(object);
+        apply::create(&writer, &versions, scope.asked.unset(), &view).unwrap_or_else(|error| {
+            tracing::debug!(%error, "a new object has no managedFields");
+            String::new()
+        })
+    }
+
+    /// The `managedFields` after an update, from those sent and those stored. As upstream, an error
+    /// keeps them as they are.
+    pub(super) fn own_changed(
+        &self,
+        scope: &Scope<'_>,
+        endpoint: Endpoint,
+        Stored { object: old, managed }: Stored<'_>,
+        new: &Value,
+        sent: Option<Value>,
+    ) -> String {
+        if endpoint == Endpoint::Internal {
+            return managed.to_owned();
+        }
+        let versions = self.versions(scope);
+        // Through a subresource, entries cannot be replaced.
+        let sent = sent.filter(|_| scope.subresource.is_empty());
+        let begin = apply::sent_or_stored(&versions, sent, managed);
+        let now = time_text(self.sources.now());
+        let writer = Writer {
+            manager: scope.manager,
+            api_version: &versions.asked,
+            subresource: scope.subresource,
+            now: &now,
+            part: part(scope, endpoint),
+        };
+        let updated = if scope.subresource == "scale" {
+            own_scale(&writer, old, new, &begin)
+        } else {
+            apply::update(&writer, &versions, old, new, &begin)
+        };
+        match updated {
+            Ok(Some(updated)) => updated,
+            Ok(None) => begin.into_owned(),
+            Err(error) => {
+                tracing::debug!(%error, "managedFields stay as they are");
+                managed.to_owned()
+            }
+        }
+    }
+}
+
+/// Ownership after an update of `/scale`. As upstream, replicas that nobody owns stay so.
+fn own_scale(
+    writer: &Writer<'_>,
+    old: &Value,
+    new: &Value,
+    managed: &str,
+) -> Result<Option<String>, apply::UpdateError> {
+    let replicas = |object| number(object, "spec.replicas");
+    if replicas(old) == replicas(new) {
+        return Ok(None);
+    }
+    let scale = apply::to_scale(managed, &REPLICAS)?;
+    let (before, after) = (scale_of(old), scale_of(new));
+    let writer_of_scale = Writer { api_version: SCALE, ..*writer };
+    let updated = apply::update(&writer_of_scale, &ScaleVersion::get(), &before, &after, &scale)?;
+    let Some(updated) = updated else { return Ok(None) };
+    Ok(Some(apply::from_scale(managed, &updated, &REPLICAS, writer.api_version)?))
+}

@@ -1,0 +1,315 @@
+//! Stages of a write between decoding and commit: prepare, own and finish, which are pure, with
+//! admission before the last, which may wait for others. After a conflict all run again on the newer
+//! object.
+//!
+//! Order, as upstream: defaults → ownership → mutating and validating admission → server-owned fields
+//! → strategy → validation.
+
+use api::Status;
+use api::object::decode;
+use api::resource::Resource;
+use api::resource::fields::{restore, text};
+use api::status::Reason;
+use api::validation::{FieldError, metadata as checks, quote};
+use bytes::Bytes;
+use serde_json::Value;
+
+use super::core::Registry;
+use super::metadata::{
+    carry_over, count_generation, deletion_is_due, keep_all_but_status, keep_metadata,
+    metadata_mut, stamp_new,
+};
+use super::ownership::take_sent;
+use super::plugins::{self, Operation};
+use super::scope::Scope;
+use crate::kinds::Context;
+
+/// The endpoint of an update, which decides what it may change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Endpoint {
+    /// The object; its status is unchanged if the resource has a `/status`.
+    Main,
+    /// Status and metadata only.
+    Status,
+    /// Status and metadata, through `/approval`.
+    Approval,
+    /// A part of the object with rules of its own in the strategy (`pods/resize`).
+    Subresource,
+    /// A subresource that computes the change itself (binding): the strategy is skipped, because it
+    /// forbids exactly this change.
+    Internal,
+}
+
+/// A stored object and its `managedFields` in JSON.
+#[derive(Clone, Copy)]
+pub struct Stored<'s> {
+    pub object: &'s Value,
+    pub managed: &'s str,
+}
+
+/// An object that a client has changed or sent, in its stored version.
+#[derive(Clone, Debug)]
+pub struct Edited {
+    pub object: Value,
+    /// Its `managedFields`, if the edit has decided them. If not, the client owns what has changed.
+    pub managed: Option<String>,
+}
+
+impl From<Value> for Edited {
+    fn from(object: Value) -> Self {
+        Self { object, managed: None }
+    }
+}
+
+/// A write that is ready for the store.
+#[derive(Clone, Debug)]
+pub struct Prepared {
+    pub object: Value,
+    pub managed: String,
+    /// The update removed the last finalizer of an object being deleted: remove it instead of
+    /// storing.
+    pub remove: bool,
+}
+
+impl Registry {
+    /// Completes and validates a new object. `object` matches the schema, and its name is final.
+    pub(super) async fn complete_new(
+        &self,
+        scope: &Scope<'_>,
+        Edited { mut object, managed }: Edited,
+        warnings: &mut Vec<String>,
+    ) -> Result<Prepared, Status> {
+        take_sent(&mut object);
+        set_defaults(scope, &mut object);
+        let managed = managed.unwrap_or_else(|| self.own_new(scope, &object));
+        self.admit(scope, Operation::Create, Some(&mut object), None, warnings).await?;
+        let object = self.finish_new(scope, object, warnings)?;
+        Ok(Prepared { object, managed, remove: false })
+    }
+
+    /// Completes and validates a changed object against the stored one.
+    pub(super) async fn complete_changed(
+        &self,
+        scope: &Scope<'_>,
+        endpoint: Endpoint,
+        stored: Stored<'_>,
+        Edited { mut object, managed }: Edited,
+        warnings: &mut Vec<String>,
+    ) -> Result<Prepared, Status> {
+        let old = stored.object;
+        let sent = take_sent(&mut object);
+        prepare_changed(scope, endpoint, old, &mut object);
+        let managed =
+            managed.unwrap_or_else(|| self.own_changed(scope, endpoint, stored, &object, sent));
+        if endpoint != Endpoint::Internal {
+            self.admit(scope, Operation::Update, Some(&mut object), Some(old), warnings).await?;
+        }
+        let object = self.finish_changed(scope, endpoint, old, object, warnings)?;
+        let remove = deletion_is_due(&object);
+        Ok(Prepared { object, managed, remove })
+    }
+
+    /// Admission: the only stage that may wait, for webhooks say.
+    pub async fn admit(
+        &self,
+        scope: &Scope<'_>,
+        operation: Operation,
+        object: Option<&mut Value>,
+        old: Option<&Value>,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), Status> {
+        plugins::run(self, scope, operation, object, old, warnings)
+    }
+
+    fn finish_new(
+        &self,
+        scope: &Scope<'_>,
+        mut object: Value,
+        warnings: &mut Vec<String>,
+    ) -> Result<Value, Status> {
+        let (row, hooks) = (&scope.kind.row, scope.kind.hooks);
+        let context = self.context(scope);
+        // First, because Jobs select their pods by uid.
+        stamp_new(&mut object, row.has_generation, context.now, self.sources.uid());
+        row.strategy.prepare_for_create(&mut object);
+        hooks.prepare_for_create(&mut object, &context);
+        set_defaults(scope, &mut object);
+        let mut errors = checks::validate(&object, row.namespaced, row.name_check);
+        errors.extend(row.validate_finalizers(&object));
+        errors.extend(row.validate(&object));
+        errors.extend(hooks.validate(&object));
+        if let Some(conversion) = &scope.asked.row.conversion {
+            errors = errors.into_iter().map(conversion.error).collect();
+            errors.extend((conversion.validate)(&object, None));
+        }
+        refuse_if_any(scope, &object, errors)?;
+        warnings.extend(row.strategy.warnings(&object));
+        warnings.extend(hooks.warnings(&object));
+        Ok(object)
+    }
+
+    fn finish_changed(
+        &self,
+        scope: &Scope<'_>,
+        endpoint: Endpoint,
+        old: &Value,
+        mut object: Value,
+        warnings: &mut Vec<String>,
+    ) -> Result<Value, Status> {
+        let (row, hooks) = (&scope.kind.row, scope.kind.hooks);
+        match endpoint {
+            Endpoint::Internal => {}
+            Endpoint::Main => row.strategy.prepare_for_update(&mut object, old),
+            Endpoint::Status => row.strategy.prepare_for_status_update(&mut object, old),
+            Endpoint::Approval => row.strategy.prepare_for_approval(&mut object, old),
+            Endpoint::Subresource => {
+                row.strategy.prepare_for_subresource(scope.subresource, &mut object, old);
+            }
+        }
+        hooks.prepare_for_update(&mut object, old, &self.context(scope));
+        if row.has_generation && matches!(endpoint, Endpoint::Main | Endpoint::Subresource) {
+            count_generation(&mut object, old);
+        }
+        metadata_mut(&mut object).remove("resourceVersion");
+        let mut errors = checks::validate_update(&object, old);
+        errors.extend(row.validate_finalizers(&object));
+        errors.extend(match endpoint {
+            Endpoint::Internal => Vec::new(),
+            Endpoint::Main => row.validate_update(&object, old),
+            Endpoint::Status => row.strategy.validate_status_update(&object, old),
+            Endpoint::Approval => row.strategy.validate_approval(&object, old),
+            Endpoint::Subresource => {
+                row.strategy.validate_subresource(scope.subresource, &object, old)
+            }
+        });
+        errors.extend(hooks.validate_update(&object, old));
+        if let Some(conversion) = &scope.asked.row.conversion {
+            errors = errors.into_iter().map(conversion.error).collect();
+            if endpoint == Endpoint::Main {
+                errors.extend((conversion.validate)(&object, Some(old)));
+            }
+        }
+        refuse_if_any(scope, &object, errors)?;
+        if endpoint == Endpoint::Main {
+            warnings.extend(row.strategy.update_warnings(&object, old));
+            warnings.extend(hooks.warnings(&object));
+        }
+        Ok(object)
+    }
+
+    fn context<'a>(&'a self, scope: &Scope<'a>) -> Context<'a> {
+        Context { identity: scope.identity, now: self.sources.now(), sources: &*self.sources }
+    }
+}
+
+/// Restores what this endpoint may not change, and sets defaults.
+fn prepare_changed(scope: &Scope<'_>, endpoint: Endpoint, old: &Value, object: &mut Value) {
+    carry_over(object, old);
+    match endpoint {
+        Endpoint::Internal => return,
+        Endpoint::Main if scope.kind.row.has_status() => restore(object, old, "status"),
+        Endpoint::Main | Endpoint::Subresource => {}
+        Endpoint::Status | Endpoint::Approval => {
+            keep_all_but_status(object, old);
+            keep_metadata(object, old, &scope.kind.row.status_keeps);
+        }
+    }
+    set_defaults(scope, object);
+}
+
+/// Sets the schema's defaults, then those that depend on other fields.
+fn set_defaults(scope: &Scope<'_>, object: &mut Value) {
+    if let Some(schema) = scope.kind.schema {
+        schema.default(object);
+    }
+    scope.kind.row.strategy.default(object);
+}
+
+fn refuse_if_any(scope: &Scope<'_>, object: &Value, errors: Vec<FieldError>) -> Result<(), Status> {
+    if errors.is_empty() {
+        return Ok(());
+    }
+    let row = &scope.kind.row;
+    Err(Status::invalid(&row.group, &row.kind, text(object, "metadata.name"), &errors))
+}
+
+/// Name and namespace of a body must match the URL; if missing, they are set from it.
+pub fn match_url(scope: &Scope<'_>, object: &mut Value) -> Result<(), Status> {
+    let name = text(object, "metadata.name").to_owned();
+    if !scope.name.is_empty() {
+        if name.is_empty() {
+            metadata_mut(object).insert("name".into(), scope.name.into());
+        } else if name != scope.name {
+            return Err(Status::bad_request(format!(
+                "the name of the object ({name}) does not match the name on the URL ({})",
+                scope.name
+            )));
+        }
+    }
+    let namespace = text(object, "metadata.namespace").to_owned();
+    if namespace == scope.namespace {
+        return Ok(());
+    }
+    if !scope.kind.row.namespaced {
+        metadata_mut(object).remove("namespace");
+        return Ok(());
+    }
+    if namespace.is_empty() {
+        metadata_mut(object).insert("namespace".into(), scope.namespace.into());
+        return Ok(());
+    }
+    Err(Status::bad_request(format!(
+        "the namespace of the provided object does not match the namespace sent on the request: {namespace} is not {}",
+        scope.namespace
+    )))
+}
+
+/// Checks the resourceVersion of a changed object.
+pub fn check_version(scope: &Scope<'_>, object: &Value, revision: i64) -> Result<(), Status> {
+    match text(object, "metadata.resourceVersion") {
+        "" | "0" => {
+            if scope.kind.row.updates_any_version {
+                return Ok(());
+            }
+            let row = &scope.kind.row;
+            let error = FieldError::invalid(
+                "metadata.resourceVersion",
+                0,
+                "must be specified for an update",
+            );
+            Err(Status::invalid(&row.group, &row.plural, scope.name, &[error]))
+        }
+        // Upstream blames itself for these, and does not name the field.
+        sent if sent.parse::<u64>().is_err() => Err(Status::new(
+            500,
+            Reason::Unknown,
+            format!(
+                "strconv.ParseUint: parsing {}: invalid syntax (metadata.resourceVersion)",
+                quote(sent)
+            ),
+        )),
+        sent if sent == revision.to_string() => Ok(()),
+        _ => Err(Status::modified(scope.target())),
+    }
+}
+
+/// Checks the uid of a changed object, if the client sent one.
+pub fn check_uid(scope: &Scope<'_>, object: &Value, old: &Value) -> Result<(), Status> {
+    let (sent, stored) = (text(object, "metadata.uid"), text(old, "metadata.uid"));
+    if sent.is_empty() || sent == stored {
+        return Ok(());
+    }
+    let cause =
+        format!("Precondition failed: UID in precondition: {sent}, UID in object meta: {stored}");
+    Err(Status::conflict(scope.target(), &cause))
+}
+
+/// Parses a stored object, without its `managedFields`. A value that is not one is corruption, not the
+/// client's fault.
+pub fn parse(row: &Resource, value: &Bytes) -> Result<Value, Status> {
+    let unreadable = |error: &dyn std::fmt::Display| {
+        Status::internal(format!("a stored object of {} cannot be read: {error}", row.plural))
+    };
+    let form = row.stored_form(value).map_err(|error| unreadable(&error))?;
+    decode(&form).map(|(object, _)| object).map_err(|error| unreadable(&error))
+}

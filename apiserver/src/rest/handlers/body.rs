@@ -1,0 +1,103 @@
+//! Bodies of another kind than the resource's own, and the stored object behind them.
+
+use api::Status;
+use api::resource::fields::text;
+use axum::body::Body;
+use http::Response;
+use serde_json::{Value, json};
+
+use crate::registry::{FieldValidation, Kind, WriteOptions, Written, check_envelope};
+use crate::rest::Call;
+use crate::rest::respond::value_response;
+
+/// The body as an object of another group (Scale, Binding, Eviction).
+pub fn envelope(call: &Call, group: &str, version: &str, kind: &str) -> Result<Value, Status> {
+    let object = call
+        .any_object(kind)?
+        .ok_or_else(|| Status::bad_request(format!("the body is empty; a {kind} is expected")))?;
+    check_envelope(group, version, kind, &object)?;
+    Ok(object)
+}
+
+/// The same with types checked, unknown fields reported and defaults set.
+pub fn typed(
+    call: &Call,
+    (group, version, kind): (&str, &str, &str),
+    options: &WriteOptions,
+    warnings: &mut Vec<String>,
+) -> Result<Value, Status> {
+    let mut object = envelope(call, group, version, kind)?;
+    let schema = api::schema::lookup(group, version, kind).ok_or_else(Status::no_such_resource)?;
+    let refuse = |fault: &str| {
+        let message =
+            format!("{kind} in version \"{version}\" cannot be handled as a {kind}: {fault}");
+        Status::bad_request(message)
+    };
+    schema.check_types(&object).map_err(|error| refuse(&error.to_string()))?;
+    let unknown: Vec<String> = schema
+        .unknown_fields(&object)
+        .into_iter()
+        .map(|path| format!("unknown field \"{path}\""))
+        .collect();
+    match options.field_validation {
+        FieldValidation::Strict if !unknown.is_empty() => {
+            return Err(refuse(&format!("strict decoding error: {}", unknown.join(", "))));
+        }
+        FieldValidation::Warn => warnings.extend(unknown),
+        FieldValidation::Strict | FieldValidation::Ignore => {}
+    }
+    schema.prune(&mut object);
+    schema.default(&mut object);
+    Ok(object)
+}
+
+/// The body of a review: an object that is answered and not stored.
+pub fn question(call: &Call, kind: &Kind, warnings: &mut Vec<String>) -> Result<Value, Status> {
+    if kind.row.namespaced && call.path.namespace.is_empty() {
+        return Err(Status::method_not_allowed());
+    }
+    let options = WriteOptions::parse(&call.query, "CreateOptions")?;
+    call.object(kind, &options, warnings)
+}
+
+/// The review with its answer.
+pub fn answered(mut review: Value, status: Value) -> Response<Body> {
+    if !review["metadata"].is_object() {
+        review["metadata"] = json!({});
+    }
+    review["status"] = status;
+    value_response(201, &review)
+}
+
+/// The namespace of a body must be that of the URL; if missing, it is set.
+pub fn match_namespace(object: &mut Value, namespace: &str) -> Result<(), Status> {
+    match text(object, "metadata.namespace") {
+        "" => {
+            object["metadata"]["namespace"] = namespace.into();
+            Ok(())
+        }
+        sent if sent == namespace => Ok(()),
+        _ => Err(Status::bad_request(
+            "the namespace of the provided object does not match the namespace sent on the request",
+        )),
+    }
+}
+
+/// The stored object with its resourceVersion.
+pub async fn current(call: &Call, kind: &Kind) -> Result<Value, Status> {
+    let key = kind.key(&call.path.namespace, &call.path.name);
+    let kv = call
+        .state
+        .registry
+        .storage
+        .get(&key)
+        .await?
+        .ok_or_else(|| Status::not_found(kind.target(&call.path.name)))?;
+    with_version(kind, &Written { value: kv.value, revision: kv.mod_revision, created: false })
+}
+
+pub fn with_version(kind: &Kind, written: &Written) -> Result<Value, Status> {
+    let mut object = kind.decode(&written.value)?;
+    object["metadata"]["resourceVersion"] = written.revision.to_string().into();
+    Ok(object)
+}

@@ -1,0 +1,38 @@
+//! `pods/eviction`.
+
+use api::Status;
+use api::resource::Verb;
+use api::resource::fields::text;
+use axum::body::Body;
+use http::Response;
+use serde_json::Value;
+
+use super::Route;
+use crate::registry::subresources::eviction_options;
+use crate::registry::{Kind, WriteOptions, check_envelope};
+use crate::rest::Call;
+use crate::rest::respond::value_response;
+
+pub const ROUTES: &[Route] =
+    &[Route::new(("", "pods"), "eviction", Verb::Create, |call, kind, warnings| {
+        Box::pin(post_eviction(call, kind, warnings))
+    })];
+
+async fn post_eviction(
+    call: &Call,
+    pods: &Kind,
+    warnings: &mut Vec<String>,
+) -> Result<Response<Body>, Status> {
+    let eviction = call.any_object("Eviction")?.unwrap_or(Value::Null);
+    let version = match text(&eviction, "apiVersion") {
+        "policy/v1beta1" => "v1beta1",
+        _ => "v1",
+    };
+    check_envelope("policy", version, "Eviction", &eviction)?;
+    let options = WriteOptions::parse(&call.query, "CreateOptions")?;
+    let delete = eviction_options(&eviction, &call.path.name, &options)?;
+    let options = WriteOptions { dry_run: delete.dry_run, ..options };
+    let scope = call.scope(pods, &options);
+    call.state.registry.delete(&scope, &delete, warnings).await?;
+    Ok(value_response(201, &Status::success(201, None)))
+}

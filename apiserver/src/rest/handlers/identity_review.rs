@@ -1,0 +1,70 @@
+//! `selfsubjectreviews` and `tokenreviews`: who the client is, and whose a token is.
+
+use api::resource::Verb;
+use api::resource::authentication::GROUP;
+use api::resource::fields::{items, text};
+use api::{Identity, Status};
+use axum::body::Body;
+use http::Response;
+use serde_json::{Map, Value, json};
+
+use super::Route;
+use super::body::{answered, question};
+use crate::authn::authenticate_token;
+use crate::registry::Kind;
+use crate::rest::Call;
+
+pub const ROUTES: &[Route] = &[
+    Route::new((GROUP, "selfsubjectreviews"), "", Verb::Create, |call, kind, warnings| {
+        Box::pin(review_self(call, kind, warnings))
+    }),
+    Route::new((GROUP, "tokenreviews"), "", Verb::Create, |call, kind, warnings| {
+        Box::pin(review_token(call, kind, warnings))
+    }),
+];
+
+async fn review_self(
+    call: &Call,
+    kind: &Kind,
+    warnings: &mut Vec<String>,
+) -> Result<Response<Body>, Status> {
+    let review = question(call, kind, warnings)?;
+    Ok(answered(review, json!({"userInfo": user_info(&call.identity)})))
+}
+
+async fn review_token(
+    call: &Call,
+    kind: &Kind,
+    warnings: &mut Vec<String>,
+) -> Result<Response<Body>, Status> {
+    let review = question(call, kind, warnings)?;
+    let token = text(&review, "spec.token");
+    if token.is_empty() {
+        return Err(Status::bad_request("token is required for TokenReview in authentication"));
+    }
+    let audiences: Vec<String> = items(&review, "spec.audiences")
+        .iter()
+        .map(|audience| text(audience, "").to_owned())
+        .collect();
+    let status = match authenticate_token(&call.state, token, &audiences).await {
+        Ok(holder) => json!({"authenticated": true, "user": user_info(&holder.identity),
+            "audiences": holder.audiences}),
+        Err(error) => json!({"user": {}, "error": error}),
+    };
+    Ok(answered(review, status))
+}
+
+fn user_info(identity: &Identity) -> Value {
+    let mut user = Map::new();
+    user.insert("username".to_owned(), json!(identity.user));
+    if !identity.uid.is_empty() {
+        user.insert("uid".to_owned(), json!(identity.uid));
+    }
+    if !identity.groups.is_empty() {
+        user.insert("groups".to_owned(), json!(identity.groups));
+    }
+    if !identity.extra.is_empty() {
+        user.insert("extra".to_owned(), json!(identity.extra));
+    }
+    Value::Object(user)
+}

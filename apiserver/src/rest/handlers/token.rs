@@ -1,0 +1,176 @@
+//! `serviceaccounts/token`: tokens for an account, bound to a pod, secret or node if asked.
+
+use api::Status;
+use api::resource::Verb;
+use api::resource::authentication::GROUP;
+use api::resource::fields::{at, items, number, text};
+use api::status::{ResourceName, Target};
+use api::validation::FieldError;
+use axum::body::Body;
+use http::Response;
+use jiff::SignedDuration;
+use serde_json::{Value, json};
+
+use super::Route;
+use super::body::{current, match_namespace, typed};
+use crate::admission::Operation;
+use crate::clock::time_text;
+use crate::registry::{Kind, Registry, WriteOptions, parse};
+use crate::rest::Call;
+use crate::rest::respond::value_response;
+use crate::tokens::{Claims, Holder, ISSUER, Lifetime, Reference, sign};
+
+const KIND: &str = "TokenRequest";
+const MIN_SECONDS: i64 = 600;
+const MAX_SECONDS: i64 = 1 << 32;
+
+pub const ROUTES: &[Route] =
+    &[Route::new(("", "serviceaccounts"), "token", Verb::Create, |call, kind, warnings| {
+        Box::pin(create_token(call, kind, warnings))
+    })];
+
+async fn create_token(
+    call: &Call,
+    accounts: &Kind,
+    warnings: &mut Vec<String>,
+) -> Result<Response<Body>, Status> {
+    let registry = &call.state.registry;
+    let options = WriteOptions::parse(&call.query, "CreateOptions")?;
+    let mut request = typed(call, (GROUP, "v1", KIND), &options, warnings)?;
+    match_namespace(&mut request, &call.path.namespace)?;
+    let account = current(call, accounts).await?;
+    check_name(&request, &call.path.name)?;
+    registry.catch_up().await?;
+    let scope = call.scope(accounts, &options);
+    registry.admit(&scope, Operation::Create, Some(&mut request), None, warnings).await?;
+    check_lifetime(&request)?;
+
+    let mut holder = Holder {
+        namespace: call.path.namespace.clone(),
+        account: reference(&account),
+        ..Holder::default()
+    };
+    if let Some(bound) = at(&request, "spec.boundObjectRef") {
+        bind(registry, &mut holder, bound).await?;
+    }
+    if items(&request, "spec.audiences").is_empty() {
+        request["spec"]["audiences"] = json!([ISSUER]);
+    }
+    let audiences = items(&request, "spec.audiences").iter();
+    let audiences = audiences.map(|audience| text(audience, "").to_owned()).collect();
+    let seconds = number(&request, "spec.expirationSeconds");
+    let now = registry.sources.now();
+    let claims = Claims::new(holder, audiences, Lifetime(seconds), now, registry.sources.uid());
+    let token = sign(&call.state.token_keys.current(), &claims)
+        .map_err(|error| Status::internal(format!("failed to generate token: {error}")))?;
+    let expiration = now.saturating_add(SignedDuration::from_secs(seconds)).unwrap_or(now);
+    let spec = &request["spec"];
+    let answer = json!({
+        "kind": KIND,
+        "apiVersion": format!("{GROUP}/v1"),
+        "metadata": {"name": call.path.name, "namespace": call.path.namespace},
+        // A token that is bound to nothing says so.
+        "spec": {"audiences": spec["audiences"], "expirationSeconds": seconds,
+            "boundObjectRef": spec["boundObjectRef"]},
+        "status": {"token": token, "expirationTimestamp": time_text(expiration)},
+    });
+    Ok(value_response(201, &answer))
+}
+
+fn check_name(request: &Value, account: &str) -> Result<(), Status> {
+    let name = text(request, "metadata.name");
+    if name.is_empty() || name == account {
+        return Ok(());
+    }
+    let detail = "must match the service account name if specified";
+    let error = FieldError::invalid("metadata.name", name, detail);
+    Err(Status::invalid(GROUP, KIND, account, &[error]))
+}
+
+fn check_lifetime(request: &Value) -> Result<(), Status> {
+    const PATH: &str = "spec.expirationSeconds";
+    let seconds = number(request, PATH);
+    let detail = match seconds {
+        ..MIN_SECONDS => "may not specify a duration less than 10 minutes",
+        MIN_SECONDS..=MAX_SECONDS => return Ok(()),
+        _ => "may not specify a duration larger than 2^32 seconds",
+    };
+    Err(Status::invalid(GROUP, KIND, "", &[FieldError::invalid(PATH, seconds, detail)]))
+}
+
+fn reference(object: &Value) -> Reference {
+    let part = |field: &str| text(object, &format!("metadata.{field}")).to_owned();
+    Reference { name: part("name"), uid: part("uid") }
+}
+
+/// Binds the token to the object of `bound`, which must exist.
+async fn bind(registry: &Registry, holder: &mut Holder, bound: &Value) -> Result<(), Status> {
+    let (api_version, kind) = (text(bound, "apiVersion"), text(bound, "kind"));
+    let name = text(bound, "name");
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    let plural = match (group, kind) {
+        ("", "Pod") => "pods",
+        ("", "Secret") => "secrets",
+        ("", "Node") => "nodes",
+        _ => {
+            let message =
+                format!("cannot bind token to object of type {group}/{version}, Kind={kind}");
+            return Err(Status::bad_request(message));
+        }
+    };
+    if name.is_empty() {
+        return Err(Status::bad_request("Name parameter required."));
+    }
+    let namespace = if kind == "Node" { "" } else { holder.namespace.as_str() };
+    let object = read(registry, plural, namespace, name)
+        .await?
+        .ok_or_else(|| Status::not_found(Target::new(ResourceName { group: "", plural }, name)))?;
+    let account = &holder.account.name;
+    if kind == "Pod" && text(&object, "spec.serviceAccountName") != account {
+        return Err(Status::bad_request(format!(
+            "cannot bind token for serviceaccount \"{account}\" to pod running with different \
+             serviceaccount name."
+        )));
+    }
+    let (asked, found) = (text(bound, "uid"), reference(&object));
+    if !asked.is_empty() && asked != found.uid {
+        let cause = format!(
+            "the UID in the bound object reference ({asked}) does not match the UID in record. The \
+             object might have been deleted and then recreated"
+        );
+        // Upstream names the kind here.
+        let resource = ResourceName { group: "", plural: kind };
+        return Err(Status::conflict(Target::new(resource, name), &cause));
+    }
+    match kind {
+        "Pod" => {
+            holder.node = node_of(registry, &object).await?;
+            holder.pod = Some(found);
+        }
+        "Secret" => holder.secret = Some(found),
+        _ => holder.node = Some(found),
+    }
+    Ok(())
+}
+
+/// The node of a pod; without a uid if it is no object of the API.
+async fn node_of(registry: &Registry, pod: &Value) -> Result<Option<Reference>, Status> {
+    let name = text(pod, "spec.nodeName");
+    if name.is_empty() {
+        return Ok(None);
+    }
+    let node = read(registry, "nodes", "", name).await?;
+    let uid = node.map(|node| reference(&node).uid).unwrap_or_default();
+    Ok(Some(Reference { name: name.to_owned(), uid }))
+}
+
+async fn read(
+    registry: &Registry,
+    plural: &str,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<Value>, Status> {
+    let Some(kind) = registry.resource("", plural) else { return Ok(None) };
+    let stored = registry.storage.get(&kind.key(namespace, name)).await?;
+    stored.map(|kv| parse(&kind.row, &kv.value)).transpose()
+}

@@ -1,0 +1,107 @@
+//! Handler of WATCH.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::Status;
+use axum::body::Body;
+use futures::StreamExt;
+use http::header::CONTENT_TYPE;
+use http::{HeaderValue, Response};
+use tokio::time::Instant;
+
+use super::dispatch::Call;
+use super::filter::Filter;
+use super::list::table_options;
+use super::list_options::{ListOptions, ReadAt, WatchStart};
+use super::read::{page, wait_for, wait_for_latest};
+use super::respond::json_response;
+use crate::negotiation::MediaType;
+use crate::registry::Kind;
+use crate::watch::{Beginning, Renderer, WatchStream, events};
+use crate::websocket;
+
+/// Maximum duration of a watch: a `timeoutSeconds` beyond it would overflow the clock.
+const MAX_DURATION: Duration = Duration::from_secs(365 * 24 * 3600);
+
+const PROTOBUF_STREAM: HeaderValue =
+    HeaderValue::from_static("application/vnd.kubernetes.protobuf;stream=watch");
+
+/// Answers with a stream of events. As upstream, what fails after the options were read is an event
+/// of type ERROR, not a refusal.
+pub async fn watch(call: &Call, kind: &Arc<Kind>) -> Result<Response<Body>, Status> {
+    let output = call.accept().watch_output()?;
+    let filter = Filter::parse(kind, &call.path.namespace, &call.query)?;
+    let filter = filter.narrowed(&call.path.name)?;
+    let start = WatchStart::parse(&call.query)?;
+    let duration = duration(call)?;
+    let renderer = Renderer::new(kind.clone(), output, table_options(call)?);
+    // Before the beginning is read, so that no change after it is missed.
+    let subscription = kind.cache.subscribe(filter.interest());
+    let beginning = begin(call, kind, &filter, &start).await;
+    let watch = WatchStream {
+        cache: kind.cache.clone(),
+        subscription,
+        reflector: call.state.registry.reflector.clone(),
+        renderer,
+        filter,
+        marks_end: start.marks_end,
+        bookmarks: call.query.flag("allowWatchBookmarks"),
+        deadline: Instant::now() + duration,
+        stopping: call.state.stopping.clone(),
+    };
+    let events = events(watch, beginning);
+    let is_protobuf = output.1 == MediaType::Protobuf;
+    if websocket::is_asked(&call.headers) {
+        return websocket::answer_events(call, is_protobuf, events);
+    }
+    let mut response = json_response(200, Body::from_stream(events.map(Ok::<_, Infallible>)));
+    if is_protobuf {
+        response.headers_mut().insert(CONTENT_TYPE, PROTOBUF_STREAM);
+    }
+    Ok(response)
+}
+
+async fn begin(
+    call: &Call,
+    kind: &Kind,
+    filter: &Filter,
+    start: &WatchStart,
+) -> Result<Beginning, Status> {
+    let registry = &call.state.registry;
+    match start.at {
+        ReadAt::Latest => wait_for_latest(registry).await?,
+        ReadAt::NotOlderThan(revision) if start.initial_events => {
+            wait_for(registry, revision).await?;
+        }
+        ReadAt::NotOlderThan(revision) => {
+            let found = kind.cache.cursor_after(revision);
+            let (cursor, has_unread) = found
+                .map_err(|lagged| Status::too_old_resource_version(revision, lagged.oldest))?;
+            return Ok(Beginning { initial: Vec::new(), cursor, has_unread, after: revision });
+        }
+        ReadAt::Any | ReadAt::Exact(_) | ReadAt::Continue(_) => {}
+    }
+    let (snapshot, cursor) = kind.cache.snapshot_and_cursor(registry.reflector.revision());
+    let initial = if start.initial_events {
+        page(&snapshot, filter, &ListOptions { at: ReadAt::Any, limit: 0 }).entries
+    } else {
+        Vec::new()
+    };
+    Ok(Beginning { initial, cursor, has_unread: false, after: snapshot.revision })
+}
+
+/// As upstream, a watch without `timeoutSeconds` lasts between the configured minimum and twice that,
+/// which spreads reconnections.
+fn duration(call: &Call) -> Result<Duration, Status> {
+    match call.query.integer("timeoutSeconds")?.unwrap_or(0) {
+        0 => {
+            let least = call.state.min_request_timeout;
+            let extra = call.state.registry.sources.below(least.as_secs());
+            Ok(least + Duration::from_secs(extra))
+        }
+        // A negative one has passed.
+        seconds => Ok(Duration::from_secs(u64::try_from(seconds).unwrap_or(0)).min(MAX_DURATION)),
+    }
+}

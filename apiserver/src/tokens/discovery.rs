@@ -1,0 +1,53 @@
+//! Documents with which other services verify tokens: OpenID Connect discovery and the key set.
+
+use certs::{TokenKey, TokenKeys};
+use serde_json::{Map, Value, json};
+
+use super::ISSUER;
+
+pub const KEY_SET_PATH: &str = "/openid/v1/jwks";
+
+/// `address` is the `host:port` at which the key set can be read.
+pub fn configuration(keys: &TokenKeys, address: &str) -> Value {
+    let mut algorithms: Vec<&str> = keys.all().iter().map(TokenKey::algorithm).collect();
+    algorithms.sort_unstable();
+    algorithms.dedup();
+    json!({
+        "issuer": ISSUER,
+        "jwks_uri": format!("https://{address}{KEY_SET_PATH}"),
+        "response_types_supported": ["id_token"],
+        "subject_types_supported": ["public"],
+        "id_token_signing_alg_values_supported": algorithms,
+    })
+}
+
+pub fn key_set(keys: &TokenKeys) -> Value {
+    let keys: Vec<Value> = keys.all().iter().map(published).collect();
+    json!({ "keys": keys })
+}
+
+fn published(key: &TokenKey) -> Value {
+    let members = [("use", "sig"), ("kid", key.id()), ("alg", key.algorithm())];
+    let members = members.map(|(name, value)| (name.to_owned(), json!(value))).into_iter();
+    let own = key.members().iter().map(|(name, value)| ((*name).to_owned(), json!(value)));
+    Value::Object(members.chain(own).collect::<Map<_, _>>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_verifier_finds_issuer_and_keys() {
+        let keys = TokenKeys::generate().unwrap();
+        let configuration = configuration(&keys, "192.0.2.1:6443");
+        assert_eq!(configuration["jwks_uri"], "https://192.0.2.1:6443/openid/v1/jwks");
+        assert_eq!(configuration["id_token_signing_alg_values_supported"], json!(["ES256"]));
+        let key = &key_set(&keys)["keys"][0];
+        assert_eq!(
+            (&key["kty"], &key["crv"], &key["use"]),
+            (&json!("EC"), &json!("P-256"), &json!("sig"))
+        );
+        assert_eq!(key["kid"], keys.signing().id());
+    }
+}

@@ -1,0 +1,11 @@
+//! WebSocket answers: watches and logs for clients in browsers.
+//!
+//! The server alone sends. Of what a client sends only pings and the end matter, as upstream.
+
+mod answer;
+mod connection;
+mod frame;
+mod handshake;
+
+pub use answer::{answer_bytes, answer_events};
+pub use handshake::{bearer_protocol, is_asked};

@@ -1,0 +1,91 @@
+//! Functions with regular expressions: `text.matches('^a+$')`. A literal pattern is read once.
+
+use regex::Regex;
+
+use super::strings::texts;
+use super::{Function, pattern};
+use crate::failure::Failure;
+use crate::value::{Outcome, Value};
+
+pub const FUNCTIONS: &[Function] = &[
+    Function {
+        name: "matches",
+        signatures: &["matches (string, string) bool", "matches_string string.(string) bool"],
+        call: matches,
+    },
+    Function {
+        name: "find",
+        signatures: &["string_find_string string.(string) string"],
+        call: find,
+    },
+    Function {
+        name: "findAll",
+        signatures: &[
+            "string_find_all_string string.(string) list(string)",
+            "string_find_all_string_int string.(string, int) list(string)",
+        ],
+        call: find_all,
+    },
+];
+
+/// What a function does with a regular expression that is read already; its other arguments keep
+/// their places.
+pub(crate) type WithRegex = for<'a> fn(&Regex, &[Value<'a>]) -> Outcome<'a>;
+
+/// The same function for a literal pattern; `None` if it takes none.
+pub(crate) fn regex_function(name: &str) -> Option<WithRegex> {
+    match name {
+        "matches" => Some(matches_regex),
+        "find" => Some(find_regex),
+        "findAll" => Some(find_all_regex),
+        _ => None,
+    }
+}
+
+fn with_pattern<'a>(args: &[Value<'a>], call: WithRegex) -> Outcome<'a> {
+    let [Value::String(_), Value::String(pattern), ..] = args else {
+        return Err(Failure::NoOverload);
+    };
+    call(&pattern::compile(pattern).map_err(Failure::new)?, args)
+}
+
+fn matches<'a>(args: &[Value<'a>]) -> Outcome<'a> {
+    with_pattern(args, matches_regex)
+}
+
+fn find<'a>(args: &[Value<'a>]) -> Outcome<'a> {
+    with_pattern(args, find_regex)
+}
+
+fn find_all<'a>(args: &[Value<'a>]) -> Outcome<'a> {
+    with_pattern(args, find_all_regex)
+}
+
+fn matches_regex<'a>(regex: &Regex, args: &[Value<'a>]) -> Outcome<'a> {
+    match args {
+        [Value::String(text), _] => Ok(Value::Bool(regex.is_match(text))),
+        _ => Err(Failure::NoOverload),
+    }
+}
+
+fn find_regex<'a>(regex: &Regex, args: &[Value<'a>]) -> Outcome<'a> {
+    match args {
+        [Value::String(text), _] => {
+            let found = regex.find(text).map_or("", |found| found.as_str());
+            Ok(Value::string(found.to_owned()))
+        }
+        _ => Err(Failure::NoOverload),
+    }
+}
+
+fn find_all_regex<'a>(regex: &Regex, args: &[Value<'a>]) -> Outcome<'a> {
+    let (text, limit) = match args {
+        [Value::String(text), _] => (text, usize::MAX),
+        // A negative limit is none.
+        [Value::String(text), _, Value::Int(limit)] => {
+            (text, usize::try_from(*limit).unwrap_or(usize::MAX))
+        }
+        _ => return Err(Failure::NoOverload),
+    };
+    texts(regex.find_iter(text).take(limit).map(|found| found.as_str()))
+}

@@ -1,0 +1,9 @@
+//! Kubeconfigs: a reader for the current context, a writer, and replacement of embedded certificates.
+
+mod embedded;
+mod read;
+mod write;
+
+pub use embedded::Embedded;
+pub use read::{Cluster, CurrentContext, User, decode_pem};
+pub use write::{Credentials, Kubeconfig, kubeconfig};

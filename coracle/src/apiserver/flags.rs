@@ -1,0 +1,259 @@
+//! Flags of kube-apiserver that are not options here: some agree with what this server does anyway, some
+//! have another name, and the rest cannot be honoured yet and are refused with the reason.
+
+use std::ffi::OsString;
+
+use crate::exit::Usage;
+
+/// Name of a flag, the values that agree with what this server does, and what that is.
+type Fixed = (&'static str, &'static [&'static str], &'static str);
+
+/// Flags that are accepted with these values alone.
+const FIXED: &[Fixed] = &[
+    ("allow-privileged", &["true"], "privileged pods are always allowed"),
+    (
+        "anonymous-auth",
+        &["true"],
+        "requests without credentials are always let in, as system:anonymous",
+    ),
+    ("contention-profiling", &["false"], "there are no profiles"),
+    ("disable-http2-serving", &["false"], "HTTP/2 is always served"),
+    (
+        "enable-admission-plugins",
+        &["NodeRestriction"],
+        "the admission plug-ins cannot be chosen yet",
+    ),
+    ("enable-bootstrap-token-auth", &["true"], "bootstrap tokens are always accepted"),
+    ("enable-garbage-collector", &["true"], "it belongs to the controller manager here"),
+    ("enable-priority-and-fairness", &["false"], "requests are not put in order of priority yet"),
+    ("event-ttl", &["1h", "60m", "1h0m0s"], "events are kept for an hour"),
+    (
+        "kubelet-preferred-address-types",
+        &["InternalIP,ExternalIP,Hostname"],
+        "a kubelet is called at its InternalIP, ExternalIP or Hostname, in this order",
+    ),
+    ("profiling", &["false"], "there are no profiles"),
+    ("request-timeout", &["1m", "60s", "1m0s"], "a request has a minute"),
+    (
+        "service-account-issuer",
+        &["https://kubernetes.default.svc"],
+        "the issuer of service-account tokens is https://kubernetes.default.svc",
+    ),
+    ("storage-backend", &["etcd3"], "the store is etcd3"),
+    ("storage-media-type", &["application/json"], "objects are stored as JSON"),
+    ("watch-cache", &["true"], "lists and watches always come from a cache"),
+];
+
+const USERS: &str = "users are known by client certificates and bootstrap tokens alone yet";
+const RULES: &str = "authorization has fixed rules yet";
+const AUDIT: &str = "requests are not audited yet";
+const AGGREGATION: &str = "APIs of other servers are not served yet";
+const ADMISSION: &str = "the admission plug-ins cannot be chosen yet";
+const ACCOUNTS: &str = "it cannot be chosen yet for service-account tokens";
+const ENCRYPTION: &str = "objects are not encrypted yet";
+const LOAD: &str = "the number of requests cannot be limited yet";
+const TRACING: &str = "there are no traces yet";
+const METRICS: &str = "the metrics cannot be chosen";
+const NOTHING: &str = "there is nothing that it could change yet";
+
+/// Flags that are refused, by name or, with a hyphen at the end, by prefix.
+const REFUSED: &[(&str, &str)] = &[
+    ("admission-control-config-file", ADMISSION),
+    ("aggregator-", AGGREGATION),
+    ("allow-metric-labels", METRICS),
+    ("allow-metric-labels-manifest", METRICS),
+    ("api-audiences", ACCOUNTS),
+    ("audit-", AUDIT),
+    ("authentication-", USERS),
+    ("authorization-", RULES),
+    ("coordinated-leadership-", NOTHING),
+    ("cors-allowed-origins", NOTHING),
+    ("debug-socket-path", NOTHING),
+    ("default-not-ready-toleration-seconds", NOTHING),
+    ("default-unreachable-toleration-seconds", NOTHING),
+    ("default-watch-cache-size", NOTHING),
+    ("delete-collection-workers", NOTHING),
+    ("disable-admission-plugins", ADMISSION),
+    ("disabled-metrics", METRICS),
+    ("egress-selector-config-file", NOTHING),
+    ("emulated-version", NOTHING),
+    ("emulation-forward-compatible", NOTHING),
+    ("enable-aggregator-routing", AGGREGATION),
+    ("enable-logs-handler", NOTHING),
+    ("encryption-provider-config", ENCRYPTION),
+    ("encryption-provider-config-automatic-reload", ENCRYPTION),
+    ("endpoint-reconciler-type", NOTHING),
+    ("etcd-count-metric-poll-period", METRICS),
+    ("etcd-db-metric-poll-interval", METRICS),
+    ("etcd-healthcheck-timeout", NOTHING),
+    ("etcd-readycheck-timeout", NOTHING),
+    ("etcd-servers-overrides", "all resources are in one etcd"),
+    ("external-hostname", NOTHING),
+    ("feature-gates", "features cannot be chosen"),
+    ("goaway-chance", NOTHING),
+    ("http2-max-streams-per-connection", NOTHING),
+    ("kubelet-port", "a kubelet's port is in its Node"),
+    ("kubelet-read-only-port", "a kubelet's port is in its Node"),
+    ("kubelet-timeout", NOTHING),
+    ("kubernetes-service-node-port", NOTHING),
+    ("lease-reuse-duration-seconds", NOTHING),
+    ("livez-grace-period", NOTHING),
+    ("log-", "logs have --log-level and --log-format alone"),
+    ("max-", LOAD),
+    ("min-compatibility-version", NOTHING),
+    ("oidc-", USERS),
+    ("peer-", AGGREGATION),
+    ("permit-", NOTHING),
+    ("proxy-client-", AGGREGATION),
+    ("requestheader-", AGGREGATION),
+    ("runtime-config", "the served versions cannot be chosen"),
+    ("runtime-config-emulation-forward-compatible", NOTHING),
+    ("service-account-extend-token-expiration", ACCOUNTS),
+    ("service-account-jwks-uri", ACCOUNTS),
+    ("service-account-lookup", ACCOUNTS),
+    ("service-account-max-token-expiration", ACCOUNTS),
+    ("service-account-signing-endpoint", ACCOUNTS),
+    ("show-hidden-metrics-for-version", METRICS),
+    ("shutdown-", NOTHING),
+    ("storage-initialization-timeout", NOTHING),
+    ("strict-transport-security-directives", NOTHING),
+    ("tls-cipher-suites", "the cipher suites are those of TLS 1.2 and 1.3 that are safe"),
+    ("tls-curve-preferences", NOTHING),
+    ("tls-min-version", NOTHING),
+    ("tls-sni-cert-key", "there is one serving certificate"),
+    ("token-auth-file", USERS),
+    ("tracing-config-file", TRACING),
+    ("watch-cache-sizes", NOTHING),
+];
+
+/// Flags of ours that a refused prefix would include.
+const OURS: [&str; 2] = ["log-level", "log-format"];
+
+/// Removes flags that agree with what this server does, renames those for the log, and refuses what
+/// cannot be honoured. Other arguments are left to the parser.
+pub fn translate(arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage> {
+    let mut translated = Vec::with_capacity(arguments.len());
+    let mut arguments = arguments.into_iter().peekable();
+    while let Some(argument) = arguments.next() {
+        let text = argument.to_str().unwrap_or_default();
+        let flag = text.strip_prefix("--").or_else(|| text.strip_prefix('-'));
+        let (name, value) = match flag.map(|flag| flag.split_once('=').unwrap_or((flag, ""))) {
+            Some((name, value)) if is_known(name) => (name.to_owned(), value.to_owned()),
+            _ => {
+                translated.push(argument);
+                continue;
+            }
+        };
+        refuse(&name)?;
+        // `--name value`, except for flags that are true or false.
+        let value = match text.contains('=') {
+            true => value,
+            false if is_boolean(&name) => "true".to_owned(),
+            false => arguments.next().unwrap_or_default().to_string_lossy().into_owned(),
+        };
+        translated.extend(settle(&name, &value)?);
+    }
+    Ok(translated)
+}
+
+fn reason(name: &str) -> Option<&'static str> {
+    if OURS.contains(&name) {
+        return None;
+    }
+    let names = |known: &str| {
+        known == name || known.ends_with('-') && name.len() > known.len() && name.starts_with(known)
+    };
+    REFUSED.iter().find(|(known, _)| names(known)).map(|(_, reason)| *reason)
+}
+
+fn fixed(name: &str) -> Option<&'static Fixed> {
+    FIXED.iter().find(|(known, ..)| *known == name)
+}
+
+fn is_known(name: &str) -> bool {
+    matches!(name, "v" | "logging-format") || fixed(name).is_some() || reason(name).is_some()
+}
+
+fn is_boolean(name: &str) -> bool {
+    fixed(name).is_some_and(|(_, values, _)| matches!(values, ["true"] | ["false"]))
+}
+
+fn refuse(name: &str) -> Result<(), Usage> {
+    match reason(name) {
+        Some(reason) if fixed(name).is_none() => {
+            Err(Usage(format!("--{name} cannot be honoured: {reason}; leave it out")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// What remains of an accepted flag.
+fn settle(name: &str, value: &str) -> Result<Option<OsString>, Usage> {
+    match name {
+        "v" => match value.parse::<u32>() {
+            Ok(0..=3) => Ok(Some("--log-level=info".into())),
+            Ok(4..=5) => Ok(Some("--log-level=debug".into())),
+            Ok(_) => Ok(Some("--log-level=trace".into())),
+            Err(_) => Err(Usage(format!("--v takes a number, not {value:?}"))),
+        },
+        "logging-format" => Ok(Some(format!("--log-format={value}").into())),
+        _ => match fixed(name) {
+            Some((_, values, behaviour)) if !values.contains(&value) => {
+                let accepted = values.join("\" or \"");
+                Err(Usage(format!(
+                    "--{name}={value} cannot be honoured: {behaviour}; leave it out, or give \"{accepted}\""
+                )))
+            }
+            _ => Ok(None),
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    fn translated(arguments: &[&str]) -> Result<Vec<String>, String> {
+        let arguments = arguments.iter().map(Into::into).collect();
+        let translated = translate(arguments).map_err(|usage| usage.0)?;
+        Ok(translated.into_iter().map(|argument| argument.into_string().expect("UTF-8")).collect())
+    }
+
+    #[test]
+    fn what_agrees_is_accepted_and_the_rest_refused_by_name() {
+        let accepted: [(&[&str], &[&str]); 6] = [
+            (&["x", "--secure-port", "1"], &["x", "--secure-port", "1"]),
+            (&["--allow-privileged", "--profiling=false", "rest"], &["rest"]),
+            (&["--storage-backend", "etcd3", "--event-ttl=1h0m0s"], &[]),
+            (&["--v=2", "-v", "6"], &["--log-level=info", "--log-level=trace"]),
+            (&["--logging-format=json"], &["--log-format=json"]),
+            (&["--log-level=warn", "--sideways"], &["--log-level=warn", "--sideways"]),
+        ];
+        for (arguments, expected) in accepted {
+            let expected = expected.iter().map(|text| text.to_string()).collect();
+            assert_eq!(translated(arguments), Ok(expected), "{arguments:?}");
+        }
+        for (argument, part) in [
+            ("--allow-privileged=false", "privileged pods are always allowed"),
+            ("--profiling", "--profiling=true"),
+            ("--audit-log-path=-", AUDIT),
+            ("--max-requests-inflight", LOAD),
+            ("--log-file=a", "--log-level"),
+            ("--v=many", "number"),
+        ] {
+            let refusal = translated(&[argument]).expect_err("refused");
+            assert!(refusal.contains(part), "{argument}: {refusal}");
+        }
+    }
+
+    #[test]
+    fn no_option_is_hidden_by_the_tables() {
+        let command = super::super::Cli::command();
+        let options = command.get_arguments().filter_map(|argument| argument.get_long());
+        let hidden: Vec<&str> = options.filter(|name| is_known(name)).collect();
+        assert!(hidden.is_empty(), "{hidden:?}");
+        assert!(REFUSED.is_sorted() && FIXED.is_sorted());
+    }
+}

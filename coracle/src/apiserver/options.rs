@@ -1,0 +1,189 @@
+//! Flags of `coracle apiserver`, with the names and defaults of kube-apiserver's.
+
+use std::net::{IpAddr, SocketAddr};
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use certs::PairFiles;
+use ipnet::Ipv4Net;
+
+use crate::etcd::EtcdOptions;
+use crate::exit::Usage;
+use crate::insecure_port::InsecurePort;
+use crate::up::advertised_address;
+
+/// Least prefix length of the range of Service addresses, as upstream.
+const LEAST_PREFIX: u8 = 12;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
+    #[command(flatten)]
+    pub etcd: EtcdOptions,
+    /// Interval at which old versions are removed from etcd, 0 for never
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
+    pub etcd_compaction_interval: Duration,
+    /// Address to listen on
+    #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
+    pub bind_address: IpAddr,
+    /// Port to listen on, 0 for a free one
+    #[arg(long, value_name = "P", default_value_t = 6443)]
+    pub secure_port: u16,
+    #[command(flatten)]
+    pub insecure: InsecurePort,
+    /// Address at which nodes and pods reach this server [default: --bind-address, or that of the
+    /// default route]
+    #[arg(long, value_name = "IP")]
+    pub advertise_address: Option<IpAddr>,
+    /// Serving certificate [default: a self-signed one in --cert-dir]
+    #[arg(long, value_name = "FILE", requires = "tls_private_key_file")]
+    pub tls_cert_file: Option<PathBuf>,
+    /// Key of --tls-cert-file
+    #[arg(long, value_name = "FILE", requires = "tls_cert_file")]
+    pub tls_private_key_file: Option<PathBuf>,
+    /// Directory of the self-signed certificate
+    #[arg(long, value_name = "DIR", default_value = "/var/run/kubernetes")]
+    pub cert_dir: PathBuf,
+    /// Authorities of client certificates; without them only bootstrap tokens are known
+    #[arg(long, value_name = "FILE")]
+    pub client_ca_file: Option<PathBuf>,
+    /// Key that signs service-account tokens [default: one that ends with the process]
+    #[arg(long, value_name = "FILE")]
+    pub service_account_signing_key_file: Option<PathBuf>,
+    /// Further keys with which service-account tokens are verified; may be given several times
+    #[arg(long, value_name = "FILE", requires = "service_account_signing_key_file")]
+    pub service_account_key_file: Vec<PathBuf>,
+    /// Range of Service addresses
+    #[arg(long, value_name = "CIDR", default_value = "10.0.0.0/24", value_parser = service_range)]
+    pub service_cluster_ip_range: Ipv4Net,
+    /// Range of the ports of Services of type NodePort
+    #[arg(long, value_name = "FROM-TO", default_value = "30000-32767", value_parser = port_range)]
+    pub service_node_port_range: RangeInclusive<u16>,
+    /// Client certificate for kubelets; without it logs cannot be read
+    #[arg(long, value_name = "FILE", requires = "kubelet_client_key")]
+    pub kubelet_client_certificate: Option<PathBuf>,
+    /// Key of --kubelet-client-certificate
+    #[arg(long, value_name = "FILE", requires = "kubelet_client_certificate")]
+    pub kubelet_client_key: Option<PathBuf>,
+    /// Authorities of the kubelets' certificates [default: any certificate is accepted]
+    #[arg(long, value_name = "FILE")]
+    pub kubelet_certificate_authority: Option<PathBuf>,
+    /// Seconds that a watch without `timeoutSeconds` lasts at least
+    #[arg(long, value_name = "SECONDS", default_value_t = 1800, value_parser = clap::value_parser!(u32).range(1..))]
+    pub min_request_timeout: u32,
+}
+
+impl Options {
+    /// Refuses combinations of flags that clap cannot detect.
+    pub fn check(&self) -> Result<(), Usage> {
+        if !self.etcd.is_external() {
+            return Err(Usage(
+                "--etcd-servers is needed, as in --etcd-servers=https://127.0.0.1:2379; `coracle up` \
+                 has a store of its own"
+                    .to_owned(),
+            ));
+        }
+        if self.secure_port != 0 && self.secure_port == self.insecure.insecure_port {
+            let port = self.secure_port;
+            return Err(Usage(format!("--secure-port and --insecure-port are both {port}")));
+        }
+        Ok(())
+    }
+
+    /// Address of this server in the endpoints of the Service `kubernetes`.
+    pub fn advertised(&self, port: u16) -> SocketAddr {
+        let ip = self.advertise_address.unwrap_or_else(|| advertised_address(self.bind_address));
+        SocketAddr::new(ip, port)
+    }
+
+    /// Certificate and key given by flags.
+    pub fn serving_pair(&self) -> Option<PairFiles> {
+        pair(&self.tls_cert_file, &self.tls_private_key_file)
+    }
+
+    pub fn kubelet_client_pair(&self) -> Option<PairFiles> {
+        pair(&self.kubelet_client_certificate, &self.kubelet_client_key)
+    }
+}
+
+fn pair(certificate: &Option<PathBuf>, key: &Option<PathBuf>) -> Option<PairFiles> {
+    Some(PairFiles { certificate: certificate.clone()?, key: key.clone()? })
+}
+
+/// A duration in Go's syntax, which may be zero.
+fn duration(text: &str) -> Result<Duration, String> {
+    store::maintenance::go_duration(text)
+        .ok_or_else(|| "a duration such as 5m or 90s is expected".to_owned())
+}
+
+fn service_range(text: &str) -> Result<Ipv4Net, String> {
+    let range: Ipv4Net = text.parse().map_err(|_| {
+        "one IPv4 range such as 10.96.0.0/16 is expected; IPv6 is not supported yet".to_owned()
+    })?;
+    match range.prefix_len() {
+        LEAST_PREFIX..=30 => Ok(range),
+        _ => Err(format!("a range from /{LEAST_PREFIX} to /30 is expected")),
+    }
+}
+
+/// `30000-32767`, or as upstream `30000+2767`.
+fn port_range(text: &str) -> Result<RangeInclusive<u16>, String> {
+    let parsed = match (text.split_once('-'), text.split_once('+')) {
+        (Some((first, last)), _) => first.parse().ok().zip(last.parse().ok()),
+        (None, Some((first, more))) => first
+            .parse()
+            .ok()
+            .and_then(|first: u16| Some((first, first.checked_add(more.parse().ok()?)?))),
+        (None, None) => None,
+    };
+    match parsed {
+        Some((first, last)) if 0 < first && first <= last => Ok(first..=last),
+        _ => Err("a range of ports such as 30000-32767 is expected".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::super::Cli;
+    use super::*;
+
+    fn parse(arguments: &[&str]) -> Result<Options, String> {
+        let cli = Cli::try_parse_from(std::iter::once(&"kube-apiserver").chain(arguments))
+            .map_err(|error| error.to_string())?;
+        cli.options.check().map_err(|error| error.0)?;
+        Ok(cli.options)
+    }
+
+    #[test]
+    fn flags_are_upstreams() {
+        let etcd = "--etcd-servers=http://127.0.0.1:2379";
+        let options = parse(&[
+            etcd,
+            "--service-cluster-ip-range=10.96.0.0/12",
+            "--service-node-port-range=30000+10",
+            "--etcd-compaction-interval=0",
+            "--advertise-address=192.0.2.1",
+        ]);
+        let options = options.expect("accepted");
+        assert_eq!(options.service_node_port_range, 30_000..=30_010);
+        assert!(options.etcd_compaction_interval.is_zero());
+        assert_eq!(options.advertised(7), SocketAddr::from(([192, 0, 2, 1], 7)));
+        for (arguments, part) in [
+            (&[][..], "--etcd-servers"),
+            (&[etcd, "--service-cluster-ip-range=fd00::/108"], "IPv6"),
+            (&[etcd, "--service-cluster-ip-range=10.0.0.0/8"], "/12"),
+            (&[etcd, "--service-node-port-range=9-1"], "30000-32767"),
+            (&[etcd, "--tls-cert-file=a"], "--tls-private-key-file"),
+            (&[etcd, "--kubelet-client-key=a"], "--kubelet-client-certificate"),
+            (&[etcd, "--service-account-key-file=a"], "--service-account-signing-key-file"),
+            (&[etcd, "--secure-port=7", "--insecure-port=7"], "--insecure-port"),
+            (&[etcd, "--min-request-timeout=0"], "--min-request-timeout"),
+            (&[etcd, "--sideways"], "--sideways"),
+        ] {
+            let refusal = parse(arguments).expect_err("refused");
+            assert!(refusal.contains(part), "{arguments:?}: {refusal}");
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Runs the API server: etcd, caches, listeners.
+//!
+//! Ports and certificates come first, because they may fail at once; etcd may take its time.
+
+use std::io::Write;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, anyhow};
+use apiserver::ApiServer;
+use certs::{
+    Authorities, ClientAuth, ClientConfigFiles, ClientFiles, LiveClient, LiveServer, LiveTokenKeys,
+    PairFiles, Protocol, ServerFiles, Trust,
+};
+use tokio::net::TcpListener;
+
+use super::Options;
+use crate::insecure_port;
+use crate::up::{Group, Signals, host_name, local_url};
+
+/// Time for remaining tasks to end at exit.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Lifetime of the self-signed certificate, as upstream.
+const SELF_SIGNED_YEARS: u32 = 1;
+
+const ALPN: [&str; 2] = ["h2", "http/1.1"];
+
+pub fn run(options: &Options) -> anyhow::Result<()> {
+    let started = Instant::now();
+    options.check()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()
+        .context("cannot start the async runtime")?;
+    let result = runtime.block_on(serve(options, started));
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+    result
+}
+
+async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
+    let mut signals = Signals::install()?;
+    let address = SocketAddr::new(options.bind_address, options.secure_port);
+    let listener = TcpListener::bind(address).await.map_err(|error| {
+        anyhow!("cannot listen on {address}: {error}; choose with --bind-address and --secure-port")
+    })?;
+    let insecure = options.insecure.bind().await?;
+    let (url, port) = (local_url(&listener)?, listener.local_addr()?.port());
+    let advertised = options.advertised(port);
+    let tls = tls(options, advertised).context("cannot use the certificates")?;
+    let kubelets = kubelet_client(options).context("cannot use the certificates for kubelets")?;
+    let server = tokio::select! {
+        server = start(options, advertised, kubelets) => Arc::new(server?),
+        signal = signals.next() => return Err(anyhow!("stopped by {signal} before it was ready")),
+    };
+    let listeners = Group::default();
+    let (serving, token) = (server.clone(), listeners.token());
+    listeners.spawn(async move { serving.serve(listener, tls, token).await });
+    if let Some(insecure) = insecure {
+        listeners.spawn(insecure_port::serve(server.clone(), insecure, listeners.token()));
+    }
+    announce(started.elapsed(), &url, options.insecure.note());
+    let signal = signals.next().await;
+    tracing::info!("received {signal}: stopping; repeat it to stop at once");
+    let stop = async {
+        listeners.stop().await;
+        server.shutdown().await;
+    };
+    tokio::select! {
+        () = stop => Ok(()),
+        signal = signals.next() => Err(anyhow!("stopped at once by a second {signal}")),
+    }
+}
+
+async fn start(
+    options: &Options,
+    advertised: SocketAddr,
+    kubelets: Option<LiveClient>,
+) -> anyhow::Result<ApiServer> {
+    let signing = options.service_account_signing_key_file.clone();
+    let others = options.service_account_key_file.clone();
+    let token_keys = signing.map(|signing| LiveTokenKeys::of_files(signing, others)).transpose();
+    let token_keys = token_keys.context("cannot use the keys of service-account tokens")?;
+    let store = options.etcd.connect().await?;
+    let config = apiserver::Config {
+        node_ports: options.service_node_port_range.clone(),
+        kubelet_client_tls: kubelets,
+        token_keys,
+        min_request_timeout: Duration::from_secs(options.min_request_timeout.into()),
+        compaction_interval: options.etcd_compaction_interval,
+        ..apiserver::Config::new(store, options.service_cluster_ip_range, advertised)
+    };
+    ApiServer::new(config).await.context("cannot start the API")
+}
+
+/// Without a certificate the server makes one, as upstream.
+fn tls(options: &Options, advertised: SocketAddr) -> Result<LiveServer, certs::Error> {
+    let pair = match options.serving_pair() {
+        Some(pair) => pair,
+        None => {
+            let file = |suffix: &str| options.cert_dir.join(format!("apiserver.{suffix}"));
+            let files = PairFiles { certificate: file("crt"), key: file("key") };
+            let hosts = ["localhost".to_owned(), "127.0.0.1".to_owned(), host_name()];
+            let hosts = [&hosts[..], &[advertised.ip().to_string()]].concat();
+            certs::self_signed_at(files, &hosts, SELF_SIGNED_YEARS)?
+        }
+    };
+    let clients = options.client_ca_file.clone().map(|path| ClientFiles {
+        authorities: Authorities::All(path),
+        demand: ClientAuth::Optional,
+        ..ClientFiles::default()
+    });
+    let files = ServerFiles::open("the API", pair, clients, Protocol::default(), &ALPN)?;
+    Ok(LiveServer::new(files, None))
+}
+
+fn kubelet_client(options: &Options) -> Result<Option<LiveClient>, certs::Error> {
+    let Some(pair) = options.kubelet_client_pair() else { return Ok(None) };
+    let trust = match &options.kubelet_certificate_authority {
+        Some(path) => Trust::Authorities(Authorities::All(path.clone())),
+        None => Trust::Anyone,
+    };
+    let protocol = Protocol::default();
+    let files = ClientConfigFiles::open("calls to kubelets", Some(pair), trust, protocol)?;
+    Ok(Some(files.into()))
+}
+
+/// The first line is a contract with scripts, as that of `coracle up`.
+fn announce(took: Duration, url: &str, note: Option<String>) {
+    let note = note.map(|note| format!("note: {note}\n")).unwrap_or_default();
+    let text = format!("ready in {:.3} s\nserving {url}\n{note}", took.as_secs_f64());
+    // A closed pipe must not stop the server.
+    let mut output = std::io::stdout().lock();
+    let _ = output.write_all(text.as_bytes()).and_then(|()| output.flush());
+}

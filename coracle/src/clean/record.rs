@@ -1,0 +1,131 @@
+//! Records of the clusters with a pod network on this host, outside their data directories.
+//!
+//! The process of a cluster locks its record until it ends. Therefore a record that can be locked belongs to a
+//! cluster without a process, in whichever namespaces it ran.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{Read, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::bail;
+use rustix::fs::{FlockOperation, flock};
+use serde::{Deserialize, Serialize};
+
+const DIRECTORY: &str = "/run/coracle/clusters";
+/// Time for others that look at a record to release it again: 20 × 50 ms.
+const LOCK_ATTEMPTS: u32 = 20;
+const LOCK_PAUSE: Duration = Duration::from_millis(50);
+
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+pub struct Record {
+    /// Directory whose `network.json` has the tag.
+    pub runtime_dir: PathBuf,
+    pub pid: u32,
+    /// Inode of the namespace with its bridge.
+    pub network_namespace: u64,
+    /// True if nothing of it may outlive its process.
+    #[serde(default)]
+    pub temporary: bool,
+}
+
+/// Contents of a tag's record.
+pub enum Entry {
+    Missing,
+    /// A process has it. The record is `None` while it is being written.
+    Held(Option<Record>),
+    /// No process has it, and none can take it until the file is closed.
+    Free(Record, File),
+}
+
+fn path(tag: &str) -> PathBuf {
+    Path::new(DIRECTORY).join(format!("{tag}.json"))
+}
+
+/// Tags of all records.
+pub fn tags() -> Vec<String> {
+    let entries = fs::read_dir(DIRECTORY).into_iter().flatten().flatten();
+    entries
+        .filter_map(|entry| Some(entry.file_name().to_str()?.strip_suffix(".json")?.to_owned()))
+        .collect()
+}
+
+pub fn read(tag: &str) -> Option<Record> {
+    serde_json::from_slice(&fs::read(path(tag)).ok()?).ok()
+}
+
+pub fn exists(tag: &str) -> bool {
+    path(tag).exists()
+}
+
+pub fn look_up(tag: &str) -> Entry {
+    let Ok(mut file) = File::open(path(tag)) else {
+        return Entry::Missing;
+    };
+    let is_free = flock(&file, FlockOperation::NonBlockingLockExclusive).is_ok();
+    let mut text = Vec::new();
+    let record = file.read_to_end(&mut text).ok().and_then(|_| serde_json::from_slice(&text).ok());
+    match (is_free, record) {
+        (true, Some(record)) => Entry::Free(record, file),
+        // A crash has cut it off: it says nothing.
+        (true, None) => Entry::Missing,
+        (false, record) => Entry::Held(record),
+    }
+}
+
+pub fn remove(tag: &str) {
+    // A record that stays leads to nothing, and the next look at it finds that out.
+    let _ = fs::remove_file(path(tag));
+}
+
+/// Writes the record of a cluster and locks it until this process ends.
+///
+/// Fails if another process runs a cluster with this tag. Where the record cannot be written, as without root,
+/// there is none.
+pub async fn hold(tag: &str, record: &Record) -> anyhow::Result<()> {
+    for _ in 0..LOCK_ATTEMPTS {
+        let mut file = match open(tag) {
+            Ok(file) => file,
+            Err(error) => {
+                tracing::debug!(%error, "no record of this cluster in {DIRECTORY}");
+                return Ok(());
+            }
+        };
+        if flock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
+            tokio::time::sleep(LOCK_PAUSE).await;
+            continue;
+        }
+        if file.metadata().is_ok_and(|data| data.nlink() == 0) {
+            continue; // Somebody has removed it since it was opened.
+        }
+        let text = serde_json::to_vec(record)?;
+        if let Err(error) = file.set_len(0).and_then(|()| file.write_all(&text)) {
+            tracing::warn!(%error, "cannot write the record of this cluster in {DIRECTORY}");
+        }
+        // Never closed: the kernel releases the lock when the process ends.
+        std::mem::forget(file);
+        return Ok(());
+    }
+    let holder = match look_up(tag) {
+        Entry::Held(Some(other)) => {
+            format!("process {}, in {}", other.pid, other.runtime_dir.display())
+        }
+        _ => "another process".to_owned(),
+    };
+    bail!(
+        "the pod network {tag} of {} is in use by {holder}; stop that process, or, if this directory is a \
+         copy, remove network.json and sandboxes from it",
+        record.runtime_dir.display()
+    )
+}
+
+fn open(tag: &str) -> std::io::Result<File> {
+    fs::create_dir_all(DIRECTORY)?;
+    OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path(tag))
+}
+
+/// Inode of this process's network namespace; 0 if it cannot be read.
+pub fn network_namespace() -> u64 {
+    fs::metadata("/proc/self/ns/net").map_or(0, |data| data.ino())
+}

@@ -1,0 +1,107 @@
+//! Containers without root, in a user namespace where the user is root.
+//!
+//! The process enters it at its start: the kernel refuses a change of user namespace to a process with
+//! threads. It stays in the host's network, so that the API and registries are reached as always. Files that
+//! it creates belong to the user. A namespace of its own has the pods' network ([`network::node_netns`]).
+//!
+//! After `kill -9` the pods' shims keep the namespaces alive. The next start enters the same ones, and so
+//! finds mounts, interfaces and containers as they were. Without shims nothing is left but files.
+
+mod ids;
+mod namespaces;
+mod setting;
+mod survivor;
+
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use kubelet_lite::RuntimeKind;
+use network::node_netns;
+use nix::unistd::geteuid;
+
+use crate::clean;
+use crate::up::Options;
+
+pub use self::setting::way_out;
+
+static ENTERED: OnceLock<Result<(), String>> = OnceLock::new();
+
+/// Enters the user namespace if `options` ask for real containers and the user is not root. Must be called
+/// before any thread exists.
+pub fn enter(options: &Options, runtime_dir: &Path) {
+    let wants_containers = match options.runtime {
+        RuntimeKind::Auto => options.nodes == 1,
+        RuntimeKind::Containers => true,
+        RuntimeKind::Cri | RuntimeKind::Hollow | RuntimeKind::None => false,
+    };
+    if geteuid().is_root() || !wants_containers {
+        return;
+    }
+    // Now, because processes in other users' namespaces cannot be looked at from inside of one.
+    let killed = clean::remove_dead_rootless(&clean::find_rootless()).len();
+    if killed > 0 {
+        tracing::info!("killed {killed} pods whose cluster was killed and its data deleted");
+    }
+    let entered = match survivor::join(runtime_dir) {
+        true => Ok(()),
+        false => namespaces::create(),
+    };
+    ENTERED.set(entered).expect("a process starts one cluster");
+}
+
+/// Enters the namespaces of a killed cluster, to remove what is in them, its files included. Must be called
+/// before any thread exists.
+pub fn enter_for_removal(runtime_dir: &Path) {
+    if !runtime_dir.exists() || enter_for_files(runtime_dir) == Origin::New {
+        return;
+    }
+    if let Err(error) = node_netns::separate(&network_directory(runtime_dir)) {
+        tracing::warn!(%error, "cannot enter the network of the pods");
+    }
+}
+
+/// Source of namespaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// New ones, or this process's own.
+    New,
+    Pods,
+}
+
+/// Enters the namespaces of a cluster's pods, or new ones, to work with files of containers: outside, those of
+/// their users belong to others. Must be called before any thread exists.
+///
+/// Does nothing for root, and where the kernel refuses: then all files are the user's.
+pub fn enter_for_files(runtime_dir: &Path) -> Origin {
+    if geteuid().is_root() {
+        return Origin::New;
+    }
+    let (entered, origin) = match survivor::join(runtime_dir) {
+        true => (Ok(()), Origin::Pods),
+        false => (namespaces::create(), Origin::New),
+    };
+    if let Err(reason) = &entered {
+        tracing::debug!(reason, "files are accessed with the user's own rights");
+    }
+    let _ = ENTERED.set(entered);
+    origin
+}
+
+/// Directory of the pods' network namespaces.
+pub fn network_directory(runtime_dir: &Path) -> PathBuf {
+    runtime_dir.join("netns")
+}
+
+pub fn is_entered() -> bool {
+    matches!(ENTERED.get(), Some(Ok(())))
+}
+
+/// Reason for which this host runs no containers without root.
+pub fn refusal() -> Option<&'static str> {
+    ENTERED.get()?.as_ref().err().map(String::as_str)
+}
+
+/// True for root itself, not for a user who is root in a namespace.
+pub fn is_root() -> bool {
+    geteuid().is_root() && !is_entered()
+}

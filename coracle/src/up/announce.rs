@@ -1,0 +1,109 @@
+//! Output of `coracle up` once the cluster is ready.
+//!
+//! The first two lines are a contract with scripts: `ready in …`, then `export KUBECONFIG=…`. Notes about
+//! this host and the next steps for a new user follow.
+
+use std::fmt::Write as _;
+use std::io::Write as _;
+use std::path::Path;
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::ObjectReference;
+
+use crate::rootless;
+
+/// Facts that the text depends on.
+pub struct Announcement<'a> {
+    pub took: Duration,
+    pub kubeconfig: &'a Path,
+    /// Replaced ports and other remarks, one line each.
+    pub notes: Vec<String>,
+    pub has_nodes: bool,
+    /// True if the data outlives the process.
+    pub persistent: bool,
+}
+
+impl Announcement<'_> {
+    pub fn print(&self) {
+        // A closed pipe must not stop the cluster.
+        let mut output = std::io::stdout().lock();
+        let _ = output.write_all(self.text().as_bytes()).and_then(|()| output.flush());
+    }
+
+    fn text(&self) -> String {
+        let mut text = format!("ready in {:.3} s\n", self.took.as_secs_f64());
+        // Writing to a string cannot fail.
+        let _ = writeln!(text, "export KUBECONFIG={}", self.kubeconfig.display());
+        for note in &self.notes {
+            let _ = writeln!(text, "note: {note}");
+        }
+        text.push_str("\nPaste the export line into another terminal, then try:\n");
+        text.push_str(match self.has_nodes {
+            true => {
+                "  kubectl create deployment hello --image=coracle/hello:1 && kubectl get pods\n"
+            }
+            false => "  kubectl get namespaces\n",
+        });
+        text.push_str(match self.persistent {
+            true => "Ctrl-C stops the cluster; the same command starts it again with its data.\n",
+            false => "Ctrl-C stops the cluster and deletes its data.\n",
+        });
+        text
+    }
+}
+
+/// Note and node event if pods are simulated because this host cannot run containers.
+pub fn simulation_note(is_root: bool) -> String {
+    // With its path, because sudo searches only the system's directories.
+    let program = std::env::current_exe().unwrap_or_else(|_| "coracle".into());
+    let way_out = match (is_root, rootless::refusal()) {
+        (true, _) | (false, None) => {
+            "the log line `runtime: …` names what this host lacks for containers".to_owned()
+        }
+        (false, Some(reason)) => {
+            let setting = rootless::way_out();
+            let setting = setting.map(|command| format!(", or `{command}`")).unwrap_or_default();
+            let program = program.display();
+            format!("real containers need root here: `sudo {program} up`{setting} ({reason})")
+        }
+    };
+    format!("pods are only simulated, so nothing answers at their addresses; {way_out}")
+}
+
+/// Note if containers run without root.
+pub fn rootless_note() -> String {
+    "without root, pods have a network of their own: a `hostPort` leads to them from this host, and they \
+     reach each other and the API only"
+        .to_owned()
+}
+
+/// Reference to a node for events, as kubelets write it: `kubectl describe node` looks for its name as uid.
+pub fn node_reference(name: &str) -> ObjectReference {
+    ObjectReference {
+        kind: Some("Node".to_owned()),
+        name: Some(name.to_owned()),
+        uid: Some(name.to_owned()),
+        ..ObjectReference::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scripts_read_the_first_two_lines_and_people_the_rest() {
+        let announcement = Announcement {
+            took: Duration::from_millis(52),
+            kubeconfig: Path::new("/data/admin.kubeconfig"),
+            notes: vec!["port 6443 is in use".to_owned()],
+            has_nodes: true,
+            persistent: false,
+        };
+        let text = announcement.text();
+        let lines: Vec<&str> = text.lines().collect();
+        assert_eq!(lines[..2], ["ready in 0.052 s", "export KUBECONFIG=/data/admin.kubeconfig"]);
+        assert_eq!(lines[2], "note: port 6443 is in use");
+        assert!(text.contains("kubectl create deployment") && text.contains("deletes its data"));
+    }
+}

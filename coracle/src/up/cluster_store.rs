@@ -1,0 +1,60 @@
+//! The store of `coracle up`: a member in this process, or an external etcd.
+
+use std::sync::Arc;
+
+use anyhow::{Context, anyhow};
+use store::{Embedded, Store};
+
+use super::data_dir::DataDir;
+use super::node::host_name;
+use super::{Options, Urls};
+
+/// Limit of a store request in bytes, above the API server's limit of 3 MiB for a body.
+const MAX_REQUEST_BYTES: usize = 4 * 1024 * 1024;
+
+#[derive(Clone)]
+pub enum ClusterStore {
+    Member(Arc<Embedded>),
+    External(Arc<dyn Store>),
+}
+
+impl ClusterStore {
+    pub async fn open(options: &Options, data_dir: &DataDir, urls: &Urls) -> anyhow::Result<Self> {
+        if options.etcd.is_external() {
+            return options.etcd.connect().await.map(Self::External);
+        }
+        let config = store::Config {
+            data_dir: (!options.memory).then(|| data_dir.store()),
+            name: host_name(),
+            client_urls: urls.client.clone().into_iter().collect(),
+            peer_urls: urls.peer.clone().into_iter().collect(),
+            max_request_bytes: MAX_REQUEST_BYTES,
+            ..store::Config::default()
+        };
+        Embedded::open(config).await.map(Self::Member).context("cannot open the store")
+    }
+
+    pub fn shared(&self) -> Arc<dyn Store> {
+        match self {
+            Self::Member(store) => store.clone(),
+            Self::External(store) => store.clone(),
+        }
+    }
+
+    /// Waits until the store fails for good. An external one can always come back.
+    pub async fn failed(&self) -> anyhow::Error {
+        let Self::Member(store) = self else { return std::future::pending().await };
+        let mut failed = store.failed();
+        let reason = match failed.wait_for(Option::is_some).await {
+            Ok(reason) => reason.clone().unwrap_or_default(),
+            Err(_) => "the store has stopped".to_owned(),
+        };
+        anyhow!("the store failed and accepts no more writes: {reason}")
+    }
+
+    pub async fn shutdown(&self) {
+        if let Self::Member(store) = self {
+            store.shutdown().await;
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! Integration tests of the `coracle` binary: one test program, so that it is linked once and its tests
+//! run in parallel. Tests of whole clusters through stock kubectl are in the crate `tests`.
+
+mod apiserver_command;
+mod command_line;
+mod etcd_pki;
+mod etcdctl;
+mod hostile;
+mod member;
+mod operations;
+mod rotation;
+mod store_command;

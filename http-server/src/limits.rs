@@ -1,0 +1,100 @@
+//! Limits of a listener and its connections.
+
+use std::time::Duration;
+
+/// Timeout of the first bytes and of request heads when more than half of the possible connections
+/// are in use, so that silent clients do not keep out others.
+const CROWDED_HEAD_TIMEOUT: Duration = Duration::from_secs(10);
+/// File descriptors reserved for everything but connections, as in etcd.
+const RESERVED_DESCRIPTORS: u64 = 150;
+/// Connections per listener if the system sets no limit on file descriptors.
+const MAX_CONNECTIONS: u64 = 1 << 20;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// Concurrent connections, if there are file descriptors for them. Further clients wait in the
+    /// kernel's accept queue.
+    pub connections: usize,
+    /// Time for the first bytes of a connection, and for the head of an HTTP/1 request.
+    pub head_timeout: Duration,
+    /// A connection without a running request for this time is closed; `None` keeps it.
+    pub idle_timeout: Option<Duration>,
+    /// Concurrent requests on an HTTP/2 connection.
+    pub max_streams: u32,
+    /// `None` never pings.
+    pub keepalive: Option<Keepalive>,
+    /// Time for running requests to finish when the server stops. After it connections are cut.
+    pub drain_timeout: Duration,
+    pub execution: Execution,
+}
+
+impl Limits {
+    /// kube-apiserver's values, with a ping each minute.
+    pub const DEFAULT: Self = Self {
+        connections: usize::MAX,
+        head_timeout: Duration::from_secs(32),
+        idle_timeout: Some(Duration::from_secs(90)),
+        max_streams: 250,
+        keepalive: Some(Keepalive {
+            interval: Duration::from_secs(60),
+            timeout: Duration::from_secs(20),
+        }),
+        drain_timeout: Duration::from_secs(5),
+        execution: Execution::Tasks,
+    };
+}
+
+/// HTTP/2 keepalive pings; a connection without a reply within `timeout` is closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Keepalive {
+    pub interval: Duration,
+    pub timeout: Duration,
+}
+
+/// Execution of the requests of an HTTP/2 connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Execution {
+    /// In a task each.
+    Tasks,
+    /// In the connection's task, which sends their responses together. Best for many short requests.
+    /// They must neither keep a processor busy nor upgrade the connection.
+    Connection,
+}
+
+impl Limits {
+    /// Connections that the limit on file descriptors allows too.
+    pub(crate) fn possible_connections(&self) -> usize {
+        let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
+        let room = limit.unwrap_or(MAX_CONNECTIONS).min(MAX_CONNECTIONS);
+        let room = usize::try_from(room.saturating_sub(RESERVED_DESCRIPTORS).max(1));
+        self.connections.min(room.unwrap_or(usize::MAX))
+    }
+
+    /// The head timeout of a new connection, given how many of the `possible` ones are still free.
+    pub(crate) fn head_timeout(&self, free: usize, possible: usize) -> Duration {
+        let crowded = free < possible / 2;
+        if crowded { self.head_timeout.min(CROWDED_HEAD_TIMEOUT) } else { self.head_timeout }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn silent_clients_get_less_time_when_there_are_many() {
+        let seconds = Duration::from_secs;
+        for (timeout, free, possible, expected) in [
+            (300, 100, 100, 300),
+            (300, 50, 100, 300),
+            (300, 49, 100, 10),
+            (300, 0, 100, 10),
+            (5, 0, 100, 5),
+            (300, 0, 1, 300),
+        ] {
+            let limits = Limits { head_timeout: seconds(timeout), ..Limits::DEFAULT };
+            let told = limits.head_timeout(free, possible);
+            assert_eq!(told, seconds(expected), "{timeout} s, {free} of {possible} free");
+        }
+    }
+}

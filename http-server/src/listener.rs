@@ -1,0 +1,103 @@
+//! Sockets: those that listen and those that they accept.
+
+use std::fmt;
+use std::io;
+use std::net::SocketAddr;
+
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
+
+/// A bound socket.
+#[derive(Debug)]
+pub enum Listener {
+    Tcp(TcpListener),
+    Unix(UnixListener),
+}
+
+impl From<TcpListener> for Listener {
+    fn from(listener: TcpListener) -> Self {
+        Self::Tcp(listener)
+    }
+}
+
+impl From<UnixListener> for Listener {
+    fn from(listener: UnixListener) -> Self {
+        Self::Unix(listener)
+    }
+}
+
+impl Listener {
+    /// The next connection, with the client's address unless it is on a Unix socket.
+    pub(crate) async fn accept(&self) -> io::Result<(Stream, Option<SocketAddr>)> {
+        match self {
+            Self::Tcp(listener) => {
+                let (stream, address) = listener.accept().await?;
+                // Small responses should not wait for more data. It fails if the client has left.
+                let _ = stream.set_nodelay(true);
+                let address = SocketAddr::new(address.ip().to_canonical(), address.port());
+                Ok((Stream::Tcp(stream), Some(address)))
+            }
+            Self::Unix(listener) => Ok((Stream::Unix(listener.accept().await?.0), None)),
+        }
+    }
+}
+
+impl fmt::Display for Listener {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Tcp(listener) => match listener.local_addr() {
+                Ok(address) => address.fmt(f),
+                Err(_) => f.write_str("a TCP socket"),
+            },
+            Self::Unix(_) => f.write_str("a Unix socket"),
+        }
+    }
+}
+
+/// An accepted connection, before TLS.
+pub(crate) enum Stream {
+    Tcp(TcpStream),
+    Unix(UnixStream),
+}
+
+/// A connection of any kind, after TLS.
+pub(crate) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
+
+/// First bytes of the requests that a client may send in the clear to a TLS port, as in Go.
+const METHODS: [&[u8; 5]; 5] = [b"GET /", b"HEAD ", b"POST ", b"PUT /", b"OPTIO"];
+/// Go's answer to them.
+const NOT_TLS: &[u8] = b"HTTP/1.0 400 Bad Request\r\n\r\n\
+    Client sent an HTTP request to an HTTPS server.\n";
+
+impl Stream {
+    pub fn boxed(self) -> Box<dyn Socket> {
+        match self {
+            Self::Tcp(stream) => Box::new(stream),
+            Self::Unix(stream) => Box::new(stream),
+        }
+    }
+
+    /// Waits for the first bytes of a TLS handshake. A client that sends an HTTP request instead is
+    /// told so. (On Unix sockets, where bytes cannot be peeked at, it gets a TLS alert.)
+    pub async fn begins_tls(&mut self) -> io::Result<()> {
+        let stream = match self {
+            Self::Tcp(stream) => stream,
+            Self::Unix(stream) => return stream.readable().await,
+        };
+        let mut first = [0; 5];
+        match stream.peek(&mut first).await? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            _ if METHODS.contains(&&first) => {}
+            _ => return Ok(()),
+        }
+        // The request is taken first: bytes left unread would reset the connection before the client
+        // reads the answer.
+        let _ = stream.read(&mut [0; 4096]).await?;
+        stream.write_all(NOT_TLS).await?;
+        stream.shutdown().await?;
+        let reason = "client sent an HTTP request to an HTTPS server";
+        Err(io::Error::new(io::ErrorKind::InvalidData, reason))
+    }
+}

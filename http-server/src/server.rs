@@ -1,0 +1,252 @@
+//! The accept loop, and the life of a connection.
+
+use std::convert::Infallible;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::stream::{FuturesUnordered, StreamExt};
+use futures::{FutureExt, future::BoxFuture};
+use http::{Request, Response};
+use http_body::Body;
+use hyper::body::Incoming;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::server::conn::auto;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+use tower::{BoxError, Service, ServiceExt};
+
+use crate::activity::{Activity, RunningBody};
+use crate::connection::{ConnectionTask, Corked, PrefaceStream, Requests};
+use crate::limits::{Keepalive, Limits};
+use crate::listener::{Listener, Socket, Stream};
+use crate::log_limit::LogLimit;
+use crate::security::{Client, Security};
+use crate::upgrade::Upgrades;
+
+/// Concurrent handshakes per listener. Each costs some 50 KB and a signature.
+const MAX_HANDSHAKES: usize = 256;
+/// Pause after a failed accept (out of file descriptors), so that the loop does not spin.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// Log lines that clients can cause at will.
+static LOG_LIMIT: LazyLock<LogLimit> = LazyLock::new(LogLimit::default);
+
+/// Serves one socket until `stop`. Then no connection is accepted, running requests have
+/// [`Limits::drain_timeout`], and it returns once all connections have ended.
+///
+/// `service` makes the service of each connection, for the client that its certificate names.
+pub async fn serve<S, B>(
+    listener: impl Into<Listener>,
+    security: impl Into<Security>,
+    limits: Limits,
+    service: impl Fn(&Client) -> S + Send + Sync + 'static,
+    stop: CancellationToken,
+) where
+    S: Service<Request<Incoming>, Response = Response<B>, Error = Infallible>,
+    S: Clone + Send + 'static,
+    S::Future: Send + 'static,
+    B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
+{
+    let listener = listener.into();
+    let server = Arc::new(Server {
+        name: listener.to_string(),
+        security: security.into(),
+        limits,
+        service,
+        handshakes: Semaphore::new(MAX_HANDSHAKES),
+        stop: stop.clone(),
+    });
+    let possible = limits.possible_connections();
+    let room = Arc::new(Semaphore::new(possible));
+    let mut connections = JoinSet::new();
+    loop {
+        let accepted = tokio::select! {
+            () = stop.cancelled() => break,
+            Some(_) = connections.join_next() => continue,
+            accepted = accept(&listener, &room) => accepted,
+        };
+        match accepted {
+            Ok((stream, address, permit)) => {
+                let head_timeout = limits.head_timeout(room.available_permits(), possible);
+                let server = Arc::clone(&server);
+                connections.spawn(async move {
+                    server.connection(stream, address, head_timeout).await;
+                    drop(permit);
+                });
+            }
+            Err(error) => {
+                if let Some(suppressed) = LOG_LIMIT.allows(&format!("{} {error}", server.name)) {
+                    let listener = &server.name;
+                    tracing::warn!(%error, suppressed, listener, "cannot accept a connection");
+                }
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+            }
+        }
+    }
+    drop(listener);
+    let drained = async { while connections.join_next().await.is_some() {} };
+    let _ = tokio::time::timeout(limits.drain_timeout, drained).await;
+    connections.shutdown().await;
+}
+
+/// Accepts the next connection once there is room for it.
+async fn accept(
+    listener: &Listener,
+    room: &Arc<Semaphore>,
+) -> io::Result<(Stream, Option<SocketAddr>, OwnedSemaphorePermit)> {
+    let permit = Arc::clone(room).acquire_owned().await.expect("nobody closes the semaphore");
+    let (stream, address) = listener.accept().await?;
+    Ok((stream, address, permit))
+}
+
+/// State shared by all connections of a listener.
+struct Server<F> {
+    /// The listener's address, for logs.
+    name: String,
+    security: Security,
+    limits: Limits,
+    service: F,
+    handshakes: Semaphore,
+    stop: CancellationToken,
+}
+
+/// Reason to end a connection.
+enum End {
+    /// Running requests may finish.
+    Orderly,
+    Revoked,
+}
+
+impl<F> Server<F> {
+    async fn connection<S, B>(
+        &self,
+        stream: Stream,
+        address: Option<SocketAddr>,
+        head_timeout: Duration,
+    ) where
+        F: Fn(&Client) -> S,
+        S: Service<Request<Incoming>, Response = Response<B>, Error = Infallible>,
+        S: Clone + Send + 'static,
+        S::Future: Send + 'static,
+        B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
+    {
+        let securing = self.security.secure(stream, address, &self.handshakes);
+        let (socket, client) = match self.stop.run_until_cancelled(securing).await {
+            Some(Ok(secured)) => secured,
+            Some(Err(error)) => return self.log_refused(&error, address),
+            None => return,
+        };
+        let activity = self.limits.idle_timeout.map(|timeout| (Activity::new(), timeout));
+        let service = (self.service)(&client);
+        let counted = activity.as_ref().map(|(activity, _)| activity.clone());
+        let upgrades = Upgrades::new();
+        let offer_upgrade = upgrades.offer();
+        let service = hyper::service::service_fn(move |mut request| {
+            offer_upgrade(&mut request);
+            let _running = counted.as_ref().map(Activity::begin);
+            let answer = service.clone().oneshot(request);
+            async move {
+                let answer = answer.await?;
+                Ok::<_, Infallible>(answer.map(|body| RunningBody { body, _running }))
+            }
+        });
+        let (socket, requests) = self.transport(socket, head_timeout);
+        let builder = self.builder(head_timeout, requests.clone());
+        let io = TokioIo::new(socket.clone());
+        let connection = builder.serve_connection_with_upgrades(io, service);
+        let mut connection = ConnectionTask::new(connection, requests, socket);
+        let mut ends = self.ends(&client, activity);
+        loop {
+            tokio::select! {
+                served = &mut connection => {
+                    if let Err(error) = served {
+                        tracing::debug!(%error, "connection ended");
+                    }
+                    break;
+                }
+                Some(end) = ends.next() => match end {
+                    End::Orderly => connection.finish(),
+                    End::Revoked => {
+                        let address = shown(address);
+                        tracing::warn!(
+                            "closing a connection from {address}: its client certificate is revoked"
+                        );
+                        return;
+                    }
+                },
+            }
+        }
+        drop(connection);
+        if upgrades.in_use() {
+            let mut ends = self.ends(&client, None);
+            upgrades.finish(ends.next()).await;
+        }
+    }
+
+    /// What may end the connection. A collection, because it polls only what was woken: a busy
+    /// connection is polled for every request.
+    fn ends<'a>(
+        &'a self,
+        client: &'a Client,
+        activity: Option<(Activity, Duration)>,
+    ) -> FuturesUnordered<BoxFuture<'a, End>> {
+        let ends = FuturesUnordered::new();
+        ends.push(self.stop.cancelled().map(|()| End::Orderly).boxed());
+        if client.certificates.is_some() {
+            ends.push(self.security.revoked(client).map(|()| End::Revoked).boxed());
+        }
+        if let Some((activity, timeout)) = activity {
+            ends.push(async move { activity.idle(timeout).await }.map(|()| End::Orderly).boxed());
+        }
+        ends
+    }
+
+    fn transport(
+        &self,
+        socket: Box<dyn Socket>,
+        head_timeout: Duration,
+    ) -> (Corked<PrefaceStream<Box<dyn Socket>>>, Requests) {
+        let is_plain = matches!(self.security, Security::Plain);
+        let socket = PrefaceStream::new(socket, head_timeout, is_plain);
+        (Corked::new(socket, self.limits.execution), Requests::new(self.limits.execution))
+    }
+
+    fn builder(&self, head_timeout: Duration, requests: Requests) -> auto::Builder<Requests> {
+        let mut builder = auto::Builder::new(requests);
+        builder.http1().timer(TokioTimer::new()).header_read_timeout(head_timeout);
+        let mut http2 = builder.http2();
+        http2.timer(TokioTimer::new()).max_concurrent_streams(self.limits.max_streams);
+        if let Some(Keepalive { interval, timeout }) = self.limits.keepalive {
+            http2.keep_alive_interval(interval).keep_alive_timeout(timeout);
+        }
+        builder
+    }
+
+    /// Logs a failed handshake. Port checks and clients that leave early are logged at debug level
+    /// only.
+    fn log_refused(&self, error: &io::Error, address: Option<SocketAddr>) {
+        use io::ErrorKind as Kind;
+        let (address, listener) = (shown(address), &self.name);
+        match error.kind() {
+            Kind::UnexpectedEof | Kind::ConnectionReset | Kind::BrokenPipe | Kind::TimedOut => {
+                tracing::debug!(%error, listener, "connection from {address} ended in its handshake");
+            }
+            _ => {
+                // A member that is not accepted comes back many times a second.
+                if let Some(suppressed) = LOG_LIMIT.allows(&format!("{address} {error}")) {
+                    tracing::warn!(
+                        %error, suppressed, listener, "rejected a connection from {address}"
+                    );
+                }
+            }
+        }
+    }
+}
+
+fn shown(address: Option<SocketAddr>) -> String {
+    address.map_or_else(|| "a Unix socket".to_owned(), |address| address.ip().to_string())
+}

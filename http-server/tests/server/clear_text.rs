@@ -1,0 +1,83 @@
+//! Timeouts, the limit on connections, and the orderly stop.
+
+use http_server::Execution;
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
+use tokio::time::Instant;
+
+use super::*;
+
+const BOTH: [Execution; 2] = [Execution::Tasks, Execution::Connection];
+
+async fn connect(served: &Served) -> TcpStream {
+    TcpStream::connect(served.address).await.expect("connected")
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_and_slow_clients_are_hung_up_on() {
+    for execution in BOTH {
+        let served = Served::start(Security::Plain, Limits { execution, ..Limits::DEFAULT }).await;
+        let late = "GET /in/600000 HTTP/1.1\r\nHost: a\r\n\r\n";
+        for (said, expected, seconds) in [
+            ("", "", 32..200),
+            ("GET / HT", "", 32..200),
+            ("PRI * HTTP/2.0\r\n", "", 32..200),
+            // A client of HTTP/2 that sends its settings, and does not answer a ping.
+            ("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0", "", 80..200),
+            (GET, "nobody", 32..200),
+            // A response that is under way keeps its connection.
+            (late, "late\r\n0\r\n\r\n", 600..800),
+        ] {
+            let start = Instant::now();
+            let answer = ask(&mut connect(&served).await, said).await;
+            assert!(answer.ends_with(expected), "{said:?}: {answer:?}");
+            let took = start.elapsed().as_secs();
+            assert!(seconds.contains(&took), "{said:?} took {took} s, not {seconds:?}");
+        }
+        served.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn clients_wait_for_their_turn() {
+    let served = Served::start(Security::Plain, Limits { connections: 1, ..Limits::DEFAULT }).await;
+    let mut first = connect(&served).await;
+    first.write_all(GET.as_bytes()).await.expect("sent");
+    read_until(&mut first, "nobody").await;
+    let mut second = connect(&served).await;
+    second.write_all(GET.as_bytes()).await.expect("sent");
+    let early = tokio::time::timeout(Duration::from_millis(100), second.readable()).await;
+    assert!(early.is_err(), "served beside the first");
+    drop(first);
+    read_until(&mut second, "nobody").await;
+    served.stop().await;
+}
+
+#[tokio::test]
+async fn running_requests_may_finish_at_a_stop_if_they_do_soon() {
+    for execution in BOTH {
+        let drain_timeout = Duration::from_secs(1);
+        let limits = Limits { execution, drain_timeout, ..Limits::DEFAULT };
+        let served = Served::start(Security::Plain, limits).await;
+        let (mut soon, mut never) = (connect(&served).await, connect(&served).await);
+        let (mut idle, mut silent) = (connect(&served).await, connect(&served).await);
+        for (stream, path, begin) in [
+            (&mut soon, "/in/200", "200 OK"),
+            (&mut never, "/endless", "first\r\n"),
+            (&mut idle, "/", "nobody"),
+        ] {
+            let request = format!("GET {path} HTTP/1.1\r\nHost: a\r\n\r\n");
+            stream.write_all(request.as_bytes()).await.expect("sent");
+            read_until(stream, begin).await;
+        }
+        let start = Instant::now();
+        served.stop.cancel();
+        assert_eq!([ask(&mut idle, "").await, ask(&mut silent, "").await], ["", ""]);
+        let answer = ask(&mut soon, "").await;
+        assert!(answer.ends_with("late\r\n0\r\n\r\n"), "{answer:?}");
+        assert_eq!(ask(&mut never, "").await, "");
+        assert!(start.elapsed() >= drain_timeout, "it had its time");
+        TcpStream::connect(served.address).await.expect_err("nobody listens");
+        served.stop().await;
+    }
+}

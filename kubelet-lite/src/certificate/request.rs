@@ -1,0 +1,177 @@
+//! One certificate request: a key, a CertificateSigningRequest, and the wait for its approval.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use certs::x509::{Certificate, KeyAlgorithm, PrivateKey, Request};
+use futures::StreamExt;
+use k8s_openapi::ClusterResourceScope;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::runtime::{WatchStreamExt, watcher};
+use kube::{Api, Client};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::error::Error;
+use super::spec::CertificateSpec;
+use crate::rest;
+
+const PATH: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
+
+/// Timeout of an approval, as upstream; it may have to be given by hand.
+const TIMEOUT: Duration = Duration::from_secs(15 * 60);
+
+/// The fields of a CertificateSigningRequest that are used here.
+#[derive(Clone, Debug, Deserialize)]
+struct SigningRequest {
+    metadata: ObjectMeta,
+    #[serde(default)]
+    status: Status,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+struct Status {
+    /// PEM in base64.
+    certificate: String,
+    conditions: Vec<Condition>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+struct Condition {
+    #[serde(rename = "type")]
+    kind: String,
+    message: String,
+}
+
+/// Requests a certificate and waits for it. Returns it in PEM with its key.
+pub async fn request_certificate(
+    client: &Client,
+    spec: &CertificateSpec,
+) -> Result<(String, PrivateKey), Error> {
+    let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256)?;
+    let request = Request::new(&key, &spec.subject, &spec.names, &[])?;
+    let body = json!({
+        "apiVersion": "certificates.k8s.io/v1",
+        "kind": "CertificateSigningRequest",
+        "metadata": {"generateName": "csr-"},
+        "spec": {
+            "request": STANDARD.encode(request.to_pem()),
+            "signerName": spec.signer,
+            "usages": spec.usages,
+        },
+    });
+    let created: SigningRequest =
+        rest::create(client, PATH, &body).await.map_err(Error::Request)?;
+    let name = created.metadata.name.unwrap_or_default();
+    tracing::info!(csr = name, signer = spec.signer, "certificate requested");
+    let answered = tokio::time::timeout(TIMEOUT, wait_for_answer(client, &name)).await;
+    let pem = answered.map_err(|_| Error::Unanswered { name })??;
+    if !key.fits(&Certificate::from_pem(&pem)?) {
+        return Err(certs::x509::Error::KeyMismatch.into());
+    }
+    Ok((pem, key))
+}
+
+async fn wait_for_answer(client: &Client, name: &str) -> Result<String, Error> {
+    let api: Api<SigningRequest> = Api::all(client.clone());
+    let selected = watcher::Config::default().fields(&format!("metadata.name={name}"));
+    let mut events = std::pin::pin!(watcher(api, selected).default_backoff());
+    let mut listed = false;
+    while let Some(event) = events.next().await {
+        match event {
+            Ok(watcher::Event::Init) => listed = false,
+            Ok(watcher::Event::InitApply(created) | watcher::Event::Apply(created)) => {
+                listed = true;
+                if let Some(answer) = outcome(&created, name) {
+                    return answer;
+                }
+            }
+            Ok(watcher::Event::InitDone) if listed => {}
+            Ok(watcher::Event::InitDone | watcher::Event::Delete(_)) => break,
+            Err(error) => tracing::debug!(csr = name, %error, "watch of a request"),
+        }
+    }
+    Err(Error::Removed { name: name.to_owned() })
+}
+
+/// The certificate or the refusal; `None` while the request is pending.
+fn outcome(created: &SigningRequest, name: &str) -> Option<Result<String, Error>> {
+    let message = |kind: &str| {
+        let found = created.status.conditions.iter().find(|condition| condition.kind == kind)?;
+        Some((name.to_owned(), found.message.clone()))
+    };
+    if let Some((name, message)) = message("Denied") {
+        return Some(Err(Error::Denied { name, message }));
+    }
+    if let Some((name, message)) = message("Failed") {
+        return Some(Err(Error::Failed { name, message }));
+    }
+    message("Approved")?;
+    if created.status.certificate.is_empty() {
+        return None;
+    }
+    let pem = STANDARD.decode(&created.status.certificate).ok();
+    let pem = pem.and_then(|bytes| String::from_utf8(bytes).ok());
+    Some(pem.ok_or_else(|| {
+        let message = "the issued certificate is not PEM".to_owned();
+        Error::Failed { name: name.to_owned(), message }
+    }))
+}
+
+impl kube::Resource for SigningRequest {
+    type DynamicType = ();
+    type Scope = ClusterResourceScope;
+
+    fn kind(_: &()) -> Cow<'_, str> {
+        "CertificateSigningRequest".into()
+    }
+
+    fn group(_: &()) -> Cow<'_, str> {
+        "certificates.k8s.io".into()
+    }
+
+    fn version(_: &()) -> Cow<'_, str> {
+        "v1".into()
+    }
+
+    fn plural(_: &()) -> Cow<'_, str> {
+        "certificatesigningrequests".into()
+    }
+
+    fn meta(&self) -> &ObjectMeta {
+        &self.metadata
+    }
+
+    fn meta_mut(&mut self) -> &mut ObjectMeta {
+        &mut self.metadata
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn answer(status: serde_json::Value) -> String {
+        let created = serde_json::from_value(json!({"metadata": {}, "status": status}));
+        match outcome(&created.expect("an object"), "a") {
+            None => "waits".to_owned(),
+            Some(Ok(pem)) => pem,
+            Some(Err(error)) => error.to_string(),
+        }
+    }
+
+    #[test]
+    fn answers() {
+        let with = |kind: &str| json!([{"type": kind, "message": "because"}]);
+        assert_eq!(answer(json!({})), "waits");
+        assert_eq!(answer(json!({"conditions": with("Approved")})), "waits");
+        assert_eq!(answer(json!({"conditions": with("Approved"), "certificate": "cGVt"})), "pem");
+        assert!(answer(json!({"conditions": with("Denied")})).contains("denied: because"));
+        assert!(answer(json!({"conditions": with("Failed")})).contains("not signed: because"));
+        assert_eq!(answer(json!({"certificate": "cGVt"})), "waits");
+    }
+}

@@ -1,0 +1,53 @@
+//! Specs of the two certificates of a kubelet: client and serving.
+
+use std::net::IpAddr;
+
+use api::resource::certificate_signing_request::{APISERVER_CLIENT_KUBELET, KUBELET_SERVING};
+use certs::x509::{AlternativeNames, Certificate, Subject};
+
+#[derive(Clone, Debug)]
+pub struct CertificateSpec {
+    pub signer: &'static str,
+    pub subject: Subject,
+    pub names: AlternativeNames,
+    pub usages: [&'static str; 2],
+}
+
+impl CertificateSpec {
+    pub fn client(node: &str) -> Self {
+        Self {
+            signer: APISERVER_CLIENT_KUBELET,
+            subject: subject(node),
+            names: AlternativeNames::default(),
+            usages: ["digital signature", "client auth"],
+        }
+    }
+
+    pub fn serving(node: &str, addresses: &[IpAddr]) -> Self {
+        let names = AlternativeNames {
+            hosts: vec![node.to_owned()],
+            addresses: addresses.to_vec(),
+            ..AlternativeNames::default()
+        };
+        Self {
+            signer: KUBELET_SERVING,
+            subject: subject(node),
+            names,
+            usages: ["digital signature", "server auth"],
+        }
+    }
+
+    /// True if the certificate has this subject and these names. It may have more names.
+    pub fn is_satisfied_by(&self, certificate: &Certificate) -> bool {
+        let (spec, there) = (&self.names, certificate.alternative_names());
+        let subject = certificate.subject();
+        subject.common_name() == self.subject.common_name()
+            && subject.organizations() == self.subject.organizations()
+            && spec.hosts.iter().all(|host| there.hosts.contains(host))
+            && spec.addresses.iter().all(|address| there.addresses.contains(address))
+    }
+}
+
+fn subject(node: &str) -> Subject {
+    Subject::new(&format!("system:node:{node}"), &["system:nodes"])
+}

@@ -1,0 +1,209 @@
+//! Control groups: creation with limits, and removal with all processes in them.
+//!
+//! A machine has one hierarchy per controller (v1, or v1 beside an empty v2) or one for all (v2).
+//! libcontainer creates and limits the containers' own groups. Their parents are managed here with
+//! plain files: [`remove`] must work on what a crash has left, without any saved state.
+
+mod unified;
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::runtime::Resources;
+
+/// Attempts to remove a group: two seconds in all. A process exits within milliseconds of SIGKILL, or
+/// hangs in the kernel.
+const REMOVE_ATTEMPTS: u32 = 500;
+const REMOVE_PAUSE: Duration = Duration::from_millis(4);
+const DEFAULT_PERIOD: u64 = 100_000;
+
+/// Mount point of the hierarchies.
+pub(crate) fn root() -> &'static Path {
+    Path::new("/sys/fs/cgroup")
+}
+
+/// The root of every mounted hierarchy.
+fn hierarchies() -> Vec<PathBuf> {
+    if is_unified() {
+        return vec![root().to_owned()];
+    }
+    let Ok(entries) = fs::read_dir(root()) else {
+        return vec![];
+    };
+    // `cpu` may be a link to `cpu,cpuacct`: the same hierarchy, to be worked on once.
+    let directories = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|t| t.is_dir()));
+    directories.map(|entry| entry.path()).collect()
+}
+
+/// Names of v1's hierarchies, including links among them; empty on v2.
+pub(crate) fn hierarchy_names() -> Vec<String> {
+    if is_unified() {
+        return vec![];
+    }
+    let Ok(entries) = fs::read_dir(root()) else {
+        return vec![];
+    };
+    entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()).collect()
+}
+
+/// True on v2 with its single hierarchy.
+pub(crate) fn is_unified() -> bool {
+    root().join("cgroup.controllers").exists()
+}
+
+/// True if the memory limits of a group can include swap.
+pub(crate) fn counts_swap(path: &str) -> bool {
+    match is_unified() {
+        true => directory(Path::new(path)).join("memory.swap.max").exists(),
+        false => root().join("memory/memory.memsw.limit_in_bytes").exists(),
+    }
+}
+
+/// Directory of a group on v2.
+pub(crate) fn directory(path: &Path) -> PathBuf {
+    root().join(path.strip_prefix("/").unwrap_or(path))
+}
+
+/// Fails with a reason if this process cannot create cgroups, or not limit them.
+pub(crate) fn check() -> Result<(), String> {
+    if is_unified() {
+        unified::check(root())?;
+    }
+    let hierarchies = hierarchies();
+    let Some(first) = hierarchies.first() else {
+        return Err(format!("no cgroup hierarchy is mounted at {}", root().display()));
+    };
+    let probe = first.join(format!("coracle-probe-{:016x}", rand::random::<u64>()));
+    let made = fs::create_dir(&probe).map_err(|error| format!("cgroups: {error}"));
+    let _ = fs::remove_dir(&probe);
+    made
+}
+
+/// Creates a pod's group with its limits. Limits of a missing v1 controller are skipped.
+pub(crate) fn create(path: &str, resources: &Resources) -> io::Result<()> {
+    if is_unified() {
+        return unified::create(root(), path, resources);
+    }
+    for hierarchy in hierarchies() {
+        let group = join(&hierarchy, path);
+        // `cpuset` groups need their processors set at each level, which libcontainer does.
+        if hierarchy.ends_with("cpuset") || hierarchy.ends_with("unified") {
+            continue;
+        }
+        fs::create_dir_all(&group)?;
+    }
+    let write = |controller: &str, file: &str, value: String| {
+        let group = join(&root().join(controller), path);
+        match group.exists() {
+            true => fs::write(group.join(file), value),
+            false => Ok(()),
+        }
+    };
+    if let Some(limit) = resources.memory_limit_bytes {
+        write("memory", "memory.limit_in_bytes", limit.to_string())?;
+    }
+    if let Some(shares) = resources.cpu_shares {
+        write("cpu", "cpu.shares", shares.to_string())?;
+    }
+    if let Some(quota) = resources.cpu_quota {
+        let period = resources.cpu_period.unwrap_or(DEFAULT_PERIOD);
+        write("cpu", "cpu.cfs_period_us", period.to_string())?;
+        write("cpu", "cpu.cfs_quota_us", quota.to_string())?;
+    }
+    if let Some(limit) = resources.pids_limit {
+        write("pids", "pids.max", limit.to_string())?;
+    }
+    Ok(())
+}
+
+/// Sends SIGKILL to every process in a group and below it.
+pub(crate) fn kill_all(path: &str) {
+    for pid in processes(path) {
+        let _ = kill(pid, Signal::SIGKILL);
+    }
+}
+
+/// Processes in a group and below it, in any hierarchy.
+pub(crate) fn processes(path: &str) -> Vec<Pid> {
+    let mut pids = vec![];
+    for hierarchy in hierarchies() {
+        collect(&join(&hierarchy, path), &mut pids);
+    }
+    pids.sort_unstable_by_key(|pid| pid.as_raw());
+    pids.dedup();
+    pids
+}
+
+fn collect(group: &Path, pids: &mut Vec<Pid>) {
+    let Ok(text) = fs::read_to_string(group.join("cgroup.procs")) else {
+        return;
+    };
+    let parsed = text.lines().filter_map(|line| line.parse().ok());
+    // 0 stands for a process of a PID namespace that is not ours to see.
+    pids.extend(parsed.filter(|pid| *pid > 0).map(Pid::from_raw));
+    for child in groups(group) {
+        collect(&child, pids);
+    }
+}
+
+/// Kills what runs in a group and below it and removes it. Idempotent. Blocks until the processes
+/// are gone, up to two seconds.
+pub(crate) fn remove(path: &str) -> io::Result<()> {
+    let mut attempts = 0;
+    loop {
+        let mut busy = None;
+        for hierarchy in hierarchies() {
+            if let Err(error) = remove_tree(&join(&hierarchy, path)) {
+                busy = Some(error);
+            }
+        }
+        let Some(error) = busy else {
+            return Ok(());
+        };
+        attempts += 1;
+        if attempts == REMOVE_ATTEMPTS {
+            return Err(error);
+        }
+        kill_all(path);
+        std::thread::sleep(REMOVE_PAUSE);
+    }
+}
+
+fn remove_tree(group: &Path) -> io::Result<()> {
+    for child in groups(group) {
+        remove_tree(&child)?;
+    }
+    match fs::remove_dir(group) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Names of the groups directly below a group, in any hierarchy.
+pub(crate) fn children(path: &str) -> Vec<String> {
+    let mut names: Vec<String> = hierarchies()
+        .iter()
+        .flat_map(|hierarchy| groups(&join(hierarchy, path)))
+        .filter_map(|group| Some(group.file_name()?.to_str()?.to_owned()))
+        .collect();
+    names.sort();
+    names.dedup();
+    names
+}
+
+fn groups(group: &Path) -> Vec<PathBuf> {
+    let Ok(entries) = fs::read_dir(group) else {
+        return vec![];
+    };
+    let directories = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|t| t.is_dir()));
+    directories.map(|entry| entry.path()).collect()
+}
+
+fn join(hierarchy: &Path, path: &str) -> PathBuf {
+    hierarchy.join(path.trim_start_matches('/'))
+}

@@ -1,0 +1,138 @@
+//! Host ports of a node without root: connections are accepted on the host and passed on to the pod.
+//!
+//! With root the kernel does this (see [`network::NatTable`]).
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use network::{HostPort, PodPorts, Protocol, node_netns};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::{AbortHandle, JoinSet};
+
+/// Connections to one port at a time. More wait in the kernel's queue.
+const CONNECTIONS: usize = 1024;
+/// Pause after a failed `accept`, which is for want of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// The open ports, by sandbox id.
+#[derive(Debug, Default)]
+pub(crate) struct PortProxy(Mutex<BTreeMap<String, Vec<Forward>>>);
+
+/// Accepts connections to one port until it is dropped, which ends them.
+#[derive(Debug)]
+struct Forward(AbortHandle);
+
+impl PortProxy {
+    /// On failure none is open.
+    pub(crate) async fn open(&self, sandbox_id: &str, ports: PodPorts) -> Result<(), String> {
+        let mut forwards = vec![];
+        for port in &ports.ports {
+            let listener =
+                listen(port).await.map_err(|reason| format!("hostPort {port}: {reason}"))?;
+            let accepting = tokio::spawn(accept(listener, ports.address, port.container_port));
+            forwards.push(Forward(accepting.abort_handle()));
+        }
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(sandbox_id.to_owned(), forwards);
+        Ok(())
+    }
+
+    /// Idempotent.
+    pub(crate) fn close(&self, sandbox_id: &str) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(sandbox_id);
+    }
+}
+
+impl Drop for Forward {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+async fn listen(port: &HostPort) -> Result<TcpListener, String> {
+    match port.protocol {
+        Protocol::Tcp => {}
+        Protocol::Udp | Protocol::Sctp => return Err("needs root; TCP works without".to_owned()),
+    }
+    let address = SocketAddr::from((port.host_ip.unwrap_or(Ipv4Addr::UNSPECIFIED), port.host_port));
+    TcpListener::bind(address).await.map_err(|error| match error.kind() {
+        io::ErrorKind::AddrInUse => "is in use on this host".to_owned(),
+        io::ErrorKind::PermissionDenied => {
+            "needs root, as ports below net.ipv4.ip_unprivileged_port_start do".to_owned()
+        }
+        _ => error.to_string(),
+    })
+}
+
+async fn accept(listener: TcpListener, pod: Ipv4Addr, port: u16) {
+    let mut connections = JoinSet::new();
+    loop {
+        while connections.try_join_next().is_some() {}
+        if connections.len() == CONNECTIONS {
+            connections.join_next().await;
+        }
+        match listener.accept().await {
+            Ok((client, _)) => _ = connections.spawn(pass_on(client, pod, port)),
+            Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
+        }
+    }
+}
+
+/// An error on either side closes both.
+async fn pass_on(mut client: TcpStream, pod: Ipv4Addr, port: u16) -> io::Result<()> {
+    let mut server = node_netns::connect(&pod.to_string(), port).await?;
+    client.set_nodelay(true)?;
+    server.set_nodelay(true)?;
+    tokio::io::copy_bidirectional(&mut client, &mut server).await?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn bytes_reach_the_pod_until_the_port_is_closed() {
+        let pod = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let container_port = pod.local_addr().expect("bound").port();
+        tokio::spawn(async move {
+            while let Ok((mut stream, _)) = pod.accept().await {
+                let mut text = [0; 4];
+                stream.read_exact(&mut text).await.expect("ping");
+                stream.write_all(&text).await.expect("writable");
+            }
+        });
+        let free = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let host_port = free.local_addr().expect("bound").port();
+        let port = |protocol| HostPort {
+            protocol,
+            host_ip: Some(Ipv4Addr::LOCALHOST),
+            host_port,
+            container_port,
+        };
+        let ports =
+            |protocol| PodPorts { address: Ipv4Addr::LOCALHOST, ports: vec![port(protocol)] };
+        let proxy = PortProxy::default();
+        let taken = proxy.open("a", ports(Protocol::Tcp)).await.expect_err("in use");
+        assert!(taken.ends_with("is in use on this host"), "{taken}");
+        drop(free);
+        assert!(proxy.open("a", ports(Protocol::Udp)).await.is_err());
+        proxy.open("a", ports(Protocol::Tcp)).await.expect("free");
+        let mut client = TcpStream::connect(("127.0.0.1", host_port)).await.expect("open");
+        client.write_all(b"ping").await.expect("writable");
+        let mut answer = String::new();
+        client.read_to_string(&mut answer).await.expect("an answer");
+        assert_eq!(answer, "ping");
+        proxy.close("a");
+        while TcpStream::connect(("127.0.0.1", host_port)).await.is_ok() {
+            tokio::task::yield_now().await;
+        }
+    }
+}

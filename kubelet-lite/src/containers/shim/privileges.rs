@@ -1,0 +1,63 @@
+//! Capabilities and seccomp filter of a process.
+//!
+//! Without `no_new_privs` the kernel lets only CAP_SYS_ADMIN install a filter. So libcontainer leaves
+//! all capabilities, and they are dropped here: after the filter is installed without `no_new_privs`,
+//! before it otherwise, so that the filter need not allow the calls that drop them. runc has the same
+//! order.
+
+use nix::errno::Errno;
+use nix::libc;
+use rustix::thread::{CapabilitySet, CapabilitySets};
+
+use crate::containers::seccomp::Filter;
+
+/// Leaves only `capabilities`, in the bounding set too. None is inheritable or ambient.
+pub(super) fn set_capabilities(capabilities: u64) -> Result<(), String> {
+    let failed = |errno: rustix::io::Errno| format!("set capabilities: {errno}");
+    let capabilities = CapabilitySet::from_bits_retain(capabilities);
+    rustix::thread::clear_ambient_capability_set().map_err(failed)?;
+    for bit in 0..u64::BITS {
+        let capability = CapabilitySet::from_bits_retain(1 << bit);
+        if capabilities.contains(capability) {
+            continue;
+        }
+        match rustix::thread::remove_capability_from_bounding_set(capability) {
+            Ok(()) => {}
+            Err(rustix::io::Errno::INVAL) => break, // The kernel has no more.
+            Err(errno) => return Err(failed(errno)),
+        }
+    }
+    let sets = CapabilitySets {
+        effective: capabilities,
+        permitted: capabilities,
+        inheritable: CapabilitySet::empty(),
+    };
+    rustix::thread::set_capabilities(None, sets).map_err(failed)
+}
+
+/// Installs a seccomp filter for this process and its children, for good.
+pub(super) fn install(filter: &Filter) -> Result<(), String> {
+    for program in &filter.programs {
+        let load = |flags: u64| {
+            let program = libc::sock_fprog {
+                len: u16::try_from(program.len()).unwrap_or(u16::MAX),
+                // An instruction has the size and the layout of a number here.
+                filter: program.as_ptr().cast_mut().cast(),
+            };
+            // SAFETY: the kernel copies the program, which lives until the call returns.
+            let result = unsafe {
+                let program: *const libc::sock_fprog = &program;
+                libc::syscall(libc::SYS_seccomp, libc::SECCOMP_SET_MODE_FILTER, flags, program)
+            };
+            Errno::result(result)
+        };
+        // Without this flag a filter slows the program down by mitigations against speculation, which
+        // runc does not want either. Kernels before 4.17 do not know it.
+        let loaded = match load(filter.flags | libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW) {
+            Err(Errno::EINVAL) => load(filter.flags),
+            other => other,
+        };
+        loaded.map_err(|errno| format!("install the seccomp filter: {}", errno.desc()))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,51 @@
+//! A container's terminal, from its own `/dev/pts` as in runc: programs find its name there, and it is
+//! `/dev/console`.
+//!
+//! The shim opens the master while the new process waits for its start. The process then opens the other
+//! side, which is the first terminal in the container.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::fs::OpenOptionsExt;
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::mount::{MsFlags, mount};
+use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, fchown, geteuid};
+use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
+
+const FIRST: &str = "/dev/pts/0";
+const CONSOLE: &str = "/dev/console";
+
+/// Opens the master of the first terminal in the container of `pid`, non-blocking.
+pub(super) fn open(pid: i32) -> io::Result<OwnedFd> {
+    let root = File::open(format!("/proc/{pid}/root"))?;
+    let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    // Links of the image must not lead to the host's terminals.
+    let master = openat2(root, "dev/pts/ptmx", flags, Mode::empty(), ResolveFlags::IN_ROOT)?;
+    let unlocked: libc::c_int = 0;
+    // SAFETY: the call reads one number.
+    let result = unsafe { libc::ioctl(master.as_raw_fd(), libc::TIOCSPTLCK, &raw const unlocked) };
+    Errno::result(result)?;
+    Ok(master)
+}
+
+/// Gives this process the terminal: as its standard streams, as the controlling one, and as the console.
+/// Needs the capabilities that the container may not have.
+pub(super) fn attach() -> io::Result<()> {
+    let terminal =
+        File::options().read(true).write(true).custom_flags(libc::O_NOCTTY).open(FIRST)?;
+    fchown(&terminal, Some(geteuid()), None)?;
+    match File::options().write(true).create_new(true).open(CONSOLE) {
+        // Privileged containers have the host's.
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+        _ => {}
+    }
+    mount(Some(FIRST), CONSOLE, None::<&str>, MsFlags::MS_BIND, None::<&str>)?;
+    rustix::process::ioctl_tiocsctty(&terminal)?;
+    dup2_stdin(&terminal)?;
+    dup2_stdout(&terminal)?;
+    dup2_stderr(&terminal)?;
+    Ok(())
+}

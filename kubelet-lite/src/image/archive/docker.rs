@@ -1,0 +1,93 @@
+//! Images in the output of `docker save`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+
+use super::files::Archive;
+use crate::image::config::{
+    ConfigFile, Descriptor, Manifest, OCI_CONFIG, OCI_LAYER, OCI_MANIFEST, parse,
+};
+use crate::image::error::Error;
+use crate::image::platform::Machine;
+use crate::image::staging::{Staged, Staging};
+
+/// One row of `manifest.json`.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct DockerImage {
+    config: String,
+    #[serde(default)]
+    repo_tags: Option<Vec<String>>,
+    layers: Vec<String>,
+}
+
+impl Archive {
+    pub(super) fn read_docker(&self, staging: &Staging<'_>) -> Result<Vec<Staged>, Error> {
+        let images: Vec<DockerImage> = self.document(Path::new("manifest.json"))?;
+        if images.is_empty() {
+            return Err(self.no_archive("its manifest.json names no image"));
+        }
+        let mut staged = vec![];
+        let mut layers: BTreeMap<PathBuf, Descriptor> = BTreeMap::new();
+        let mut foreign = vec![];
+        let machine = Machine::this();
+        for image in images {
+            let config_path = self.file(Path::new(&image.config))?;
+            let bytes = fs::read(&config_path).map_err(Error::io("read", &config_path))?;
+            let config: ConfigFile = parse(&bytes, &image.config)?;
+            if let Some(platform) = config.platform()
+                && platform.architecture != machine.architecture
+            {
+                foreign.push(platform.to_string());
+                continue;
+            }
+            let mut manifest = Manifest {
+                schema_version: 2,
+                media_type: OCI_MANIFEST.to_owned(),
+                config: staging.add_bytes(&bytes, OCI_CONFIG)?,
+                layers: vec![],
+            };
+            for layer in &image.layers {
+                let path = self.follow(Path::new(layer))?;
+                let descriptor = match layers.get(&path) {
+                    Some(known) => known.clone(),
+                    None => self.add(staging, &self.file(&path)?, None, OCI_LAYER)?,
+                };
+                layers.insert(path, descriptor.clone());
+                manifest.layers.push(descriptor);
+            }
+            let names = self.full_names(image.repo_tags.unwrap_or_default())?;
+            let names = match names.is_empty() {
+                true => vec![self.name_after_file(None)?],
+                false => names,
+            };
+            let manifest = staging.add_document(&manifest, OCI_MANIFEST)?;
+            staged.push(Staged { manifest, names, digests: vec![] });
+        }
+        if staged.is_empty() {
+            return Err(self.no_such_platform(&foreign));
+        }
+        Ok(staged)
+    }
+
+    /// Names in the `manifest.json` that newer versions of `docker save` write beside an OCI layout, by
+    /// the configuration's digest.
+    pub(super) fn docker_names(&self) -> Result<BTreeMap<String, Vec<String>>, Error> {
+        let path = Path::new("manifest.json");
+        if !self.directory.join(path).exists() {
+            return Ok(BTreeMap::new());
+        }
+        let images: Vec<DockerImage> = self.document(path)?;
+        let mut names = BTreeMap::new();
+        for image in images {
+            let hex = image.config.rsplit('/').next().unwrap_or("");
+            let hex = hex.trim_end_matches(".json");
+            let full = self.full_names(image.repo_tags.unwrap_or_default())?;
+            names.insert(format!("sha256:{hex}"), full);
+        }
+        Ok(names)
+    }
+}

@@ -1,0 +1,143 @@
+//! Images of an OCI layout.
+
+use std::path::Path;
+
+use super::files::Archive;
+use crate::image::config::{ConfigFile, Descriptor, Document, Index, Manifest, parse};
+use crate::image::error::Error;
+use crate::image::platform::Machine;
+use crate::image::reference::Reference;
+use crate::image::staging::{Staged, Staging};
+
+/// Annotations that name an image: OCI's often holds the tag alone, containerd's the full name.
+const REF_NAME: &str = "org.opencontainers.image.ref.name";
+const FULL_NAME: &str = "io.containerd.image.name";
+/// Deepest nesting of indexes in each other.
+pub(in crate::image) const INDEX_DEPTH: usize = 4;
+
+/// What leads to a manifest: names, and the nested index that lists it.
+#[derive(Clone, Default, PartialEq, Eq)]
+struct Parent {
+    names: Vec<String>,
+    index: Option<String>,
+}
+
+/// A manifest that this machine runs.
+struct Found {
+    rank: u32,
+    parent: Parent,
+    manifest: Descriptor,
+}
+
+struct Search {
+    machine: Machine,
+    found: Vec<Found>,
+    /// Platforms of other machines.
+    foreign: Vec<String>,
+}
+
+impl Search {
+    /// Manifests with their names. Of several variants of one image the best stays.
+    fn best(mut self) -> Vec<(Descriptor, Vec<String>)> {
+        self.found.sort_by_key(|found| std::cmp::Reverse(found.rank));
+        let mut images: Vec<Parent> = vec![];
+        let mut best: Vec<(Descriptor, Vec<String>)> = vec![];
+        for Found { parent, manifest, .. } in self.found {
+            let is_one_image = !parent.names.is_empty() || parent.index.is_some();
+            if is_one_image && images.contains(&parent) {
+                continue;
+            }
+            match best.iter_mut().find(|(other, _)| other.digest == manifest.digest) {
+                Some((_, names)) => names.extend(parent.names.iter().cloned()),
+                None => best.push((manifest, parent.names.clone())),
+            }
+            images.push(parent);
+        }
+        best
+    }
+}
+
+impl Archive {
+    pub(super) fn read_layout(&self, staging: &Staging<'_>) -> Result<Vec<Staged>, Error> {
+        let index: Index = self.document(Path::new("index.json"))?;
+        let docker_names = self.docker_names()?;
+        let mut search = Search { machine: Machine::this(), found: vec![], foreign: vec![] };
+        self.search(staging, &index, &mut search, &Parent::default(), INDEX_DEPTH)?;
+        if search.found.is_empty() {
+            return Err(self.no_such_platform(&search.foreign));
+        }
+        let mut staged = vec![];
+        for (manifest, names) in search.best() {
+            let document: Manifest = parse(&staging.read(&manifest.digest)?, &manifest.digest)?;
+            for content in document.layers.iter().chain([&document.config]) {
+                self.add_blob(staging, content)?;
+            }
+            let mut names = self.full_names(names)?;
+            if names.is_empty() {
+                names = docker_names.get(&document.config.digest).cloned().unwrap_or_default();
+            }
+            if names.is_empty() {
+                names = vec![self.name_after_file(None)?];
+            }
+            let mut digests = vec![];
+            for name in &names {
+                digests.push(Reference::parse(name)?.at(&manifest.digest).to_string());
+            }
+            digests.sort();
+            digests.dedup();
+            staged.push(Staged { manifest, names, digests });
+        }
+        Ok(staged)
+    }
+
+    /// Collects the manifests that this machine runs.
+    fn search(
+        &self,
+        staging: &Staging<'_>,
+        index: &Index,
+        search: &mut Search,
+        parent: &Parent,
+        depth: usize,
+    ) -> Result<(), Error> {
+        for descriptor in &index.manifests {
+            let own = [FULL_NAME, REF_NAME].iter().find_map(|key| descriptor.annotations.get(*key));
+            let names: Vec<String> = parent.names.iter().chain(own).cloned().collect();
+            let told = descriptor.platform.clone().filter(|platform| platform.is_told());
+            let mut rank = 0;
+            if let Some(platform) = &told {
+                let Some(known) = platform.rank(search.machine) else {
+                    search.foreign.push(platform.to_string());
+                    continue;
+                };
+                rank = known;
+            }
+            self.add_blob(staging, descriptor)?;
+            match Document::parse(&staging.read(&descriptor.digest)?, &descriptor.digest)? {
+                Document::Index(nested) => {
+                    let Some(depth) = depth.checked_sub(1) else {
+                        return Err(self.no_archive("its indexes are nested too deeply"));
+                    };
+                    let parent = Parent { names, index: Some(descriptor.digest.clone()) };
+                    self.search(staging, &nested, search, &parent, depth)?;
+                    continue;
+                }
+                Document::Manifest(manifest) if told.is_none() => {
+                    self.add_blob(staging, &manifest.config)?;
+                    let config = staging.read(&manifest.config.digest)?;
+                    let config: ConfigFile = parse(&config, "image config")?;
+                    if let Some(platform) = config.platform() {
+                        let Some(known) = platform.rank(search.machine) else {
+                            search.foreign.push(platform.to_string());
+                            continue;
+                        };
+                        rank = known;
+                    }
+                }
+                Document::Manifest(_) => {}
+            }
+            let parent = Parent { names, index: parent.index.clone() };
+            search.found.push(Found { rank, parent, manifest: descriptor.clone() });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,90 @@
+//! SHA-256 digests: the names of blobs, images and layers.
+
+use std::fmt::Write;
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use sha2::{Digest, Sha256};
+
+use super::error::Error;
+
+const PREFIX: &str = "sha256:";
+
+/// True for `sha256:` and 64 lower-case hex digits.
+pub(crate) fn is_digest(digest: &str) -> bool {
+    digest.strip_prefix(PREFIX).is_some_and(|hex| {
+        hex.len() == 64
+            && hex.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
+    })
+}
+
+/// The hex digits of a digest. Every path made from a digest goes through this check.
+pub(super) fn hex_of(digest: &str) -> Result<&str, Error> {
+    match is_digest(digest) {
+        true => Ok(&digest[PREFIX.len()..]),
+        false => Err(Error::InvalidDigest { digest: digest.to_owned() }),
+    }
+}
+
+pub(super) fn of_hash(hash: Sha256) -> String {
+    let mut digest = String::with_capacity(PREFIX.len() + 64);
+    digest.push_str(PREFIX);
+    for byte in hash.finalize() {
+        write!(digest, "{byte:02x}").expect("a string takes all that is written");
+    }
+    digest
+}
+
+pub(super) fn of_bytes(bytes: &[u8]) -> String {
+    of_hash(Sha256::new_with_prefix(bytes))
+}
+
+/// Digest and size of a file.
+pub(super) fn of_file(path: &Path) -> Result<(String, u64), Error> {
+    let mut file = File::open(path).map_err(Error::io("open", path))?;
+    let mut hash = Sha256::new();
+    let size = hash_rest(&mut file, &mut hash).map_err(Error::io("read", path))?;
+    Ok((of_hash(hash), size))
+}
+
+/// Feeds the rest of `file` to `hash` and returns how many bytes that were.
+pub(super) fn hash_rest(file: &mut File, hash: &mut Sha256) -> std::io::Result<u64> {
+    let mut buffer = vec![0; 128 * 1024];
+    let mut size = 0;
+    loop {
+        match file.read(&mut buffer)? {
+            0 => return Ok(size),
+            read => {
+                hash.update(&buffer[..read]);
+                size += read as u64;
+            }
+        }
+    }
+}
+
+/// The OCI ChainID of each layer, from the bottom up: it names a layer together with those below.
+pub(super) fn chain_ids<'a>(diff_ids: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    let mut chain: Vec<String> = vec![];
+    for diff_id in diff_ids {
+        chain.push(match chain.last() {
+            None => diff_id.to_owned(),
+            Some(parent) => of_bytes(format!("{parent} {diff_id}").as_bytes()),
+        });
+    }
+    chain
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chain_id_covers_the_layers_below() {
+        let (a, b) = (of_bytes(b"a"), of_bytes(b"b"));
+        let chain = chain_ids([a.as_str(), b.as_str()]);
+        assert_eq!(chain[0], a, "the lowest layer's ChainID is its diffID");
+        assert_eq!(chain[1], of_bytes(format!("{a} {b}").as_bytes()));
+        assert_ne!(chain_ids([b.as_str(), a.as_str()])[1], chain[1]);
+    }
+}

@@ -1,0 +1,122 @@
+//! Index of the image store: its images, and their lookup by name.
+
+use serde::{Deserialize, Serialize};
+
+use super::error::Error;
+use super::reference::Reference;
+
+/// One image and all the names it has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImageRecord {
+    /// Digest of the configuration, which identifies the image however it was obtained.
+    pub id: String,
+    /// Full names with tags.
+    pub references: Vec<String>,
+    /// Full names with the digest that a registry or an archive knows it by.
+    pub digests: Vec<String>,
+    /// Manifest, configuration and layers as stored.
+    pub size_bytes: u64,
+    pub(super) manifest: String,
+    /// Compressed layers from the bottom up, with their diffIDs.
+    pub(super) layers: Vec<Layer>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Layer {
+    pub blob: String,
+    pub diff_id: String,
+}
+
+/// The content of `index.json`.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct ImageIndex {
+    pub images: Vec<ImageRecord>,
+}
+
+impl ImageIndex {
+    /// Adds an image, or its names to the record that is there. Its tags leave every other image.
+    pub(super) fn add(&mut self, record: ImageRecord) -> ImageRecord {
+        for image in &mut self.images {
+            image.references.retain(|name| !record.references.contains(name));
+        }
+        let at = self.images.iter().position(|image| image.id == record.id);
+        let merged = match at {
+            None => record,
+            Some(at) => {
+                let old = self.images.remove(at);
+                ImageRecord {
+                    references: union(old.references, &record.references),
+                    digests: union(old.digests, &record.digests),
+                    ..record
+                }
+            }
+        };
+        self.images.retain(|image| !image.references.is_empty() || !image.digests.is_empty());
+        self.images.push(merged.clone());
+        merged
+    }
+
+    /// Removes a name, and the image with its last name. An id or a digest removes all of them.
+    /// Returns the image as it was.
+    pub(super) fn remove(&mut self, query: &Query) -> Option<ImageRecord> {
+        let at = self.images.iter().position(|image| query.matches(image))?;
+        let removed = self.images[at].clone();
+        let image = &mut self.images[at];
+        match query {
+            Query::Name(name) if name.digest().is_none() => {
+                image.references.retain(|other| *other != name.to_string());
+            }
+            Query::Name(_) | Query::Id(_) => image.references.clear(),
+        }
+        if image.references.is_empty() {
+            self.images.remove(at);
+        }
+        Some(removed)
+    }
+}
+
+fn union(mut a: Vec<String>, b: &[String]) -> Vec<String> {
+    a.extend_from_slice(b);
+    a.sort();
+    a.dedup();
+    a
+}
+
+/// An image as the command line or a pod names it.
+pub(super) enum Query {
+    /// The configuration's digest or a beginning of it.
+    Id(String),
+    Name(Reference),
+}
+
+/// From this many hex digits on, a word is taken for an id rather than for a name.
+const SHORT_ID: usize = 12;
+
+impl Query {
+    pub(super) fn parse(name: &str) -> Result<Self, Error> {
+        let hex = name.strip_prefix("sha256:").unwrap_or(name);
+        let is_hex = hex.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b));
+        if is_hex && (SHORT_ID..=64).contains(&hex.len()) {
+            return Ok(Self::Id(format!("sha256:{hex}")));
+        }
+        Ok(Self::Name(Reference::parse(name)?))
+    }
+
+    pub(super) fn matches(&self, image: &ImageRecord) -> bool {
+        match self {
+            Self::Id(id) => image.id.starts_with(id.as_str()),
+            // A digest decides alone: the tag beside it is for humans.
+            Self::Name(reference) => match reference.digest() {
+                Some(digest) => {
+                    let wanted = reference.at(digest).to_string();
+                    image.digests.contains(&wanted) || image.id == digest
+                }
+                None => image.references.contains(&reference.to_string()),
+            },
+        }
+    }
+
+    pub(super) fn is_name(&self, full: &str) -> bool {
+        matches!(self, Self::Name(reference) if reference.to_string() == full)
+    }
+}

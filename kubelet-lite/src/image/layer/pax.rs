@@ -1,0 +1,137 @@
+//! Extended attributes in PAX headers.
+//!
+//! The `tar` crate splits these headers at line breaks, but values may hold some: a file capability
+//! is binary. So the headers are recorded on their way to the crate and read here by the length that
+//! each record states.
+
+use std::cell::RefCell;
+use std::io::{self, Read};
+use std::rc::Rc;
+
+const BLOCK: usize = 512;
+const PAX_HEADER: u8 = b'x';
+const XATTR: &[u8] = b"SCHILY.xattr.";
+/// Attributes by which overlayfs marks its own layers. An image must not bring them.
+const OVERLAY: [&str; 2] = ["trusted.overlay.", "user.overlay."];
+
+/// Name and value.
+pub(super) type Xattr = (String, Vec<u8>);
+
+/// The headers between two entries' contents, as the archive has them.
+#[derive(Clone, Default)]
+pub(super) struct Recorder(Rc<RefCell<Headers>>);
+
+#[derive(Default)]
+struct Headers {
+    /// Position of the first byte in the archive.
+    start: u64,
+    bytes: Vec<u8>,
+    /// While an entry's content is read.
+    is_paused: bool,
+}
+
+pub(super) struct Recorded<R> {
+    inner: R,
+    recorder: Recorder,
+}
+
+impl Recorder {
+    pub(super) fn record<R>(&self, inner: R) -> Recorded<R> {
+        Recorded { inner, recorder: self.clone() }
+    }
+
+    /// To be called before the next entry is read.
+    pub(super) fn resume(&self) {
+        self.0.borrow_mut().is_paused = false;
+    }
+
+    /// The attributes of the entry whose header begins at `position`. What follows is its content,
+    /// which is not recorded.
+    pub(super) fn xattrs(&self, position: u64) -> Result<Vec<Xattr>, String> {
+        let mut headers = self.0.borrow_mut();
+        let xattrs = headers.xattrs(position);
+        headers.start += headers.bytes.len() as u64;
+        headers.bytes.clear();
+        headers.is_paused = true;
+        xattrs
+    }
+}
+
+impl Headers {
+    fn xattrs(&self, position: u64) -> Result<Vec<Xattr>, String> {
+        let malformed = || "an extended header is malformed".to_owned();
+        let mut at = self.start.next_multiple_of(BLOCK as u64);
+        let mut xattrs = vec![];
+        while at < position {
+            let begin = usize::try_from(at - self.start).map_err(|_| malformed())?;
+            let header = self.bytes.get(begin..begin + BLOCK).ok_or_else(malformed)?;
+            let header = tar::Header::from_byte_slice(header);
+            let size = header.entry_size().map_err(|error| error.to_string())?;
+            let data = self.bytes.get(begin + BLOCK..).unwrap_or_default();
+            let data = usize::try_from(size).ok().and_then(|size| data.get(..size));
+            let data = data.ok_or_else(malformed)?;
+            if header.entry_type().as_byte() == PAX_HEADER {
+                xattrs = read_xattrs(data).ok_or_else(malformed)?;
+            }
+            at += BLOCK as u64 + size.next_multiple_of(BLOCK as u64);
+        }
+        Ok(xattrs)
+    }
+}
+
+impl<R> Recorded<R> {
+    pub(super) fn into_inner(self) -> R {
+        self.inner
+    }
+}
+
+impl<R: Read> Read for Recorded<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.inner.read(buffer)?;
+        let mut headers = self.recorder.0.borrow_mut();
+        match headers.is_paused {
+            true => headers.start += read as u64,
+            false => headers.bytes.extend_from_slice(&buffer[..read]),
+        }
+        Ok(read)
+    }
+}
+
+/// Records are `LENGTH KEY=VALUE\n`, where the length counts the whole record.
+fn read_xattrs(mut data: &[u8]) -> Option<Vec<Xattr>> {
+    let mut xattrs = vec![];
+    while data.first().is_some_and(u8::is_ascii_digit) {
+        let space = data.iter().position(|byte| *byte == b' ')?;
+        let length: usize = std::str::from_utf8(&data[..space]).ok()?.parse().ok()?;
+        let record = data.get(space + 1..length)?.strip_suffix(b"\n")?;
+        let equals = record.iter().position(|byte| *byte == b'=')?;
+        let (key, value) = (&record[..equals], &record[equals + 1..]);
+        if let Some(name) = key.strip_prefix(XATTR) {
+            let name = std::str::from_utf8(name).ok()?;
+            if !OVERLAY.iter().any(|prefix| name.starts_with(prefix)) {
+                xattrs.push((name.to_owned(), value.to_vec()));
+            }
+        }
+        data = &data[length..];
+    }
+    Some(xattrs)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_may_hold_line_breaks() {
+        let data = b"12 path=a/b\n34 SCHILY.xattr.user.a=1\n2=3\n\x00\x0a45\n33 SCHILY.xattr.trusted.overlay=\n";
+        assert_eq!(
+            read_xattrs(data).unwrap()[0],
+            ("user.a".to_owned(), b"1\n2=3\n\x00\x0a45".to_vec())
+        );
+        let redirect = b"43 SCHILY.xattr.trusted.overlay.redirect=/\n";
+        assert_eq!(read_xattrs(redirect), Some(vec![]));
+        for malformed in [&b"99 path=a\n"[..], b"9 path=a", b"7 path\n", b"2 a=b\n"] {
+            assert_eq!(read_xattrs(malformed), None, "{malformed:?}");
+        }
+    }
+}

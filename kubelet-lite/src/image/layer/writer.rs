@@ -1,0 +1,305 @@
+//! Writing a layer's entries into a directory that holds the layers below.
+//!
+//! The archive is not trusted. The kernel resolves every path with the target as its root (`openat2`
+//! with `RESOLVE_IN_ROOT`), so that neither `..` nor a symbolic link of the archive leads out of it,
+//! and never follows the last component.
+//!
+//! A deletion hides what the layers below have, never what the layer itself brings, in whatever order
+//! the archive has them.
+
+use std::collections::HashSet;
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use super::entry::{Entry, Kind};
+use crate::user_namespace::Ids;
+use rustix::fs::{
+    AtFlags, CWD, FileType, Gid, Mode, OFlags, ResolveFlags, Timespec, Timestamps, Uid, XattrFlags,
+    chmodat, chownat, fchmod, fchown, linkat, lsetxattr, makedev, mkdirat, mknodat, openat,
+    openat2, symlinkat, unlinkat, utimensat,
+};
+use rustix::io::Errno;
+
+/// Mode of directories for which no layer has an entry.
+const IMPLIED_MODE: u32 = 0o755;
+const CAPABILITY: &str = "security.capability";
+
+/// Writes the entries of one layer.
+pub(super) struct Writer {
+    root: OwnedFd,
+    /// False without root's rights: then files belong to the user, and devices are left out.
+    privileged: bool,
+    /// Paths of this layer, which its own deletions leave alone.
+    written: HashSet<PathBuf>,
+    /// Times of directories, set at the end because writing into them changes them.
+    directories: Vec<(PathBuf, i64)>,
+}
+
+impl Writer {
+    pub(super) fn open(target: &Path) -> io::Result<Self> {
+        let root = openat(
+            CWD,
+            target,
+            OFlags::DIRECTORY | OFlags::CLOEXEC | OFlags::RDONLY,
+            Mode::empty(),
+        )?;
+        Ok(Self {
+            root,
+            privileged: rustix::process::geteuid().is_root() && Ids::users().is_complete(),
+            written: HashSet::new(),
+            directories: vec![],
+        })
+    }
+
+    pub(super) fn write(&mut self, entry: Entry, content: &mut impl Read) -> io::Result<()> {
+        match &entry.kind {
+            Kind::Opaque { directory } => return self.hide_content(directory),
+            Kind::Whiteout { hidden } => return self.hide(hidden),
+            _ => {}
+        }
+        let Some(name) = entry.path.file_name() else {
+            return self.set_root(&entry);
+        };
+        let parent = self.parent_of(&entry.path, true)?;
+        if entry.kind == Kind::Directory {
+            make_directory(&parent, name.as_ref())?;
+        } else {
+            remove(&parent, name.as_ref())?;
+            self.make(&parent, name.as_ref(), &entry, content)?;
+        }
+        if !matches!(entry.kind, Kind::HardLink { .. }) {
+            self.set_attributes(&parent, name.as_ref(), &entry)?;
+        }
+        if entry.kind == Kind::Directory {
+            self.directories.push((entry.path.clone(), entry.mtime));
+        }
+        self.note(&entry.path);
+        Ok(())
+    }
+
+    fn make(
+        &self,
+        parent: &OwnedFd,
+        name: &Path,
+        entry: &Entry,
+        content: &mut impl Read,
+    ) -> io::Result<()> {
+        let device = |file_type, major, minor| {
+            let made = mknodat(
+                parent,
+                name,
+                file_type,
+                Mode::from_raw_mode(entry.mode),
+                makedev(major, minor),
+            );
+            self.unless_unprivileged(made)
+        };
+        match &entry.kind {
+            Kind::File => {
+                let flags = OFlags::CREATE
+                    | OFlags::EXCL
+                    | OFlags::WRONLY
+                    | OFlags::NOFOLLOW
+                    | OFlags::CLOEXEC;
+                let file = openat(parent, name, flags, Mode::from_raw_mode(0o600))?;
+                io::copy(content, &mut File::from(file))?;
+            }
+            Kind::Symlink { target } => symlinkat(target, parent, name)?,
+            Kind::HardLink { target } => {
+                let source = self.parent_of(target, false)?;
+                let source_name = target.file_name().ok_or(io::ErrorKind::InvalidInput)?;
+                linkat(&source, source_name, parent, name, AtFlags::empty())?;
+            }
+            Kind::CharacterDevice { major, minor } => {
+                device(FileType::CharacterDevice, *major, *minor)?;
+            }
+            Kind::BlockDevice { major, minor } => device(FileType::BlockDevice, *major, *minor)?,
+            Kind::Fifo => mknodat(parent, name, FileType::Fifo, Mode::from_raw_mode(0o600), 0)?,
+            Kind::Directory | Kind::Whiteout { .. } | Kind::Opaque { .. } => {
+                unreachable!("directories and whiteouts are written elsewhere")
+            }
+        }
+        Ok(())
+    }
+
+    /// Owner before mode, because a change of owner clears the set-user-ID bits.
+    fn set_attributes(&self, parent: &OwnedFd, name: &Path, entry: &Entry) -> io::Result<()> {
+        let made = rustix::fs::statat(parent, name, AtFlags::SYMLINK_NOFOLLOW);
+        if let (Err(Errno::NOENT), false) = (&made, self.privileged) {
+            return Ok(()); // A device that could not be made.
+        }
+        let owner = (Some(Uid::from_raw(entry.uid)), Some(Gid::from_raw(entry.gid)));
+        let owned = chownat(parent, name, owner.0, owner.1, AtFlags::SYMLINK_NOFOLLOW);
+        self.unless_unprivileged(owned)?;
+        if !matches!(entry.kind, Kind::Symlink { .. }) {
+            chmodat(parent, name, Mode::from_raw_mode(entry.mode), AtFlags::empty())?;
+        }
+        for (xattr, value) in &entry.xattrs {
+            let path = Path::new("/proc/self/fd").join(parent.as_raw_fd().to_string());
+            let set = lsetxattr(path.join(name), xattr.as_str(), value, XattrFlags::empty());
+            // Best effort, since file systems and security modules refuse many. But a program that
+            // lacks its capabilities fails later, for no visible reason.
+            if let (CAPABILITY, true, Err(errno)) = (xattr.as_str(), self.privileged, set) {
+                return Err(io::Error::other(format!("its capabilities cannot be set: {errno}")));
+            }
+        }
+        Ok(utimensat(parent, name, &times(entry.mtime), AtFlags::SYMLINK_NOFOLLOW)?)
+    }
+
+    fn set_root(&mut self, entry: &Entry) -> io::Result<()> {
+        if entry.kind != Kind::Directory {
+            return Err(io::Error::other("the root is no directory"));
+        }
+        let owner = (Some(Uid::from_raw(entry.uid)), Some(Gid::from_raw(entry.gid)));
+        self.unless_unprivileged(fchown(&self.root, owner.0, owner.1))?;
+        Ok(fchmod(&self.root, Mode::from_raw_mode(entry.mode))?)
+    }
+
+    /// Removes a path as far as the layers below have it.
+    fn hide(&self, path: &Path) -> io::Result<()> {
+        let name: &Path = path.file_name().ok_or(io::ErrorKind::InvalidInput)?.as_ref();
+        match self.parent_of(path, false) {
+            Ok(parent) => self.remove_lower(&parent, name, path),
+            Err(_) => Ok(()), // Nothing is there to be hidden.
+        }
+    }
+
+    fn hide_content(&self, directory: &Path) -> io::Result<()> {
+        let Ok(opened) = self.directory(directory, false) else {
+            return Ok(());
+        };
+        for name in names_in(&opened)? {
+            self.remove_lower(&opened, &name, &directory.join(&name))?;
+        }
+        Ok(())
+    }
+
+    fn remove_lower(&self, parent: &OwnedFd, name: &Path, path: &Path) -> io::Result<()> {
+        if !self.written.contains(path) {
+            return remove(parent, name);
+        }
+        let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let Ok(directory) = openat(parent, name, flags, Mode::empty()) else {
+            return Ok(()); // A file of this layer.
+        };
+        for name in names_in(&directory)? {
+            self.remove_lower(&directory, &name, &path.join(&name))?;
+        }
+        Ok(())
+    }
+
+    /// Records a path and the directories above it as this layer's.
+    fn note(&mut self, path: &Path) {
+        for ancestor in path.ancestors() {
+            if !self.written.insert(ancestor.to_owned()) {
+                break;
+            }
+        }
+    }
+
+    fn parent_of(&self, path: &Path, create: bool) -> io::Result<OwnedFd> {
+        self.directory(path.parent().unwrap_or(Path::new("")), create)
+    }
+
+    /// Opens a directory below the root. With `create`, missing ones are made.
+    fn directory(&self, path: &Path, create: bool) -> io::Result<OwnedFd> {
+        match self.resolve(path) {
+            Err(Errno::NOENT) if create => {}
+            other => return Ok(other?),
+        }
+        let mut prefix = PathBuf::new();
+        for component in path.components() {
+            let parent = self.resolve(&prefix)?;
+            prefix.push(component);
+            if let Err(Errno::NOENT) = self.resolve(&prefix) {
+                create_directory(&parent, component.as_ref())?;
+            }
+        }
+        Ok(self.resolve(path)?)
+    }
+
+    fn resolve(&self, path: &Path) -> Result<OwnedFd, Errno> {
+        let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
+        openat2(
+            self.root.as_fd(),
+            path,
+            OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC,
+            Mode::empty(),
+            ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS,
+        )
+    }
+
+    fn unless_unprivileged(&self, result: Result<(), Errno>) -> io::Result<()> {
+        match result {
+            // Ids that the user namespace lacks are invalid.
+            Err(Errno::PERM | Errno::INVAL) if !self.privileged => Ok(()),
+            other => Ok(other?),
+        }
+    }
+
+    pub(super) fn finish(&mut self) {
+        for (path, mtime) in self.directories.drain(..).rev().collect::<Vec<_>>() {
+            let Some(name) = path.file_name() else {
+                continue;
+            };
+            // Best effort: a later entry may have replaced the directory.
+            if let Ok(parent) = self.parent_of(&path, false) {
+                let _ = utimensat(&parent, name, &times(mtime), AtFlags::SYMLINK_NOFOLLOW);
+            }
+        }
+    }
+}
+
+/// An existing directory stays. Anything else, also a link to a directory, is replaced.
+fn make_directory(parent: &OwnedFd, name: &Path) -> io::Result<()> {
+    match create_directory(parent, name) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+        other => return other,
+    }
+    let stat = rustix::fs::statat(parent, name, AtFlags::SYMLINK_NOFOLLOW)?;
+    if FileType::from_raw_mode(stat.st_mode) == FileType::Directory {
+        return Ok(());
+    }
+    remove(parent, name)?;
+    create_directory(parent, name)
+}
+
+/// With the mode of implied directories, whatever the process's umask.
+fn create_directory(parent: &OwnedFd, name: &Path) -> io::Result<()> {
+    let mode = Mode::from_raw_mode(IMPLIED_MODE);
+    mkdirat(parent, name, mode)?;
+    Ok(chmodat(parent, name, mode, AtFlags::empty())?)
+}
+
+fn names_in(directory: &OwnedFd) -> io::Result<Vec<PathBuf>> {
+    let flags = OFlags::DIRECTORY | OFlags::CLOEXEC | OFlags::RDONLY;
+    let mut names = vec![];
+    for child in rustix::fs::Dir::new(openat(directory, ".", flags, Mode::empty())?)? {
+        let child = child?;
+        let name = std::ffi::OsStr::from_bytes(child.file_name().to_bytes());
+        if name != "." && name != ".." {
+            names.push(PathBuf::from(name));
+        }
+    }
+    Ok(names)
+}
+
+/// Removes whatever has this name, without following it. Idempotent.
+fn remove(parent: &OwnedFd, name: &Path) -> io::Result<()> {
+    match unlinkat(parent, name, AtFlags::empty()) {
+        Err(Errno::NOENT) => Ok(()),
+        Err(Errno::ISDIR) => {
+            let parent = Path::new("/proc/self/fd").join(parent.as_raw_fd().to_string());
+            std::fs::remove_dir_all(parent.join(name))
+        }
+        other => Ok(other?),
+    }
+}
+
+fn times(seconds: i64) -> Timestamps {
+    let time = Timespec { tv_sec: seconds, tv_nsec: 0 };
+    Timestamps { last_access: time, last_modification: time }
+}

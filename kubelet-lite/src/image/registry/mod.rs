@@ -1,0 +1,11 @@
+//! Client of image registries, by the OCI distribution specification.
+
+mod auth;
+mod client;
+mod connect;
+mod download;
+mod retry;
+
+pub use auth::Credentials;
+pub(super) use client::Registry;
+pub(super) use download::download;

@@ -1,0 +1,187 @@
+//! Staging area of the image store: blobs and layers that are not yet part of an image.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use serde::Serialize;
+
+use super::config::{ConfigFile, Descriptor, Manifest, parse};
+use super::digest;
+use super::error::Error;
+use super::index::{ImageRecord, Layer};
+use super::store::{Store, children};
+
+/// An image whose content is staged, and the names it is to get.
+pub(super) struct Staged {
+    pub manifest: Descriptor,
+    /// Full names with tags.
+    pub names: Vec<String>,
+    /// Full names with digests.
+    pub digests: Vec<String>,
+}
+
+/// A directory of content that no index names yet. Dropped without a commit it leaves nothing.
+pub(super) struct Staging<'store> {
+    store: &'store Store,
+    path: PathBuf,
+}
+
+static COUNT: AtomicU64 = AtomicU64::new(0);
+
+impl<'store> Staging<'store> {
+    pub(super) fn begin(store: &'store Store) -> Result<Self, Error> {
+        let number = COUNT.fetch_add(1, Ordering::Relaxed);
+        let name = format!("{}.{number}", std::process::id());
+        let path = store.root().join("tmp").join(name);
+        let _ = fs::remove_dir_all(&path); // Of an earlier process with this number.
+        let blobs = path.join("blobs");
+        fs::create_dir_all(&blobs).map_err(Error::io("create", blobs))?;
+        Ok(Self { store, path })
+    }
+
+    /// A directory for temporary files.
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// True if the process that made this directory runs.
+    pub(super) fn is_alive(path: &Path) -> bool {
+        let name = path.file_name().and_then(|name| name.to_str());
+        let pid = name.and_then(|name| name.split('.').next());
+        pid.is_some_and(|pid| Path::new("/proc").join(pid).exists())
+    }
+
+    /// Moves a file here, under the name of its digest.
+    pub(super) fn add_file(&self, file: &Path, media_type: &str) -> Result<Descriptor, Error> {
+        let (digest, size) = digest::of_file(file)?;
+        let target = self.path.join("blobs").join(digest::hex_of(&digest)?);
+        fs::rename(file, &target).map_err(Error::io("move", file))?;
+        Ok(descriptor(media_type, digest, size))
+    }
+
+    pub(super) fn add_bytes(&self, bytes: &[u8], media_type: &str) -> Result<Descriptor, Error> {
+        let digest = digest::of_bytes(bytes);
+        let target = self.path.join("blobs").join(digest::hex_of(&digest)?);
+        fs::write(&target, bytes).map_err(Error::io("write", &target))?;
+        Ok(descriptor(media_type, digest, bytes.len() as u64))
+    }
+
+    pub(super) fn add_document(
+        &self,
+        document: &impl Serialize,
+        media_type: &str,
+    ) -> Result<Descriptor, Error> {
+        let bytes = serde_json::to_vec(document).expect("documents always encode");
+        self.add_bytes(&bytes, media_type)
+    }
+
+    /// True if this content is staged, downloaded or in the store.
+    pub(super) fn has(&self, digest: &str) -> Result<bool, Error> {
+        Ok(self.locate(digest)?.exists())
+    }
+
+    pub(super) fn read(&self, digest: &str) -> Result<Vec<u8>, Error> {
+        let path = self.locate(digest)?;
+        fs::read(&path).map_err(Error::io("read", path))
+    }
+
+    fn locate(&self, digest: &str) -> Result<PathBuf, Error> {
+        let staged = self.path.join("blobs").join(digest::hex_of(digest)?);
+        let downloaded = self.store.download_path(digest)?;
+        Ok(match (staged.exists(), downloaded.exists()) {
+            (true, _) => staged,
+            (false, true) => downloaded,
+            (false, false) => self.store.blob_path(digest)?,
+        })
+    }
+
+    /// Writes the content to disk before an index names it. The built-in image does without: it can
+    /// be made again.
+    pub(super) fn sync(&self) -> Result<(), Error> {
+        children(&self.path.join("blobs")).iter().try_for_each(|blob| {
+            File::open(blob).and_then(|file| file.sync_all()).map_err(Error::io("sync", blob))
+        })
+    }
+
+    /// Moves the content into the store and names the images. A tag that another image had moves.
+    pub(super) fn commit(self, images: &[Staged]) -> Result<Vec<ImageRecord>, Error> {
+        let lock = self.store.lock()?;
+        let records: Vec<ImageRecord> =
+            images.iter().map(|image| self.record(image)).collect::<Result<_, _>>()?;
+        let blobs = self.store.root().join("blobs/sha256");
+        fs::create_dir_all(&blobs).map_err(Error::io("create", &blobs))?;
+        for record in &records {
+            self.take_downloads(record)?;
+        }
+        for blob in children(&self.path.join("blobs")) {
+            let name = blob.file_name().expect("a listed file has a name");
+            fs::rename(&blob, blobs.join(name)).map_err(Error::io("move", &blob))?;
+        }
+        let mut index = self.store.read_index()?;
+        let merged = records.into_iter().map(|record| index.add(record)).collect();
+        self.store.write_index(&index, &lock)?;
+        self.store.sweep(&index, &lock)?;
+        Ok(merged)
+    }
+
+    fn take_downloads(&self, image: &ImageRecord) -> Result<(), Error> {
+        let layers = image.layers.iter().map(|layer| &layer.blob);
+        for digest in layers.chain([&image.id, &image.manifest]) {
+            let downloaded = self.store.download_path(digest)?;
+            if downloaded.exists() {
+                fs::rename(&downloaded, self.store.blob_path(digest)?)
+                    .map_err(Error::io("move", &downloaded))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn record(&self, image: &Staged) -> Result<ImageRecord, Error> {
+        let descriptor = &image.manifest;
+        let manifest: Manifest = parse(&self.read(&descriptor.digest)?, &descriptor.digest)?;
+        let config: ConfigFile = parse(&self.read(&manifest.config.digest)?, "image config")?;
+        let diff_ids = &config.rootfs.diff_ids;
+        if diff_ids.len() != manifest.layers.len() {
+            return Err(Error::InvalidDocument {
+                what: format!("image {}", descriptor.digest),
+                reason: format!(
+                    "it has {} layers but {} diffIDs",
+                    manifest.layers.len(),
+                    diff_ids.len()
+                ),
+            });
+        }
+        let mut size_bytes = descriptor.size + manifest.config.size;
+        let mut layers = vec![];
+        for (layer, diff_id) in manifest.layers.iter().zip(diff_ids) {
+            if !self.has(&layer.digest)? {
+                return Err(Error::MissingBlob {
+                    what: format!("image {}", descriptor.digest),
+                    digest: layer.digest.clone(),
+                });
+            }
+            digest::hex_of(diff_id)?;
+            size_bytes += layer.size;
+            layers.push(Layer { blob: layer.digest.clone(), diff_id: diff_id.clone() });
+        }
+        Ok(ImageRecord {
+            id: manifest.config.digest,
+            references: image.names.clone(),
+            digests: image.digests.clone(),
+            size_bytes,
+            manifest: descriptor.digest.clone(),
+            layers,
+        })
+    }
+}
+
+impl Drop for Staging<'_> {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.path);
+    }
+}
+
+fn descriptor(media_type: &str, digest: String, size: u64) -> Descriptor {
+    Descriptor { media_type: media_type.to_owned(), digest, size, ..Descriptor::default() }
+}

@@ -1,0 +1,321 @@
+//! Records of the credentials that pulled an image, so that a private image on this machine runs only
+//! for pods whose credentials its registry has accepted.
+//!
+//! Policy, directory and file format are those of upstream's `KubeletEnsureSecretPulledImages` with its
+//! default `NeverVerifyPreloadedImages`: an image that no pod had pulled (imported, built in) is for
+//! everybody. A change of a secret asks the registry again.
+//!
+//! ```text
+//! image_manager/pulling/sha256-<hash of the image's name>   a pull that has begun
+//! image_manager/pulled/sha256-<hash of the image's id>      who may use the image
+//! ```
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::credentials::PullCredentials;
+use crate::image::Reference;
+
+const API_VERSION: &str = "kubelet.config.k8s.io/v1beta1";
+/// Secrets that one record remembers for a name, as upstream. The oldest are forgotten: their pods ask
+/// the registry again.
+const SECRETS_LIMIT: usize = 100;
+
+pub struct PullRecords {
+    directory: PathBuf,
+    /// Pulls under way, by image name. The lock also guards the files.
+    pulling: Mutex<BTreeMap<String, usize>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Record {
+    kind: String,
+    api_version: String,
+    last_updated_time: String,
+    image_ref: String,
+    /// By image name without tag and digest.
+    credential_mapping: BTreeMap<String, Access>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Access {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    kubernetes_secrets: Vec<Secret>,
+    /// The image was pulled without credentials.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    node_pods_accessible: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Secret {
+    uid: String,
+    namespace: String,
+    name: String,
+    credential_hash: String,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Intent<'a> {
+    kind: &'static str,
+    api_version: &'static str,
+    image: &'a str,
+}
+
+/// A pull under way. Dropped, it is over.
+pub(super) struct Pulling<'a> {
+    records: &'a PullRecords,
+    image: String,
+    is_kept: bool,
+}
+
+impl PullRecords {
+    /// Below the kubelet's root directory. Touches nothing.
+    pub fn new(root: &Path) -> Self {
+        Self { directory: root.join("image_manager"), pulling: Mutex::default() }
+    }
+
+    /// True if a pod with these credentials may use an image that is present. Records that cannot be
+    /// read allow nothing: the registry decides.
+    pub(super) fn allow(&self, image: &str, id: &str, credentials: &[PullCredentials]) -> bool {
+        let _guard = self.lock();
+        let record = match self.read(id) {
+            Ok(Some(record)) => record,
+            Ok(None) => return !self.intent(image).exists(), // Preloaded, or a pull was cut short.
+            Err(error) => {
+                tracing::warn!(image, %error, "record of an image's pull");
+                return false;
+            }
+        };
+        let Some(access) = record.credential_mapping.get(&name_of(image)) else {
+            return false;
+        };
+        access.node_pods_accessible
+            || credentials.iter().any(|one| {
+                let hash = hash_of(one);
+                access.kubernetes_secrets.iter().any(|secret| secret.credential_hash == hash)
+            })
+    }
+
+    /// Notes that a pull begins: should it be cut short, the image does not pass for a preloaded one.
+    pub(super) fn begin(&self, image: &str) -> io::Result<Pulling<'_>> {
+        let mut pulling = self.lock();
+        let intent = Intent { kind: "ImagePullIntent", api_version: API_VERSION, image };
+        write(&self.intent(image), &intent)?;
+        *pulling.entry(image.to_owned()).or_default() += 1;
+        Ok(Pulling { records: self, image: image.to_owned(), is_kept: false })
+    }
+
+    /// Forgets images other than those with these ids.
+    pub(super) fn retain(&self, ids: &[String]) {
+        let _guard = self.lock();
+        let known: Vec<PathBuf> = ids.iter().map(|id| self.pulled(id)).collect();
+        let files = fs::read_dir(self.directory.join("pulled")).into_iter().flatten().flatten();
+        for file in files.map(|file| file.path()).filter(|file| !known.contains(file)) {
+            if let Err(error) = fs::remove_file(&file) {
+                tracing::warn!(file = %file.display(), %error, "record of an image's pull not removed");
+            }
+        }
+    }
+
+    fn read(&self, id: &str) -> io::Result<Option<Record>> {
+        match fs::read(self.pulled(id)) {
+            Ok(bytes) => Ok(Some(serde_json::from_slice(&bytes)?)),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn pulled(&self, id: &str) -> PathBuf {
+        self.directory.join("pulled").join(file_name(id))
+    }
+
+    fn intent(&self, image: &str) -> PathBuf {
+        self.directory.join("pulling").join(file_name(image))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, usize>> {
+        self.pulling.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Pulling<'_> {
+    /// Ends a failed pull that may have left an image: the registry decides who may use it.
+    pub(super) fn keep(mut self) {
+        self.is_kept = true;
+    }
+
+    /// Records the credentials that the registry accepted; `None` for a pull without any.
+    /// Returns true if the image had no record.
+    pub(super) fn succeeded(
+        &self,
+        id: &str,
+        namespace: &str,
+        accepted: Option<&PullCredentials>,
+        now: String,
+    ) -> io::Result<bool> {
+        let _guard = self.records.lock();
+        // A damaged record is written anew.
+        let old = self.records.read(id).ok().flatten();
+        let mut record = old.clone().unwrap_or_default();
+        let access = record.credential_mapping.entry(name_of(&self.image)).or_default();
+        match accepted {
+            None => *access = Access { node_pods_accessible: true, ..Access::default() },
+            Some(_) if access.node_pods_accessible => {}
+            Some(accepted) => {
+                let secret = Secret {
+                    uid: String::new(),
+                    namespace: namespace.to_owned(),
+                    name: accepted.secret.clone(),
+                    credential_hash: hash_of(accepted),
+                };
+                if !access.kubernetes_secrets.contains(&secret) {
+                    access.kubernetes_secrets.push(secret);
+                }
+                let excess = access.kubernetes_secrets.len().saturating_sub(SECRETS_LIMIT);
+                access.kubernetes_secrets.drain(..excess);
+            }
+        }
+        if old.as_ref() != Some(&record) {
+            record.kind = "ImagePulledRecord".to_owned();
+            record.api_version = API_VERSION.to_owned();
+            record.image_ref = id.to_owned();
+            record.last_updated_time = now;
+            write(&self.records.pulled(id), &record)?;
+        }
+        Ok(old.is_none())
+    }
+}
+
+impl Drop for Pulling<'_> {
+    fn drop(&mut self) {
+        let mut pulling = self.records.lock();
+        let others = pulling.get(&self.image).map_or(0, |count| count - 1);
+        if others > 0 {
+            pulling.insert(self.image.clone(), others);
+            return;
+        }
+        pulling.remove(&self.image);
+        if self.is_kept {
+            return;
+        }
+        if let Err(error) = fs::remove_file(self.records.intent(&self.image)) {
+            tracing::warn!(image = self.image, %error, "note of an image's pull not removed");
+        }
+    }
+}
+
+/// On disk before it counts, readable by root alone: hashes of weak passwords can be guessed.
+fn write(path: &Path, document: &impl Serialize) -> io::Result<()> {
+    use std::os::unix::fs::OpenOptionsExt;
+    let directory = path.parent().expect("records have a directory");
+    fs::create_dir_all(directory)?;
+    let new = path.with_extension("new");
+    let mut file =
+        fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+    serde_json::to_writer(&mut file, document)?;
+    file.sync_all()?;
+    fs::rename(&new, path)
+}
+
+fn file_name(text: &str) -> String {
+    format!("sha256-{}", hex(&Sha256::digest(text)))
+}
+
+fn hash_of(credentials: &PullCredentials) -> String {
+    let auth = &credentials.auth;
+    let pair = serde_json::to_vec(&(&auth.username, &auth.password));
+    hex(&Sha256::digest(pair.expect("two texts always encode")))
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The image's name without tag and digest.
+fn name_of(image: &str) -> String {
+    Reference::parse(image).map_or_else(|_| image.to_owned(), |reference| reference.name())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::runtime::PullAuth;
+
+    fn credentials(password: &str) -> PullCredentials {
+        let auth = PullAuth { username: "u".to_owned(), password: password.to_owned() };
+        PullCredentials { secret: "s".to_owned(), auth }
+    }
+
+    #[test]
+    fn a_private_image_is_for_accepted_credentials_alone() {
+        let root = tempfile::tempdir().unwrap();
+        let records = PullRecords::new(root.path());
+        let (good, bad) = (credentials("good"), credentials("bad"));
+        assert!(records.allow("a/b:1", "id", &[]), "a preloaded image is for everybody");
+        let pull = records.begin("a/b:1").unwrap();
+        assert!(!records.allow("a/b:1", "id", &[]), "while it is pulled nobody knows");
+        let now = || "2026-01-01T00:00:00Z".to_owned();
+        assert!(pull.succeeded("id", "default", Some(&good), now()).unwrap());
+        assert!(!pull.succeeded("id", "default", Some(&good), now()).unwrap());
+        drop(pull);
+        for records in [records, PullRecords::new(root.path())] {
+            assert!(
+                records.allow("a/b:2", "id", std::slice::from_ref(&good)),
+                "tags do not matter"
+            );
+            assert!(records.allow("docker.io/a/b:1", "id", &[bad.clone(), good.clone()]));
+            assert!(!records.allow("a/b:1", "id", std::slice::from_ref(&bad)));
+            assert!(!records.allow("a/b:1", "id", &[]));
+            assert!(!records.allow("a/other:1", "id", std::slice::from_ref(&good)));
+        }
+        let records = PullRecords::new(root.path());
+        let pull = records.begin("a/b:1").unwrap();
+        pull.succeeded("id", "default", None, now()).unwrap();
+        assert!(records.allow("a/b:1", "id", &[]), "what anybody may pull anybody may use");
+        records.retain(&["id".to_owned()]);
+        assert!(!records.allow("a/other:1", "id", &[]));
+        records.retain(&[]);
+        assert!(records.allow("a/other:1", "id", &[]));
+    }
+
+    #[test]
+    fn a_pull_that_was_cut_short_is_no_preloaded_image() {
+        let root = tempfile::tempdir().unwrap();
+        let records = PullRecords::new(root.path());
+        std::mem::forget(records.begin("a/b:1").unwrap());
+        let records = PullRecords::new(root.path());
+        assert!(!records.allow("a/b:1", "id", &[]));
+        drop(records.begin("a/b:1").unwrap());
+        assert!(records.allow("a/b:1", "id", &[]), "nothing was pulled after all");
+        std::fs::create_dir_all(root.path().join("image_manager/pulled")).unwrap();
+        std::fs::write(records.pulled("id"), "{").unwrap();
+        assert!(!records.allow("a/b:1", "id", &[]), "a damaged record allows nothing");
+    }
+
+    #[test]
+    fn upstreams_records_are_read() {
+        let root = tempfile::tempdir().unwrap();
+        let records = PullRecords::new(root.path());
+        let path = records.pulled("testimageref");
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        assert!(
+            path.ends_with(
+                "sha256-b3c0cc4278800b03a308ceb2611161430df571ca733122f0a40ac8b9792a9064"
+            )
+        );
+        let record = r#"{"kind":"ImagePulledRecord","apiVersion":"kubelet.config.k8s.io/v1beta1","lastUpdatedTime":"2026-01-01T00:00:00Z","imageRef":"testimageref","credentialMapping":{"docker.io/a/public":{"nodePodsAccessible":true}}}"#;
+        std::fs::write(path, record).unwrap();
+        assert!(records.allow("a/public", "testimageref", &[]));
+        assert!(!records.allow("a/private", "testimageref", &[]));
+    }
+}

@@ -1,0 +1,77 @@
+//! Pods that can never run on this node: they fail before anything of them is started. Pure; reasons and
+//! messages are upstream's.
+
+use super::plan::Failure;
+use super::types::Pod;
+
+/// Sysctls that have no effect outside of the pod. All others are refused: they could change the node.
+const SAFE_SYSCTLS: [&str; 12] = [
+    "kernel.shm_rmid_forced",
+    "net.ipv4.ip_local_port_range",
+    "net.ipv4.ip_local_reserved_ports",
+    "net.ipv4.ip_unprivileged_port_start",
+    "net.ipv4.ping_group_range",
+    "net.ipv4.tcp_fin_timeout",
+    "net.ipv4.tcp_keepalive_intvl",
+    "net.ipv4.tcp_keepalive_probes",
+    "net.ipv4.tcp_keepalive_time",
+    "net.ipv4.tcp_rmem",
+    "net.ipv4.tcp_syncookies",
+    "net.ipv4.tcp_wmem",
+];
+
+/// Reason for which the pod is rejected, if it is.
+pub fn rejection(pod: &Pod) -> Option<Failure> {
+    let spec = &pod.spec;
+    if spec.os.as_ref().is_some_and(|os| !matches!(os.name.as_str(), "" | "linux")) {
+        let message = "Failed to admit pod as the OS field doesn't match node OS";
+        return Some(rejected("PodOSNotSupported", message));
+    }
+    let sysctls = spec.security_context.iter().flat_map(|context| &context.sysctls);
+    for name in sysctls.map(|sysctl| sysctl.name.replace('/', ".")) {
+        let problem = if !SAFE_SYSCTLS.contains(&name.as_str()) {
+            "not allowlisted"
+        } else if spec.host_network && name.starts_with("net.") {
+            "not allowed with host net enabled"
+        } else if spec.host_ipc && name.starts_with("kernel.shm") {
+            "not allowed with host ipc enabled"
+        } else {
+            continue;
+        };
+        let message = format!("forbidden sysctl: {name:?} {problem}");
+        return Some(rejected("SysctlForbidden", &message));
+    }
+    None
+}
+
+fn rejected(reason: &'static str, message: &str) -> Failure {
+    Failure { reason, message: format!("Pod was rejected: {message}").into() }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_safe_sysctls_and_linux_are_accepted() {
+        let sysctl = |name: &str| json!({"sysctls": [{"name": name, "value": "1"}]});
+        let (safe, swap) = ("net.ipv4.tcp_syncookies", "vm.swappiness");
+        let cases = [
+            (json!({"securityContext": sysctl(safe), "os": {"name": "linux"}}), None),
+            (json!({"securityContext": sysctl("net/ipv4/tcp_syncookies")}), None),
+            (json!({"securityContext": sysctl(swap)}), Some("\"vm.swappiness\" not allowlisted")),
+            (json!({"securityContext": sysctl(safe), "hostNetwork": true}), Some("with host net")),
+            (json!({"os": {"name": "windows"}}), Some("doesn't match node OS")),
+        ];
+        for (spec, wanted) in cases {
+            let pod: Pod = serde_json::from_value(json!({"spec": spec})).expect("a pod");
+            let message = rejection(&pod).map(|failure| failure.message);
+            match wanted {
+                None => assert_eq!(message, None, "{spec}"),
+                Some(text) => assert!(message.is_some_and(|m| m.contains(text)), "{spec}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Tests of the `containers` runtime with the built-in image. They need root.
+
+mod image;
+mod lifecycle;
+mod process;
+#[path = "../support/mod.rs"]
+mod support;

@@ -1,0 +1,8 @@
+//! The image store, with archives and registries made here. Needs root for overlayfs, and no network
+//! but loopback.
+
+mod archives;
+mod layers;
+mod pulls;
+mod registry;
+mod support;

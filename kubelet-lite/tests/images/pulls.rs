@@ -1,0 +1,208 @@
+//! Pulls from a registry.
+
+use kubelet_lite::image::{Credentials, Error, ImageRecord, Reference, pull};
+use serde_json::{Value, json};
+
+use crate::registry::{Access, Fault, REPOSITORY, Registry};
+use crate::support::{ARCHITECTURE, TestImage, TestStore, digest, gzip, image, tar, two_layers};
+
+fn credentials(password: &str) -> Option<Credentials> {
+    Some(Credentials { username: "u".into(), password: password.into() })
+}
+
+/// An image with one layer that holds this text.
+fn version(text: &str) -> TestImage {
+    let layer = tar(&[("version", Some(text.as_bytes()))]);
+    image(ARCHITECTURE, std::slice::from_ref(&layer), std::slice::from_ref(&layer))
+}
+
+fn entry(manifest: &[u8], platform: Value) -> Value {
+    let document: Value = serde_json::from_slice(manifest).unwrap();
+    let mut entry = json!({
+        "mediaType": document["mediaType"], "digest": digest(manifest), "size": manifest.len(),
+    });
+    if !platform.is_null() {
+        entry["platform"] = platform;
+    }
+    entry
+}
+
+fn index(entries: &[Value]) -> Vec<u8> {
+    let media_type = "application/vnd.oci.image.index.v1+json";
+    let index = json!({ "schemaVersion": 2, "mediaType": media_type, "manifests": entries });
+    serde_json::to_vec(&index).unwrap()
+}
+
+struct Setup {
+    test: TestStore,
+    registry: Registry,
+}
+
+impl Setup {
+    async fn new(access: Access) -> Self {
+        Self { test: TestStore::new(), registry: Registry::start(access).await }
+    }
+
+    fn name(&self, suffix: &str) -> String {
+        format!("{}/{REPOSITORY}{suffix}", self.registry.address)
+    }
+
+    async fn pull(&self, suffix: &str) -> Result<ImageRecord, Error> {
+        self.pull_as(suffix, None).await
+    }
+
+    async fn pull_as(
+        &self,
+        suffix: &str,
+        credentials: Option<Credentials>,
+    ) -> Result<ImageRecord, Error> {
+        let reference = Reference::parse(&self.name(suffix)).unwrap();
+        pull(&self.test.store, &reference, credentials).await
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn credentials_are_given_as_the_registry_asks() {
+    let (layers, stored) = two_layers();
+    let made = image(ARCHITECTURE, &layers, &stored);
+    for access in [Access::Basic, Access::Bearer] {
+        let setup = Setup::new(access).await;
+        setup.registry.add("1", &made.manifest, &[&made]);
+        let denied = setup.pull(":1").await.unwrap_err();
+        assert!(matches!(denied, Error::Denied { .. }), "{denied}");
+        let denied = setup.pull_as(":1", credentials("wrong")).await.unwrap_err();
+        assert!(denied.to_string().contains("who are you?"), "{denied}");
+        let pulled = setup.pull_as(":1", credentials("p")).await.unwrap();
+        assert_eq!(
+            (&pulled.id, &pulled.references),
+            (&digest(&made.config), &vec![setup.name(":1")])
+        );
+        setup.test.store.unpack(&pulled).unwrap();
+        let unknown = setup.pull_as(":none", credentials("p")).await.unwrap_err();
+        assert!(matches!(unknown, Error::Unknown { .. }), "{unknown}");
+    }
+    let closed = Reference::parse("127.0.0.1:1/a").unwrap();
+    let unreachable = pull(&TestStore::new().store, &closed, None).await.unwrap_err();
+    assert!(matches!(unreachable, Error::Unreachable { .. }), "{unreachable}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_digest_leaves_the_tag_where_it_is() {
+    let setup = Setup::new(Access::Open).await;
+    let (old, new) = (version("old"), version("new"));
+    setup.registry.add("1", &old.manifest, &[&old]);
+    setup.registry.add("1", &new.manifest, &[&new]);
+    let current = setup.pull(":1").await.unwrap();
+    assert_eq!(current.id, digest(&new.config));
+    let pinned = format!(":1@{}", digest(&old.manifest));
+    let pulled = setup.pull(&pinned).await.unwrap();
+    assert_eq!((pulled.id, pulled.references), (digest(&old.config), vec![]));
+    let find = |suffix: &str| setup.test.store.find(&setup.name(suffix)).unwrap().unwrap().id;
+    assert_eq!(find(":1"), digest(&new.config));
+    assert_eq!(find(&pinned), digest(&old.config));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_best_image_of_an_index_is_chosen() {
+    let setup = Setup::new(Access::Open).await;
+    let (best, plain, other) = (version("best"), version("plain"), version("other"));
+    let foreign = image("s390x", &[], &[]);
+    let platform = |architecture: &str| json!({ "os": "linux", "architecture": architecture });
+    let mut impossible = platform(ARCHITECTURE);
+    impossible["variant"] = "v99".into();
+    let unknown = json!({ "os": "unknown", "architecture": "unknown" });
+    let variants = index(&[
+        entry(&foreign.manifest, platform("s390x")),
+        entry(&other.manifest, unknown),
+        entry(&plain.manifest, platform(ARCHITECTURE)),
+    ]);
+    let untold =
+        index(&[entry(&foreign.manifest, Value::Null), entry(&plain.manifest, Value::Null)]);
+    let nested = index(&[entry(&variants, platform(ARCHITECTURE))]);
+    let unplaced = index(&[entry(&nested, Value::Null)]);
+    let all = [&best, &plain, &other, &foreign];
+    for (tag, index) in
+        [("variants", &variants), ("untold", &untold), ("nested", &nested), ("unplaced", &unplaced)]
+    {
+        setup.registry.add(tag, index, &all);
+        let pulled = setup.pull(&format!(":{tag}")).await.unwrap();
+        assert_eq!(pulled.id, digest(&plain.config), "{tag}");
+        assert!(pulled.digests.contains(&setup.name(&format!("@{}", digest(index)))), "{tag}");
+    }
+    let foreign_only = index(&[entry(&foreign.manifest, platform("s390x"))]);
+    setup.registry.add("foreign", &foreign_only, &all);
+    let refused = setup.pull(":foreign").await.unwrap_err().to_string();
+    assert!(refused.ends_with("only for linux/s390x"), "{refused}");
+    if ARCHITECTURE == "amd64" {
+        let too_new =
+            index(&[entry(&best.manifest, impossible), entry(&plain.manifest, platform("amd64"))]);
+        setup.registry.add("new", &too_new, &all);
+        assert_eq!(setup.pull(":new").await.unwrap().id, digest(&plain.config));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pull_goes_on_where_it_broke_off() {
+    let setup = Setup::new(Access::Bearer).await;
+    let (layers, stored) = two_layers();
+    let made = image(ARCHITECTURE, &layers, &stored);
+    let (small, large) = (&stored[0], &stored[1]);
+    setup.registry.add("1", &made.manifest, &[&made]);
+    let refuse = Fault::Refuse(429, "0");
+    // Five attempts for each blob of a pull.
+    setup.registry.fail(large, &[refuse, Fault::BreakOff(700), refuse, refuse, refuse, refuse]);
+    let failed = setup.pull_as(":1", credentials("p")).await.unwrap_err().to_string();
+    assert!(failed.contains("429 Too Many Requests: slow down"), "{failed}");
+    assert_eq!(setup.registry.requests(small), ["200"]);
+    let expected = ["429", "200", "429 bytes=700-", "429 bytes=700-", "429 bytes=700-"];
+    assert_eq!(setup.registry.requests(large), expected);
+    assert!(setup.test.names().is_empty());
+
+    let pulled = setup.pull_as(":1", credentials("p")).await.unwrap();
+    assert_eq!(setup.registry.requests(small), Vec::<String>::new(), "it was complete");
+    assert_eq!(setup.registry.requests(large), ["429 bytes=700-", "206 bytes=700-"]);
+    setup.test.store.unpack(&pulled).unwrap();
+    setup.test.store.remove(&pulled.id).unwrap();
+    assert_eq!(setup.test.content(), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_registry_that_asks_for_a_long_pause_is_left_alone() {
+    let setup = Setup::new(Access::Open).await;
+    let made = version("1");
+    setup.registry.add("1", &made.manifest, &[&made]);
+    setup.registry.fail(&made.blobs[0], &[Fault::Refuse(503, "3600")]);
+    let failed = setup.pull(":1").await.unwrap_err().to_string();
+    assert!(failed.contains("503 Service Unavailable"), "{failed}");
+    assert_eq!(setup.registry.requests(&made.blobs[0]), ["503"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn content_is_verified_whoever_fetched_it() {
+    let setup = Setup::new(Access::Open).await;
+    let made = version("1");
+    let blob = &made.blobs[0];
+    setup.registry.add("1", &made.manifest, &[&made]);
+    let part = setup.test.directory.path().join("images/downloads");
+    std::fs::create_dir_all(&part).unwrap();
+    let part = part.join(format!("{}.part", &digest(blob)[7..]));
+    std::fs::write(&part, vec![b'?'; 100]).unwrap();
+    setup.pull(":1").await.unwrap();
+    assert_eq!(
+        setup.registry.requests(blob),
+        ["206 bytes=100-", "200"],
+        "damaged, so from the start"
+    );
+    assert!(!part.exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_pulls_at_once_fetch_a_blob_once() {
+    let setup = Setup::new(Access::Open).await;
+    let layer = gzip(&tar(&[("a", Some(b"a"))]));
+    let made = image(ARCHITECTURE, &[tar(&[("a", Some(b"a"))])], std::slice::from_ref(&layer));
+    setup.registry.add("1", &made.manifest, &[&made]);
+    let (one, two) = tokio::join!(setup.pull(":1"), setup.pull(":1"));
+    assert_eq!(one.unwrap().id, two.unwrap().id);
+    assert_eq!(setup.registry.requests(&layer), ["200"]);
+}

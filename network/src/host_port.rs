@@ -1,0 +1,189 @@
+//! Host ports: ports of the node that are forwarded to a pod (`hostPort`, `hostIP`, `protocol`).
+//!
+//! Rules are made of the numbers and addresses parsed here, never of a user's text.
+
+use std::fmt;
+use std::net::Ipv4Addr;
+
+use ipnet::Ipv4Net;
+use serde::{Deserialize, Serialize};
+
+use crate::Error;
+
+/// A port of the node, and the pod's port that it leads to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostPort {
+    pub protocol: Protocol,
+    /// The node's address that has the port; `None` for all of them.
+    pub host_ip: Option<Ipv4Addr>,
+    pub host_port: u16,
+    pub container_port: u16,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Protocol {
+    Tcp,
+    Udp,
+    Sctp,
+}
+
+/// The host ports of one pod.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PodPorts {
+    pub address: Ipv4Addr,
+    pub ports: Vec<HostPort>,
+}
+
+impl HostPort {
+    /// Parses the fields of a container's port. An empty protocol is TCP; an empty `hostIP` or
+    /// 0.0.0.0 is every address of the node.
+    pub fn parse(
+        host_ip: &str,
+        host_port: i32,
+        container_port: i32,
+        protocol: &str,
+    ) -> Result<Self, Error> {
+        let invalid = |field, value: &dyn fmt::Display| Error::InvalidHostPort {
+            field,
+            value: value.to_string(),
+        };
+        let number = |field, port: i32| match u16::try_from(port) {
+            Ok(port) if port > 0 => Ok(port),
+            _ => Err(invalid(field, &port)),
+        };
+        let address = match host_ip {
+            "" => None,
+            text => Some(text.parse().map_err(|_| invalid("hostIP", &text))?),
+        };
+        Ok(Self {
+            protocol: match protocol {
+                "" | "TCP" => Protocol::Tcp,
+                "UDP" => Protocol::Udp,
+                "SCTP" => Protocol::Sctp,
+                other => return Err(invalid("protocol", &other)),
+            },
+            host_ip: address.filter(|address: &Ipv4Addr| !address.is_unspecified()),
+            host_port: number("hostPort", host_port)?,
+            container_port: number("containerPort", container_port)?,
+        })
+    }
+
+    /// True if the node cannot have both.
+    fn conflicts(&self, other: &Self) -> bool {
+        self.protocol == other.protocol
+            && self.host_port == other.host_port
+            && (self.host_ip == other.host_ip || self.host_ip.is_none() || other.host_ip.is_none())
+    }
+
+    /// The rule that sends packets for the node's port to the pod.
+    pub(crate) fn forward(&self, pod: Ipv4Addr) -> String {
+        let Self { host_port, container_port, .. } = self;
+        let protocol = self.protocol.keyword();
+        let address = self.host_ip.map(|address| format!("ip daddr {address} "));
+        let address = address.unwrap_or_default();
+        format!("{address}{protocol} dport {host_port} dnat to {pod}:{container_port}")
+    }
+
+    /// The rule that makes the pod answer by way of the node, where the connection came from the
+    /// node's loopback or from a pod beside it: only the node can put its own address back.
+    pub(crate) fn masquerade(&self, pod: Ipv4Addr, pods: Ipv4Net) -> String {
+        let Self { host_port, container_port, .. } = self;
+        let protocol = self.protocol.keyword();
+        format!(
+            "ip saddr {{ 127.0.0.0/8, {pods} }} ip daddr {pod} {protocol} dport {container_port} \
+             ct status dnat ct original proto-dst {host_port} masquerade"
+        )
+    }
+}
+
+impl Protocol {
+    /// The name in a rule.
+    fn keyword(self) -> &'static str {
+        match self {
+            Self::Tcp => "tcp",
+            Self::Udp => "udp",
+            Self::Sctp => "sctp",
+        }
+    }
+}
+
+impl fmt::Display for HostPort {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(address) = self.host_ip {
+            write!(f, "{address}:")?;
+        }
+        write!(f, "{}/{}", self.host_port, self.protocol.keyword())
+    }
+}
+
+/// Fails if another pod has one of these ports.
+pub(crate) fn check_free<'a>(
+    others: impl IntoIterator<Item = &'a PodPorts>,
+    wanted: &PodPorts,
+) -> Result<(), Error> {
+    let mut taken = others.into_iter().flat_map(|pod| &pod.ports);
+    match taken.find(|port| wanted.ports.iter().any(|other| other.conflicts(port))) {
+        Some(port) => Err(Error::HostPortTaken { port: *port }),
+        None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn port(ip: &str, number: i32, protocol: &str) -> HostPort {
+        HostPort::parse(ip, number, 80, protocol).expect("a valid port")
+    }
+
+    #[test]
+    fn fields_become_rules() {
+        let pod = Ipv4Addr::new(10, 244, 0, 5);
+        for (ip, protocol, rule) in [
+            ("", "", "tcp dport 8080 dnat to 10.244.0.5:80"),
+            ("0.0.0.0", "TCP", "tcp dport 8080 dnat to 10.244.0.5:80"),
+            ("192.0.2.1", "UDP", "ip daddr 192.0.2.1 udp dport 8080 dnat to 10.244.0.5:80"),
+            ("127.0.0.1", "SCTP", "ip daddr 127.0.0.1 sctp dport 8080 dnat to 10.244.0.5:80"),
+        ] {
+            assert_eq!(port(ip, 8080, protocol).forward(pod), rule);
+        }
+    }
+
+    #[test]
+    fn other_text_is_refused_by_field() {
+        for (ip, host, container, protocol, field) in [
+            ("::1", 1, 1, "TCP", "hostIP \"::1\""),
+            ("10.0.0.1 accept", 1, 1, "TCP", "hostIP \"10.0.0.1 accept\""),
+            ("", 0, 1, "TCP", "hostPort \"0\""),
+            ("", 65536, 1, "TCP", "hostPort \"65536\""),
+            ("", 1, -1, "TCP", "containerPort \"-1\""),
+            ("", 1, 1, "tcp; flush ruleset", "protocol \"tcp; flush ruleset\""),
+        ] {
+            let error = HostPort::parse(ip, host, container, protocol).unwrap_err().to_string();
+            assert!(error.starts_with(field), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_port_belongs_to_one_pod() {
+        let pod = |port| PodPorts { address: Ipv4Addr::new(10, 244, 0, 5), ports: vec![port] };
+        let held = [pod(port("", 80, "TCP")), pod(port("192.0.2.1", 90, "TCP"))];
+        for (wanted, taken) in [
+            (port("", 80, "TCP"), Some("hostPort 80/tcp is taken by another pod of this node")),
+            (
+                port("192.0.2.2", 80, "TCP"),
+                Some("hostPort 80/tcp is taken by another pod of this node"),
+            ),
+            (
+                port("", 90, "TCP"),
+                Some("hostPort 192.0.2.1:90/tcp is taken by another pod of this node"),
+            ),
+            (port("192.0.2.2", 90, "TCP"), None),
+            (port("", 80, "UDP"), None),
+            (port("", 81, "TCP"), None),
+        ] {
+            let refusal = check_free(&held, &pod(wanted)).err().map(|error| error.to_string());
+            assert_eq!(refusal.as_deref(), taken, "{wanted}");
+        }
+    }
+}

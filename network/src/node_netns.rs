@@ -1,0 +1,106 @@
+//! Network namespace of the node, where it is not the process's own.
+//!
+//! Without root a cluster cannot create interfaces in the host's namespace. It has one of its own, with the
+//! bridge and the pods' interfaces, while the process stays in the host's. A socket belongs to the namespace
+//! in which it was opened, so those that lead to pods are opened on a thread that has entered the node's.
+//! That thread ends with it: no user may enter the host's namespace again.
+//!
+//! There is one per process, like the user namespace that owns it.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use ipnet::Ipv4Net;
+use nix::sys::statfs::statfs;
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+
+use crate::{Error, netns};
+
+static NODE: OnceLock<Node> = OnceLock::new();
+
+/// Name of the namespace in its directory. Names of pods' namespaces begin otherwise.
+const NAME: &str = "node";
+/// File system type of namespace files.
+const NSFS: u32 = 0x6e73_6673;
+/// Connections that wait to be accepted, as the standard library has it.
+const BACKLOG: u32 = 128;
+
+struct Node {
+    /// Directory of named namespaces, in place of [`netns::DIRECTORY`].
+    directory: PathBuf,
+    pods: OnceLock<Ipv4Net>,
+}
+
+/// Gives the node a namespace of its own, for the rest of the process. One that `directory` has already is
+/// taken up, with its interfaces.
+pub fn separate(directory: &Path) -> Result<(), Error> {
+    let node = Node { directory: directory.to_owned(), pods: OnceLock::new() };
+    if NODE.set(node).is_err() || is_namespace(&netns::path(NAME)) {
+        return Ok(());
+    }
+    netns::delete(NAME)?; // A plain file, which a crash has left.
+    netns::create(NAME)
+}
+
+/// Removes the node's namespace, unless pods still run in it. Idempotent.
+pub fn remove() -> Result<(), Error> {
+    let pods = netns::list("").into_iter().any(|name| name != NAME);
+    match is_separate() && !pods {
+        true => netns::delete(NAME),
+        false => Ok(()),
+    }
+}
+
+/// True if pods are on another network than the process.
+pub fn is_separate() -> bool {
+    NODE.get().is_some()
+}
+
+pub(crate) fn directory() -> Option<&'static Path> {
+    NODE.get().map(|node| node.directory.as_path())
+}
+
+/// Notes the addresses that only the node's namespace reaches.
+pub(crate) fn has_pods(range: Ipv4Net) {
+    if let Some(node) = NODE.get() {
+        let _ = node.pods.set(range); // The range of a node never changes while it runs.
+    }
+}
+
+/// Runs `open` in the node's namespace. What it opens belongs there.
+pub(crate) fn open<T: Send + 'static>(
+    open: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    match is_separate() {
+        true => netns::within(NAME, open).map_err(io::Error::other)?,
+        false => open(),
+    }
+}
+
+/// Connects to a port of a pod or of any other host.
+pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
+    let pods = NODE.get().and_then(|node| node.pods.get());
+    match (host.parse(), pods) {
+        (Ok(IpAddr::V4(pod)), Some(pods)) if pods.contains(&pod) => {
+            open(TcpSocket::new_v4)?.connect((pod, port).into()).await
+        }
+        _ => TcpStream::connect((host, port)).await,
+    }
+}
+
+/// Listens on a port for connections from pods. Needs a tokio runtime.
+pub fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = open(move || match address {
+        SocketAddr::V4(_) => TcpSocket::new_v4(),
+        SocketAddr::V6(_) => TcpSocket::new_v6(),
+    })?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}
+
+fn is_namespace(path: &Path) -> bool {
+    statfs(path).is_ok_and(|found| u32::try_from(found.filesystem_type().0) == Ok(NSFS))
+}

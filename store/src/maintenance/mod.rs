@@ -1,0 +1,37 @@
+//! Maintenance: background work such as compaction, quota, corruption checks and space reclamation,
+//! and measurements.
+//!
+//! Each concern is a pure decision with a table test, and a small task that performs it. Nothing
+//! here wakes an idle single member: periodic tasks run only where they are configured, all others
+//! wait for events.
+
+mod alarms;
+mod auto_compaction;
+mod checks;
+mod compactor;
+mod consistency;
+mod defragment;
+mod hashes;
+mod measures;
+mod proposals;
+pub(crate) mod quota;
+mod quota_check;
+mod reclaim;
+mod settings;
+mod space;
+mod stalled_disk;
+mod start;
+
+pub use hashes::KvHash;
+pub use settings::*;
+
+pub(crate) use measures::Measures;
+pub(crate) use proposals::Proposals;
+pub(crate) use space::Space;
+pub(crate) use stalled_disk::disk_stalls;
+pub(crate) use start::start;
+
+#[cfg(test)]
+mod cluster_test;
+#[cfg(test)]
+mod maintenance_test;

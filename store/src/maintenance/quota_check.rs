@@ -1,0 +1,58 @@
+//! Quota and alarm check of commands before they are proposed.
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+
+use super::quota;
+use crate::alarm::{Alarm, AlarmKind};
+use crate::command::Command;
+use crate::embedded::Embedded;
+use crate::error::Error;
+
+impl Embedded {
+    /// Bytes that the store uses, as in `Status.db_size` and for the quota.
+    pub(crate) fn used_bytes(&self) -> u64 {
+        let space = &self.published.space;
+        space.in_use().max(space.snapshot_bytes())
+    }
+
+    /// Refuses commands that an alarm or the quota forbids. Raises the NOSPACE alarm if the quota
+    /// is exceeded.
+    pub(crate) async fn check_quota(&self, command: &Command) -> Result<(), Error> {
+        quota::permit(&self.published.state.load().side.alarms, command)?;
+        let cost = quota::cost(command);
+        if !quota::exceeds(self.config.maintenance.quota(), self.used_bytes(), cost) {
+            return Ok(());
+        }
+        self.raise_no_space().await;
+        Err(Error::NoSpace)
+    }
+
+    /// Raises the alarm if what this member applied has used up its quota. As in etcd, a member
+    /// with a smaller quota than the one that took the write raises its own alarm.
+    pub(super) async fn raise_if_full(&self) {
+        if quota::exceeds(self.config.maintenance.quota(), self.used_bytes(), 1) {
+            self.raise_no_space().await;
+        }
+    }
+
+    /// Raises this member's alarm, unless it is raised already. Returns once this member has
+    /// applied it.
+    fn raise_no_space(&self) -> BoxFuture<'_, ()> {
+        async {
+            self.published.space.note_full();
+            let member_id = self.published.identity.member_id;
+            let alarm = Alarm { kind: AlarmKind::NoSpace, member_id };
+            let _one = self.published.space.raising.lock().await;
+            if self.published.state.load().side.alarms.has(alarm) {
+                return;
+            }
+            let (used, quota) = (self.used_bytes(), self.config.maintenance.quota());
+            tracing::warn!(used, quota, "the quota is used up; raising the NOSPACE alarm");
+            if let Err(error) = self.propose(Command::Alarm { raise: true, alarm }).await {
+                tracing::warn!(%error, "the NOSPACE alarm is not raised yet");
+            }
+        }
+        .boxed()
+    }
+}

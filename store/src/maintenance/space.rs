@@ -1,0 +1,101 @@
+//! Space accounting, for the quota and for reclamation.
+//!
+//! As in etcd, the data counts and the log does not. The size is the larger of the state (live
+//! keys, and values superseded since the last compaction) and its snapshot on disk. The first grows
+//! with each write, so the quota is exact; the second stays large after deletions and compactions
+//! until [`super::reclaim`] writes a new snapshot. The write-behind database does not count: it is
+//! disposable, and rebuilt when it is mostly holes.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::time::Duration;
+
+use tokio::sync::{Mutex, Notify};
+
+use super::settings::Settings;
+use crate::alarm::AlarmKind;
+use crate::mvcc::State;
+
+/// Written by the state machine, read by the quota check.
+#[derive(Debug, Default)]
+pub struct Space {
+    /// Set once, before the member serves requests.
+    settings: OnceLock<Settings>,
+    in_use: AtomicU64,
+    snapshot_bytes: AtomicU64,
+    /// The last compact revision.
+    compacted: AtomicI64,
+    /// Notified when there may be space to reclaim.
+    pub(super) changed: Notify,
+    /// True once the quota was exceeded, as far as this process knows.
+    was_full: AtomicBool,
+    /// Number of stalls of the log's disk.
+    stalls: AtomicU64,
+    /// Held while the alarm is raised, so that a thousand refused writes propose it once.
+    pub(super) raising: Mutex<()>,
+}
+
+impl Space {
+    pub(super) fn configure(&self, settings: &Settings) {
+        // Settings are set once: a member starts once.
+        let _ = self.settings.set(settings.clone());
+    }
+
+    /// `--snapshot-count`, if set.
+    pub fn snapshot_count(&self) -> Option<u64> {
+        let settings = self.settings.get()?;
+        (settings.snapshot_count > 0).then_some(settings.snapshot_count)
+    }
+
+    /// Logs slow applies, as etcd does.
+    pub fn note_apply(&self, took: Duration, index: u64, what: &'static str) {
+        let Some(settings) = self.settings.get() else { return };
+        if took > settings.warning_apply_duration {
+            let expected = settings.warning_apply_duration;
+            tracing::warn!(?took, ?expected, index, what, "apply request took too long");
+        }
+    }
+
+    /// Updates the size from a state that is being published.
+    pub fn observe(&self, state: &State) {
+        let before = self.in_use.swap(state.size(), Ordering::Relaxed);
+        let compacted = self.compacted.swap(state.compacted, Ordering::Relaxed) != state.compacted;
+        let alarms = &state.side.alarms;
+        let full = self.settings.get().and_then(Settings::quota).is_some_and(|quota| {
+            // Once: when the quota is passed.
+            before < quota && state.size() >= quota
+        });
+        if compacted || full || (!alarms.is_empty() && alarms.any(AlarmKind::NoSpace)) {
+            self.changed.notify_one();
+        }
+    }
+
+    pub(super) fn note_full(&self) {
+        self.was_full.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn was_full(&self) -> bool {
+        self.was_full.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn note_snapshot(&self, bytes: u64) {
+        self.snapshot_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    pub(super) fn snapshot_bytes(&self) -> u64 {
+        self.snapshot_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Number of stalls of the log's disk.
+    pub fn stalls(&self) -> u64 {
+        self.stalls.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn note_stall(&self) {
+        self.stalls.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn in_use(&self) -> u64 {
+        self.in_use.load(Ordering::Relaxed)
+    }
+}

@@ -1,0 +1,140 @@
+//! Identity of callers on the peer port. Every call names its cluster, sender and receiver, and is
+//! checked, as in etcd.
+
+use tonic::metadata::{MetadataMap, MetadataValue};
+use tonic::{Code, Status};
+
+const CLUSTER: &str = "cluster";
+const FROM: &str = "from";
+const TO: &str = "to";
+const MEMBERSHIP: &str = "membership";
+
+/// etcd's text for a caller that was removed from the cluster.
+pub(crate) const REMOVED: &str = "the member has been permanently removed from the cluster";
+
+/// The identity that a caller sends along.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CallerIdentity {
+    /// 0: unknown, from a member that is about to join.
+    pub cluster_id: u64,
+    pub from: u64,
+    /// 0: any member at that address.
+    pub to: u64,
+    /// Log index of the caller's effective membership, if that contains the caller; otherwise the
+    /// greatest number.
+    pub membership: u64,
+}
+
+/// The identity of the called member.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LocalIdentity {
+    pub cluster_id: u64,
+    pub member_id: u64,
+    /// Log index of the effective membership here.
+    pub membership: u64,
+    pub knows_caller: bool,
+}
+
+impl CallerIdentity {
+    pub fn put(&self, metadata: &mut MetadataMap) {
+        let fields = [
+            (CLUSTER, self.cluster_id),
+            (FROM, self.from),
+            (TO, self.to),
+            (MEMBERSHIP, self.membership),
+        ];
+        for (name, number) in fields {
+            let text = format!("{number:016x}");
+            let value = MetadataValue::try_from(text).expect("hexadecimal digits are ASCII");
+            metadata.insert(name, value);
+        }
+    }
+
+    pub fn take(metadata: &MetadataMap) -> Result<Self, Status> {
+        let field = |name: &'static str| {
+            let text = metadata.get(name).and_then(|value| value.to_str().ok());
+            text.and_then(|text| u64::from_str_radix(text, 16).ok()).ok_or_else(|| {
+                Status::invalid_argument(format!("the request lacks the caller's {name:?}"))
+            })
+        };
+        Ok(Self {
+            cluster_id: field(CLUSTER)?,
+            from: field(FROM)?,
+            to: field(TO)?,
+            membership: field(MEMBERSHIP)?,
+        })
+    }
+
+    /// Checks if the member `local` may answer this caller.
+    ///
+    /// Memberships are totally ordered, and ids are never reused. So a caller that belonged to a
+    /// membership and is missing from a later one was removed; one with a later membership than
+    /// this member's, or with none, is new and accepted.
+    pub(crate) fn check(&self, local: &LocalIdentity) -> Result<(), Status> {
+        if self.cluster_id != local.cluster_id {
+            return Err(Status::failed_precondition(format!(
+                "cluster ID mismatch: the caller belongs to cluster {:x}, this member to {:x}",
+                self.cluster_id, local.cluster_id
+            )));
+        }
+        if self.to != 0 && self.to != local.member_id {
+            return Err(Status::failed_precondition(format!(
+                "member ID mismatch: the caller looks for member {:x}, this is member {:x}",
+                self.to, local.member_id
+            )));
+        }
+        if !local.knows_caller && self.membership < local.membership {
+            return Err(Status::new(Code::PermissionDenied, REMOVED));
+        }
+        Ok(())
+    }
+}
+
+/// True if `status` says that this member was removed.
+pub(crate) fn says_removed(status: &Status) -> bool {
+    status.code() == Code::PermissionDenied && status.message() == REMOVED
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CALLER: CallerIdentity = CallerIdentity { cluster_id: 1, from: 2, to: 3, membership: 10 };
+    const LOCAL: LocalIdentity =
+        LocalIdentity { cluster_id: 1, member_id: 3, membership: 12, knows_caller: true };
+
+    #[test]
+    fn an_identity_survives_the_wire() {
+        let caller = CallerIdentity { cluster_id: u64::MAX, ..CALLER };
+        let mut metadata = MetadataMap::new();
+        caller.put(&mut metadata);
+        assert_eq!(CallerIdentity::take(&metadata).expect("the caller is whole"), caller);
+        metadata.remove(FROM);
+        assert!(CallerIdentity::take(&metadata).is_err());
+    }
+
+    #[test]
+    fn foreign_callers_are_refused_with_a_reason() {
+        let cases = [
+            (CALLER, LOCAL, None),
+            (CallerIdentity { to: 0, ..CALLER }, LOCAL, None),
+            (CallerIdentity { cluster_id: 9, ..CALLER }, LOCAL, Some("cluster ID mismatch")),
+            (CallerIdentity { to: 4, ..CALLER }, LOCAL, Some("member ID mismatch")),
+            // Removed at 12, which the caller has not seen.
+            (CALLER, LocalIdentity { knows_caller: false, ..LOCAL }, Some(REMOVED)),
+            // Added at 13, which is not applied here yet.
+            (
+                CallerIdentity { membership: 13, ..CALLER },
+                LocalIdentity { knows_caller: false, ..LOCAL },
+                None,
+            ),
+        ];
+        for (caller, local, expected) in cases {
+            match (caller.check(&local), expected) {
+                (Ok(()), None) => {}
+                (Err(status), Some(text)) => assert!(status.message().starts_with(text)),
+                (outcome, _) => panic!("{caller:?} at {local:?}: {outcome:?}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Traffic with the other members, counted for `/metrics`.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures::StreamExt;
+use futures::stream::BoxStream;
+use prost::Message;
+use store_proto::peer as pb;
+use tokio::time::Instant;
+use tonic::Status;
+
+use super::identity::CallerIdentity;
+use super::network::{Peer, Responses};
+use crate::histogram::Histogram;
+
+/// Counters of the traffic with one member. Bytes are those of protobuf messages.
+#[derive(Debug)]
+pub(crate) struct Traffic {
+    pub sent_bytes: AtomicU64,
+    pub received_bytes: AtomicU64,
+    /// Calls to the member that failed.
+    pub failures: AtomicU64,
+    /// From a heartbeat to its response.
+    pub round_trips: Histogram,
+}
+
+impl Default for Traffic {
+    fn default() -> Self {
+        Self {
+            sent_bytes: AtomicU64::new(0),
+            received_bytes: AtomicU64::new(0),
+            failures: AtomicU64::new(0),
+            // As in etcd: 16 bounds from 0.1 ms to 3.3 s.
+            round_trips: Histogram::new(Duration::from_micros(100), 16),
+        }
+    }
+}
+
+impl Traffic {
+    pub fn sent(&self, message: &impl Message) {
+        self.sent_bytes.fetch_add(message.encoded_len() as u64, Ordering::Relaxed);
+    }
+
+    pub fn received(&self, message: &impl Message) {
+        self.received_bytes.fetch_add(message.encoded_len() as u64, Ordering::Relaxed);
+    }
+
+    fn outcome<T: Message>(&self, outcome: &Result<T, Status>) {
+        match outcome {
+            Ok(message) => self.received(message),
+            Err(_) => _ = self.failures.fetch_add(1, Ordering::Relaxed),
+        }
+    }
+}
+
+/// The counters by member id.
+#[derive(Debug, Default)]
+pub(crate) struct TrafficByMember(Mutex<BTreeMap<u64, Arc<Traffic>>>);
+
+impl TrafficByMember {
+    pub fn with(&self, member: u64) -> Arc<Traffic> {
+        let mut all = self.0.lock().expect("no code panics while it holds the counters");
+        Arc::clone(all.entry(member).or_default())
+    }
+
+    pub fn all(&self) -> BTreeMap<u64, Arc<Traffic>> {
+        self.0.lock().expect("no code panics while it holds the counters").clone()
+    }
+}
+
+/// A peer whose traffic is counted.
+pub(super) struct Counted {
+    pub peer: Arc<dyn Peer>,
+    pub traffic: Arc<Traffic>,
+}
+
+#[async_trait]
+impl Peer for Counted {
+    async fn append(
+        &self,
+        caller: CallerIdentity,
+        requests: BoxStream<'static, pb::AppendRequest>,
+    ) -> Result<Responses, Status> {
+        // When each request left, if it was a heartbeat. Responses come in the same order.
+        let heartbeats: Arc<Mutex<VecDeque<Option<Instant>>>> = Arc::default();
+        const POISON: &str = "no code panics while it holds the list";
+        let (traffic, left) = (Arc::clone(&self.traffic), Arc::clone(&heartbeats));
+        let requests = requests.inspect(move |request| {
+            traffic.sent(request);
+            let at = request.entries.is_empty().then(Instant::now);
+            left.lock().expect(POISON).push_back(at);
+        });
+        let responses = self.peer.append(caller, requests.boxed()).await.inspect_err(|_| {
+            self.traffic.failures.fetch_add(1, Ordering::Relaxed);
+        })?;
+        let traffic = Arc::clone(&self.traffic);
+        let responses = responses.inspect(move |response| {
+            traffic.outcome(response);
+            if let Some(Some(at)) = heartbeats.lock().expect(POISON).pop_front() {
+                traffic.round_trips.record(at.elapsed());
+            }
+        });
+        Ok(responses.boxed())
+    }
+
+    async fn snapshot(
+        &self,
+        caller: CallerIdentity,
+        pieces: BoxStream<'static, pb::SnapshotPiece>,
+    ) -> Result<pb::SnapshotAnswer, Status> {
+        let traffic = Arc::clone(&self.traffic);
+        let pieces = pieces.inspect(move |piece| traffic.sent(piece));
+        let answer = self.peer.snapshot(caller, pieces.boxed()).await;
+        self.traffic.outcome(&answer);
+        answer
+    }
+
+    async fn ask(
+        &self,
+        caller: CallerIdentity,
+        question: pb::Question,
+    ) -> Result<pb::Answer, Status> {
+        self.traffic.sent(&question);
+        let answer = self.peer.ask(caller, question).await;
+        self.traffic.outcome(&answer);
+        answer
+    }
+
+    async fn refuses(&self) -> bool {
+        self.peer.refuses().await
+    }
+}

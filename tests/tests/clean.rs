@@ -1,0 +1,201 @@
+//! Cleanup after killed clusters: `coracle clean`, and the reaper of temporary ones. Needs root.
+
+use std::fs;
+use std::io::{BufRead, BufReader, Read};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use serde_json::json;
+use tempfile::TempDir;
+use tests::{Answer, Cluster, Up, coracle, eventually, leftovers, run, shims, tag};
+
+fn pod(name: &str) -> String {
+    json!({
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {"name": name},
+        "spec": {
+            "containers": [{
+                "name": "main",
+                "image": "coracle/hello:1",
+                "volumeMounts": [{"name": "scratch", "mountPath": "/scratch"}],
+            }],
+            "volumes": [{"name": "scratch", "emptyDir": {"medium": "Memory"}}],
+        },
+    })
+    .to_string()
+}
+
+/// A cluster of `coracle up --ephemeral`.
+pub struct Ephemeral {
+    process: Child,
+    temporary: TempDir,
+    pub data_dir: PathBuf,
+}
+
+impl Ephemeral {
+    fn start(runtime: &str) -> Self {
+        let temporary = tempfile::tempdir().expect("a temporary directory can be made");
+        Self::start_in(temporary, coracle(), runtime)
+    }
+
+    /// Starts it with `command`, which is the binary.
+    pub fn start_in(temporary: TempDir, mut command: Command, runtime: &str) -> Self {
+        command
+            .args(["up", "--ephemeral", "--bind-address", "127.0.0.1", "--runtime", runtime])
+            .args(["--secure-port", "0", "--client-port", "0", "--peer-port", "0"])
+            .env("TMPDIR", temporary.path())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut process = command.spawn().expect("built");
+        let mut stdout = BufReader::new(process.stdout.take().expect("piped"));
+        let mut lines = [String::new(), String::new()];
+        for line in &mut lines {
+            stdout.read_line(line).expect("readable");
+        }
+        let kubeconfig = lines[1].trim().strip_prefix("export KUBECONFIG=").expect("a kubeconfig");
+        let data_dir = Path::new(kubeconfig).parent().expect("in the data directory").to_owned();
+        Self { process, temporary, data_dir }
+    }
+
+    pub fn run_pod(&self) {
+        let cache = tempfile::tempdir().expect("a temporary directory can be made");
+        let kubectl = |args: &[&str], input: &str| {
+            let kubeconfig = self.data_dir.join("admin.kubeconfig");
+            run(&mut tests::kubectl(&kubeconfig, cache.path(), args), input).ok()
+        };
+        kubectl(&["create", "-f", "-"], &pod("brief"));
+        kubectl(&["wait", "--for=condition=Ready", "pod/brief", "--timeout=80s"], "");
+    }
+
+    /// Sends signals at once, one after the other, and returns the log.
+    pub fn end(&mut self, signals: &[Signal]) -> String {
+        let pid = Pid::from_raw(self.process.id().try_into().expect("small"));
+        for signal in signals {
+            kill(pid, *signal).expect("our own child");
+        }
+        self.process.wait().expect("our own child");
+        let mut log = String::new();
+        let mut stderr = self.process.stderr.take().expect("piped");
+        stderr.read_to_string(&mut log).expect("UTF-8");
+        log
+    }
+
+    pub fn files(&self) -> usize {
+        fs::read_dir(self.temporary.path()).expect("readable").count()
+    }
+}
+
+#[test]
+fn an_ephemeral_cluster_leaves_nothing_however_it_ends() {
+    for (signals, message) in [
+        (&[Signal::SIGKILL][..], ""),
+        // Two of a kind may be delivered as one.
+        (&[Signal::SIGTERM, Signal::SIGINT], "stopped at once"),
+    ] {
+        let mut cluster = Ephemeral::start("containers");
+        let tag = tag(&cluster.data_dir).expect("a node with a pod network");
+        cluster.run_pod();
+        assert!(leftovers(&cluster.data_dir, &tag).len() > 4);
+        let log = cluster.end(signals);
+        assert!(log.contains(message), "{log}");
+        eventually("the end of its directory", || cluster.files() == 0);
+        // The reaper, which has the directory on its command line, ends last.
+        eventually("the end of everything", || leftovers(&cluster.data_dir, &tag).is_empty());
+        assert!(!record(&tag).exists());
+    }
+}
+
+#[test]
+fn the_data_of_an_ephemeral_cluster_goes_without_a_node_too() {
+    let mut cluster = Ephemeral::start("none");
+    assert_eq!(cluster.files(), 1);
+    cluster.end(&[Signal::SIGKILL]);
+    eventually("the end of its directory", || cluster.files() == 0);
+}
+
+fn record(tag: &str) -> PathBuf {
+    Path::new("/run/coracle/clusters").join(format!("{tag}.json"))
+}
+
+fn clean(args: &[&str]) -> Answer {
+    run(coracle().arg("clean").args(args), "")
+}
+
+/// A cluster with a pod, killed. Returns its tag.
+fn killed() -> (Cluster, String) {
+    let mut cluster = Up::containers().start();
+    cluster.kubectl_with(&["create", "-f", "-"], &pod("orphan")).ok();
+    cluster.kubectl(&["wait", "--for=condition=Ready", "pod/orphan", "--timeout=80s"]).ok();
+    let tag = tag(&cluster.data_dir).expect("a node with a pod network");
+    cluster.kill();
+    assert_eq!(shims(&cluster.data_dir).len(), 1, "pods outlive their cluster");
+    (cluster, tag)
+}
+
+/// Deletes a directory as a user does: mount points in it are busy and stay.
+fn delete(directory: &Path) {
+    run(Command::new("rm").arg("-rf").arg(directory), "");
+    assert!(tag(directory).is_none());
+}
+
+#[test]
+fn leftovers_of_a_deleted_cluster_are_removed_by_hand() {
+    let (cluster, tag) = killed();
+    delete(&cluster.data_dir);
+    assert!(!leftovers(&cluster.data_dir, &tag).is_empty());
+    // Another test's node may start at this moment and be first.
+    let answer = clean(&[]);
+    assert!(answer.succeeded(), "{answer:?}");
+    assert_eq!(leftovers(&cluster.data_dir, &tag), [""; 0], "{answer:?}");
+    assert!(!record(&tag).exists());
+    delete(&cluster.data_dir);
+    assert!(!cluster.data_dir.exists(), "nothing is in its way any more");
+}
+
+#[test]
+fn leftovers_of_a_deleted_cluster_are_removed_by_the_next_start_of_a_node() {
+    let (cluster, tag) = killed();
+    delete(&cluster.data_dir);
+    let _other = Up::containers().start();
+    assert_eq!(leftovers(&cluster.data_dir, &tag), [""; 0]);
+    delete(&cluster.data_dir);
+}
+
+#[test]
+fn pods_of_a_killed_cluster_are_stopped_by_hand_and_its_data_is_kept() {
+    let (mut cluster, tag) = killed();
+    let directory = cluster.data_dir.to_str().expect("UTF-8").to_owned();
+    // A cluster that can be started again is none of the dead ones.
+    let answer = clean(&[]);
+    assert!(answer.succeeded() && !answer.stdout.contains(&tag), "{answer:?}");
+    assert!(answer.stderr.contains(&format!("clean --data-dir {directory}")), "{answer:?}");
+    assert_eq!(shims(&cluster.data_dir).len(), 1);
+
+    let removed = clean(&["--data-dir", &directory]).ok();
+    for kind in ["pod shim", "mount", "network namespace", "cgroup", "interface"] {
+        assert!(
+            removed.lines().any(|line| line.starts_with(&format!("removed {kind} "))),
+            "{removed}"
+        );
+    }
+    assert_eq!(cluster.leftovers(), [""; 0]);
+    assert_eq!(clean(&["--data-dir", &directory]).ok(), "nothing to remove\n");
+
+    cluster.restart();
+    cluster.kubectl(&["wait", "--for=condition=Ready", "pod/orphan", "--timeout=80s"]).ok();
+    let refusal = clean(&["--data-dir", &directory]).err();
+    assert!(refusal.contains(&cluster.pid().to_string()), "{refusal}");
+    assert_eq!(shims(&cluster.data_dir).len(), 1);
+}
+
+#[test]
+fn only_directories_of_clusters_are_cleaned() {
+    let directory = tempfile::tempdir().expect("a temporary directory can be made");
+    fs::write(directory.path().join("letters.txt"), "dear").expect("writable");
+    let path = directory.path().to_str().expect("UTF-8");
+    assert!(clean(&["--data-dir", path]).err().contains(path));
+    assert_eq!(fs::read_dir(directory.path()).expect("readable").count(), 1);
+}
