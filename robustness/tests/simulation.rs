@@ -53,6 +53,12 @@ fn no_seed_has_a_violation() {
 }
 
 #[test]
+fn a_snapshot_renamed_just_before_a_kill_survives_a_power_loss() {
+    let output = simulate(&["--seed", "438"]);
+    assert!(output.status.success(), "{}", text(&output));
+}
+
+#[test]
 fn a_seed_is_deterministic() {
     let output = simulate(&["--start", "5000", "--seeds", SEEDS_RUN_TWICE, "--twice"]);
     assert!(output.status.success(), "{}", text(&output));

@@ -46,6 +46,13 @@ impl SnapshotDir {
             }
         }
         let Some((index, path)) = newest else { return Ok(None) };
+        // An earlier process may have died between the rename and its sync. The log is purged up to this
+        // snapshot, so a power loss must not undo its name.
+        self.disk.sync_dir(&self.dir).map_err(|source| SnapshotError::Io {
+            action: "sync",
+            path: self.dir.clone(),
+            source,
+        })?;
         let damaged = |path: PathBuf, reason: &str| {
             let reason = reason.to_owned();
             SnapshotError::Corrupt { path, offset: 0, reason }

@@ -65,6 +65,7 @@ pub fn recover(dir: &Path, options: Options) -> Result<Recovered, WalError> {
         // Unsynced data of an earlier process must not be taken for durable.
         let path = segment::path(dir, *last);
         options.disk.settle(&path).map_err(io_error("sync", &path))?;
+        options.disk.sync_dir(dir).map_err(io_error("sync", dir))?;
     }
     let read = read_back(dir, &options.mark)?;
     if let Some(path) = &read.unfinished {
