@@ -29,6 +29,8 @@ mod metrics;
 mod negotiation;
 mod nonresource;
 mod openapi;
+#[allow(dead_code, unused_imports)]
+mod outbound;
 mod registry;
 mod rest;
 mod server;

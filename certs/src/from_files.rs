@@ -250,7 +250,7 @@ fn signers(path: &Path) -> Result<RootCertStore, Error> {
 
 /// The system's authorities, or those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name. Unreadable
 /// certificates are skipped, as other TLS clients do.
-fn system_authorities() -> RootCertStore {
+pub(crate) fn system_authorities() -> RootCertStore {
     let mut store = RootCertStore::empty();
     let found = rustls_native_certs::load_native_certs();
     let (added, _) = store.add_parsable_certificates(found.certs);

@@ -21,7 +21,6 @@
 //! two thirds of their lifetime, signed by another authority or without a required name. If the
 //! authority's key is not here, a certificate request is written instead.
 
-mod any_server;
 mod authority;
 mod clients;
 pub mod cluster;
@@ -36,6 +35,7 @@ mod live;
 mod protocol;
 pub mod rotation;
 mod self_signed;
+mod server_verifier;
 mod tls;
 mod tokens;
 mod trusted_leaf;
@@ -53,6 +53,6 @@ pub use leaf::{Leaf, Usage};
 pub use live::{LiveClient, LiveServer, RevocationFile, Revocations, Revoked};
 pub use protocol::{Protocol, TlsVersion};
 pub use self_signed::{self_signed, self_signed_at};
-pub use tls::{ClientAuth, client_config, server_config};
+pub use tls::{ClientAuth, ServerTrust, client_config, client_config_trusting, server_config};
 pub use tokens::{LiveTokenKeys, TokenKey, TokenKeys};
 pub use x509::AlternativeNames;

@@ -8,10 +8,11 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::any_server::AnyServer;
 use crate::error::Error;
 use crate::files::Pair;
+use crate::from_files::system_authorities;
 use crate::protocol::Protocol;
+use crate::server_verifier::ServerVerifier;
 use crate::trusted_leaf::accept_roots;
 use crate::x509::normalized_pem;
 
@@ -43,7 +44,30 @@ pub fn server_config(
 
 /// Client configuration that trusts `ca` and presents `pair`, if any.
 pub fn client_config(ca: &str, pair: Option<&Pair>) -> Result<Arc<ClientConfig>, Error> {
-    client(pair, Some(roots(ca)?), &Protocol::default(), refused_client).map(Arc::new)
+    client_config_trusting(ServerTrust::Pem(ca), pair).map(Arc::new)
+}
+
+/// The servers that a client accepts.
+#[derive(Clone, Copy, Debug)]
+pub enum ServerTrust<'a> {
+    /// Those signed by one of these certificates.
+    Pem(&'a str),
+    /// Those signed by the system's authorities.
+    System,
+    Anyone,
+}
+
+/// Client configuration that presents `pair`, if any.
+pub fn client_config_trusting(
+    trust: ServerTrust<'_>,
+    pair: Option<&Pair>,
+) -> Result<ClientConfig, Error> {
+    let roots = match trust {
+        ServerTrust::Pem(pem) => Some(roots(pem)?),
+        ServerTrust::System => Some(system_authorities()),
+        ServerTrust::Anyone => None,
+    };
+    client(pair, roots, &Protocol::default(), refused_client)
 }
 
 fn refused_server(error: rustls::Error) -> Error {
@@ -107,13 +131,8 @@ pub(crate) fn client(
     let builder = ClientConfig::builder_with_provider(protocol.provider())
         .with_protocol_versions(protocol.versions())
         .map_err(refused_client)?;
-    let builder = match roots {
-        Some(roots) => builder.with_root_certificates(roots),
-        None => {
-            let verifier = Arc::new(AnyServer::new(&protocol.provider()));
-            builder.dangerous().with_custom_certificate_verifier(verifier)
-        }
-    };
+    let verifier = Arc::new(ServerVerifier::new(roots, &protocol.provider()));
+    let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
     match pair {
         None => Ok(builder.with_no_client_auth()),
         Some(pair) => builder.with_client_auth_cert(chain(pair)?, key(pair)?).map_err(unusable),

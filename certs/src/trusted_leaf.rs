@@ -10,7 +10,7 @@ use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, RootCertStore, SignatureScheme};
-use x509_parser::prelude::{ASN1Time, FromDer, X509Certificate};
+use x509_parser::prelude::{ASN1Time, ExtendedKeyUsage, FromDer, X509Certificate};
 
 /// `chain`, which also accepts the certificates of `roots` themselves.
 pub(crate) fn accept_roots(
@@ -26,26 +26,27 @@ struct TrustedLeaf {
     roots: Arc<RootCertStore>,
 }
 
-impl TrustedLeaf {
-    /// True if `certificate` has the name and key of a trusted authority, is valid at `now`, and
-    /// may be used by clients.
-    fn trusts(&self, certificate: &CertificateDer<'_>, now: UnixTime) -> bool {
-        let mut own = RootCertStore::empty();
-        if own.add(certificate.clone().into_owned()).is_err()
-            || !own.roots.iter().all(|root| self.roots.roots.contains(root))
-        {
-            return false;
-        }
-        let Ok((_, certificate)) = X509Certificate::from_der(certificate) else { return false };
-        let now =
-            i64::try_from(now.as_secs()).ok().and_then(|now| ASN1Time::from_timestamp(now).ok());
-        let timely = now.is_some_and(|now| certificate.validity().is_valid_at(now));
-        let for_clients = match certificate.extended_key_usage() {
-            Ok(usage) => usage.is_none_or(|usage| usage.value.any || usage.value.client_auth),
-            Err(_) => false,
-        };
-        timely && for_clients
+/// True if `certificate` has the name and key of one of `roots`, is valid at `now`, and has a usage that
+/// `permits` accepts.
+pub(crate) fn is_root(
+    roots: &RootCertStore,
+    certificate: &CertificateDer<'_>,
+    now: UnixTime,
+    permits: fn(&ExtendedKeyUsage<'_>) -> bool,
+) -> bool {
+    let mut own = RootCertStore::empty();
+    if own.add(certificate.clone().into_owned()).is_err()
+        || !own.roots.iter().all(|root| roots.roots.contains(root))
+    {
+        return false;
     }
+    let Ok((_, certificate)) = X509Certificate::from_der(certificate) else { return false };
+    let now = i64::try_from(now.as_secs()).ok().and_then(|now| ASN1Time::from_timestamp(now).ok());
+    let timely = now.is_some_and(|now| certificate.validity().is_valid_at(now));
+    let usage = certificate.extended_key_usage();
+    timely
+        && usage
+            .is_ok_and(|usage| usage.is_none_or(|usage| usage.value.any || permits(usage.value)))
 }
 
 impl ClientCertVerifier for TrustedLeaf {
@@ -68,7 +69,9 @@ impl ClientCertVerifier for TrustedLeaf {
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
         match self.chain.verify_client_cert(end_entity, intermediates, now) {
-            Err(_) if self.trusts(end_entity, now) => Ok(ClientCertVerified::assertion()),
+            Err(_) if is_root(&self.roots, end_entity, now, |usage| usage.client_auth) => {
+                Ok(ClientCertVerified::assertion())
+            }
             outcome => outcome,
         }
     }

@@ -1,0 +1,35 @@
+//! Failures of outgoing requests, in the words that users know from Go's client.
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{0:?} is no valid URL")]
+    Url(String),
+    #[error("{0:?} is no valid host")]
+    Host(String),
+    #[error("unable to load root certificates: unable to parse bytes as PEM block")]
+    Bundle,
+    #[error("service {0:?} not found")]
+    NoService(String),
+    #[error("no service port {port} found for service {name:?}")]
+    NoPort { name: String, port: u16 },
+    #[error("no endpoints available for service {0:?}")]
+    NoEndpoints(String),
+    #[error("dial tcp {address}: connect: {}", source.to_string().to_lowercase())]
+    Connect { address: String, source: std::io::Error },
+    #[error("tls: {0}")]
+    Handshake(std::io::Error),
+    #[error(transparent)]
+    Http(#[from] hyper::Error),
+    #[error("cannot build the request: {0}")]
+    Request(#[from] http::Error),
+    #[error("cannot read the response: {0}")]
+    Body(axum::Error),
+    #[error("the server switched protocols without being asked to")]
+    UnaskedUpgrade,
+    #[error("context deadline exceeded")]
+    Timeout,
+    #[error("the server responded with the status code {code}: {text}")]
+    Status { code: u16, text: String },
+    #[error("Post {url:?}: {source}")]
+    Post { url: String, source: Box<Error> },
+}

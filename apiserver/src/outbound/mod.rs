@@ -1,0 +1,13 @@
+//! Requests from the apiserver to other servers: webhooks, aggregated APIs, kubelets, pods.
+
+mod connection;
+mod error;
+mod relay;
+mod service;
+mod webhook;
+
+pub use connection::{Destination, Tls, trusting_bundle};
+pub use error::Error;
+pub use relay::relay;
+pub use service::ServicePort;
+pub use webhook::Webhook;

@@ -1,0 +1,111 @@
+//! Relay of a client's request to another server, with protocol upgrades.
+
+use axum::body::Body;
+use http::header::{CONNECTION, HOST, UPGRADE};
+use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Version};
+use http_server::Upgrade;
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
+
+use super::{Destination, Error};
+
+/// Buffer for each direction of an upgraded connection.
+const BUFFER_BYTES: usize = 64 * 1024;
+
+/// Headers that concern one connection only.
+const HOP_BY_HOP: [&str; 8] = [
+    "connection",
+    "keep-alive",
+    "proxy-authenticate",
+    "proxy-authorization",
+    "te",
+    "trailer",
+    "transfer-encoding",
+    "upgrade",
+];
+
+/// Sends `request`, whose URI is a path and a query, on a connection of its own; bodies stream.
+///
+/// The client's credentials and claims of identity are removed, then `trusted` headers are added. If the
+/// request has an [`Upgrade`] extension and the server answers 101, the two connections are joined.
+pub async fn relay(
+    to: &Destination,
+    mut request: Request<Body>,
+    trusted: HeaderMap,
+) -> Result<Response<Body>, Error> {
+    let upgrade = request.extensions_mut().remove::<Upgrade>();
+    *request.version_mut() = Version::HTTP_11;
+    let headers = request.headers_mut();
+    let protocol = headers.get(UPGRADE).filter(|_| upgrade.is_some()).cloned();
+    remove_hop_by_hop(headers);
+    remove_identity(headers);
+    if let Some(protocol) = protocol {
+        headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
+        headers.insert(UPGRADE, protocol);
+    }
+    headers.insert(HOST, to.authority().try_into().map_err(|_| Error::Host(to.host.clone()))?);
+    headers.extend(trusted);
+
+    let mut response = to.connect().await?.send_request(request).await?;
+    if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+        let client = upgrade.ok_or(Error::UnaskedUpgrade)?;
+        tokio::spawn(join(client, hyper::upgrade::on(&mut response)));
+        return Ok(response.map(|_| Body::empty()));
+    }
+    remove_hop_by_hop(response.headers_mut());
+    Ok(response.map(Body::new))
+}
+
+/// Copies in both directions until both have ended, or the client's listener ends the connection.
+async fn join(mut upgrade: Upgrade, server: OnUpgrade) {
+    let (Ok(mut client), Ok(server)) = (upgrade.stream().await, server.await) else { return };
+    let mut server = TokioIo::new(server);
+    let copy = tokio::io::copy_bidirectional_with_sizes(
+        &mut client,
+        &mut server,
+        BUFFER_BYTES,
+        BUFFER_BYTES,
+    );
+    tokio::select! {
+        _ = copy => {}
+        () = upgrade.ended() => {}
+    }
+}
+
+fn remove_hop_by_hop(headers: &mut HeaderMap) {
+    let lists = headers.get_all(CONNECTION).iter().filter_map(|list| list.to_str().ok());
+    let named: Vec<_> =
+        lists.flat_map(|list| list.split(',')).map(|name| name.trim().to_owned()).collect();
+    for name in named.iter().map(String::as_str).chain(HOP_BY_HOP) {
+        headers.remove(name);
+    }
+}
+
+fn remove_identity(headers: &mut HeaderMap) {
+    let is_identity = |name: &str| {
+        name == "authorization" || name.starts_with("impersonate-") || name.starts_with("x-remote-")
+    };
+    let names: Vec<_> = headers.keys().filter(|name| is_identity(name.as_str())).cloned().collect();
+    for name in names {
+        headers.remove(name);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn credentials_and_headers_of_the_connection_stay_behind() {
+        let mut headers = HeaderMap::new();
+        headers.insert(CONNECTION, HeaderValue::from_static("close, X-Private"));
+        for name in
+            ["accept", "authorization", "impersonate-user", "x-remote-group", "x-private", "te"]
+        {
+            headers.insert(name, HeaderValue::from_static("x"));
+        }
+        remove_hop_by_hop(&mut headers);
+        remove_identity(&mut headers);
+        assert_eq!(headers.keys().collect::<Vec<_>>(), ["accept"]);
+    }
+}
