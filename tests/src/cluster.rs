@@ -16,6 +16,7 @@ use tempfile::TempDir;
 
 use crate::client::{self, Answer};
 use crate::leftovers::{leftovers, tag};
+use crate::network::isolate_network;
 use crate::user::{NOBODY, as_nobody};
 use crate::wait::TIMEOUT;
 
@@ -68,14 +69,16 @@ impl Up {
         Self::with("hollow")
     }
 
-    /// Real containers.
+    /// Real containers. Moves the test into a network of its own.
     pub fn containers() -> Self {
         assert!(geteuid().is_root(), "run as root: real containers need it");
+        isolate_network();
         Self::with("containers")
     }
 
     /// Containers if possible, else simulated pods.
     pub fn auto() -> Self {
+        isolate_network();
         Self::with("auto")
     }
 

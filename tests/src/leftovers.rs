@@ -19,7 +19,8 @@ pub fn leftovers(data_dir: &Path, tag: &str) -> Vec<String> {
     let mut found: Vec<String> =
         processes(data_dir, &group).into_iter().map(|one| format!("process {one}")).collect();
     found.extend(mounts(data_dir).into_iter().map(|one| format!("mount {one}")));
-    let links = names("/sys/class/net").into_iter();
+    let devices = fs::read_to_string("/proc/thread-self/net/dev").expect("readable");
+    let links = devices.lines().filter_map(|line| Some(line.split_once(':')?.0.trim()));
     let ours = links.filter(|link| *link == bridge || link.starts_with(&veth));
     found.extend(ours.map(|link| format!("link {link}")));
     let namespaces = names("/run/netns").into_iter().filter(|name| name.starts_with(&netns));
