@@ -24,7 +24,7 @@ const MAY_USE: [(&str, &[&str]); 24] = [
     ("certs-tool", &["certs", "http-server", "store-proto", "textfile"]),
     ("network", &[]),
     ("client", &["api", "certs", "textfile"]),
-    ("apiserver", &["api", "certs", "http-server", "store", "textfile"]),
+    ("apiserver", &["api", "cel", "certs", "http-server", "store", "textfile"]),
     ("controller-manager", &["api", "certs", "client"]),
     ("scheduler", &["api", "client"]),
     ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
