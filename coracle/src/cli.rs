@@ -53,6 +53,10 @@ pub enum Command {
     /// lists the commands, `coracle certs COMMAND --help` describes one.
     #[command(disable_help_flag = true)]
     Certs(CertsArguments),
+    /// Serve DNS alone, as a Corefile says
+    ///
+    /// Also under the name `coredns`, with that program's flags. SIGUSR1 reads the Corefile again.
+    Dns(crate::coredns::Options),
     /// Create, list and delete bootstrap tokens, with which nodes join
     Token(token::Arguments),
     /// Import, list and remove the container images of the node

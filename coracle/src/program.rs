@@ -19,6 +19,7 @@ const NOT_YET: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
 /// `kubelet`, `cfssl` or `cfssljson` by those names, else `coracle` itself.
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let name = arguments.first().map(called_name).unwrap_or_default();
+    let arguments = crate::go_flags::translate(&name, arguments);
     if let Some(name) = ctl::NAMES.into_iter().find(|known| *known == name) {
         return match ctl::parse(name, arguments) {
             Ok(arguments) => run_ctl(arguments),
@@ -98,6 +99,7 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::Apiserver(options) => apiserver::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
         Command::Token(arguments) => token::run(&arguments),
+        Command::Dns(options) => crate::coredns::run(&options),
         Command::Image(arguments) => image::run(arguments),
         Command::Clean(arguments) => clean::run(arguments),
         Command::Completion(arguments) => completion::run(&arguments),

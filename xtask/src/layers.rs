@@ -9,7 +9,7 @@ use anyhow::{Context, bail};
 use serde::Deserialize;
 
 /// Each crate with the workspace crates that it may use. `ARCHITECTURE.md` gives the reasons.
-const MAY_USE: [(&str, &[&str]); 24] = [
+const MAY_USE: [(&str, &[&str]); 25] = [
     ("textfile", &[]),
     ("api", &[]),
     ("cel", &["api"]),
@@ -25,6 +25,7 @@ const MAY_USE: [(&str, &[&str]); 24] = [
     ("network", &[]),
     ("client", &["api", "certs", "textfile"]),
     ("apiserver", &["api", "cel", "certs", "http-server", "store", "textfile"]),
+    ("dns", &["certs", "client", "http-server", "textfile"]),
     ("controller-manager", &["api", "certs", "client"]),
     ("scheduler", &["api", "client"]),
     ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
@@ -39,6 +40,7 @@ const MAY_USE: [(&str, &[&str]); 24] = [
             "client",
             "controller-manager",
             "ctl",
+            "dns",
             "kubelet-lite",
             "network",
             "scheduler",

@@ -47,6 +47,8 @@ pub struct ControlPlane {
     pub node_address: IpAddr,
     /// Port of the API on that address.
     pub port: u16,
+    /// Cancelled once the cluster is ready: the start of parts that readiness does not wait for.
+    pub ready: CancellationToken,
     apiserver: Arc<ApiServer>,
     store: ClusterStore,
     /// Controllers and scheduler, which stop before the listeners.
@@ -97,8 +99,9 @@ impl ControlPlane {
             let serving = insecure_port::serve(apiserver.clone(), insecure, listeners.token());
             listeners.spawn(serving);
         }
+        let ready = CancellationToken::new();
         let started =
-            Self { connector, node_address, port, apiserver, store, components, listeners };
+            Self { connector, node_address, port, ready, apiserver, store, components, listeners };
         started.serve_on(listener, tls);
         Ok(started)
     }

@@ -5,6 +5,7 @@
 
 mod announce;
 mod authority;
+mod cluster_dns;
 mod cluster_store;
 mod control_plane;
 mod data_dir;
@@ -142,6 +143,7 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
                 persistent: options.etcd.is_external() || !options.ephemeral && !options.memory,
             };
             announcement.print();
+            cluster.ready.cancel();
             tokio::select! {
                 signal = signals.next() => {
                     tracing::info!("received {signal}: stopping; repeat it to stop at once");

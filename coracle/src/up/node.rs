@@ -83,6 +83,7 @@ impl Nodes {
                 port,
             );
             config.pod_cidr = plan.pod_cidr.clone();
+            config.cluster_dns = super::cluster_dns::start(&kubelets, cluster, plan);
             let kubelet = Kubelet::new(config);
             let handle = kubelet.handle();
             layouts.push(handle.layout.clone());

@@ -1,0 +1,34 @@
+//! DNS of `coracle up`: on the address of the pods' bridge, behind the Service `kube-dns`.
+
+use std::net::Ipv4Addr;
+
+use api::Identity;
+use kubelet_lite::ClusterDns;
+
+use super::control_plane::{ControlPlane, Group};
+use super::node::NodePlan;
+
+/// The tenth address of the range of Services, as with kubeadm.
+const SERVICE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
+
+/// Serves DNS on a node with real containers, and returns what its kubelet tells pods. The server starts
+/// after the cluster is ready, which does not wait for it.
+pub fn start(group: &Group, cluster: &ControlPlane, node: &NodePlan) -> Option<ClusterDns> {
+    let pod_cidr = node.pod_cidr.parse().ok().filter(|_| !node.runtime.pretends())?;
+    let config = dns::addon::Config {
+        reader: (cluster.connector)(Identity::service_account("kube-system", "coredns")),
+        writer: (cluster.connector)(Identity::new("system:apiserver", &["system:masters"])),
+        node_name: node.name.clone(),
+        address: network::ipam::gateway(pod_cidr),
+        service_address: SERVICE_ADDRESS,
+        is_host_local: network::node_netns::is_separate(),
+        open_socket: network::node_netns::open,
+    };
+    let (ready, stop) = (cluster.ready.clone(), group.token());
+    group.spawn(async move {
+        if stop.run_until_cancelled(ready.cancelled()).await.is_some() {
+            dns::addon::run(config, stop).await;
+        }
+    });
+    Some(ClusterDns { address: SERVICE_ADDRESS.into(), domain: dns::addon::DOMAIN.to_owned() })
+}

@@ -1,0 +1,122 @@
+//! Files that a Corefile names.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hasher};
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use crate::sync::lock;
+
+pub const RESOLV_CONF: &str = "/etc/resolv.conf";
+pub const HOSTS: &str = "/etc/hosts";
+/// Mount point of the ConfigMap in CoreDNS's pods.
+const MOUNT: &str = "/etc/coredns/";
+
+#[derive(Clone, Debug)]
+pub enum Files {
+    Host,
+    /// Keys of a ConfigMap. The right to edit it is no right to read the host's files, except the two
+    /// that any pod may have.
+    ConfigMap(Arc<BTreeMap<String, String>>),
+}
+
+impl Files {
+    pub fn read(&self, path: &str) -> Result<String, String> {
+        let is_resolver_file = [RESOLV_CONF, HOSTS].contains(&path);
+        match self {
+            Self::ConfigMap(keys) if !is_resolver_file => {
+                keys.get(path.strip_prefix(MOUNT).unwrap_or(path)).cloned().ok_or_else(|| {
+                    format!("there is no file {path:?}: add a key to the ConfigMap and name it {MOUNT}KEY")
+                })
+            }
+            Self::ConfigMap(_) | Self::Host => match textfile::read(Path::new(path)) {
+                // A host without a network may lack them; the cluster's names must resolve there too.
+                Err(error) if is_resolver_file && error.is_not_found() => Ok(String::new()),
+                read => read.map_err(|error| with_cause(&error)),
+            },
+        }
+    }
+}
+
+pub fn with_cause(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
+}
+
+type Parse<T> = Box<dyn Fn(&str) -> Result<T, String> + Send + Sync>;
+
+/// The content of a file that may change. Queries trigger the check, so an idle server has no timer.
+pub struct Followed<T> {
+    files: Files,
+    path: String,
+    /// Least time between checks; zero for none.
+    interval: Duration,
+    parse: Parse<T>,
+    state: Mutex<State<T>>,
+}
+
+struct State<T> {
+    checked: Instant,
+    hash: u64,
+    value: Arc<T>,
+}
+
+impl<T> Followed<T> {
+    pub fn open(
+        files: &Files,
+        path: &str,
+        interval: Duration,
+        parse: Parse<T>,
+    ) -> Result<Self, String> {
+        let text = files.read(path)?;
+        let value = Arc::new(parse(&text).map_err(|reason| format!("{path}: {reason}"))?);
+        let state = Mutex::new(State { checked: Instant::now(), hash: hash(&text), value });
+        Ok(Self { files: files.clone(), path: path.to_owned(), interval, parse, state })
+    }
+
+    /// The last content without a fault.
+    pub fn current(&self, now: Instant) -> Arc<T> {
+        let mut state = lock(&self.state);
+        if !self.interval.is_zero() && now >= state.checked + self.interval {
+            state.checked = now;
+            if let Err(reason) = self.refresh(&mut state) {
+                tracing::error!("{}: {reason}; its former content stays in force", self.path);
+            }
+        }
+        state.value.clone()
+    }
+
+    fn refresh(&self, state: &mut State<T>) -> Result<(), String> {
+        let text = self.files.read(&self.path)?;
+        if std::mem::replace(&mut state.hash, hash(&text)) != state.hash {
+            state.value = Arc::new((self.parse)(&text)?);
+        }
+        Ok(())
+    }
+}
+
+fn hash(text: &str) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(text.as_bytes());
+    hasher.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_is_taken_up_after_the_interval_unless_it_is_faulty() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let path = file.path().to_str().expect("UTF-8");
+        std::fs::write(path, "1").expect("writable");
+        let hour = Duration::from_secs(3600);
+        let parse = Box::new(|text: &str| text.parse::<u8>().map_err(|error| error.to_string()));
+        let followed = Followed::open(&Files::Host, path, hour, parse).expect("a number");
+        for (text, hours, value) in [("2", 0, 1), ("2", 1, 2), ("x", 2, 2), ("3", 3, 3)] {
+            std::fs::write(path, text).expect("writable");
+            assert_eq!(*followed.current(Instant::now() + hour * hours), value);
+        }
+        assert!(Files::ConfigMap(Arc::default()).read(path).is_err());
+    }
+}

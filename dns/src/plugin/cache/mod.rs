@@ -1,0 +1,7 @@
+//! `cache`: responses kept for their TTL.
+
+mod options;
+mod plugin;
+mod store;
+
+pub use plugin::setup;

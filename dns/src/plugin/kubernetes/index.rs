@@ -1,0 +1,48 @@
+//! A secondary index of a cache.
+
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::sync::{Arc, Mutex};
+
+use client::{Cache, Delta};
+
+use super::object::Object;
+use crate::sync::lock;
+
+type Objects<K> = HashMap<K, Vec<Arc<Object>>>;
+
+pub struct Index<K>(Arc<Mutex<Objects<K>>>);
+
+impl<K: Eq + Hash + Send + 'static> Index<K> {
+    pub fn of(cache: &Cache<Object>, keys: fn(&Object) -> Vec<K>) -> Self {
+        let objects = Arc::<Mutex<Objects<K>>>::default();
+        let index = Self(objects.clone());
+        cache.on_change(move |delta| apply(&mut lock(&objects), delta, keys));
+        index
+    }
+
+    pub fn get(&self, key: &K) -> Vec<Arc<Object>> {
+        lock(&self.0).get(key).cloned().unwrap_or_default()
+    }
+}
+
+fn apply<K: Eq + Hash>(
+    objects: &mut Objects<K>,
+    delta: &Delta<Object>,
+    keys: fn(&Object) -> Vec<K>,
+) {
+    if let Delta::Updated { old, .. } | Delta::Deleted(old) = delta {
+        for key in keys(old) {
+            let Some(list) = objects.get_mut(&key) else { continue };
+            list.retain(|one| (one.name(), one.namespace()) != (old.name(), old.namespace()));
+            if list.is_empty() {
+                objects.remove(&key);
+            }
+        }
+    }
+    if let Delta::Updated { new, .. } | Delta::Added(new) = delta {
+        for key in keys(new) {
+            objects.entry(key).or_insert_with(|| Vec::with_capacity(1)).push(new.clone());
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! A whole Corefile, turned into chains by address and zone.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{Environment, Page, Router};
+use crate::corefile::{self, Directive, Fault, Zones};
+use crate::files::Files;
+use crate::plugin::Setup;
+use crate::plugin::kubernetes::Cluster;
+use crate::wire::Name;
+
+#[derive(Default)]
+pub struct Config {
+    pub routers: BTreeMap<SocketAddr, Arc<Router>>,
+    pub settings: Settings,
+}
+
+/// Settings of the whole process, from any block.
+#[derive(Default)]
+pub struct Settings {
+    /// With the line that asks for each.
+    pub pages: BTreeMap<(SocketAddr, Page), usize>,
+    /// Time for which queries are answered after the signal to stop.
+    pub lameduck: Duration,
+    pub reload: Option<Reload>,
+    /// The server is ready when these are synced.
+    pub clusters: Vec<Arc<Cluster>>,
+}
+
+#[derive(Clone, Copy)]
+pub struct Reload {
+    pub interval: Duration,
+    pub jitter: Duration,
+}
+
+impl Config {
+    pub fn build(text: &str, files: &Files, environment: &Environment) -> Result<Self, Fault> {
+        let (mut routers, mut settings) = (BTreeMap::new(), Settings::default());
+        for server in corefile::parse(text)? {
+            let keys = keys(&server, environment.default_port)?;
+            let zones = &Zones(keys.iter().map(|(zone, _)| zone.clone()).collect());
+            for &(ref zone, port) in &keys {
+                let (block, settings) = (&server.block[..], &mut settings);
+                let (addresses, chain) = Default::default();
+                let mut setup = Setup {
+                    environment,
+                    files,
+                    settings,
+                    block,
+                    zones,
+                    zone,
+                    port,
+                    addresses,
+                    chain,
+                };
+                setup.run()?;
+                if setup.addresses.is_empty() {
+                    setup.addresses.extend(environment.address(None));
+                }
+                for address in setup.addresses {
+                    let router = routers.entry(SocketAddr::new(address, port));
+                    if !router.or_insert_with(|| Router::new(server.line)).add(zone, &setup.chain) {
+                        return Err(server
+                            .fault(format_args!("another block serves {zone} on port {port}")));
+                    }
+                }
+            }
+        }
+        let routers = routers.into_iter().map(|(address, router)| (address, Arc::new(router)));
+        Ok(Self { routers: routers.collect(), settings })
+    }
+}
+
+/// Zones and ports in front of a server block.
+fn keys(server: &Directive, default_port: u16) -> Result<Vec<(Name, u16)>, Fault> {
+    let mut keys = Vec::new();
+    for word in server.words() {
+        let key = word.strip_prefix("dns://").unwrap_or(word).trim_end_matches(',');
+        if key.contains("://") || key.starts_with('(') {
+            return Err(server.expected("[dns://]ZONE[:PORT]"));
+        }
+        // The colons of an IPv6 range come before its slash.
+        let (zone, port) = match key.rsplit_once(':').filter(|(_, port)| !port.contains('/')) {
+            Some((zone, port)) => (if zone.is_empty() { "." } else { zone }, server.value(port)?),
+            None => (key, default_port),
+        };
+        keys.extend(server.zones(&[zone], &Zones::all())?.0.into_iter().map(|zone| (zone, port)));
+    }
+    Ok(keys)
+}

@@ -1,0 +1,41 @@
+//! The surroundings of a server, which no Corefile changes.
+
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::Arc;
+
+use super::OpenSocket;
+use crate::metrics::Registry;
+use crate::plugin::kubernetes::Clusters;
+
+pub struct Environment {
+    /// Port of a server block that names none.
+    pub default_port: u16,
+    /// The one address of a server behind a Service. Its clients do not know its ports, so it takes a free
+    /// one where the Corefile's is in use.
+    pub only_address: Option<IpAddr>,
+    pub open_socket: OpenSocket,
+    pub clusters: Clusters,
+    pub metrics: Arc<Registry>,
+}
+
+impl Environment {
+    pub fn of_host(default_port: u16) -> Self {
+        Self {
+            default_port,
+            only_address: None,
+            open_socket: |open| open(),
+            clusters: Clusters::Remote(Default::default()),
+            metrics: Arc::default(),
+        }
+    }
+
+    /// The address to listen on, where a Corefile names `wanted`.
+    pub fn address(&self, wanted: Option<IpAddr>) -> Result<IpAddr, String> {
+        match (self.only_address, wanted) {
+            (Some(only), Some(wanted)) if wanted != only && !wanted.is_unspecified() => {
+                Err(format!("leave out the address: the cluster's DNS listens on {only} only"))
+            }
+            (only, wanted) => Ok(only.or(wanted).unwrap_or(Ipv6Addr::UNSPECIFIED.into())),
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! The running server. A listener that the next Corefile has too stays open, so a reload loses no query.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::config::Config;
+use super::socket::{Protocol, Sockets};
+use super::{Environment, Page, Reload, Router, pages, tcp, udp};
+use crate::Fault;
+use crate::files::Files;
+use crate::metrics::{Metric, Scope};
+
+static FAILED_RELOADS: Metric =
+    Metric::counter("reload_failed_total", "Corefiles that were refused.");
+
+pub struct Server {
+    shared: Arc<Shared>,
+    /// By the address in the Corefile.
+    listeners: BTreeMap<(Protocol, SocketAddr), Listener>,
+    metrics: Arc<Scope>,
+}
+
+pub struct Shared {
+    pub environment: Environment,
+    pub config: ArcSwap<Config>,
+    pub stopping: CancellationToken,
+}
+
+struct Listener {
+    address: SocketAddr,
+    _stop: DropGuard,
+}
+
+/// A listener's view of the Corefile in force.
+#[derive(Clone)]
+pub struct Current {
+    pub shared: Arc<Shared>,
+    pub address: SocketAddr,
+}
+
+impl Current {
+    pub fn router(&self) -> Option<Arc<Router>> {
+        self.shared.config.load().routers.get(&self.address).cloned()
+    }
+}
+
+impl Server {
+    pub fn new(environment: Environment) -> Self {
+        let metrics = environment.metrics.scope(&[]);
+        metrics.record(&FAILED_RELOADS, &[], 0.);
+        let shared =
+            Shared { environment, config: ArcSwap::default(), stopping: CancellationToken::new() };
+        Self { shared: Arc::new(shared), listeners: BTreeMap::new(), metrics }
+    }
+
+    /// Puts a Corefile in force, or changes nothing.
+    pub fn load(&mut self, text: &str, files: &Files) -> Result<(), Fault> {
+        let config = Config::build(text, files, &self.shared.environment);
+        config
+            .and_then(|config| self.replace(config))
+            .inspect_err(|_| self.metrics.count(&FAILED_RELOADS, &[]))
+    }
+
+    fn replace(&mut self, config: Config) -> Result<(), Fault> {
+        let dns =
+            config.routers.iter().map(|(address, router)| ((Protocol::Dns, *address), router.line));
+        let http = config
+            .settings
+            .pages
+            .iter()
+            .map(|((address, _), line)| ((Protocol::Http, *address), *line));
+        let wanted: BTreeMap<_, _> = dns.chain(http).collect();
+        let mut opened = Vec::new();
+        for (&key, &line) in wanted.iter().filter(|(key, _)| !self.listeners.contains_key(key)) {
+            let sockets = Sockets::open(&self.shared.environment, key.0, key.1);
+            opened.push((key, sockets.map_err(|reason| Fault { line, reason })?));
+        }
+        self.shared.config.store(Arc::new(config));
+        self.listeners.retain(|key, _| wanted.contains_key(key));
+        for (key, sockets) in opened {
+            let current = Current { shared: self.shared.clone(), address: key.1 };
+            self.listeners.insert(key, Listener::start(sockets, current));
+        }
+        Ok(())
+    }
+
+    /// Actual addresses of the DNS listeners.
+    pub fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        let dns = self.listeners.iter().filter(|((protocol, _), _)| *protocol == Protocol::Dns);
+        dns.map(|(_, listener)| listener.address)
+    }
+
+    /// Actual port of the first DNS listener, in the order of the Corefile's addresses and ports.
+    pub fn port(&self) -> Option<u16> {
+        self.addresses().next().map(|address| address.port())
+    }
+
+    pub fn page_port(&self, page: Page) -> Option<u16> {
+        let config = self.shared.config.load();
+        let (address, _) = config.settings.pages.keys().find(|(_, served)| *served == page)?;
+        Some(self.listeners.get(&(Protocol::Http, *address))?.address.port())
+    }
+
+    pub fn reload(&self) -> Option<Reload> {
+        self.shared.config.load().settings.reload
+    }
+
+    /// Answers for the time of `lameduck`, not ready, and then stops.
+    pub async fn stop(self) {
+        self.shared.stopping.cancel();
+        let lameduck = self.shared.config.load().settings.lameduck;
+        if !lameduck.is_zero() {
+            tracing::info!("answering DNS queries for another {lameduck:?} (lameduck)");
+            tokio::time::sleep(lameduck).await;
+        }
+    }
+}
+
+impl Listener {
+    fn start(Sockets { address, tcp, udp }: Sockets, current: Current) -> Self {
+        let stop = CancellationToken::new();
+        if let Some(udp) = udp {
+            tokio::spawn(stop.clone().run_until_cancelled_owned(udp::serve(udp, current.clone())));
+            tokio::spawn(stop.clone().run_until_cancelled_owned(tcp::serve(tcp, current)));
+        } else {
+            tokio::spawn(pages::serve(tcp, current, stop.clone()));
+        }
+        Self { address, _stop: stop.drop_guard() }
+    }
+}

@@ -1,0 +1,17 @@
+//! Listeners, and the replacement of one Corefile by the next under them.
+
+mod config;
+mod environment;
+mod listeners;
+mod pages;
+mod router;
+mod socket;
+mod tcp;
+mod udp;
+
+pub use config::{Reload, Settings};
+pub use environment::Environment;
+pub use listeners::Server;
+pub use pages::Page;
+pub use router::Router;
+pub use socket::{OpenSocket, socket_address};

@@ -1,0 +1,73 @@
+//! The server as a program of its own, with a Corefile on disk.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use tokio::signal::unix::Signal;
+
+use crate::Fault;
+use crate::corefile::expand_variables;
+use crate::files::{Files, with_cause};
+use crate::server::{Environment, Reload, Server};
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(transparent)]
+    Read(#[from] textfile::Error),
+    #[error("{0}:{1}")]
+    Corefile(PathBuf, Fault),
+}
+
+pub struct Standalone {
+    server: Server,
+    path: PathBuf,
+    /// The text that was tried last.
+    tried: Option<String>,
+}
+
+impl Standalone {
+    /// Begins to answer. Needs a tokio runtime.
+    pub fn start(corefile: &Path, default_port: u16) -> Result<Self, Error> {
+        let server = Server::new(Environment::of_host(default_port));
+        let mut started = Self { server, path: corefile.to_owned(), tried: None };
+        started.load()?;
+        Ok(started)
+    }
+
+    pub fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        self.server.addresses()
+    }
+
+    /// Takes up changes of the Corefile as its `reload` says, and at each signal. Never returns.
+    pub async fn follow(&mut self, signal: &mut Signal) {
+        loop {
+            tokio::select! {
+                () = next_check(self.server.reload()) => {}
+                _ = signal.recv() => self.tried = None,
+            }
+            if let Err(error) = self.load() {
+                tracing::error!("{}; the former Corefile stays in force", with_cause(&error));
+            }
+        }
+    }
+
+    /// Returns after the time of `lameduck`.
+    pub async fn stop(self) {
+        self.server.stop().await;
+    }
+
+    fn load(&mut self) -> Result<(), Error> {
+        let text = expand_variables(&textfile::read(&self.path)?);
+        if self.tried.as_ref() != Some(&text) {
+            let loaded = self.server.load(self.tried.insert(text), &Files::Host);
+            loaded.map_err(|fault| Error::Corefile(self.path.clone(), fault))?;
+            tracing::info!("{} is in force", self.path.display());
+        }
+        Ok(())
+    }
+}
+
+async fn next_check(reload: Option<Reload>) {
+    let Some(Reload { interval, jitter }) = reload else { return std::future::pending().await };
+    tokio::time::sleep(interval - jitter / 2 + jitter.mul_f64(rand::random())).await;
+}
