@@ -6,6 +6,7 @@
 
 mod api;
 mod cluster;
+mod dns;
 mod kv;
 mod objects;
 mod pods;
@@ -57,6 +58,8 @@ enum Command {
     Failover(kv::FailoverOptions),
     /// In process: the store's puts compared with its write-ahead log alone
     Wal(kv::WalOptions),
+    /// Queries per CPU second and memory of any running DNS server
+    Dns(dns::Options),
     /// A single member of the store, for profiling
     #[command(hide = true)]
     Serve(kv::ServeOptions),
@@ -90,6 +93,7 @@ async fn run(binary: &Path, command: Command) -> anyhow::Result<()> {
         Command::Compare(options) => kv::compare(binary, &options).await,
         Command::Failover(options) => kv::failover(&existing(binary)?, &options).await,
         Command::Wal(options) => kv::wal(&options).await,
+        Command::Dns(options) => dns::run(&options),
         Command::Serve(options) => kv::serve(options).await,
     }
 }

@@ -4,6 +4,7 @@ mod bad_input;
 mod certificates;
 mod clean;
 mod ctl;
+mod dns;
 mod etcdctl;
 mod images;
 mod kubectl;
