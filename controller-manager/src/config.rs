@@ -17,6 +17,8 @@ pub struct Config {
     pub root_ca: Option<watch::Receiver<String>>,
     /// Signing authority for approved certificate requests. `None` leaves them unsigned.
     pub signing: Option<Signing>,
+    /// Range from which Nodes get their `spec.podCIDR`, as soon as it is `Some` (`--cluster-cidr`).
+    pub cluster_cidr: watch::Sender<Option<ipnet::Ipv4Net>>,
     pub timings: Timings,
     pub clock: Arc<dyn Clock>,
 }
@@ -27,6 +29,7 @@ impl Config {
             connector,
             root_ca: None,
             signing: None,
+            cluster_cidr: watch::Sender::default(),
             timings: Timings::default(),
             clock: Arc::new(SystemClock::default()),
         }

@@ -57,6 +57,7 @@ pub async fn run(config: Config, cancel: CancellationToken) {
     start(Box::pin(namespace::run(context.clone())));
     start(Box::pin(pod_gc::run(context.clone())));
     start(Box::pin(storage_protection::run(context.clone())));
+    start(Box::pin(crate::node_ipam::run(context.clone(), config.cluster_cidr.subscribe())));
     start(Box::pin(node_lifecycle::run_monitor(context.clone())));
     start(Box::pin(node_lifecycle::run_eviction(context.clone())));
     start(Box::pin(deployment::run(context.clone())));

@@ -57,6 +57,10 @@ pub enum Command {
     ///
     /// Also under the name `coredns`, with that program's flags. SIGUSR1 reads the Corefile again.
     Dns(crate::coredns::Options),
+    /// Run the pod network between hosts alone, for pods that CNI plug-ins attach
+    ///
+    /// Also under the name `flanneld`. `up` and `kubelet` have it built in.
+    Network(Box<crate::flanneld::Options>),
     /// Create, list and delete bootstrap tokens, with which nodes join
     Token(token::Arguments),
     /// Import, list and remove the container images of the node

@@ -50,7 +50,8 @@ impl EtcdOptions {
         })
     }
 
-    async fn reach(&self) -> anyhow::Result<Arc<Remote>> {
+    /// As `connect`, without the prefix.
+    pub async fn reach(&self) -> anyhow::Result<Arc<Remote>> {
         let (tls, begun) = (self.tls()?, Instant::now());
         let mut is_first = true;
         loop {
@@ -87,7 +88,7 @@ impl EtcdOptions {
     }
 }
 
-fn endpoint(text: &str) -> Result<String, String> {
+pub fn endpoint(text: &str) -> Result<String, String> {
     let expected = || "a URL such as https://10.0.0.1:2379 is expected".to_owned();
     let url: axum::http::Uri = text.parse().map_err(|_| expected())?;
     match (url.scheme_str(), url.host(), url.path()) {

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 /// Each program with its command.
-const PROGRAMS: [(&str, &str); 1] = [("coredns", "dns")];
+const PROGRAMS: [(&str, &str); 2] = [("coredns", "dns"), ("flanneld", "network")];
 
 /// Turns `coredns -conf F` into `coracle dns --conf F`. Other command lines stay as they are.
 pub fn translate(name: &str, mut arguments: Vec<OsString>) -> Vec<OsString> {

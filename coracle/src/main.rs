@@ -11,6 +11,7 @@ mod completion;
 mod coredns;
 mod etcd;
 mod exit;
+mod flanneld;
 mod go_flags;
 mod image;
 mod insecure_port;
@@ -40,6 +41,9 @@ fn main() -> ExitCode {
     }
     if arguments.get(1).is_some_and(|first| first == clean::REAPER) {
         return clean::run_reaper(arguments.into_iter().skip(2));
+    }
+    if network::cni::is_plugin_call() {
+        return network::cni::plugin_main();
     }
     broken_pipe::install();
     program::run(arguments)

@@ -100,6 +100,7 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::Kubelet(options) => kubelet::run(&options),
         Command::Token(arguments) => token::run(&arguments),
         Command::Dns(options) => crate::coredns::run(&options),
+        Command::Network(options) => crate::flanneld::run(&options),
         Command::Image(arguments) => image::run(arguments),
         Command::Clean(arguments) => clean::run(arguments),
         Command::Completion(arguments) => completion::run(&arguments),

@@ -11,7 +11,7 @@ use crate::Error;
 use crate::link::Netlink;
 
 /// The range that kubeadm's examples and flannel use.
-const FIRST_CHOICE: Ipv4Addr = Ipv4Addr::new(10, 244, 0, 0);
+pub const DEFAULT_CLUSTER_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16);
 
 /// Destinations of this machine's routes, without the default route.
 pub async fn host_routes() -> Result<Vec<Ipv4Net>, Error> {
@@ -42,7 +42,7 @@ pub fn choose_cluster_cidr(taken: &[Ipv4Net]) -> Result<Ipv4Net, Error> {
 }
 
 fn candidates() -> impl Iterator<Item = Ipv4Net> {
-    let start = FIRST_CHOICE.octets()[1];
+    let start = DEFAULT_CLUSTER_CIDR.addr().octets()[1];
     let ten = (start..=255).chain(0..start).map(|second| (10, second));
     let private = (16..=31).map(|second| (172, second));
     ten.chain(private).map(|(first, second)| {
@@ -50,16 +50,13 @@ fn candidates() -> impl Iterator<Item = Ipv4Net> {
     })
 }
 
-fn overlaps(a: &Ipv4Net, b: &Ipv4Net) -> bool {
+pub fn overlaps(a: &Ipv4Net, b: &Ipv4Net) -> bool {
     a.contains(&b.network()) || b.contains(&a.network())
 }
 
-/// A /24 of a cluster's range that overlaps none of `taken`: the first one from index `start` on,
-/// wrapping around.
-pub fn free_node_cidr(cluster: Ipv4Net, taken: &[Ipv4Net], start: usize) -> Option<Ipv4Net> {
-    let ranges: Vec<_> = cluster.subnets(24.max(cluster.prefix_len())).ok()?.collect();
-    let (before, from) = ranges.split_at(start % ranges.len());
-    let mut in_order = from.iter().chain(before).copied();
+/// The first /24 of a cluster's range that overlaps none of `taken`.
+pub fn free_node_cidr(cluster: Ipv4Net, taken: &[Ipv4Net]) -> Option<Ipv4Net> {
+    let mut in_order = cluster.subnets(24.max(cluster.prefix_len())).ok()?;
     in_order.find(|range| !taken.iter().any(|other| overlaps(range, other)))
 }
 
@@ -96,16 +93,14 @@ mod tests {
     #[test]
     fn nodes_get_ranges_that_no_other_has() {
         let cluster: Ipv4Net = "10.244.0.0/16".parse().expect("a literal network");
-        for (taken, start, expected) in [
-            (vec![], 0, Some("10.244.0.0/24")),
-            (nets(&["10.244.0.0/24", "10.128.0.0/24"]), 0, Some("10.244.1.0/24")),
-            (nets(&["10.244.0.0/24"]), 7, Some("10.244.7.0/24")),
-            (nets(&["10.244.0.0/24", "10.244.254.0/23"]), 254, Some("10.244.1.0/24")),
-            (nets(&["10.244.0.0/25"]), 256, Some("10.244.1.0/24")),
-            (nets(&["10.0.0.0/8"]), 0, None),
+        for (taken, expected) in [
+            (vec![], Some("10.244.0.0/24")),
+            (nets(&["10.244.0.0/24", "10.128.0.0/24"]), Some("10.244.1.0/24")),
+            (nets(&["10.244.0.0/25"]), Some("10.244.1.0/24")),
+            (nets(&["10.0.0.0/8"]), None),
         ] {
-            let free = free_node_cidr(cluster, &taken, start).map(|net| net.to_string());
-            assert_eq!(free.as_deref(), expected, "taken {taken:?}, from {start}");
+            let free = free_node_cidr(cluster, &taken).map(|net| net.to_string());
+            assert_eq!(free.as_deref(), expected, "taken {taken:?}");
         }
     }
 }

@@ -48,6 +48,7 @@ pub async fn cleanup(names: &Names) -> Result<(), Error> {
             first_failure = result;
         }
     };
+    note(crate::overlay::remove_tunnels(&names.bridge(), None).await);
     for link in &found.links {
         note(netlink.delete(link).await);
     }

@@ -12,13 +12,21 @@ pub enum Error {
     Io { operation: &'static str, subject: String, source: std::io::Error },
     #[error("no interface is named {name}")]
     NoSuchLink { name: String },
+    #[error("no interface with an IPv4 address is {wanted}")]
+    NoUnderlay { wanted: String },
+    #[error(
+        "interface {name} belongs to {owner}: choose another Backend.VNI, or delete it if nothing uses it"
+    )]
+    ForeignTunnel { name: String, owner: String },
     #[error("no free address is left in {cidr}")]
     PoolExhausted { cidr: ipnet::Ipv4Net },
     #[error("address file {path:?} is not readable as such: {reason}")]
     CorruptPool { path: PathBuf, reason: String },
     #[error("address {address} belongs to {holder}")]
     AddressTaken { address: Ipv4Addr, holder: String },
-    #[error("every private /16 overlaps a route of this machine: give a pod CIDR")]
+    #[error(
+        "every private /16 overlaps a route of this machine: name a free range with --cluster-cidr"
+    )]
     NoFreeCidr,
     #[error("{cidr} is too small for a node: it needs a /29 or larger")]
     CidrTooSmall { cidr: ipnet::Ipv4Net },

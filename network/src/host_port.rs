@@ -98,7 +98,7 @@ impl HostPort {
 
 impl Protocol {
     /// The name in a rule.
-    fn keyword(self) -> &'static str {
+    pub fn keyword(self) -> &'static str {
         match self {
             Self::Tcp => "tcp",
             Self::Udp => "udp",

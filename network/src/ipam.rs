@@ -46,6 +46,11 @@ impl Ipam {
         Ok(Self { path, pool })
     }
 
+    /// Opens a file with the range that it has; `None` if there is no file.
+    pub fn existing(path: &Path) -> Result<Option<Self>, Error> {
+        Ok(read(path)?.map(|pool| Self { path: path.to_owned(), pool }))
+    }
+
     pub fn cidr(&self) -> Ipv4Net {
         self.pool.cidr
     }
@@ -115,7 +120,7 @@ impl Pool {
 
 /// The first address of a range, which its bridge holds.
 pub fn gateway(cidr: Ipv4Net) -> Ipv4Addr {
-    Ipv4Addr::from(u32::from(cidr.network()) + 1)
+    Ipv4Addr::from(u32::from(cidr.network()).saturating_add(1))
 }
 
 fn read(path: &Path) -> Result<Option<Pool>, Error> {

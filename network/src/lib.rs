@@ -1,6 +1,6 @@
 //! A node's pod network: namespaces, links, addresses, NAT and address management.
 //!
-//! Nothing here watches anything or keeps a task alive: every function does one thing to the
+//! Nothing here knows the API or decides anything: every function does one thing to the
 //! kernel (or to one file) and returns. The kubelet's runtime decides when.
 //!
 //! Everything that is created carries a name derived from the cluster ([`Names`]), so that
@@ -12,6 +12,7 @@
 
 pub mod cidr;
 mod cleanup;
+pub mod cni;
 mod error;
 mod host_port;
 pub mod ipam;
@@ -20,6 +21,7 @@ mod names;
 pub mod nat;
 pub mod netns;
 pub mod node_netns;
+pub mod overlay;
 mod pod;
 
 pub use cidr::{choose_cluster_cidr, free_node_cidr, host_routes};

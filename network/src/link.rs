@@ -14,7 +14,7 @@ use rtnetlink::{
 };
 
 use crate::error::is_errno;
-use crate::{Error, Names, ipam, node_netns};
+use crate::{Error, Names, ipam, netns, node_netns};
 
 /// Interface of a namespace to itself.
 pub(crate) const LOOPBACK: &str = "lo";
@@ -36,6 +36,15 @@ impl Netlink {
         opened.map_err(Error::io("open", "netlink"))
     }
 
+    /// In a named namespace.
+    pub(crate) fn open_in(name: &str) -> Result<Self, Error> {
+        let runtime = tokio::runtime::Handle::current();
+        netns::within(name, move || {
+            let _context = runtime.enter();
+            Self::open_here()
+        })?
+    }
+
     /// In the calling thread's namespace.
     pub(crate) fn open_here() -> Result<Self, Error> {
         Self::connect().map_err(Error::io("open", "netlink"))
@@ -54,7 +63,7 @@ impl Netlink {
             .ok_or_else(|| Error::NoSuchLink { name: name.to_owned() })
     }
 
-    async fn find(&self, name: &str) -> Result<Option<LinkMessage>, Error> {
+    pub(crate) async fn find(&self, name: &str) -> Result<Option<LinkMessage>, Error> {
         let mut links = self.handle.link().get().match_name(name).execute();
         match links.try_next().await {
             Ok(link) => Ok(link),
@@ -118,6 +127,22 @@ impl Netlink {
             .map_err(Error::netlink("add default route via", gateway.to_string()))
     }
 
+    /// See [`ensure_bridge`].
+    pub(crate) async fn bridge(&self, name: &str, cidr: Ipv4Net) -> Result<u32, Error> {
+        let gateway = ipam::gateway(cidr);
+        let message = LinkBridge::new(name).address(mac_of(gateway).to_vec()).build();
+        match self.handle.link().add(message).execute().await {
+            Err(error) if !is_errno(&error, Errno::EEXIST) => {
+                return Err(Error::netlink("create bridge", name)(error));
+            }
+            _ => {}
+        }
+        let index = self.index(name).await?;
+        self.address(index, gateway, cidr.prefix_len()).await?;
+        self.up(index, name).await?;
+        Ok(index)
+    }
+
     /// Creates a pair: `name` here, up, on `bridge`, and `peer` in the namespace behind `netns`.
     pub(crate) async fn veth(
         &self,
@@ -167,19 +192,7 @@ pub async fn ensure_bridge(names: &Names, cidr: Ipv4Net) -> Result<u32, Error> {
         netlink.up(netlink.index(LOOPBACK).await?, LOOPBACK).await?;
         node_netns::has_pods(cidr);
     }
-    let name = names.bridge();
-    let gateway = ipam::gateway(cidr);
-    let message = LinkBridge::new(&name).address(mac_of(gateway).to_vec()).build();
-    match netlink.handle.link().add(message).execute().await {
-        Err(error) if !is_errno(&error, Errno::EEXIST) => {
-            return Err(Error::netlink("create bridge", name)(error));
-        }
-        _ => {}
-    }
-    let index = netlink.index(&name).await?;
-    netlink.address(index, gateway, cidr.prefix_len()).await?;
-    netlink.up(index, &name).await?;
-    Ok(index)
+    netlink.bridge(&names.bridge(), cidr).await
 }
 
 /// Makes an address of the host one of the node's own namespace too, so that pods find there what they look
@@ -196,7 +209,7 @@ pub(crate) fn mac_of(address: Ipv4Addr) -> [u8; 6] {
     [0x0a, 0x58, a, b, c, d]
 }
 
-fn name_of(link: &LinkMessage) -> Option<String> {
+pub(crate) fn name_of(link: &LinkMessage) -> Option<String> {
     link.attributes.iter().find_map(|attribute| match attribute {
         LinkAttribute::IfName(name) => Some(name.clone()),
         _ => None,

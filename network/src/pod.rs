@@ -8,7 +8,7 @@ use crate::link::{LOOPBACK, Netlink, mac_of};
 use crate::{Error, netns};
 
 /// Name of the interface inside a pod.
-const POD_INTERFACE: &str = "eth0";
+pub(crate) const POD_INTERFACE: &str = "eth0";
 
 /// Parameters of a pod's attachment.
 #[derive(Clone, Debug)]

@@ -11,6 +11,7 @@ mod kubectl;
 mod lifecycle;
 mod links;
 mod own_authority;
+mod pod_network;
 mod pods;
 mod readme;
 mod rootless;

@@ -9,7 +9,7 @@ use anyhow::{Context, bail};
 use serde::Deserialize;
 
 /// Each crate with the workspace crates that it may use. `ARCHITECTURE.md` gives the reasons.
-const MAY_USE: [(&str, &[&str]); 25] = [
+const MAY_USE: [(&str, &[&str]); 26] = [
     ("textfile", &[]),
     ("api", &[]),
     ("cel", &["api"]),
@@ -26,6 +26,7 @@ const MAY_USE: [(&str, &[&str]); 25] = [
     ("client", &["api", "certs", "textfile"]),
     ("apiserver", &["api", "cel", "certs", "http-server", "store", "textfile"]),
     ("dns", &["certs", "client", "http-server", "textfile"]),
+    ("pod-network", &["certs", "client", "network", "store", "textfile"]),
     ("controller-manager", &["api", "certs", "client"]),
     ("scheduler", &["api", "client"]),
     ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
@@ -43,6 +44,7 @@ const MAY_USE: [(&str, &[&str]); 25] = [
             "dns",
             "kubelet-lite",
             "network",
+            "pod-network",
             "scheduler",
             "store",
             "textfile",

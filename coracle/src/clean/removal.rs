@@ -100,7 +100,7 @@ pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow:
 }
 
 /// Adopts the pods of a killed cluster and stops them, as its next start and orderly end would.
-async fn stop_pods(network: &PodNetwork, runtime_dir: &Path) -> anyhow::Result<()> {
+pub async fn stop_pods(network: &PodNetwork, runtime_dir: &Path) -> anyhow::Result<()> {
     let config = ContainersConfig::new(
         runtime_dir,
         network.cluster_id.clone(),

@@ -1,6 +1,7 @@
 //! `coracle kubelet`, also under the name `kubelet`: a node that joins an existing cluster and renews its
 //! own certificates.
 
+mod network;
 mod options;
 mod run;
 mod unsupported;

@@ -45,10 +45,12 @@ pub struct Options {
     /// Addresses of simulated pods [default: a /24 of 10.128.0.0/10 by the node's name]
     #[arg(long, value_name = "CIDR")]
     pub pod_cidr: Option<Ipv4Net>,
+    #[command(flatten)]
+    pub network: crate::up::NetworkOptions,
     /// Greatest number of pods on the node
     #[arg(long, value_name = "N")]
     pub max_pods: Option<u32>,
-    /// Address of the cluster's DNS server
+    /// Address of the cluster's DNS server [default: that of the Service kube-system/kube-dns]
     #[arg(long, value_name = "IP")]
     pub cluster_dns: Option<IpAddr>,
     /// DNS domain of the cluster, for --cluster-dns
@@ -96,8 +98,8 @@ impl Options {
         }
         if self.pod_cidr.is_some() && self.runtime == RuntimeKind::Containers {
             return Err(Usage(
-                "--pod-cidr is only for --runtime hollow: the pod network of containers is a range \
-                 that is free on this host"
+                "--pod-cidr is only for --runtime hollow: containers get the range that the \
+                 controller manager assigns"
                     .to_owned(),
             ));
         }
@@ -118,8 +120,8 @@ impl Options {
         Some(PairFiles { certificate, key: self.tls_private_key_file.clone()? })
     }
 
-    pub fn dns(&self) -> Option<ClusterDns> {
-        let address = self.cluster_dns?;
+    pub fn dns(&self, of_cluster: Option<IpAddr>) -> Option<ClusterDns> {
+        let address = self.cluster_dns.or(of_cluster)?;
         Some(ClusterDns { address, domain: self.cluster_domain.clone() })
     }
 

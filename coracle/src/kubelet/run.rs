@@ -24,14 +24,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::Options;
 use crate::up::{
-    AssignedRanges, Group, NodePlan, Signals, advertised_address, containers_node, has_pod_network,
-    host_name, runtime_kind,
+    Group, NodePlan, Overlay, PodNetwork, Signals, advertised_address, containers_node, host_name,
+    runtime_kind,
 };
 
 /// Time for remaining tasks to end at exit.
 const SHUTDOWN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
-/// Timeout for the list of the cluster's nodes.
-const LIST_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// Address range of simulated pods. It is never routed.
 const HOLLOW_NETWORK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 128, 0, 0), 10);
@@ -64,7 +62,10 @@ async fn serve(options: &Options) -> anyhow::Result<()> {
     };
     let node = Node { options, name, node_ip, paths };
     let tasks = Group::default();
-    node.start(&tasks, listener, joined).await?;
+    tokio::select! {
+        started = node.start(&tasks, listener, joined) => started?,
+        signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had started")),
+    }
     let signal = signals.next().await;
     tracing::info!("received {signal}: stopping; pods keep running");
     tokio::select! {
@@ -90,7 +91,12 @@ impl Node<'_> {
         let client = joined.kubeconfig.client("kubelet")?;
         let plan = self.plan(&client).await?;
         let port = listener.local_addr()?.port();
-        let kubelet = Kubelet::new(self.config(plan, client.clone(), port));
+        let mut config = self.config(plan, client.clone(), port);
+        config.cluster_dns = self.options.dns(match config.runtime.pretends() {
+            true => None,
+            false => self.join_network(tasks, &client).await?,
+        });
+        let kubelet = Kubelet::new(config);
         let nodes = Nodes::new(vec![kubelet.handle()]);
         let mut registered = kubelet.registered();
         tasks.spawn(kubelet.run(tasks.token()));
@@ -125,7 +131,6 @@ impl Node<'_> {
         config.pod_cidr = plan.pod_cidr;
         config.labels = self.options.labels();
         config.taints = self.options.register_with_taints.clone();
-        config.cluster_dns = self.options.dns();
         if let Some(pods) = self.options.max_pods {
             config.capacity.pods = pods;
         }
@@ -136,11 +141,9 @@ impl Node<'_> {
         match runtime_kind(self.options.runtime)? {
             RuntimeKind::Containers => {
                 let runtime_dir = self.options.root_dir.join("runtime");
-                let assigned = match has_pod_network(&runtime_dir) {
-                    true => AssignedRanges::default(),
-                    false => self.assigned_ranges(client).await,
-                };
-                containers_node(&runtime_dir, &assigned).await
+                let kept = PodNetwork::read(&runtime_dir)?.map(|kept| kept.pod_cidr);
+                let assigned = super::network::ranges(client, &self.name, self.options, kept).await;
+                containers_node(&runtime_dir, &assigned, &self.options.network).await
             }
             RuntimeKind::Hollow => {
                 let range = self.options.pod_cidr.unwrap_or_else(|| hollow_range(&self.name));
@@ -156,18 +159,15 @@ impl Node<'_> {
         }
     }
 
-    /// Pod ranges of the cluster's nodes. None if they cannot be listed: other control planes than
-    /// Coracle's may let a node read its own Node only.
-    async fn assigned_ranges(&self, client: &Client) -> AssignedRanges {
-        let nodes: kube::Api<client::light::Node> = kube::Api::all(client.clone());
-        let parameters = kube::api::ListParams::default();
-        match tokio::time::timeout(LIST_TIMEOUT, nodes.list(&parameters)).await {
-            Ok(Ok(list)) => return AssignedRanges::of(&list.items, &self.name),
-            Ok(Err(error)) => tracing::warn!(%error, "cannot list the nodes"),
-            Err(_) => tracing::warn!("cannot list the nodes within {LIST_TIMEOUT:?}"),
+    /// Starts the network to other hosts. Returns the address of the cluster's DNS.
+    async fn join_network(&self, tasks: &Group, client: &Client) -> anyhow::Result<Option<IpAddr>> {
+        let network = PodNetwork::read(&self.options.root_dir.join("runtime"))?;
+        if let Some(overlay) =
+            network.and_then(|own| Overlay::of(&self.options.network, &own, self.node_ip))
+        {
+            tasks.spawn(overlay.run(client.clone(), self.name.clone(), tasks.token()));
         }
-        tracing::warn!("this node's pods may get the same addresses as another's");
-        AssignedRanges::default()
+        Ok(super::network::cluster_dns(client, self.options).await)
     }
 
     fn follow_authority(&self, tasks: &Group, client: Client) {

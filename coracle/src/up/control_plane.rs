@@ -25,7 +25,7 @@ use super::tls::Tls;
 use crate::insecure_port;
 
 /// The range of Service addresses, kubeadm's default.
-const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 12);
+pub const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 12);
 
 /// The address of the Service `default/kubernetes`.
 pub fn first_service_address() -> Option<IpAddr> {
@@ -49,6 +49,8 @@ pub struct ControlPlane {
     pub port: u16,
     /// Cancelled once the cluster is ready: the start of parts that readiness does not wait for.
     pub ready: CancellationToken,
+    /// Range of all pods, for the controller manager.
+    pub cluster_cidr: watch::Sender<Option<Ipv4Net>>,
     apiserver: Arc<ApiServer>,
     store: ClusterStore,
     /// Controllers and scheduler, which stop before the listeners.
@@ -82,6 +84,7 @@ impl ControlPlane {
 
         let components = Group::default();
         let mut controllers = controller_manager::Config::new(connector.clone());
+        let cluster_cidr = controllers.cluster_cidr.clone();
         controllers.root_ca = Some(pki.roots);
         controllers.signing = Some(controller_manager::Signing {
             authority: Arc::new(FilesAuthority::new(&data_dir.pki())),
@@ -100,8 +103,17 @@ impl ControlPlane {
             listeners.spawn(serving);
         }
         let ready = CancellationToken::new();
-        let started =
-            Self { connector, node_address, port, ready, apiserver, store, components, listeners };
+        let started = Self {
+            connector,
+            node_address,
+            port,
+            ready,
+            cluster_cidr,
+            apiserver,
+            store,
+            components,
+            listeners,
+        };
         started.serve_on(listener, tls);
         Ok(started)
     }

@@ -12,6 +12,7 @@ mod data_dir;
 mod listeners;
 mod node;
 mod options;
+mod overlay;
 mod pod_network;
 mod ready;
 mod rotation;
@@ -49,6 +50,7 @@ pub use self::data_dir::{
 pub use self::listeners::{advertised_address, local_url};
 pub use self::node::{NodePlan, containers_node, host_name, runtime_kind};
 pub use self::options::{Options, duration};
+pub use self::overlay::{NetworkOptions, Overlay};
 pub use self::pod_network::{AssignedRanges, PodNetwork, has_pod_network, lock_host};
 pub use self::signals::{Signals, StopSignal};
 pub use self::sudo_user::KubeconfigCopy;

@@ -90,6 +90,7 @@ impl Nodes {
             handles.push(handle);
             kubelets.spawn(kubelet.run(kubelets.token()));
         }
+        super::overlay::start(&kubelets, options, cluster, &plans, &data_dir.runtime());
         let server = Group::default();
         if !plans.is_empty() {
             let nodes = kubelet_lite::Nodes::new(handles);
@@ -166,7 +167,8 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
         RuntimeKind::None => Ok(Vec::new()),
         RuntimeKind::Containers => {
             // The first node of its cluster has no others to respect.
-            Ok(vec![containers_node(&data_dir.runtime(), &AssignedRanges::default()).await?])
+            let ranges = AssignedRanges { cluster: options.cluster_cidr, ..Default::default() };
+            Ok(vec![containers_node(&data_dir.runtime(), &ranges, &options.network).await?])
         }
         RuntimeKind::Hollow => Ok(hollow_nodes(options.nodes)),
         kind @ (RuntimeKind::Auto | RuntimeKind::Cri) => {
@@ -192,8 +194,9 @@ pub fn runtime_kind(requested: RuntimeKind) -> anyhow::Result<RuntimeKind> {
 pub async fn containers_node(
     runtime_dir: &Path,
     assigned: &AssignedRanges,
+    options: &super::NetworkOptions,
 ) -> anyhow::Result<NodePlan> {
-    let network = PodNetwork::claim(runtime_dir, assigned).await?;
+    let network = PodNetwork::claim(runtime_dir, assigned, options).await?;
     let shim = std::env::current_exe().context("cannot find this program's own file")?;
     let config = ContainersConfig::new(
         runtime_dir.to_owned(),
@@ -203,7 +206,7 @@ pub async fn containers_node(
         shim,
     );
     let names = Names::of(&config.cluster_id);
-    let runtime = match Containers::open(config).await {
+    let runtime = match Containers::open(ContainersConfig { cni: options.cni(), ..config }).await {
         Ok(runtime) => runtime,
         Err(error) => {
             pod_network::release(&names).await;

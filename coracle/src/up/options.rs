@@ -31,6 +31,11 @@ pub struct Options {
     /// Container runtime; `hollow` simulates pods without running anything, `none` starts no node
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     pub runtime: RuntimeKind,
+    /// Addresses of all pods; each node gets a /24 [default: 10.244.0.0/16, or the next that is free here]
+    #[arg(long, alias = "pod-network-cidr", value_name = "CIDR", value_parser = super::overlay::cluster_cidr)]
+    pub cluster_cidr: Option<ipnet::Ipv4Net>,
+    #[command(flatten)]
+    pub network: super::NetworkOptions,
     /// Address to listen on
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
     pub bind_address: IpAddr,
@@ -181,6 +186,8 @@ mod tests {
         assert_eq!(refusal(&["--secure-port", "0", "--client-port", "0"]), None);
         for (arguments, flag) in [
             (&["--nodes", "3", "--runtime", "containers"][..], "--runtime hollow"),
+            (&["--cluster-cidr", "10.1.0.0/25"], "each node gets a /24"),
+            (&["--cluster-cidr", "10.0.0.0/8"], "overlaps"),
             (&["--nodes", "0"], "--nodes"),
             (&["--runtime", "docker"], "docker"),
             (&["--key-algorithm", "RSA-1024"], "RSA-2048"),

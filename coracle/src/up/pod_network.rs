@@ -10,12 +10,12 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::Context;
-use client::light::Node;
 use ipnet::Ipv4Net;
 use network::{Names, node_netns};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
+use super::NetworkOptions;
 use crate::clean;
 
 /// File of the network namespace, used as the lock: it is shared by exactly the processes that share
@@ -24,7 +24,7 @@ const NAMESPACE: &str = "/proc/self/ns/net";
 const FILE: &str = "network.json";
 
 /// Chosen at the first start and persisted, so that pods that survive a crash keep their addresses.
-#[derive(Clone, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 pub struct PodNetwork {
     /// Part of the names of this cluster's interfaces and cgroups.
     pub cluster_id: String,
@@ -32,35 +32,42 @@ pub struct PodNetwork {
     pub pod_cidr: Ipv4Net,
 }
 
-/// Pod ranges that the cluster's Nodes have (`spec.podCIDR`).
+/// Ranges that the cluster or a flag has decided.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AssignedRanges {
-    /// This node's own, if it has been registered before or was given one.
-    own: Option<Ipv4Net>,
-    others: Vec<Ipv4Net>,
+    pub cluster: Option<Ipv4Net>,
+    /// This node's `spec.podCIDR`. The first node of a cluster has none yet.
+    pub own: Option<Ipv4Net>,
+    pub others: Vec<Ipv4Net>,
 }
 
 impl AssignedRanges {
-    pub fn of(nodes: &[Node], own_name: &str) -> Self {
-        let mut ranges = Self::default();
-        for node in nodes {
-            let range = node.spec.pod_cidr.as_deref().and_then(|text| text.parse().ok());
-            match node.metadata.name.as_deref() == Some(own_name) {
-                true => ranges.own = range,
-                false => ranges.others.extend(range),
-            }
-        }
-        ranges
-    }
-
-    /// The range of the whole cluster and this node's part of it.
-    fn choose(&self, routes: &[Ipv4Net], start: usize) -> anyhow::Result<(Ipv4Net, Ipv4Net)> {
+    /// The range of the whole cluster and this node's part of it. `routes` are those of other programs.
+    fn choose(
+        &self,
+        kept: Option<&PodNetwork>,
+        routes: &[Ipv4Net],
+    ) -> anyhow::Result<(Ipv4Net, Ipv4Net)> {
         if let Some(own) = self.own.filter(|own| !is_taken(*own, routes)) {
-            let cluster = Ipv4Net::new(own.network(), own.prefix_len().min(16))?;
-            return Ok((cluster.trunc(), own));
+            let mut known = self.cluster.into_iter().chain(kept.map(|kept| kept.cluster_cidr));
+            let around = Ipv4Net::new(own.network(), own.prefix_len().min(16))?.trunc();
+            return Ok((known.find(|cluster| cluster.contains(&own)).unwrap_or(around), own));
         }
-        let cluster = network::choose_cluster_cidr(routes)?;
-        let own = network::free_node_cidr(cluster, &self.others, start)
+        let flag = self.cluster.filter(|_| self.own.is_none());
+        if let Some(kept) = kept.filter(|kept| !is_taken(kept.pod_cidr, routes)) {
+            anyhow::ensure!(
+                flag.is_none_or(|flag| flag == kept.cluster_cidr),
+                "this cluster's pods have {}: leave out --cluster-cidr, or use another --data-dir",
+                kept.cluster_cidr
+            );
+            return Ok((kept.cluster_cidr, kept.pod_cidr));
+        }
+        let cluster = flag.map_or_else(|| network::choose_cluster_cidr(routes), Ok)?;
+        anyhow::ensure!(
+            !is_taken(cluster, routes),
+            "--cluster-cidr {cluster} overlaps a route of this host (see `ip route`): choose another"
+        );
+        let own = network::free_node_cidr(cluster, &self.others)
             .context("the chosen range of pod addresses has no room for a node")?;
         Ok((cluster, own))
     }
@@ -75,8 +82,13 @@ impl PodNetwork {
     /// Returns the network of a data directory, with its bridge up.
     ///
     /// Chooses a new range if the persisted one was taken while the cluster was down.
-    pub async fn claim(runtime_dir: &Path, assigned: &AssignedRanges) -> anyhow::Result<Self> {
-        let path = runtime_dir.join(FILE);
+    pub async fn claim(
+        runtime_dir: &Path,
+        assigned: &AssignedRanges,
+        options: &NetworkOptions,
+    ) -> anyhow::Result<Self> {
+        let uses_cni = options.cni().is_some();
+        anyhow::ensure!(!uses_cni || !node_netns::is_separate(), "--cni-conf-dir needs root");
         let kept = Self::read(runtime_dir)?;
         let own = kept.as_ref().map(|kept| kept.names().tag().to_owned());
         let locked = tokio::task::spawn_blocking(move || {
@@ -91,19 +103,18 @@ impl PodNetwork {
         let (_lock, others) =
             locked.await.context("waiting for other clusters on this host was interrupted")??;
         clean::remove_dead(others).await;
-        let chosen = match kept {
-            Some(kept) if kept.is_usable().await? => kept,
-            Some(kept) => Self::choose(kept.cluster_id, assigned).await?.written(&path)?,
-            None => {
-                let id = loop {
-                    let id = format!("{:04x}", rand::random::<u16>());
-                    if !clean::has_record(&id) {
-                        break id;
-                    }
-                };
-                Self::choose(id, assigned).await?.written(&path)?
-            }
+        let routes = match &kept {
+            // The routes of CNI plug-ins, which outlast their pods, cannot be told from others.
+            _ if uses_cni => Vec::new(),
+            Some(kept) => kept.foreign_routes().await?,
+            None => routes().await?,
         };
+        let (cluster_cidr, pod_cidr) = assigned.choose(kept.as_ref(), &routes)?;
+        let cluster_id = kept.as_ref().map_or_else(new_id, |kept| kept.cluster_id.clone());
+        let chosen = Self { cluster_id, cluster_cidr, pod_cidr };
+        if kept.is_none() {
+            chosen.write(runtime_dir)?;
+        }
         let record = clean::Record {
             runtime_dir: runtime_dir.to_owned(),
             pid: std::process::id(),
@@ -111,7 +122,12 @@ impl PodNetwork {
             temporary: runtime_dir.parent().is_some_and(super::is_temporary),
         };
         clean::hold_record(chosen.names().tag(), &record).await?;
-        network::ensure_bridge(&Names::of(&chosen.cluster_id), chosen.pod_cidr)
+        if let Some(kept) = kept.filter(|kept| *kept != chosen) {
+            chosen.replace(&kept, runtime_dir).await?;
+        }
+        // With CNI the bridge has no pods and no route: it only holds the address at which DNS listens.
+        let bridged = if uses_cni { pod_cidr.network().into() } else { pod_cidr };
+        network::ensure_bridge(&chosen.names(), bridged)
             .await
             .context("cannot create the bridge of the pods")?;
         Ok(chosen)
@@ -145,25 +161,42 @@ impl PodNetwork {
         Names::of(&self.cluster_id)
     }
 
-    /// True if the bridge still exists, or no other route overlaps the range.
-    async fn is_usable(&self) -> anyhow::Result<bool> {
-        let names = Names::of(&self.cluster_id);
-        if network::leftovers(&names).await?.links.contains(&names.bridge()) {
-            return Ok(true);
+    /// The host's routes, without those that overlap this range while its bridge still exists.
+    async fn foreign_routes(&self) -> anyhow::Result<Vec<Ipv4Net>> {
+        let mut routes = routes().await?;
+        if self.has_bridge().await? {
+            routes.retain(|route| !is_taken(self.pod_cidr, &[*route]));
         }
-        Ok(!is_taken(self.cluster_cidr, &routes().await?))
+        Ok(routes)
     }
 
-    async fn choose(cluster_id: String, assigned: &AssignedRanges) -> anyhow::Result<Self> {
-        // Nodes that join at the same time do not see each other: a random start keeps them apart.
-        let start = if assigned.others.is_empty() { 0 } else { rand::random::<u8>().into() };
-        let (cluster_cidr, pod_cidr) = assigned.choose(&routes().await?, start)?;
-        Ok(Self { cluster_id, cluster_cidr, pod_cidr })
+    async fn has_bridge(&self) -> anyhow::Result<bool> {
+        Ok(network::leftovers(&self.names()).await?.links.contains(&self.names().bridge()))
     }
 
-    fn written(self, path: &Path) -> anyhow::Result<Self> {
-        certs::write_public(path, &serde_json::to_vec_pretty(&self)?)?;
-        Ok(self)
+    async fn replace(&self, former: &Self, runtime_dir: &Path) -> anyhow::Result<()> {
+        if former.pod_cidr != self.pod_cidr && former.has_bridge().await? {
+            tracing::warn!(
+                "this node's pods move from {} to {}, and restart",
+                former.pod_cidr,
+                self.pod_cidr
+            );
+            clean::stop_pods(former, runtime_dir).await?;
+        }
+        self.write(runtime_dir)
+    }
+
+    fn write(&self, runtime_dir: &Path) -> anyhow::Result<()> {
+        Ok(certs::write_public(&runtime_dir.join(FILE), &serde_json::to_vec_pretty(self)?)?)
+    }
+}
+
+fn new_id() -> String {
+    loop {
+        let id = format!("{:04x}", rand::random::<u16>());
+        if !clean::has_record(&id) {
+            return id;
+        }
     }
 }
 
@@ -207,25 +240,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_that_joins_gets_its_own_range_or_a_free_one() {
-        let nodes: Vec<Node> = serde_json::from_value(serde_json::json!([
-            {"metadata": {"name": "a"}, "spec": {"podCIDR": "10.244.0.0/24"}},
-            {"metadata": {"name": "b"}, "spec": {"podCIDR": "10.250.3.0/24"}},
-            {"metadata": {"name": "c"}, "spec": {"podCIDR": "fd00::/64"}},
-            {"metadata": {"name": "d"}},
-        ]))
-        .expect("nodes");
-        let net = |text: &str| text.parse::<Ipv4Net>().expect("a literal network");
-        for (name, routes, cluster, range) in [
-            ("a", vec![], "10.244.0.0/16", "10.244.0.0/24"),
-            ("b", vec![], "10.250.0.0/16", "10.250.3.0/24"),
-            // This host uses the range for something else.
-            ("b", vec![net("10.250.0.0/16")], "10.244.0.0/16", "10.244.1.0/24"),
-            ("d", vec![], "10.244.0.0/16", "10.244.1.0/24"),
-            ("new", vec![], "10.244.0.0/16", "10.244.1.0/24"),
+    fn the_assigned_range_comes_before_the_kept_one_and_that_before_a_free_one() {
+        let net = |text: &str| text.parse::<Ipv4Net>().ok();
+        for (cluster, own, kept, route, expected) in [
+            ("", "", "", "", "10.244.0.0/16 10.244.0.0/24"),
+            ("", "", "10.244.7.0/24", "10.244.1.0/24", "10.244.0.0/16 10.244.7.0/24"),
+            ("", "", "10.244.0.0/24", "10.244.0.0/24", "10.245.0.0/16 10.245.0.0/24"),
+            ("", "10.250.3.0/24", "10.244.7.0/24", "", "10.250.0.0/16 10.250.3.0/24"),
+            ("10.8.0.0/14", "10.9.3.0/24", "", "", "10.8.0.0/14 10.9.3.0/24"),
+            // This host uses the assigned range for something else.
+            ("10.8.0.0/14", "10.9.3.0/24", "", "10.9.0.0/16", "10.244.0.0/16 10.244.0.0/24"),
+            ("10.8.0.0/14", "", "", "", "10.8.0.0/14 10.8.0.0/24"),
+            ("10.8.0.0/14", "", "", "10.9.0.0/16", "overlaps a route"),
+            ("10.8.0.0/14", "", "10.244.0.0/24", "", "leave out --cluster-cidr"),
         ] {
-            let chosen = AssignedRanges::of(&nodes, name).choose(&routes, 0).expect("a range");
-            assert_eq!(chosen, (net(cluster), net(range)), "{name}, routes {routes:?}");
+            let ranges = AssignedRanges { cluster: net(cluster), own: net(own), others: vec![] };
+            let cluster_cidr = network::cidr::DEFAULT_CLUSTER_CIDR;
+            let kept = net(kept).map(|pod_cidr| PodNetwork {
+                cluster_id: String::new(),
+                cluster_cidr,
+                pod_cidr,
+            });
+            let chosen = ranges.choose(kept.as_ref(), net(route).as_slice());
+            let chosen =
+                chosen.map_or_else(|error| error.to_string(), |(all, own)| format!("{all} {own}"));
+            assert!(chosen.contains(expected), "{ranges:?}, {kept:?}, {route}: {chosen}");
         }
     }
 

@@ -65,6 +65,7 @@ pub(crate) struct NetworkRecord {
     pub address: std::net::Ipv4Addr,
     #[serde(default)]
     pub host_ports: Vec<network::HostPort>,
+    pub cni: Option<Box<network::cni::Attachment>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -57,6 +57,9 @@ impl Containers {
             }
             return;
         }
+        if self.config.cni.is_some() {
+            return; // Masquerading too is up to the plug-ins.
+        }
         let (nat, has_ports) = (self.nat.clone(), !open.is_empty());
         let restored = blocking(OPEN, move || nat.restore(open).map_err(failed(OPEN))).await;
         match restored {

@@ -29,6 +29,7 @@ mod backend;
 mod capability;
 mod cgroup;
 mod client;
+mod cni;
 mod config;
 mod create;
 mod device;

@@ -63,11 +63,13 @@ impl Containers {
     fn plan_sandbox(&self, id: &str, config: &SandboxConfig) -> Result<SandboxRecord, Error> {
         let network = match config.host_network {
             true => None,
+            false if self.config.cni.is_some() => self.plan_cni(id, config)?,
             false => Some(NetworkRecord {
                 netns: self.names.netns(id),
                 veth: self.names.veth(id),
                 address: self.ipam().assign(id).map_err(failed(CREATE))?,
                 host_ports: config.host_ports.clone(),
+                cni: None,
             }),
         };
         Ok(SandboxRecord {
@@ -116,6 +118,7 @@ impl Containers {
         let (shim, _, ()) = tokio::try_join!(self.spawn_shim(pod), self.attach(&record), prepared)?;
         let shim = Arc::new(shim);
         pod.update(|state| state.shim = Some(shim.clone()));
+        super::cni::add(pod).await?;
         self.open_host_ports(&record).await?;
         let start =
             StartPause { bundle: pod.directory.pause(), oom_score_adj: Some(PAUSE_OOM_SCORE) };
@@ -132,7 +135,7 @@ impl Containers {
     }
 
     async fn attach(&self, record: &SandboxRecord) -> Result<(), Error> {
-        let Some(network) = &record.network else {
+        let Some(network) = record.network.as_ref().filter(|network| network.cni.is_none()) else {
             return Ok(());
         };
         let bridge = *self.bridge.get_or_try_init(|| self.make_bridge()).await?;
@@ -267,7 +270,8 @@ impl Containers {
             let Some(network) = &record.network else {
                 return Ok(());
             };
-            let closed = self.close_host_ports(&record).await;
+            let closed =
+                self.close_host_ports(&record).await.and(super::cni::delete(network).await);
             network::detach_pod(&network.netns, &network.veth).await.map_err(failed(STOP))?;
             // No other pod may get the address while ports still lead to it.
             closed?;

@@ -1,0 +1,123 @@
+//! A node's network beyond its own bridge: ranges for nodes that join, routes to them, or CNI plug-ins.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::path::{Path, PathBuf};
+
+use api::Identity;
+use controller_manager::NODE_PREFIX_LEN;
+use ipnet::Ipv4Net;
+use kube::Client;
+use network::cidr::{DEFAULT_CLUSTER_CIDR, overlaps};
+use network::overlay::SubnetEnv;
+use pod_network::kubernetes::Cluster;
+use pod_network::{Role, bootstrap};
+use tokio_util::sync::CancellationToken;
+
+use super::control_plane::{ControlPlane, Group, SERVICE_CIDR};
+use super::{NodePlan, Options, PodNetwork, advertised_address};
+
+/// Shortest prefix of a cluster's range: 65,536 nodes, as upstream allows.
+const MIN_PREFIX_LEN: u8 = 8;
+
+/// Flags of `up` and `kubelet`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct NetworkOptions {
+    /// Attach pods by the first CNI configuration in DIR, not to the built-in network [DIR: /etc/cni/net.d]
+    #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = "/etc/cni/net.d")]
+    cni_conf_dir: Option<PathBuf>,
+    /// Directories of CNI plug-ins, separated by commas
+    #[arg(
+        long,
+        value_name = "DIRS",
+        value_delimiter = ',',
+        default_value = "/opt/cni/bin,/usr/lib/cni",
+        requires = "cni_conf_dir"
+    )]
+    cni_bin_dir: Vec<PathBuf>,
+    /// File that tells the node's range once the cluster spans hosts
+    #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH, conflicts_with = "cni_conf_dir")]
+    subnet_file: PathBuf,
+}
+
+impl NetworkOptions {
+    pub fn cni(&self) -> Option<network::cni::Directories> {
+        let programs = self.cni_bin_dir.iter().flat_map(std::path::absolute).collect();
+        Some(network::cni::Directories { config: self.cni_conf_dir.clone()?, programs })
+    }
+}
+
+pub fn cluster_cidr(text: &str) -> Result<Ipv4Net, String> {
+    match text.parse::<Ipv4Net>() {
+        Ok(range) if overlaps(&range, &SERVICE_CIDR) => {
+            Err(format!("it overlaps the Services' {SERVICE_CIDR}"))
+        }
+        Ok(range) if (MIN_PREFIX_LEN..=NODE_PREFIX_LEN).contains(&range.prefix_len()) => {
+            Ok(range.trunc())
+        }
+        _ => Err(format!(
+            "an IPv4 range from /{MIN_PREFIX_LEN} to /{NODE_PREFIX_LEN} is expected: each node gets a /{NODE_PREFIX_LEN}"
+        )),
+    }
+}
+
+/// The built-in network between hosts, on one node.
+pub struct Overlay(pod_network::Config);
+
+impl Overlay {
+    /// `None` where CNI plug-ins attach the pods, and without root.
+    pub fn of(options: &NetworkOptions, network: &PodNetwork, address: IpAddr) -> Option<Self> {
+        let is_used = options.cni_conf_dir.is_none() && !network::node_netns::is_separate();
+        let (bridge, subnet) = (network.names().bridge(), network.pod_cidr);
+        // Behind NAT the node's address is that of no interface.
+        let interfaces = [address, advertised_address(Ipv4Addr::UNSPECIFIED.into())];
+        is_used.then(|| {
+            Self(pod_network::Config {
+                role: Role::Kubelet { bridge, subnet, network: network.cluster_cidr },
+                interfaces: interfaces.map(|address| address.to_string()).into(),
+                public_ip: if let IpAddr::V4(address) = address { Some(address) } else { None },
+                subnet_file: options.subnet_file.clone(),
+            })
+        })
+    }
+
+    pub async fn run(self, client: Client, node_name: String, stop: CancellationToken) {
+        pod_network::kubernetes::run(self.0, Cluster { client, node_name, file: None }, stop).await;
+    }
+}
+
+/// Lets the controller manager assign ranges once the cluster's own nodes have registered theirs, and
+/// brings up the network between hosts when another node asks for it.
+pub fn start(
+    group: &Group,
+    options: &Options,
+    cluster: &ControlPlane,
+    plans: &[NodePlan],
+    runtime_dir: &Path,
+) {
+    let kept = PodNetwork::read(runtime_dir).ok().flatten();
+    let range = options
+        .cluster_cidr
+        .or(kept.as_ref().map(|kept| kept.cluster_cidr))
+        .unwrap_or(DEFAULT_CLUSTER_CIDR);
+    let own = plans.iter().find(|plan| !plan.runtime.pretends()).map(|plan| plan.name.clone());
+    let (connector, ready, ranges) =
+        (cluster.connector.clone(), cluster.ready.clone(), cluster.cluster_cidr.clone());
+    let (flags, address, stop) = (options.network.clone(), cluster.node_address, group.token());
+    // Thousands of simulated nodes are not worth another cache of them.
+    let expects_hosts = plans.len() <= 1 && flags.cni_conf_dir.is_none();
+    group.spawn(async move {
+        stop.run_until_cancelled(ready.cancelled()).await?;
+        ranges.send_replace(Some(range));
+        let admin = expects_hosts.then(|| connector(Identity::new("system:apiserver", &["system:masters"])))?;
+        stop.run_until_cancelled(bootstrap::second_node(&admin, own.clone())).await?;
+        if let Err(error) = stop.run_until_cancelled(bootstrap::create_config_map(&admin, range)).await? {
+            tracing::warn!(%error, "cannot create the ConfigMap kube-flannel-cfg; nodes use vxlan without it");
+        }
+        let name = own?;
+        match Overlay::of(&flags, &kept?, address) {
+            Some(overlay) => overlay.run(connector(Identity::node(&name)), name, stop).await,
+            None => tracing::warn!("without root, this node's pods and those of other hosts do not reach each other"),
+        }
+        Some(())
+    });
+}

@@ -1,0 +1,92 @@
+//! Pods that CNI plug-ins attach, in place of the built-in bridge.
+
+use std::collections::BTreeMap;
+
+use api::quantity::Quantity;
+use network::HostPort;
+use network::cni::Attachment;
+use serde_json::{Map, Value, json};
+
+use super::directory::NetworkRecord;
+use super::pod::Pod;
+use super::state::{Containers, failed};
+use crate::runtime::{Error, SandboxConfig};
+
+const SET_UP: &str = "set up the pod's network";
+const TEAR_DOWN: &str = "tear down the pod's network";
+/// Bits per second that the bandwidth annotations may ask for, as upstream.
+const RATES: std::ops::RangeInclusive<i64> = 1_000..=1_000_000_000_000_000;
+
+impl Containers {
+    /// `None` on a node with the built-in bridge. Host ports are left to the plug-ins.
+    pub(crate) fn plan_cni(
+        &self,
+        id: &str,
+        config: &SandboxConfig,
+    ) -> Result<Option<NetworkRecord>, Error> {
+        let Some(directories) = &self.config.cni else { return Ok(None) };
+        let SandboxConfig { name, namespace, uid, .. } = config;
+        let arguments = format!(
+            "IgnoreUnknown=1;K8S_POD_NAMESPACE={namespace};K8S_POD_NAME={name};\
+             K8S_POD_INFRA_CONTAINER_ID={id};K8S_POD_UID={uid}"
+        );
+        let mut runtime = Map::new();
+        if !config.host_ports.is_empty() {
+            runtime
+                .insert("portMappings".to_owned(), config.host_ports.iter().map(mapping).collect());
+        }
+        let limits = bandwidth(&config.annotations).map_err(failed(SET_UP))?;
+        if !limits.is_empty() {
+            runtime.insert("bandwidth".to_owned(), limits.into());
+        }
+        Ok(Some(NetworkRecord {
+            netns: self.names.netns(id),
+            veth: self.names.veth(id),
+            address: std::net::Ipv4Addr::UNSPECIFIED,
+            host_ports: Vec::new(),
+            cni: Some(Box::new(
+                Attachment::plan(directories, id, arguments, runtime).map_err(failed(SET_UP))?,
+            )),
+        }))
+    }
+}
+
+/// Runs the plug-ins of a pod that has some, and notes their result.
+pub(super) async fn add(pod: &Pod) -> Result<(), Error> {
+    let Some(mut network) = pod.state().record.network.clone() else { return Ok(()) };
+    if let Some(attachment) = &mut network.cni {
+        network.address = attachment.add(&network.netns).await.map_err(failed(SET_UP))?;
+        pod.update(|state| state.record.network = Some(network));
+    }
+    Ok(())
+}
+
+pub(super) async fn delete(network: &NetworkRecord) -> Result<(), Error> {
+    let Some(attachment) = &network.cni else { return Ok(()) };
+    attachment.delete(&network.netns).await.map_err(failed(TEAR_DOWN))
+}
+
+fn mapping(port: &HostPort) -> Value {
+    json!({
+        "hostPort": port.host_port,
+        "containerPort": port.container_port,
+        "protocol": port.protocol.keyword(),
+        "hostIP": port.host_ip.map(|address| address.to_string()).unwrap_or_default(),
+    })
+}
+
+fn bandwidth(annotations: &BTreeMap<String, String>) -> Result<Map<String, Value>, String> {
+    let mut limits = Map::new();
+    for direction in ["ingress", "egress"] {
+        let key = format!("kubernetes.io/{direction}-bandwidth");
+        let Some(text) = annotations.get(&key) else { continue };
+        let rate =
+            Quantity::parse(text).ok().map(|rate| rate.value()).filter(|rate| RATES.contains(rate));
+        let rate =
+            rate.ok_or_else(|| format!("the annotation {key} must be a quantity from 1k to 1P"))?;
+        limits.insert(format!("{direction}Rate"), rate.into());
+        // The plug-in needs a burst; containerd gives this one.
+        limits.insert(format!("{direction}Burst"), u32::MAX.into());
+    }
+    Ok(limits)
+}

@@ -1,0 +1,181 @@
+//! A pod's attachment to a network by CNI plug-ins.
+
+use std::io;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+
+use ipnet::Ipv4Net;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::process::Command;
+
+use super::config::List;
+use super::{Directories, Error};
+use crate::link::{LOOPBACK, Netlink};
+use crate::netns;
+use crate::pod::POD_INTERFACE;
+
+/// Time that one plug-in has.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// Bytes that are read of each of a plug-in's outputs.
+const MAX_OUTPUT: u64 = 1 << 20;
+/// Characters of a plug-in's complaint that go into an error, and so into an event.
+const MAX_REASON: usize = 500;
+
+type Plugin = Map<String, Value>;
+
+/// Everything that ADD and DEL need. It is kept with the pod, because DEL must get the configuration that
+/// ADD got, whatever the directory has by then.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attachment {
+    list: List,
+    programs: Vec<PathBuf>,
+    container_id: String,
+    /// `CNI_ARGS`.
+    arguments: String,
+    /// Arguments of capabilities, such as `portMappings`.
+    runtime: Map<String, Value>,
+    result: Option<Value>,
+}
+
+impl Attachment {
+    /// Reads the configuration and finds its plug-ins. Runs nothing.
+    pub fn plan(
+        directories: &Directories,
+        container_id: &str,
+        arguments: String,
+        runtime: Map<String, Value>,
+    ) -> Result<Self, Error> {
+        let list = List::first_in(&directories.config)?;
+        let maps_ports = list.plugins.iter().any(|plugin| is_capable(plugin, "portMappings"));
+        if runtime.contains_key("portMappings") && !maps_ports {
+            return Err(Error::NoPortMappings);
+        }
+        let (programs, container_id) = (directories.programs.clone(), container_id.to_owned());
+        let planned = Self { list, programs, container_id, arguments, runtime, result: None };
+        planned.list.plugins.iter().try_for_each(|plugin| planned.program(plugin).map(drop))?;
+        Ok(planned)
+    }
+
+    /// Creates the named namespace and runs the plug-ins. Returns the pod's address. After a failure,
+    /// [`Self::delete`] undoes what was done.
+    pub async fn add(&mut self, netns: &str) -> Result<Ipv4Addr, Error> {
+        netns::create(netns)?;
+        let pod = Netlink::open_in(netns)?;
+        pod.up(pod.index(LOOPBACK).await?, LOOPBACK).await?;
+        for plugin in &self.list.plugins {
+            self.result = self.call(plugin, "ADD", netns).await?;
+        }
+        let addresses = self.result.as_ref().and_then(|result| result["ips"].as_array());
+        let range = |one: &Value| one["address"].as_str()?.parse::<Ipv4Net>().ok();
+        addresses
+            .into_iter()
+            .flatten()
+            .find_map(range)
+            .map(|range| range.addr())
+            .ok_or(Error::NoAddress)
+    }
+
+    /// Runs all plug-ins in reverse, and returns the first failure. Leaves the namespace. Idempotent.
+    pub async fn delete(&self, netns: &str) -> Result<(), Error> {
+        let mut result = Ok(());
+        for plugin in self.list.plugins.iter().rev() {
+            result = result.and(self.call(plugin, "DEL", netns).await.map(drop));
+        }
+        result
+    }
+
+    async fn call(
+        &self,
+        plugin: &Plugin,
+        verb: &'static str,
+        netns: &str,
+    ) -> Result<Option<Value>, Error> {
+        let mut command = Command::new(self.program(plugin)?);
+        command
+            .env("CNI_COMMAND", verb)
+            .env("CNI_CONTAINERID", &self.container_id)
+            .env(
+                "CNI_NETNS",
+                Some(netns::path(netns)).filter(|path| path.exists()).unwrap_or_default(),
+            )
+            .env("CNI_IFNAME", POD_INTERFACE)
+            .env("CNI_ARGS", &self.arguments)
+            .env("CNI_PATH", self.path());
+        let output = tokio::time::timeout(TIMEOUT, run(command, self.input(plugin))).await;
+        output.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|error| {
+            Error::Failed {
+                name: name(plugin).to_owned(),
+                command: verb,
+                reason: error.to_string().chars().take(MAX_REASON).collect(),
+            }
+        })
+    }
+
+    fn input(&self, plugin: &Plugin) -> String {
+        let mut input = Value::Object(plugin.clone());
+        input["name"] = json!(self.list.name);
+        input["cniVersion"] = json!(self.list.cni_version);
+        let mut runtime = self.runtime.clone();
+        runtime.retain(|capability, _| is_capable(plugin, capability));
+        if !runtime.is_empty() {
+            input["runtimeConfig"] = runtime.into();
+        }
+        if let Some(result) = &self.result {
+            input["prevResult"] = result.clone();
+        }
+        input.to_string()
+    }
+
+    fn program(&self, plugin: &Plugin) -> Result<PathBuf, Error> {
+        let name = name(plugin);
+        let found =
+            self.programs.iter().map(|directory| directory.join(name)).find(|path| path.is_file());
+        found
+            .filter(|_| !name.contains('/'))
+            .ok_or_else(|| Error::Missing { name: name.to_owned(), path: self.path() })
+    }
+
+    fn path(&self) -> String {
+        self.programs.iter().map(|path| path.to_string_lossy()).collect::<Vec<_>>().join(":")
+    }
+}
+
+fn name(plugin: &Plugin) -> &str {
+    plugin.get("type").and_then(Value::as_str).unwrap_or_default()
+}
+
+fn is_capable(plugin: &Plugin, capability: &str) -> bool {
+    plugin.get("capabilities").is_some_and(|all| all[capability] == true)
+}
+
+async fn run(mut command: Command, input: String) -> io::Result<Option<Value>> {
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.kill_on_drop(true).spawn()?;
+    let mut stdin = child.stdin.take().expect("stdin was asked to be a pipe");
+    // A plug-in that does not read its input is judged by its exit.
+    let write = async move { stdin.write_all(input.as_bytes()).await };
+    let (_, output, complaint) =
+        tokio::join!(write, read(child.stdout.take()), read(child.stderr.take()));
+    let (status, result) = (child.wait().await?, serde_json::from_str::<Value>(&output).ok());
+    if status.success() {
+        return Ok(result);
+    }
+    let field = |name: &str| result.as_ref()?[name].as_str();
+    Err(io::Error::other(match (field("msg"), field("details")) {
+        (Some(message), Some(details)) => format!("{message}; {details}"),
+        (Some(message), None) => message.to_owned(),
+        (None, _) => format!("{status}: {}", complaint.trim()),
+    }))
+}
+
+async fn read(pipe: Option<impl AsyncRead + Unpin>) -> String {
+    let mut bytes = Vec::new();
+    if let Some(pipe) = pipe {
+        let _ = pipe.take(MAX_OUTPUT).read_to_end(&mut bytes).await;
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}

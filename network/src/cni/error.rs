@@ -1,0 +1,23 @@
+//! Errors of running CNI plug-ins.
+
+use std::path::PathBuf;
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{0} has no CNI configuration: add a .conflist, or leave out --cni-conf-dir")]
+    NoConfig(PathBuf),
+    #[error("CNI configuration {path}: {reason}")]
+    Config { path: PathBuf, reason: String },
+    #[error(
+        "CNI plug-in {name:?} is not in {path}: install it, or name its directory with --cni-bin-dir"
+    )]
+    Missing { name: String, path: String },
+    #[error("CNI plug-in {name:?} failed ({command}): {reason}")]
+    Failed { name: String, command: &'static str, reason: String },
+    #[error("hostPort needs a CNI plug-in with the capability portMappings, such as portmap")]
+    NoPortMappings,
+    #[error("the CNI plug-ins gave the pod no IPv4 address: check their ipam section")]
+    NoAddress,
+    #[error(transparent)]
+    Network(#[from] crate::Error),
+}

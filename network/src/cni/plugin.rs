@@ -1,0 +1,227 @@
+//! This network as a CNI plug-in: a bridge, a pair of interfaces and an address of the node's range.
+
+use std::fs::{self, File};
+use std::io::{Read, Write};
+use std::net::Ipv4Addr;
+use std::os::fd::AsRawFd;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use ipnet::Ipv4Net;
+use rtnetlink::LinkUnspec;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::link::{Netlink, mac_of};
+use crate::names::fnv1a;
+use crate::overlay::SubnetEnv;
+use crate::{Error, Ipam, ipam, nat, netns};
+
+const VERSIONS: [&str; 4] = ["0.3.0", "0.3.1", "0.4.0", "1.0.0"];
+const MAX_INPUT: u64 = 1 << 20;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Config {
+    cni_version: String,
+    name: String,
+    subnet: Option<Ipv4Net>,
+    subnet_file: Option<PathBuf>,
+    bridge: Option<String>,
+    mtu: Option<u32>,
+    data_dir: Option<PathBuf>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error("cniVersion {0:?} is not one of {VERSIONS:?}")]
+    Version(String),
+    #[error("{0} is missing or invalid")]
+    Variable(&'static str),
+    #[error("cannot read the configuration: {0}")]
+    Decode(#[from] serde_json::Error),
+    #[error("the network's name {0:?} must be a file name")]
+    Name(String),
+    #[error("{0} does not tell the node's range: run `coracle network`, or set \"subnet\"")]
+    NoSubnet(PathBuf),
+    #[error("the container is not attached as ADD left it")]
+    Detached,
+    #[error(transparent)]
+    Network(#[from] Error),
+}
+
+impl Failure {
+    /// Codes below 100 are the specification's.
+    fn code(&self) -> u32 {
+        match self {
+            Self::Version(_) => 1,
+            Self::Variable(_) => 4,
+            Self::Decode(_) => 6,
+            Self::Name(_) => 7,
+            Self::NoSubnet(_) => 11,
+            Self::Detached | Self::Network(_) => 100,
+        }
+    }
+}
+
+/// True if a runtime has started this process as a plug-in.
+pub fn is_plugin_call() -> bool {
+    std::env::args_os().len() == 1 && std::env::var_os("CNI_COMMAND").is_some()
+}
+
+pub fn plugin_main() -> ExitCode {
+    let (output, code) = match answer() {
+        Ok(output) => (output, ExitCode::SUCCESS),
+        Err(failure) => {
+            let error =
+                json!({"cniVersion": "1.0.0", "code": failure.code(), "msg": failure.to_string()});
+            (Some(error), ExitCode::FAILURE)
+        }
+    };
+    let written = output.map_or(Ok(()), |output| writeln!(std::io::stdout(), "{output}"));
+    written.map_or(ExitCode::FAILURE, |()| code)
+}
+
+fn answer() -> Result<Option<Value>, Failure> {
+    let command = variable("CNI_COMMAND")?;
+    if command == "VERSION" {
+        return Ok(Some(json!({"cniVersion": "1.0.0", "supportedVersions": VERSIONS})));
+    }
+    let mut input = Vec::new();
+    std::io::stdin()
+        .take(MAX_INPUT)
+        .read_to_end(&mut input)
+        .map_err(Error::io("read", "standard input"))?;
+    let call = Call::new(serde_json::from_slice(&input)?)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
+    runtime.map_err(Error::io("start", "a runtime"))?.block_on(async {
+        match command.as_str() {
+            "ADD" => call.add().await.map(Some),
+            "DEL" => call.delete().await.map(|()| None),
+            "CHECK" => call.check().await.map(|()| None),
+            _ => Err(Failure::Variable("CNI_COMMAND")),
+        }
+    })
+}
+
+fn variable(name: &'static str) -> Result<String, Failure> {
+    std::env::var(name).ok().filter(|value| !value.is_empty()).ok_or(Failure::Variable(name))
+}
+
+/// The container's namespace. An absolute path serves as the name of one.
+fn sandbox() -> Result<String, Failure> {
+    variable("CNI_NETNS")
+        .ok()
+        .filter(|path| path.starts_with('/'))
+        .ok_or(Failure::Variable("CNI_NETNS"))
+}
+
+struct Call {
+    config: Config,
+    interface: String,
+    /// Container and interface.
+    holder: String,
+    veth: String,
+    addresses: PathBuf,
+    /// Runtimes call for many pods at once.
+    _lock: File,
+}
+
+impl Call {
+    fn new(config: Config) -> Result<Self, Failure> {
+        if !VERSIONS.contains(&config.cni_version.as_str()) {
+            return Err(Failure::Version(config.cni_version));
+        }
+        if config.name.is_empty() || config.name.contains('/') {
+            return Err(Failure::Name(config.name));
+        }
+        let interface = variable("CNI_IFNAME")?;
+        let holder = format!("{}/{interface}", variable("CNI_CONTAINERID")?);
+        let veth =
+            format!("veth{:011x}", fnv1a(format!("{}/{holder}", config.name).as_bytes()) >> 20);
+        let directory = config.data_dir.clone().unwrap_or_else(|| "/var/lib/cni/coracle".into());
+        let opened = fs::create_dir_all(&directory).and_then(|()| File::open(&directory));
+        let locked = opened.and_then(|file| file.lock().map(|()| file));
+        let _lock = locked.map_err(Error::io("lock", directory.to_string_lossy()))?;
+        let addresses = directory.join(format!("{}.json", config.name));
+        Ok(Self { config, interface, holder, veth, addresses, _lock })
+    }
+
+    /// The node's range, and the MTU.
+    fn subnet(&self) -> Result<(Ipv4Net, Option<u32>), Failure> {
+        let Config { subnet, subnet_file, mtu, .. } = &self.config;
+        if let Some(subnet) = subnet {
+            return Ok((subnet.trunc(), *mtu));
+        }
+        let path = subnet_file.clone().unwrap_or_else(|| SubnetEnv::PATH.into());
+        let env = SubnetEnv::parse(&fs::read_to_string(&path).unwrap_or_default());
+        env.map(|env| (env.subnet, mtu.or(Some(env.mtu)))).ok_or(Failure::NoSubnet(path))
+    }
+
+    async fn add(&self) -> Result<Value, Failure> {
+        let ((subnet, mtu), sandbox) = (self.subnet()?, sandbox()?);
+        let mut addresses = Ipam::open(&self.addresses, subnet)?;
+        let is_new = addresses.of(&self.holder).is_none();
+        let address = addresses.assign(&self.holder)?;
+        let attached = self.attach(&sandbox, subnet, address, mtu).await;
+        if attached.is_err() && is_new {
+            let _ = self.delete().await; // The first failure is the one to report.
+        }
+        attached?;
+        let gateway = ipam::gateway(subnet);
+        let mut ip = json!({"address": format!("{address}/{}", subnet.prefix_len()), "gateway": gateway, "interface": 1});
+        if self.config.cni_version.starts_with("0.") {
+            ip["version"] = json!("4");
+        }
+        Ok(json!({
+            "cniVersion": self.config.cni_version,
+            "interfaces": [{"name": self.veth}, {"name": self.interface, "sandbox": sandbox}],
+            "ips": [ip],
+            "routes": [{"dst": "0.0.0.0/0", "gw": gateway}],
+        }))
+    }
+
+    async fn attach(
+        &self,
+        sandbox: &str,
+        subnet: Ipv4Net,
+        address: Ipv4Addr,
+        mtu: Option<u32>,
+    ) -> Result<(), Error> {
+        let (host, pod) = (Netlink::open()?, Netlink::open_in(sandbox)?);
+        let namespace = File::open(sandbox).map_err(Error::io("open namespace", sandbox))?;
+        let bridge = host.bridge(self.config.bridge.as_deref().unwrap_or("cni0"), subnet).await?;
+        host.veth(&self.veth, bridge, &self.interface, mac_of(address), namespace.as_raw_fd())
+            .await?;
+        let (outer, inner) = (host.index(&self.veth).await?, pod.index(&self.interface).await?);
+        if let Some(mtu) = mtu {
+            for (netlink, index) in [(&host, outer), (&pod, inner)] {
+                let set =
+                    netlink.handle.link().set(LinkUnspec::new_with_index(index).mtu(mtu).build());
+                set.execute().await.map_err(Error::netlink("set the MTU", mtu.to_string()))?;
+            }
+        }
+        pod.address(inner, address, subnet.prefix_len()).await?;
+        pod.up(inner, &self.interface).await?;
+        pod.default_route(ipam::gateway(subnet)).await?;
+        host.hairpin(outer, &self.veth).await?;
+        nat::enable_forwarding()
+    }
+
+    /// Needs neither the namespace nor `subnet.env`, which a reboot takes away.
+    async fn delete(&self) -> Result<(), Failure> {
+        Netlink::open()?.delete(&self.veth).await?;
+        Ok(Ipam::existing(&self.addresses)?
+            .map_or(Ok(()), |mut addresses| addresses.release(&self.holder))?)
+    }
+
+    async fn check(&self) -> Result<(), Failure> {
+        let address =
+            Ipam::existing(&self.addresses)?.and_then(|addresses| addresses.of(&self.holder));
+        let address = address.ok_or(Failure::Detached)?;
+        Netlink::open()?.index(&self.veth).await?;
+        // Only an address of the namespace can be bound there.
+        let bound = netns::within(&sandbox()?, move || std::net::UdpSocket::bind((address, 0)))?;
+        bound.map(drop).map_err(|_| Failure::Detached)
+    }
+}

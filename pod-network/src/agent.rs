@@ -1,0 +1,112 @@
+//! The loop of a node: from the registry of leases to the kernel.
+
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::backoff::{Backoff, Bounds};
+use ipnet::Ipv4Net;
+use network::overlay::{RouteChanges, Underlay};
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+
+use crate::Error;
+use crate::datapath::Datapath;
+use crate::plan::{View, plan};
+
+const RETRY: Bounds = Bounds { base: Duration::from_millis(100), max: Duration::from_secs(5) };
+/// Pause after a round, in which a burst of changes gathers.
+const MIN_INTERVAL: Duration = Duration::from_millis(50);
+/// Problems that are told at a time.
+const MAX_PROBLEMS: usize = 5;
+
+#[derive(Clone, Debug)]
+pub struct Config {
+    pub role: Role,
+    /// Names or addresses of the interface to other hosts; the first that exists is used.
+    pub interfaces: Vec<String>,
+    /// Address at which others reach this host, if it is not that interface's.
+    pub public_ip: Option<Ipv4Addr>,
+    pub subnet_file: PathBuf,
+}
+
+#[derive(Clone, Debug)]
+pub enum Role {
+    /// Part of a kubelet, which has the bridge and masquerades. Touches the host only while a node on
+    /// another host exists.
+    Kubelet { bridge: String, subnet: Ipv4Net, network: Ipv4Net },
+    /// A program of its own, for pods that CNI plug-ins attach.
+    Daemon { masquerades: bool },
+}
+
+/// The place of the configuration and of all leases.
+pub trait Registry {
+    /// Reads them, and publishes this node's lease.
+    async fn exchange(
+        &mut self,
+        public_ip: Ipv4Addr,
+        problems: &mut Vec<String>,
+    ) -> Result<View, Error>;
+
+    /// Tells operators the outcome of a round.
+    async fn report(&self, _is_up: bool, _problems: &[String]) -> Result<(), Error> {
+        Ok(())
+    }
+}
+
+/// Runs until `cancel`. Routes and a VXLAN interface stay, so that pods keep talking during a restart.
+pub async fn run(
+    config: &Config,
+    mut registry: impl Registry,
+    changed: Arc<Notify>,
+    cancel: &CancellationToken,
+) {
+    let _routes = RouteChanges::watch(changed.clone())
+        .inspect_err(|error| tracing::warn!(%error, "routes that others delete are not restored"));
+    let (mut datapath, mut backoff, mut told) =
+        (Datapath::new(config), Backoff::new(RETRY), Vec::new());
+    loop {
+        let mut problems = Vec::new();
+        let Some(read) =
+            cancel.run_until_cancelled(read(config, &mut registry, &mut problems)).await
+        else {
+            break;
+        };
+        // Not cancelled halfway: a new tunnel has to get the alias by which it is removed.
+        let result = match read {
+            Ok((view, underlay)) => {
+                datapath.apply(&view, &underlay, plan(&view, &underlay, &mut problems)).await
+            }
+            Err(error) => Err(error),
+        };
+        problems.truncate(MAX_PROBLEMS);
+        problems.extend(result.as_ref().err().map(Error::to_string));
+        for problem in problems.iter().filter(|problem| !told.contains(*problem)) {
+            tracing::warn!("pod network: {problem}");
+        }
+        told = problems;
+        let wait = async {
+            if registry.report(result.is_ok(), &told).await.is_err() || result.is_err() {
+                // Deaf to changes: a failing round may cause some itself.
+                return tokio::time::sleep(backoff.next(rand::random())).await;
+            }
+            backoff.reset();
+            tokio::time::sleep(MIN_INTERVAL).await;
+            changed.notified().await;
+        };
+        cancel.run_until_cancelled(wait).await;
+    }
+    datapath.stop().await;
+}
+
+async fn read(
+    config: &Config,
+    registry: &mut impl Registry,
+    problems: &mut Vec<String>,
+) -> Result<(View, Underlay), Error> {
+    let mut underlay = Underlay::find(&config.interfaces).await?;
+    let public_ip = config.public_ip.unwrap_or(underlay.address);
+    underlay.local.push(public_ip);
+    Ok((registry.exchange(public_ip, problems).await?, underlay))
+}

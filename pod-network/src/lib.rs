@@ -1,0 +1,24 @@
+//! The pod network between hosts, compatible with flannel.
+//!
+//! ```text
+//! kubernetes (Nodes, ConfigMap) ─┐            ┌─► plan (pure): a next hop for each node
+//!                                ├─► agent ───┤
+//! etcd (/coreos.com/network) ────┘  one loop  └─► datapath: tunnel, routes, subnet.env
+//! ```
+//!
+//! Each node publishes a lease: its range, its address, and how to reach it. A round runs when a lease, the
+//! configuration or a route of the host changes.
+
+mod agent;
+pub mod bootstrap;
+mod datapath;
+mod error;
+pub mod etcd;
+pub mod kubernetes;
+mod lease;
+mod net_conf;
+mod plan;
+mod relay;
+
+pub use agent::{Config, Role};
+pub use error::Error;

@@ -1,0 +1,149 @@
+//! The back end `udp`: each IP packet of a TUN interface as one datagram.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
+
+use ipnet::Ipv4Net;
+use network::overlay::{NextHop, Tun};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use tokio::net::UdpSocket;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+use crate::plan::Hops;
+
+const MAX_PACKET: usize = u16::MAX as usize;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Endpoint {
+    pub address: SocketAddrV4,
+    pub subnet: Ipv4Net,
+    pub mtu: u32,
+}
+
+pub struct Relay {
+    pub index: u32,
+    endpoint: Endpoint,
+    peers: watch::Sender<Peers>,
+    task: JoinHandle<io::Result<()>>,
+}
+
+#[derive(Default)]
+struct Peers {
+    /// Sorted and disjoint.
+    ranges: Vec<(Ipv4Net, Ipv4Addr)>,
+    hosts: BTreeSet<IpAddr>,
+}
+
+struct Pump {
+    tun: AsyncFd<File>,
+    socket: UdpSocket,
+    endpoint: Endpoint,
+    peers: watch::Receiver<Peers>,
+}
+
+impl Relay {
+    pub async fn start(Tun { file, index }: Tun, endpoint: Endpoint) -> io::Result<Self> {
+        let (peers, socket) = (watch::Sender::default(), UdpSocket::bind(endpoint.address).await?);
+        let pump = Pump { tun: AsyncFd::new(file)?, socket, endpoint, peers: peers.subscribe() };
+        let task =
+            tokio::spawn(async move { tokio::try_join!(pump.send(), pump.receive()).map(drop) });
+        Ok(Self { index, endpoint, peers, task })
+    }
+
+    /// False too after a failure, as when the interface was deleted.
+    pub fn serves(&self, endpoint: Endpoint) -> bool {
+        self.endpoint == endpoint && !self.task.is_finished()
+    }
+
+    pub fn set_peers(&self, hops: &Hops) {
+        self.peers.send_replace(Peers::of(hops));
+    }
+
+    /// Returns when the interface and the port are free.
+    pub async fn stop(self) {
+        self.task.abort();
+        let _ = self.task.await;
+    }
+}
+
+impl Peers {
+    fn of(hops: &Hops) -> Self {
+        let mut peers = Self::default();
+        for (range, hop) in hops {
+            if let NextHop::Tun(host) = *hop {
+                peers.ranges.push((*range, host));
+                peers.hosts.insert(host.into());
+            }
+        }
+        peers
+    }
+
+    fn host_of(&self, packet: &[u8]) -> Option<Ipv4Addr> {
+        let to = destination(packet)?;
+        let (range, host) =
+            self.ranges.get(self.ranges.partition_point(|(range, _)| range.broadcast() < to))?;
+        range.contains(&to).then_some(*host)
+    }
+
+    /// Only nodes may send, and only to this node's pods: the port must not be a way into other networks.
+    fn admit(&self, sender: IpAddr, packet: &[u8], subnet: Ipv4Net) -> bool {
+        self.hosts.contains(&sender) && destination(packet).is_some_and(|to| subnet.contains(&to))
+    }
+}
+
+/// A packet that cannot be passed on is dropped, as by any router.
+impl Pump {
+    async fn send(&self) -> io::Result<()> {
+        let mut packet = vec![0; MAX_PACKET];
+        loop {
+            let interest = Interest::READABLE | Interest::ERROR;
+            let length = self.tun.async_io(interest, |mut file| file.read(&mut packet)).await?;
+            let Some(host) = self.peers.borrow().host_of(&packet[..length]) else { continue };
+            let _ = self
+                .socket
+                .send_to(&packet[..length], SocketAddr::from((host, self.endpoint.address.port())))
+                .await;
+        }
+    }
+
+    async fn receive(&self) -> io::Result<()> {
+        let mut packet = vec![0; MAX_PACKET];
+        loop {
+            let (length, sender) = self.socket.recv_from(&mut packet).await?;
+            if self.peers.borrow().admit(sender.ip(), &packet[..length], self.endpoint.subnet) {
+                let _ = self.tun.get_ref().write_all(&packet[..length]);
+            }
+        }
+    }
+}
+
+/// `None` for anything but IPv4.
+fn destination(packet: &[u8]) -> Option<Ipv4Addr> {
+    let octets: [u8; 4] = packet.get(16..20)?.try_into().ok()?;
+    (packet[0] >> 4 == 4).then_some(octets.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn packets_pass_only_between_nodes_and_their_pods() {
+        let range = |third| Ipv4Net::new_assert([10, 1, third, 0].into(), 24);
+        let host = |last| Ipv4Addr::new(192, 0, 2, last);
+        let packet = |third| [&[0x45; 16][..], &[10, 1, third, 255]].concat();
+        let peers =
+            Peers::of(&[1, 3].map(|number| (range(number), NextHop::Tun(host(number)))).into());
+        let hosts = [1, 2, 3, 4].map(|third| peers.host_of(&packet(third)));
+        assert_eq!(hosts, [Some(host(1)), None, Some(host(3)), None]);
+        for (sender, packet, passes) in
+            [(1, packet(0), true), (2, packet(0), false), (1, packet(3), false), (1, vec![], false)]
+        {
+            assert_eq!(peers.admit(host(sender).into(), &packet, range(0)), passes);
+        }
+    }
+}

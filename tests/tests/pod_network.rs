@@ -1,0 +1,259 @@
+//! Pods across hosts, which are network namespaces, and CNI both ways. Needs root.
+
+use std::fs;
+use std::io::{self, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use serde_json::json;
+use tempfile::TempDir;
+use tests::{
+    Answer, Cluster, Follow, HOST_ADDRESS, Namespace, Up, container_processes, coracle, eventually,
+    ip, run, until,
+};
+
+/// Timeout of one attempt among many.
+const ATTEMPT: Duration = Duration::from_secs(1);
+
+fn directory() -> TempDir {
+    tempfile::tempdir().expect("a temporary directory can be made")
+}
+
+/// `coracle` with the words of a line, in a directory.
+fn command(directory: &TempDir, line: &str) -> Command {
+    let mut command = coracle();
+    command.current_dir(directory).args(line.split(' '));
+    command
+}
+
+fn kubectl(cluster: &Cluster, line: &str) -> Answer {
+    cluster.kubectl(&line.split(' ').collect::<Vec<_>>())
+}
+
+/// Waits until what `look` returns has `part` in it.
+fn shows(part: &str, mut look: impl FnMut() -> String) {
+    until(part, || {
+        let text = look();
+        text.contains(part).then_some(()).ok_or(text)
+    });
+}
+
+/// A request of several full packets.
+fn call(address: &str) -> String {
+    let attempt = || -> io::Result<String> {
+        let mut stream =
+            TcpStream::connect_timeout(&address.parse().expect("an address"), ATTEMPT)?;
+        stream.set_read_timeout(Some(ATTEMPT))?;
+        stream.write_all(
+            format!("GET / HTTP/1.0\r\nFill: {}\r\n\r\n", "x".repeat(8000)).as_bytes(),
+        )?;
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).map(|_| answer)
+    };
+    attempt().unwrap_or_else(|error| error.to_string())
+}
+
+/// Address and network of a pod, once it runs.
+fn running(cluster: &Cluster, name: &str) -> (String, Namespace) {
+    kubectl(cluster, &format!("wait pod {name} --for=condition=Ready --timeout=80s")).ok();
+    let id = cluster.field(&["pod", name], "{.status.containerStatuses[0].containerID}");
+    (
+        cluster.field(&["pod", name], "{.status.podIP}"),
+        Namespace::of_process(container_processes(&id)[0]),
+    )
+}
+
+/// The node `second` with real containers, on a host of its own.
+struct Joined {
+    host: Namespace,
+    directory: TempDir,
+    kubelet: Option<Follow>,
+}
+
+impl Joined {
+    fn new(cluster: &Cluster) -> Self {
+        let (host, directory) = (Namespace::host(2), directory());
+        let mut token = command(&directory, "token create --print-kubeconfig");
+        let kubeconfig = run(token.env("KUBECONFIG", cluster.kubeconfig()), "").ok();
+        fs::write(directory.path().join("join"), kubeconfig.replace("127.0.0.1", HOST_ADDRESS))
+            .expect("writable");
+        Self { host, directory, kubelet: None }
+    }
+
+    fn start(&mut self) {
+        let line = "kubelet --runtime=containers --hostname-override=second --root-dir=root --kubeconfig=conf \
+                    --bootstrap-kubeconfig=join --subnet-file=subnet.env --log-level=error";
+        let command = command(&self.directory, line);
+        self.kubelet.insert(self.host.enter(|| Follow::start(command))).take(1);
+    }
+}
+
+impl Drop for Joined {
+    fn drop(&mut self) {
+        self.kubelet = None;
+        let mut clean = command(&self.directory, "clean --data-dir root");
+        let (cleaned, left) = self.host.enter(|| (run(&mut clean, ""), ip("link\nroute")));
+        let is_clean = cleaned.succeeded() && !left.contains("flannel") && !left.contains("10.244");
+        assert!(is_clean || std::thread::panicking(), "{cleaned:?}\n{left}");
+    }
+}
+
+fn set_backend(cluster: &Cluster, backend: &str) {
+    let conf = json!({"Network": "10.244.0.0/16", "Backend": {"Type": backend}}).to_string();
+    let patch = json!({"data": {"net-conf.json": conf}});
+    let line = format!("-n kube-flannel patch configmap kube-flannel-cfg -p {patch}");
+    eventually("the ConfigMap", || kubectl(cluster, &line).succeeded());
+}
+
+#[test]
+fn pods_of_two_hosts_talk_over_each_back_end() {
+    let files = directory();
+    let env = files.path().join("subnet.env");
+    let mut cluster =
+        Up::containers().on_all_addresses().arg(format!("--subnet-file={}", env.display())).start();
+    kubectl(&cluster, "run a --image=coracle/hello:1").ok();
+    let (a, in_a) = running(&cluster, "a");
+    eventually("DNS", || kubectl(&cluster, "-n kube-system get service kube-dns").succeeded());
+    assert!(!ip("link").contains("flannel") && !env.exists(), "one node needs no tunnel");
+
+    let mut second = Joined::new(&cluster);
+    second.start();
+    kubectl(
+        &cluster,
+        r#"run b --image=coracle/hello:1 --overrides={"spec":{"nodeName":"second"}}"#,
+    )
+    .ok();
+    kubectl(&cluster, "expose pod b --port=8080 --type=NodePort --cluster-ip=10.96.0.80").ok();
+    let (b, in_b) = running(&cluster, "b");
+    let talk = || {
+        in_a.enter(|| shows("hello from b", || call(&format!("{b}:8080"))));
+        in_b.enter(|| shows("hello from a", || call(&format!("{a}:8080"))));
+    };
+    // By falling MTU, so that pods have to learn each.
+    for (backend, interface, mtu) in
+        [("host-gw", "eth0", 1500), ("udp", "flannel0", 1472), ("vxlan", "flannel.1", 1450)]
+    {
+        set_backend(&cluster, backend);
+        shows(&format!("SUBNET=10.244.0.1/24\nFLANNEL_MTU={mtu}"), || {
+            fs::read_to_string(&env).unwrap_or_default()
+        });
+        second.host.enter(|| shows(interface, || ip("route show 10.244.0.0/24")));
+        talk();
+    }
+    shows(&format!("{b} GET"), || kubectl(&cluster, "logs a").stdout);
+
+    in_a.enter(|| shows("hello from b", || call("10.96.0.80:8080")));
+    let node_port = cluster.field(&["service", "b"], "{.spec.ports[0].nodePort}");
+    Namespace::host(3)
+        .enter(|| shows("hello from b", || call(&format!("{HOST_ADDRESS}:{node_port}"))));
+    shows("10.96.0.80", || kubectl(&cluster, "exec b -- nslookup b").stdout);
+
+    set_backend(&cluster, "pigeon");
+    shows("vxlan stays in force", || {
+        cluster.field(&["node", "second"], "{.status.conditions[*].message}")
+    });
+    ip("link delete flannel.1");
+    talk();
+
+    second.kubelet = None;
+    kubectl(&cluster, "delete node second").ok();
+    eventually("the end of the tunnel", || !ip("link\nroute").contains("flannel"));
+    second.start();
+    shows("10.244.1.0/24 via 10.244.1.0 dev flannel.1", || ip("route"));
+    in_a.enter(|| shows("refused", || call("10.244.1.1:1")));
+
+    drop(second);
+    cluster.stop();
+    let left = ip("link\nroute");
+    assert!(!left.contains("flannel") && !left.contains("10.244") && !env.exists(), "{left}");
+}
+
+#[test]
+fn the_kubelet_runs_stock_plug_ins_and_ours() {
+    assert!(Path::new("/usr/lib/cni/bridge").exists(), "install containernetworking-plugins");
+    let files = directory();
+    let path = files.path().display();
+    let configure = |first| {
+        let plugins = [first, json!({"type": "portmap", "capabilities": {"portMappings": true}})];
+        let list = json!({"cniVersion": "1.0.0", "name": "net", "plugins": plugins});
+        fs::write(files.path().join("10.conflist"), list.to_string()).expect("writable");
+    };
+    let up = Up::containers().arg(format!("--cni-conf-dir={path}"));
+    let cluster = up.arg(format!("--cni-bin-dir={path},/usr/lib/cni")).start();
+
+    let ipam = json!({"type": "host-local", "subnet": "10.7.0.0/24", "dataDir": files.path(), "routes": [{"dst": "0.0.0.0/0"}]});
+    configure(json!({"type": "bridge", "bridge": "stock0", "isGateway": true, "ipam": ipam}));
+    let container = json!({"name": "a", "image": "coracle/hello:1", "ports": [{"containerPort": 8080, "hostPort": 80}]});
+    kubectl(
+        &cluster,
+        &format!("run a --image=- --overrides={}", json!({"spec": {"containers": [container]}})),
+    )
+    .ok();
+    let lease = files.path().join("net").join(running(&cluster, "a").0);
+    shows("hello from a at 10.7.0.", || call(&format!("{HOST_ADDRESS}:80")));
+
+    let env = files.path().join("subnet.env");
+    configure(json!({"type": "coracle", "subnetFile": env, "dataDir": files.path().join("ours")}));
+    kubectl(&cluster, "run b --image=coracle/hello:1").ok();
+    shows("CNI plug-in \"coracle\" is not in", || kubectl(&cluster, "get events").stdout);
+    std::os::unix::fs::symlink(coracle().get_program(), files.path().join("coracle"))
+        .expect("writable");
+    fs::write(files.path().join("conf"), r#"{"Network": "10.244.0.0/16"}"#).expect("writable");
+    let mut flanneld = command(
+        &files,
+        "network -kube-subnet-mgr -net-config-path conf -subnet-file subnet.env -kubeconfig-file",
+    );
+    flanneld.arg(cluster.kubeconfig()).env_remove("NODE_NAME");
+    let _flanneld = Follow::start(flanneld);
+    let (b, in_b) = running(&cluster, "b");
+    shows("hello from b at 10.244.0.", || call(&format!("{b}:8080")));
+    assert!(in_b.enter(|| ip("link show eth0")).contains("mtu 1472"));
+
+    // DEL goes to the plug-ins that made the pod, not to those that are configured now.
+    assert!(lease.exists());
+    kubectl(&cluster, "delete pod a").ok();
+    eventually("the release of the address", || !lease.exists());
+}
+
+#[test]
+fn hosts_without_kubernetes_lease_their_ranges_in_etcd() {
+    let (hosts, files) = ([2, 3].map(Namespace::host), directory());
+    let url = format!("http://{HOST_ADDRESS}:2379");
+    let store =
+        format!("store --log-level=error --listen-client-urls={url} --advertise-client-urls={url}");
+    let _store = Follow::start(command(&files, &store));
+    let conf =
+        json!({"Network": "10.5.0.0/16", "Backend": {"Type": "vxlan", "VNI": 7, "Port": 4789}});
+    let put = format!("ctl --endpoints={url} put /coreos.com/network/config {conf}");
+    eventually("the store", || run(&mut command(&files, &put), "").succeeded());
+    let _daemons = [0, 1].map(|at| {
+        let line =
+            format!("network --ip-masq --iface=eth0 --etcd-endpoints={url} --subnet-file={at}.env");
+        hosts[at].enter(|| Follow::start(command(&files, &line)))
+    });
+
+    let pods = [Namespace::empty(), Namespace::empty()];
+    let cni = |at: usize, verb| {
+        let config = json!({"cniVersion": "1.0.0", "name": "n", "subnetFile": format!("{at}.env"), "dataDir": at.to_string()});
+        let mut plugin = coracle();
+        plugin.current_dir(&files).env("CNI_NETNS", pods[at].path());
+        plugin.envs([("CNI_COMMAND", verb), ("CNI_CONTAINERID", "c"), ("CNI_IFNAME", "net1")]);
+        hosts[at].enter(|| run(&mut plugin, &config.to_string()))
+    };
+    let [client, server] = [0, 1].map(|at| {
+        eventually("a lease", || files.path().join(format!("{at}.env")).exists());
+        cni(at, "ADD").json()["ips"][0]["address"].as_str().expect("an address").replace("/24", "")
+    });
+    let listener =
+        pods[1].enter(|| TcpListener::bind((server.as_str(), 80))).expect("its own address");
+    let address = listener.local_addr().expect("bound");
+    let _stream =
+        pods[0].enter(|| until("the other pod", || TcpStream::connect_timeout(&address, ATTEMPT)));
+    assert_eq!(listener.accept().expect("a connection").1.ip().to_string(), client);
+    assert_eq!(
+        ["CHECK", "DEL", "DEL", "CHECK"].map(|verb| cni(0, verb).succeeded()),
+        [true, true, true, false]
+    );
+}
