@@ -14,6 +14,7 @@ pub mod protobuf;
 pub mod quantity;
 pub mod regular_expression;
 pub mod resource;
+pub mod schedule;
 pub mod schema;
 pub mod selector;
 pub mod status;

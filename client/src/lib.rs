@@ -11,7 +11,9 @@ mod connect;
 pub mod event;
 pub mod https;
 mod key;
+pub mod leader;
 pub mod light;
+pub mod placement;
 pub mod queue;
 mod update;
 

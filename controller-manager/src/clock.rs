@@ -40,3 +40,9 @@ pub fn stamp(now: Timestamp) -> Time {
 pub fn wait(delay: jiff::SignedDuration) -> Duration {
     Duration::try_from(delay).unwrap_or(Duration::ZERO)
 }
+
+/// Time left until `seconds` after `start`; `None` once that has come.
+pub fn until(start: Timestamp, seconds: i64, now: Timestamp) -> Option<Duration> {
+    let left = start.duration_since(now).saturating_add(jiff::SignedDuration::from_secs(seconds));
+    left.is_positive().then(|| wait(left))
+}

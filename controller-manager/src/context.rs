@@ -21,6 +21,7 @@ use crate::bootstrap_token;
 use crate::clock::Clock;
 use crate::config::Timings;
 use crate::error::{Chain, Error};
+use crate::kit::LazyCaches;
 use crate::objects::{
     AttributesClass, Claim, Deployment, Lease, ReplicaSet, ReplicationController, Service, Volume,
 };
@@ -53,6 +54,8 @@ impl Context {
 
 #[derive(Clone)]
 pub struct Caches {
+    /// Further kinds, and by type those below that controllers of the kit use.
+    pub lazy: LazyCaches,
     pub pods: Cache<Pod>,
     pub orphan_pods: Arc<Orphans<Pod>>,
     pub nodes: Cache<Node>,
@@ -87,28 +90,30 @@ impl Caches {
         // Started first: the first Pod of a new cluster depends on these.
         let namespaces = cluster(client, cancel);
         let service_accounts = all(client, named(service_account::NAME), cancel);
-        let pods = all(client, Selection::default(), cancel);
+        let lazy = LazyCaches::new(client, cancel);
+        let pods = lazy.of();
         let replica_sets = all(client, Selection::default(), cancel);
         Self {
             namespaces,
             service_accounts,
             root_cas: all(client, named(root_ca::NAME), cancel),
-            nodes: cluster(client, cancel),
+            nodes: lazy.of(),
             leases: Cache::start(leases, Selection::default(), cancel.clone()),
-            services: all(client, Selection::default(), cancel),
-            endpoints: all(client, Selection::default(), cancel),
-            slices: all(client, Selection::default(), cancel),
+            services: lazy.of(),
+            endpoints: lazy.of(),
+            slices: lazy.of(),
             deployments: all(client, Selection::default(), cancel),
             replication_controllers: all(client, Selection::default(), cancel),
             certificate_requests: cluster(client, cancel),
             bootstrap_tokens: Cache::start(secrets, tokens, cancel.clone()),
-            claims: all(client, Selection::default(), cancel),
-            volumes: cluster(client, cancel),
+            claims: lazy.of(),
+            volumes: lazy.of(),
             attributes_classes: cluster(client, cancel),
             orphan_pods: Orphans::start(&pods),
             orphan_replica_sets: Orphans::start(&replica_sets),
             pods,
             replica_sets,
+            lazy,
         }
     }
 }

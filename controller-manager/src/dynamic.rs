@@ -18,6 +18,9 @@ use crate::error::is_not_found;
 /// Objects per LIST request.
 const PAGE: u32 = 500;
 
+/// Number of kinds that are remembered after the server has stopped serving them.
+pub const MAX_RETIRED: usize = 1024;
+
 /// An object reduced to the metadata that decisions about its deletion need. Requests only metadata
 /// from the server.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -182,7 +185,10 @@ fn found(result: kube::Result<String>) -> kube::Result<bool> {
 }
 
 /// The server's resource kinds, each in its most stable version.
-pub struct Kinds(Vec<Arc<Kind>>);
+pub struct Kinds {
+    served: Vec<Arc<Kind>>,
+    retired: Vec<Arc<Kind>>,
+}
 
 impl Kinds {
     /// Reads the kinds from the server's discovery API, in two requests.
@@ -199,17 +205,36 @@ impl Kinds {
             })
             .collect();
         kinds.sort_by_key(|kind| kind.group_resource());
-        Ok(Self(kinds))
+        Ok(Self { served: kinds, retired: Vec::new() })
+    }
+
+    /// Remembers the kinds of an earlier discovery that are no longer served.
+    pub fn succeeding(self, earlier: &Self) -> Self {
+        let gone = earlier
+            .iter()
+            .chain(&earlier.retired)
+            .filter(|old| self.find(&old.resource.api_version, &old.resource.kind).is_none());
+        let retired = gone.take(MAX_RETIRED).cloned().collect();
+        Self { retired, ..self }
+    }
+
+    /// As `find`, among the kinds that are no longer served.
+    pub fn retired(&self, api_version: &str, kind: &str) -> Option<&Arc<Kind>> {
+        find(&self.retired, api_version, kind)
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Kind>> {
-        self.0.iter()
+        self.served.iter()
     }
 
     /// The kind named by a reference. The version is ignored: an object is the same in all
     /// versions.
     pub fn find(&self, api_version: &str, kind: &str) -> Option<&Arc<Kind>> {
-        let group = api_version.split_once('/').map_or("", |(group, _)| group);
-        self.iter().find(|known| known.resource.group == group && known.resource.kind == kind)
+        find(&self.served, api_version, kind)
     }
+}
+
+fn find<'a>(kinds: &'a [Arc<Kind>], api_version: &str, kind: &str) -> Option<&'a Arc<Kind>> {
+    let group = api_version.split_once('/').map_or("", |(group, _)| group);
+    kinds.iter().find(|known| known.resource.group == group && known.resource.kind == kind)
 }

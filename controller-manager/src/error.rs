@@ -26,6 +26,8 @@ pub enum Error {
     Sign { name: String, reason: String },
     #[error("another ReplicaSet has the name {name}; the next attempt takes a new hash")]
     HashCollision { name: String },
+    #[error("other ControllerRevisions have all names tried for {owner}; delete some of them")]
+    RevisionNames { owner: String },
 }
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -42,6 +44,7 @@ impl Error {
             Error::Selector { .. }
             | Error::UnknownKind { .. }
             | Error::Sign { .. }
+            | Error::RevisionNames { .. }
             | Error::HashCollision { .. } => None,
         }
     }
@@ -49,6 +52,15 @@ impl Error {
     /// The object changed since it was read; the next attempt sees the new version.
     pub fn is_conflict(&self) -> bool {
         matches!(self, Error::HashCollision { .. }) || self.request().is_some_and(is_conflict)
+    }
+
+    pub fn is_already_exists(&self) -> bool {
+        self.request().is_some_and(is_already_exists)
+    }
+
+    /// The cause, as quoted in Events.
+    pub fn message(&self) -> String {
+        self.request().map_or_else(|| self.to_string(), message)
     }
 
     pub fn is_namespace_terminating(&self) -> bool {

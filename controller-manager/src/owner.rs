@@ -22,6 +22,10 @@ pub fn controller_of(meta: &ObjectMeta) -> Option<&OwnerReference> {
     meta.owner_references.iter().flatten().find(|owner| owner.controller == Some(true))
 }
 
+pub fn controls(owner: &impl Light, object: &ObjectMeta) -> bool {
+    controller_of(object).is_some_and(|controller| controller.uid == owner.uid())
+}
+
 /// The `controller: true` reference to `owner`.
 pub fn reference<K: Light>(owner: &K) -> OwnerReference {
     OwnerReference {

@@ -60,6 +60,11 @@ pub async fn run(config: Config, cancel: CancellationToken) {
     start(Box::pin(node_lifecycle::run_monitor(context.clone())));
     start(Box::pin(node_lifecycle::run_eviction(context.clone())));
     start(Box::pin(deployment::run(context.clone())));
+    start(Box::pin(crate::job::run(context.clone())));
+    start(Box::pin(crate::job::run_ttl(context.clone())));
+    start(Box::pin(crate::cron_job::run(context.clone())));
+    start(Box::pin(crate::stateful_set::run(context.clone())));
+    start(Box::pin(crate::daemon_set::run(context.clone())));
     start(Box::pin(replicaset::run(context.clone(), caches.replica_sets.clone())));
     start(Box::pin(replicaset::run(context.clone(), caches.replication_controllers.clone())));
     while let Some(ended) = tasks.join_next().await {

@@ -2,13 +2,15 @@
 //!
 //! Light types lack fields, so nothing here takes one. A status is written as the difference
 //! between the one that was read and the new one, with the resourceVersion that was read as
-//! precondition.
+//! precondition. Most of upstream's roles allow `update` and not `patch`: [`update`] serves those.
 
 use kube::api::{DeleteParams, GetParams, Patch, PatchParams, PostParams, Preconditions, Request};
 use kube::{Client, Resource};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
+
+use crate::dynamic::Item;
 
 fn requests<K: Resource<DynamicType = ()>>(namespace: &str) -> Request {
     let namespace = Some(namespace).filter(|namespace| !namespace.is_empty());
@@ -60,30 +62,62 @@ pub async fn patch_status<K>(
 where
     K: Resource<DynamicType = ()> + DeserializeOwned,
 {
-    patch_at(client, requests::<K>(namespace), name, "status", patch).await
+    let request =
+        requests::<K>(namespace).patch_subresource("status", name, &PatchParams::default(), patch);
+    client.request(request.map_err(kube::Error::BuildRequest)?).await
 }
 
-/// Patches another subresource of a cluster-scoped object.
-pub async fn patch_subresource<K>(
+/// The whole object.
+pub async fn read<K: Resource<DynamicType = ()>>(
     client: &Client,
+    namespace: &str,
     name: &str,
-    subresource: &str,
-    patch: &Patch<Value>,
-) -> kube::Result<K>
-where
-    K: Resource<DynamicType = ()> + DeserializeOwned,
-{
-    patch_at(client, requests::<K>(""), name, subresource, patch).await
+) -> kube::Result<Value> {
+    let request = requests::<K>(namespace).get(name, &GetParams::default());
+    client.request(request.map_err(kube::Error::BuildRequest)?).await
 }
 
-async fn patch_at<K: DeserializeOwned>(
+/// The effect of a merge patch through GET and PUT.
+pub async fn update<K: Resource<DynamicType = ()>>(
     client: &Client,
-    requests: Request,
+    namespace: &str,
     name: &str,
-    subresource: &str,
+    subresource: Option<&str>,
+    change: &Value,
+) -> kube::Result<Item> {
+    let mut object = api::patch::merge(&read::<K>(client, namespace, name).await?, change);
+    // Absent means unchanged, and spares the server their parsing.
+    if let Some(metadata) = object["metadata"].as_object_mut() {
+        metadata.remove("managedFields");
+    }
+    replace::<K>(client, namespace, name, subresource, &object).await
+}
+
+/// As [`update`], for the result of [`status_patch`].
+pub async fn update_status<K: Resource<DynamicType = ()>>(
+    client: &Client,
+    namespace: &str,
+    name: &str,
     patch: &Patch<Value>,
-) -> kube::Result<K> {
-    let request = requests.patch_subresource(subresource, name, &PatchParams::default(), patch);
+) -> kube::Result<Item> {
+    let Patch::Merge(change) = patch else { unreachable!("a status is written as a merge patch") };
+    update::<K>(client, namespace, name, Some("status"), change).await
+}
+
+/// Writes a whole object.
+pub async fn replace<K: Resource<DynamicType = ()>>(
+    client: &Client,
+    namespace: &str,
+    name: &str,
+    subresource: Option<&str>,
+    object: &Value,
+) -> kube::Result<Item> {
+    let (requests, params, body) =
+        (requests::<K>(namespace), PostParams::default(), object.to_string().into_bytes());
+    let request = match subresource {
+        Some(subresource) => requests.replace_subresource(subresource, name, &params, body),
+        None => requests.replace(name, &params, body),
+    };
     client.request(request.map_err(kube::Error::BuildRequest)?).await
 }
 
@@ -100,7 +134,7 @@ where
 {
     let preconditions =
         uid.map(|uid| Preconditions { uid: Some(uid.to_owned()), resource_version: None });
-    let params = DeleteParams { preconditions, ..params };
+    let params = DeleteParams { preconditions: preconditions.or(params.preconditions), ..params };
     let request = requests::<K>(namespace).delete(name, &params);
     client.request_text(request.map_err(kube::Error::BuildRequest)?).await.map(drop)
 }

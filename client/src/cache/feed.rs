@@ -101,6 +101,7 @@ where
         None => {
             let (objects, version) = list(source).await?;
             cache.replace(objects);
+            cache.advance(&version);
             position.insert(version)
         }
     };
@@ -168,6 +169,7 @@ where
             }
             WatchEvent::Error(status) => return Err(FeedError::Ended(status)),
         }
+        cache.advance(version);
     }
     Ok(())
 }

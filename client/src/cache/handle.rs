@@ -23,6 +23,7 @@ struct Shared<K> {
     /// and in order. Locked before `index`, never after it.
     handlers: Mutex<Vec<Handler<K>>>,
     synced: watch::Sender<bool>,
+    position: watch::Sender<u64>,
 }
 
 impl<K> Clone for Cache<K> {
@@ -78,6 +79,7 @@ impl<K: Resource> Cache<K> {
             index: RwLock::default(),
             handlers: Mutex::default(),
             synced: watch::Sender::new(false),
+            position: watch::Sender::new(0),
         }))
     }
 
@@ -119,6 +121,15 @@ impl<K: Resource> Cache<K> {
         let mut synced = self.0.synced.subscribe();
         // The sender lives in `self`, so the channel cannot close here.
         let _ = synced.wait_for(|synced| *synced).await;
+    }
+
+    /// The resourceVersion up to which the cache is complete, for waiting until it has a write.
+    pub fn position(&self) -> watch::Receiver<u64> {
+        self.0.position.subscribe()
+    }
+
+    pub(super) fn advance(&self, version: &str) {
+        self.0.position.send_replace(version.parse().unwrap_or(0));
     }
 
     pub fn is_synced(&self) -> bool {

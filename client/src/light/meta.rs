@@ -57,7 +57,7 @@ pub fn light<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D
 
 /// Reads `null` as the default. Go writes an empty slice as `null`, and a stored object keeps the
 /// form that the client sent.
-pub(super) fn nullable<'de, D, T>(deserializer: D) -> Result<T, D::Error>
+pub fn nullable<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where
     D: Deserializer<'de>,
     T: Deserialize<'de> + Default,

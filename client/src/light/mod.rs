@@ -5,12 +5,19 @@
 //! fields that a consumer does not use. All other fields are dropped while parsing, so a light
 //! object must never be written back with PUT: components patch. Serialize exists for tests.
 
+mod kind;
 mod meta;
 mod node;
 mod pod;
 mod resources;
+mod storage;
 
 pub use meta::light as light_metadata;
-pub use node::{DaemonEndpoint, DaemonEndpoints, Node, NodeSpec, NodeStatus};
-pub use pod::{Container, ContainerPort, ContainerStatus, Pod, PodIp, PodSpec, PodStatus};
+pub use meta::nullable;
+pub use node::{DaemonEndpoint, DaemonEndpoints, Node, NodeImage, NodeSpec, NodeStatus};
+pub use pod::{
+    Container, ContainerPort, ContainerState, ContainerStatus, Pod, PodIp, PodSpec, PodStatus,
+    Terminated,
+};
 pub use resources::{Requirements, ResourceList};
+pub use storage::{Claim, ClaimRef, ClaimSource, ClaimVolume, SELECTED_NODE, StorageClass, Volume};

@@ -1,6 +1,4 @@
-//! Light Node: without images, volumes and system details.
-
-use std::borrow::Cow;
+//! Light Node: without volumes and system details.
 
 use k8s_openapi::ClusterResourceScope;
 use k8s_openapi::api::core::v1::{NodeAddress, NodeCondition, Taint};
@@ -52,6 +50,16 @@ pub struct NodeStatus {
     pub addresses: Vec<NodeAddress>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub daemon_endpoints: Option<DaemonEndpoints>,
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
+    pub images: Vec<NodeImage>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct NodeImage {
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
+    pub names: Vec<Box<str>>,
+    pub size_bytes: i64,
 }
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -79,31 +87,4 @@ impl Node {
     }
 }
 
-impl kube::Resource for Node {
-    type DynamicType = ();
-    type Scope = ClusterResourceScope;
-
-    fn kind(_: &()) -> Cow<'_, str> {
-        "Node".into()
-    }
-
-    fn group(_: &()) -> Cow<'_, str> {
-        "".into()
-    }
-
-    fn version(_: &()) -> Cow<'_, str> {
-        "v1".into()
-    }
-
-    fn plural(_: &()) -> Cow<'_, str> {
-        "nodes".into()
-    }
-
-    fn meta(&self) -> &ObjectMeta {
-        &self.metadata
-    }
-
-    fn meta_mut(&mut self) -> &mut ObjectMeta {
-        &mut self.metadata
-    }
-}
+crate::light_resource!(Node, "", "v1", "Node", "nodes", ClusterResourceScope);

@@ -1,7 +1,5 @@
 //! Light Pod: scheduling, containers, status and addresses.
 
-use std::borrow::Cow;
-
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::{
     Affinity, PodCondition, PodReadinessGate, PodSchedulingGate, Toleration,
@@ -11,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::meta;
 use super::resources::{Requirements, ResourceList};
+use super::storage::{self, ClaimVolume};
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Pod {
@@ -70,12 +69,17 @@ pub struct PodSpec {
     pub termination_grace_period_seconds: Option<i64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub active_deadline_seconds: Option<i64>,
+    /// Only the volumes that are backed by a claim.
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "storage::claim_volumes")]
+    pub volumes: Vec<ClaimVolume>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Container {
     pub name: Box<str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image: Option<Box<str>>,
     #[serde(deserialize_with = "meta::nullable")]
     pub resources: Requirements,
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
@@ -121,6 +125,8 @@ pub struct PodStatus {
     pub host_ip: Option<Box<str>>,
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub container_statuses: Vec<ContainerStatus>,
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
+    pub init_container_statuses: Vec<ContainerStatus>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start_time: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -141,6 +147,21 @@ pub struct ContainerStatus {
     #[serde(deserialize_with = "meta::nullable")]
     pub ready: bool,
     pub restart_count: i32,
+    #[serde(deserialize_with = "meta::nullable")]
+    pub state: ContainerState,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ContainerState {
+    pub terminated: Option<Box<Terminated>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Terminated {
+    pub exit_code: i32,
+    pub finished_at: Option<Time>,
 }
 
 impl Pod {
@@ -164,34 +185,7 @@ impl Pod {
     }
 }
 
-impl kube::Resource for Pod {
-    type DynamicType = ();
-    type Scope = NamespaceResourceScope;
-
-    fn kind(_: &()) -> Cow<'_, str> {
-        "Pod".into()
-    }
-
-    fn group(_: &()) -> Cow<'_, str> {
-        "".into()
-    }
-
-    fn version(_: &()) -> Cow<'_, str> {
-        "v1".into()
-    }
-
-    fn plural(_: &()) -> Cow<'_, str> {
-        "pods".into()
-    }
-
-    fn meta(&self) -> &ObjectMeta {
-        &self.metadata
-    }
-
-    fn meta_mut(&mut self) -> &mut ObjectMeta {
-        &mut self.metadata
-    }
-}
+crate::light_resource!(Pod, "", "v1", "Pod", "pods", NamespaceResourceScope);
 
 fn is_false(value: &bool) -> bool {
     !value

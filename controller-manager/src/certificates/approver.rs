@@ -5,7 +5,6 @@ use client::light::Node;
 use client::{Delta, ObjectKey, WorkQueue};
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use kube::Client;
-use kube::api::Patch;
 use serde_json::json;
 
 use super::CONTROLLER;
@@ -70,14 +69,14 @@ async fn approve(client: &Client, csr: &CertificateSigningRequest, reason: &str)
     all.push(json!({
         "type": APPROVED, "status": "True", "reason": "AutoApproved", "message": reason,
     }));
-    let patch = Patch::Merge(json!({
+    let patch = json!({
         "metadata": {"resourceVersion": csr.metadata.resource_version},
         "status": {"conditions": all},
-    }));
+    });
     let name = csr.name();
     tracing::info!(csr = name, user = csr.spec.username, "{reason}");
     let approved =
-        write::patch_subresource::<CertificateSigningRequest>(client, name, "approval", &patch);
+        write::update::<CertificateSigningRequest>(client, "", name, Some("approval"), &patch);
     match approved.await {
         Err(error) if is_not_found(&error) => Ok(()),
         result => result.map(drop).map_err(failed(|| format!("approve {name}"))),

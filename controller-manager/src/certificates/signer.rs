@@ -84,7 +84,7 @@ async fn process(
         "status": status,
     }));
     let name = csr.name();
-    match write::patch_status::<CertificateSigningRequest>(client, "", name, &patch).await {
+    match write::update_status::<CertificateSigningRequest>(client, "", name, &patch).await {
         Err(error) if is_not_found(&error) => Ok(()),
         result => result.map(drop).map_err(failed(|| format!("write the status of {name}"))),
     }

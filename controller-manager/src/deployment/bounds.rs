@@ -32,19 +32,20 @@ pub fn max_unavailable(deployment: &Deployment) -> i32 {
 }
 
 #[derive(Clone, Copy)]
-enum Rounding {
+pub enum Rounding {
     Up,
     Down,
 }
 
-fn scaled(bound: Option<&IntOrString>, replicas: i32, rounding: Rounding) -> i32 {
+/// A number, or a percentage of `replicas`.
+pub fn scaled(bound: Option<&IntOrString>, replicas: i32, rounding: Rounding) -> i32 {
     match bound {
         None => 0,
         Some(IntOrString::Int(number)) => *number,
         Some(IntOrString::String(text)) => {
             // Validation allows only percentages here.
             let percent: i64 = text.trim_end_matches('%').parse().unwrap_or(0);
-            let hundredths = percent * i64::from(replicas);
+            let hundredths = percent.saturating_mul(replicas.into());
             let whole = match rounding {
                 Rounding::Up => {
                     hundredths.div_euclid(100) + i64::from(hundredths.rem_euclid(100) > 0)

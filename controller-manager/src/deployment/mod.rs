@@ -14,7 +14,7 @@
 //! nothing else: its arrival in the cache triggers the next one.
 
 mod annotations;
-mod bounds;
+pub mod bounds;
 mod conditions;
 mod draft;
 mod history;
@@ -26,6 +26,6 @@ mod scaling;
 mod sets;
 mod start;
 mod status;
-mod template;
+pub mod template;
 
 pub use start::run;

@@ -169,7 +169,7 @@ impl Controller {
         }
         let (namespace, name) = (deployment.namespace(), deployment.name());
         let patch = Patch::Merge(patch);
-        match write::patch_status::<Deployment>(&self.client, namespace, name, &patch).await {
+        match write::update_status::<Deployment>(&self.client, namespace, name, &patch).await {
             Err(error) if error::is_not_found(&error) => Ok(()),
             result => result
                 .map(drop)

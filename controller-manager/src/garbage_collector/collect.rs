@@ -41,8 +41,26 @@ impl Collector {
         })
     }
 
+    /// True for a kind whose CustomResourceDefinition was deleted, and with it all its objects. That
+    /// a kind is not served proves nothing: its server may be down, or its versions turned off.
+    async fn is_undefined(&self, api_version: &str, kind: &str) -> Result<bool> {
+        let kinds = self.shared.kinds();
+        let Some(name) = kinds.retired(api_version, kind).map(|kind| kind.group_resource()) else {
+            return Ok(false);
+        };
+        if !self.shared.deleted_definitions().contains(&name) {
+            return Ok(false);
+        }
+        let definitions = self.kind_of("apiextensions.k8s.io/v1", "CustomResourceDefinition")?;
+        let again = definitions.get(&self.client, "", &name).await;
+        Ok(again.map_err(failed(|| format!("read the definition {name}")))?.is_none())
+    }
+
     /// Reads the live object; `None` if its uid differs.
     async fn live(&self, uid: &str, identity: &Identity) -> Result<Option<(Arc<Kind>, Item)>> {
+        if self.is_undefined(&identity.api_version, &identity.kind).await? {
+            return Ok(None);
+        }
         let kind = self.kind_of(&identity.api_version, &identity.kind)?;
         let item = kind.get(&self.client, &identity.namespace, &identity.name).await;
         let item = item.map_err(failed(|| format!("read {} {}", identity.kind, identity.name)))?;
@@ -87,6 +105,9 @@ impl Collector {
         dependent: &Kind,
         item: &Item,
     ) -> Result<OwnerState> {
+        if self.is_undefined(&reference.api_version, &reference.kind).await? {
+            return Ok(OwnerState::Absent);
+        }
         let kind = self.kind_of(&reference.api_version, &reference.kind)?;
         if kind.namespaced && !dependent.namespaced {
             // The owner's namespace is unknown. It can never be looked up, so it never counts as

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::graph::{Uid, Work};
 use super::start::Shared;
-use crate::dynamic::{Item, Kind};
+use crate::dynamic::{Item, Kind, MAX_RETIRED};
 
 /// Never returns. Sets `synced` once the first complete list is in the graph.
 pub async fn follow(
@@ -27,7 +27,18 @@ pub async fn follow(
     let mut events =
         watcher(kind.api(&client), watcher::Config::default()).default_backoff().boxed();
     let mut listed: HashSet<Uid> = HashSet::new();
+    let defines_kinds = matches!(&*name, "CustomResourceDefinition" | "APIService");
     while let Some(event) = events.next().await {
+        if let Ok(Event::Delete(item)) = &event
+            && kind.resource.group == "apiextensions.k8s.io"
+        {
+            let mut deleted = shared.deleted_definitions();
+            deleted.push_front(item.metadata.name.clone().unwrap_or_default());
+            deleted.truncate(MAX_RETIRED);
+        }
+        if defines_kinds && matches!(event, Ok(Event::Apply(_) | Event::Delete(_))) {
+            shared.kinds_changed.notify_one();
+        }
         let work = match event {
             Ok(Event::Init) => {
                 listed.clear();

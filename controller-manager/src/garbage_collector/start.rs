@@ -1,19 +1,19 @@
 //! Start of the garbage collector: one monitor per resource kind, and the workers.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
 use client::WorkQueue;
 use kube::Client;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::collect::Collector;
 use super::graph::{Graph, Work};
 use super::monitor::follow;
 use crate::context::{Context, reconcile_all};
-use crate::dynamic::Kinds;
+use crate::dynamic::{Kind, Kinds};
 use crate::error::Chain;
 
 const CONTROLLER: &str = "generic-garbage-collector";
@@ -25,18 +25,26 @@ const WORKERS: usize = 20;
 /// verified live, so an incomplete graph causes delay, not errors.
 const FIRST_LISTS: Duration = Duration::from_secs(30);
 
-/// Interval between attempts while discovery fails.
+/// Least interval between two discoveries.
 const RETRY: Duration = Duration::from_millis(200);
 
 /// State shared by monitors and workers.
 pub struct Shared {
     graph: Mutex<Graph>,
     kinds: RwLock<Arc<Kinds>>,
+    /// Signals a change of a CustomResourceDefinition or an APIService.
+    pub kinds_changed: Notify,
+    deleted_definitions: Mutex<VecDeque<String>>,
 }
 
 impl Shared {
     pub fn graph(&self) -> MutexGuard<'_, Graph> {
         self.graph.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Names of the CustomResourceDefinitions deleted last, newest first.
+    pub fn deleted_definitions(&self) -> MutexGuard<'_, VecDeque<String>> {
+        self.deleted_definitions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn kinds(&self) -> Arc<Kinds> {
@@ -49,7 +57,12 @@ pub async fn run(context: Context) {
     let client = context.client(CONTROLLER);
     let queue = WorkQueue::default();
     let kinds = discover(&client).await;
-    let shared = Arc::new(Shared { graph: Mutex::default(), kinds: RwLock::new(Arc::new(kinds)) });
+    let shared = Arc::new(Shared {
+        graph: Mutex::default(),
+        kinds: RwLock::new(Arc::new(kinds)),
+        kinds_changed: Notify::new(),
+        deleted_definitions: Mutex::default(),
+    });
     let mut monitors = Monitors {
         client: client.clone(),
         shared: shared.clone(),
@@ -70,9 +83,15 @@ pub async fn run(context: Context) {
     let collector = Collector { client, shared: shared.clone(), queue: queue.clone() };
     let workers = reconcile_all(queue, WORKERS, context.cancel, |work| collector.perform(work));
     let refresh = async {
+        let mut pause = context.timings.discovery_interval;
         loop {
-            tokio::time::sleep(context.timings.discovery_interval).await;
+            // Discovery may lag behind a definition, so it is read again at growing intervals.
+            pause = match tokio::time::timeout(pause, shared.kinds_changed.notified()).await {
+                Ok(()) => RETRY,
+                Err(_) => (pause * 4).min(context.timings.discovery_interval),
+            };
             monitors.refresh().await;
+            tokio::time::sleep(RETRY).await;
         }
     };
     tokio::select! {
@@ -97,7 +116,7 @@ struct Monitors {
     client: Client,
     shared: Arc<Shared>,
     queue: WorkQueue<Work>,
-    running: HashMap<String, AbortHandle>,
+    running: HashMap<String, (Arc<Kind>, AbortHandle)>,
     /// Dropping it stops all monitors.
     tasks: JoinSet<()>,
 }
@@ -106,8 +125,8 @@ impl Monitors {
     async fn refresh(&mut self) {
         match Kinds::discover(&self.client).await {
             Ok(kinds) => {
-                *self.shared.kinds.write().unwrap_or_else(PoisonError::into_inner) =
-                    Arc::new(kinds);
+                let kinds = Arc::new(kinds.succeeding(&self.shared.kinds()));
+                *self.shared.kinds.write().unwrap_or_else(PoisonError::into_inner) = kinds;
                 self.adjust();
             }
             Err(error) => tracing::warn!(error = %Chain(&error), "discovery failed"),
@@ -125,10 +144,17 @@ impl Monitors {
             .filter(|kind| kind.is_collectable() && !kind.is_event())
             .map(|kind| (Self::key(kind), kind))
             .collect();
-        self.running.retain(|key, monitor| {
+        self.running.retain(|key, (kind, monitor)| {
             let stays = wanted.contains_key(key);
             if !stays {
                 monitor.abort();
+                // The watch may have ended before it reported the last deletions.
+                let objects = self.shared.graph().missing(
+                    &kind.resource.api_version,
+                    &kind.resource.kind,
+                    &HashSet::new(),
+                );
+                objects.into_iter().for_each(|uid| self.queue.add(Work::AttemptToDelete(uid)));
             }
             stays
         });
@@ -140,13 +166,13 @@ impl Monitors {
             let (synced, signal) = watch::channel(false);
             let (shared, queue) = (self.shared.clone(), self.queue.clone());
             let monitor = follow(self.client.clone(), kind.clone(), shared, queue, synced);
-            self.running.insert(key, self.tasks.spawn(monitor));
+            self.running.insert(key, (kind.clone(), self.tasks.spawn(monitor)));
             signals.push(signal);
         }
         signals
     }
 
-    fn key(kind: &crate::dynamic::Kind) -> String {
+    fn key(kind: &Kind) -> String {
         format!("{}/{}", kind.resource.api_version, kind.resource.plural)
     }
 }

@@ -94,7 +94,9 @@ async fn reconcile(client: &Client, clock: &Arc<dyn Clock>, name: &str) -> Resul
         phase: Some("Terminating".to_owned()),
         conditions: Some(conditions(&before, &result, clock.now())),
     };
-    if let Some(patch) = write::status_patch(None, &old, &new) {
+    if let Some(patch) =
+        write::status_patch(namespace.metadata.resource_version.as_deref(), &old, &new)
+    {
         write_status(client, name, patch).await?;
     }
     Ok(false)
@@ -106,7 +108,7 @@ fn has_content_finalizer(namespace: &Namespace) -> bool {
 }
 
 async fn write_status(client: &Client, name: &str, patch: Patch<Value>) -> Result<()> {
-    match write::patch_status::<Namespace>(client, "", name, &patch).await {
+    match write::update_status::<Namespace>(client, "", name, &patch).await {
         Err(error) if is_not_found(&error) => Ok(()),
         result => {
             result.map(drop).map_err(failed(|| format!("write the status of namespace {name}")))

@@ -24,7 +24,10 @@ pub async fn sweep(client: &Client, namespace: &str) -> SweepResult {
         deletable.partition(|kind| kind.group_resource() == "pods");
     for kinds in [pods, others] {
         for kind in kinds {
-            if let Err(error) = sweep_kind(client, kind, namespace, &mut result).await {
+            // Not found: the kind's definition was deleted since the discovery.
+            if let Err(error) = sweep_kind(client, kind, namespace, &mut result).await
+                && !is_not_found(&error)
+            {
                 let what = format!("{}: {}", kind.group_resource(), message(&error));
                 result.deletion_errors.push(what);
             }

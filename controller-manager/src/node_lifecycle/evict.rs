@@ -37,16 +37,7 @@ pub fn decide(taints: &[Taint], tolerations: &[Toleration]) -> Decision {
 }
 
 fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
-    let any = |field: &Option<String>| field.as_deref().unwrap_or_default().to_owned();
-    let (effect, key) = (any(&toleration.effect), any(&toleration.key));
-    if !effect.is_empty() && effect != taint.effect || !key.is_empty() && key != taint.key {
-        return false;
-    }
-    match toleration.operator.as_deref() {
-        Some("Exists") => true,
-        None | Some("" | "Equal") => any(&toleration.value) == any(&taint.value),
-        Some(_) => false,
-    }
+    client::placement::tolerated(taint, std::slice::from_ref(toleration))
 }
 
 #[cfg(test)]

@@ -23,4 +23,4 @@ pub use pod::{Phase, PodExt};
 pub use service::{Service, ServicePort};
 pub use storage::{AttributesClass, Claim, Volume};
 pub use template::Template;
-pub use workload::{Deployment, ReplicaSet, ReplicationController};
+pub use workload::{Deployment, ReplicaSet, ReplicationController, UpdateStrategy};

@@ -109,13 +109,13 @@ pub struct DeploymentSpec {
     #[serde(deserialize_with = "nullable")]
     pub selector: LabelSelector,
     #[serde(deserialize_with = "nullable")]
-    pub strategy: DeploymentStrategy,
+    pub strategy: UpdateStrategy,
     pub template: Template,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct DeploymentStrategy {
+pub struct UpdateStrategy {
     #[serde(rename = "type")]
     #[serde(deserialize_with = "nullable")]
     pub kind: String,
@@ -126,6 +126,8 @@ pub struct DeploymentStrategy {
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RollingUpdate {
+    /// Of a StatefulSet.
+    pub partition: usize,
     pub max_surge: Option<IntOrString>,
     pub max_unavailable: Option<IntOrString>,
 }

@@ -16,4 +16,7 @@ mod start;
 mod status;
 
 pub use kinds::Replicated;
+pub use plan::batches;
+pub use rank::sort_for_deletion;
 pub use start::run;
+pub use status::next_availability;

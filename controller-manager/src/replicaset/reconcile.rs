@@ -8,7 +8,7 @@ use futures::future::join_all;
 use kube::Client;
 use kube::api::DeleteParams;
 use kube::core::Selector;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::Replicated;
 use super::plan::{Plan, batches, plan};
@@ -191,7 +191,7 @@ impl<K: Replicated> Controller<K> {
             return Ok(());
         };
         let (namespace, name) = (owner.namespace(), owner.name());
-        match write::patch_status::<K>(&self.client, namespace, name, &patch).await {
+        match write::update_status::<K>(&self.client, namespace, name, &patch).await {
             Err(error) if error::is_not_found(&error) => Ok(()),
             result => result.map(drop).map_err(failed(|| format!("write the status of {name}"))),
         }
@@ -209,28 +209,13 @@ fn outcome(reason: &'static str, failed: usize, tried: usize, source: kube::Erro
 
 /// The Pod to create from the owner's template.
 fn pod_of<K: Replicated>(owner: &K) -> Value {
-    let mut template = owner.template().value();
-    let mut metadata = template["metadata"].take();
-    if !metadata.is_object() {
-        metadata = json!({});
-    }
-    json!({
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {
-            "generateName": format!("{}-", owner.name()),
-            "namespace": owner.namespace(),
-            "labels": metadata["labels"].take(),
-            "annotations": metadata["annotations"].take(),
-            "finalizers": metadata["finalizers"].take(),
-            "ownerReferences": [owner::reference(owner)],
-        },
-        "spec": template["spec"].take(),
-    })
+    crate::kit::from_template(owner, owner.template().value())
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
     use crate::fixtures::replica_set;
     use crate::objects::Template;

@@ -3,7 +3,6 @@
 use client::{Delta, ObjectKey, WorkQueue};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace};
 use kube::Client;
-use kube::api::Patch;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
@@ -49,23 +48,31 @@ pub async fn run(context: Context, pem: watch::Receiver<String>) {
         let pem = pem.borrow().clone();
         let plan = plan(namespace.as_deref(), existing.as_deref(), &pem);
         let client = &client;
-        async move { perform(client, &key.name, plan, &pem).await }
+        async move { perform(client, &key.name, existing.as_deref(), plan, &pem).await }
     });
     tokio::join!(reconciling, republishing);
 }
 
-async fn perform(client: &Client, namespace: &str, plan: Plan, pem: &str) -> Result<()> {
-    let result: kube::Result<ConfigMap> = match plan {
+async fn perform(
+    client: &Client,
+    namespace: &str,
+    existing: Option<&ConfigMap>,
+    plan: Plan,
+    pem: &str,
+) -> Result<()> {
+    let result = match plan {
         Plan::Nothing => return Ok(()),
-        Plan::Create => write::create(client, namespace, &config_map(namespace, pem)).await,
+        Plan::Create => write::create::<ConfigMap>(client, namespace, &config_map(namespace, pem))
+            .await
+            .map(drop),
         Plan::Correct(data) => {
-            let patch = Patch::Merge(json!({"data": data}));
-            write::patch(client, namespace, NAME, &patch).await
+            let corrected = api::patch::merge(&json!(existing), &json!({"data": data}));
+            write::replace::<ConfigMap>(client, namespace, NAME, None, &corrected).await.map(drop)
         }
     };
     match result {
         Err(error) if is_already_exists(&error) || is_not_found(&error) => Ok(()),
-        result => result.map(drop).map_err(failed(|| format!("publish {NAME} in {namespace}"))),
+        result => result.map_err(failed(|| format!("publish {NAME} in {namespace}"))),
     }
 }
 

@@ -4,8 +4,7 @@ use std::fmt;
 
 use client::light::Pod;
 use client::{Cache, Delta, ObjectKey, WorkQueue};
-use k8s_openapi::api::core::v1::Pod as WholePod;
-use kube::api::{ListParams, Patch};
+use kube::api::ListParams;
 use kube::{Api, Client};
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -15,8 +14,6 @@ use crate::context::{Caches, Context, reconcile_all};
 use crate::error::{Result, failed, is_not_found};
 use crate::objects::{Claim, Light, Volume};
 use crate::write;
-
-const CONTROLLER: &str = "pvc-protection-controller";
 
 /// Objects handled at a time.
 const WORKERS: usize = 2;
@@ -29,6 +26,14 @@ enum Kind {
 }
 
 impl Kind {
+    fn account(self) -> &'static str {
+        match self {
+            Self::Claim => "pvc-protection-controller",
+            Self::Volume => "pv-protection-controller",
+            Self::Class => "volumeattributesclass-protection-controller",
+        }
+    }
+
     fn finalizer(self) -> &'static str {
         match self {
             Self::Claim => "kubernetes.io/pvc-protection",
@@ -49,17 +54,17 @@ impl fmt::Display for Key {
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let client = context.client(CONTROLLER);
-    let (queue, caches) = (WorkQueue::default(), context.caches);
+    let (queue, caches) = (WorkQueue::default(), context.caches.clone());
     caches.claims.synced().await;
     caches.volumes.synced().await;
     queue_held(&caches.claims, Kind::Claim, &queue);
     queue_held(&caches.volumes, Kind::Volume, &queue);
     queue_held(&caches.attributes_classes, Kind::Class, &queue);
     queue_released(&caches, &queue);
-    reconcile_all(queue, WORKERS, context.cancel, |Key(kind, key)| {
-        let (client, caches) = (&client, &caches);
+    reconcile_all(queue, WORKERS, context.cancel.clone(), |Key(kind, key)| {
+        let (client, caches) = (context.client(kind.account()), &caches);
         async move {
+            let client = &client;
             match kind {
                 Kind::Claim => reconcile_claim(client, caches, &key).await,
                 Kind::Volume => {
@@ -122,8 +127,8 @@ async fn reconcile_claim(client: &Client, caches: &Caches, key: &ObjectKey) -> R
     let Some(claim) = claim.filter(|claim| is_held(&**claim, Kind::Claim.finalizer())) else {
         return Ok(());
     };
-    // Read live: a Pod that was just bound may not be in the cache, which has no volumes either.
-    let pods: Api<WholePod> = Api::namespaced(client.clone(), &key.namespace);
+    // Read live: a Pod that was just bound may not be in the cache.
+    let pods: Api<Pod> = Api::namespaced(client.clone(), &key.namespace);
     let pods = pods.list(&ListParams::default()).await;
     let pods = pods.map_err(failed(|| format!("list the Pods in {}", key.namespace)))?;
     if pods.iter().any(|pod| mounts(pod, &key.name)) {
@@ -142,12 +147,12 @@ where
     };
     let left = object.meta().finalizers.iter().flatten().filter(|name| *name != kind.finalizer());
     let left: Vec<&String> = left.collect();
-    let patch = Patch::Merge(json!({"metadata": {
+    let patch = json!({"metadata": {
         "resourceVersion": object.meta().resource_version,
         "finalizers": left,
-    }}));
+    }});
     let name = object.name();
-    match write::patch::<K>(client, object.namespace(), name, &patch).await {
+    match write::update::<K>(client, object.namespace(), name, None, &patch).await {
         Err(error) if is_not_found(&error) => Ok(()),
         result => result.map(drop).map_err(failed(|| format!("release {kind:?} {name}"))),
     }

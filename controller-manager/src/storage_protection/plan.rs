@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::Pod;
+use client::light::Pod;
 
-use crate::objects::{Claim, Light, Volume};
+use crate::objects::{Claim, Light, PodExt, Volume};
 
 /// True if the object waits for this finalizer.
 pub fn is_held(object: &impl Light, finalizer: &str) -> bool {
@@ -15,15 +15,8 @@ pub fn is_held(object: &impl Light, finalizer: &str) -> bool {
 /// True if the Pod mounts the claim. One without a node does not: no kubelet starts a Pod whose claim
 /// is being deleted.
 pub fn mounts(pod: &Pod, claim: &str) -> bool {
-    let Some(spec) = &pod.spec else { return false };
-    let is_bound = spec.node_name.as_deref().is_some_and(|node| !node.is_empty());
-    let pod_name = pod.metadata.name.as_deref().unwrap_or_default();
-    is_bound
-        && spec.volumes.iter().flatten().any(|volume| {
-            let named = volume.persistent_volume_claim.as_ref();
-            named.is_some_and(|source| source.claim_name == claim)
-                || volume.ephemeral.is_some() && format!("{pod_name}-{}", volume.name) == claim
-        })
+    pod.node().is_some()
+        && pod.spec.volumes.iter().any(|volume| volume.claim_name(pod.name()) == claim)
 }
 
 pub fn is_bound(volume: &Volume) -> bool {

@@ -1,6 +1,5 @@
 //! The scheduler's in-memory model of the cluster: nodes and the pods on them.
 
-mod affinity;
 mod labels;
 mod node;
 mod peer_rules;
@@ -12,7 +11,7 @@ mod resources;
 mod spread;
 mod state;
 
-pub use affinity::{NodeAffinity, Term};
+pub use client::placement::{NodeAffinity, Term};
 pub use labels::Labels;
 pub use node::{NodeId, NodeInfo};
 pub use peer_rules::PeerRules;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use api::quantity::Quantity;
 use client::light::Node;
+use client::placement::label;
 
-use super::affinity::label;
 use super::pod::PodInfo;
 use super::ports::HostPort;
 use super::resources::Resources;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use client::ObjectKey;
 use client::light::Pod;
+use client::placement::NodeAffinity;
 use k8s_openapi::api::core::v1::Toleration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::affinity::NodeAffinity;
 use super::labels::Labels;
 use super::peer_rules::PeerRules;
 use super::ports::HostPort;

@@ -1,8 +1,8 @@
 //! The NodeUnschedulable plug-in.
 
+use client::placement::tolerated;
 use k8s_openapi::api::core::v1::Taint;
 
-use super::taint_toleration::tolerated;
 use crate::cluster::{NodeInfo, PodInfo};
 use crate::framework::{CycleState, Events, Filter, Plugin, Rejection};
 

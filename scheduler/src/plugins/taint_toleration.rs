@@ -1,5 +1,6 @@
 //! The TaintToleration plug-in.
 
+use client::placement::tolerated;
 use k8s_openapi::api::core::v1::{Taint, Toleration};
 
 use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
@@ -74,26 +75,5 @@ pub(super) fn untolerated(node: &NodeInfo, pod: &PodInfo) -> bool {
     taints(node).iter().any(|taint| {
         matches!(taint.effect.as_str(), "NoSchedule" | "NoExecute")
             && !tolerated(taint, &pod.tolerations)
-    })
-}
-
-/// True if any of the tolerations tolerates the taint. An empty effect matches every effect, and an
-/// empty key with `Exists` matches every key and value.
-pub(super) fn tolerated(taint: &Taint, tolerations: &[Toleration]) -> bool {
-    tolerations.iter().any(|toleration| {
-        let says = |field: &Option<String>, value: &str| {
-            field.as_deref().is_none_or(|field| field.is_empty() || field == value)
-        };
-        if !says(&toleration.effect, &taint.effect) || !says(&toleration.key, &taint.key) {
-            return false;
-        }
-        match toleration.operator.as_deref() {
-            None | Some("" | "Equal") => {
-                toleration.value.as_deref().unwrap_or_default()
-                    == taint.value.as_deref().unwrap_or_default()
-            }
-            Some("Exists") => true,
-            Some(_) => false,
-        }
     })
 }

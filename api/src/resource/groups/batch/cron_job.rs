@@ -2,10 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::{job_spec, schedule};
+use super::job_spec;
 use crate::resource::fields::{at, flag, has, same_at, text};
 use crate::resource::labels::{container_cells, format_selector};
 use crate::resource::{Column, Resource, Strategy, pod_spec, workload};
+use crate::schedule;
 use crate::validation::FieldError;
 
 /// The name of a job is that of its CronJob, a dash and the minute: ten more characters.
@@ -139,7 +140,7 @@ fn validate_schedule(cron_job: &Value, old: &Value) -> Vec<FieldError> {
     if given.is_empty() {
         return Vec::new();
     }
-    let mut faults: Vec<String> = schedule::check(given).err().into_iter().collect();
+    let mut faults: Vec<String> = schedule::parse(given).err().into_iter().collect();
     // Stored schedules may have a time zone: they are older than the field.
     let had_zone = text(old, "spec.schedule").contains("TZ");
     if given.contains("TZ") && !had_zone {

@@ -7,7 +7,6 @@ mod job;
 mod job_spec;
 mod job_status;
 mod job_update;
-mod schedule;
 mod success_policy;
 
 use crate::resource::Resource;

@@ -25,8 +25,30 @@ const FIELDS: [Field; 5] = [
     Field { min: 0, max: 6, names: &DAYS },
 ];
 
-/// Checks a schedule. A time zone in front (`TZ=UTC …`) is skipped.
-pub(super) fn check(schedule: &str) -> Result<(), String> {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Schedule {
+    /// Minute, hour, day of the month, month, day of the week.
+    Calendar([Values; 5]),
+    /// An interval of at least one second.
+    Every { seconds: i64 },
+}
+
+/// The values that one field allows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Values {
+    bits: u64,
+    /// True if written as `*` or `?`. Unless one of the two day fields is, either may match.
+    pub is_wildcard: bool,
+}
+
+impl Values {
+    pub fn contains(self, value: i8) -> bool {
+        (0..64).contains(&value) && (self.bits >> value) & 1 == 1
+    }
+}
+
+/// Parses a schedule. A time zone in front (`TZ=UTC …`) is skipped.
+pub fn parse(schedule: &str) -> Result<Schedule, String> {
     let has_zone = schedule.starts_with("TZ=") || schedule.starts_with("CRON_TZ=");
     let schedule = match schedule.split_once(' ') {
         Some((_, rest)) if has_zone => rest.trim(),
@@ -34,24 +56,25 @@ pub(super) fn check(schedule: &str) -> Result<(), String> {
         _ => schedule,
     };
     if schedule.starts_with('@') {
-        return check_descriptor(schedule);
+        return parse_descriptor(schedule);
     }
     let fields: Vec<&str> = schedule.split_whitespace().collect();
     if fields.len() != FIELDS.len() {
         let (count, shown) = (fields.len(), fields.join(" "));
         return Err(format!("expected exactly 5 fields, found {count}: [{shown}]"));
     }
-    for (text, field) in fields.into_iter().zip(&FIELDS) {
-        text.split(',')
-            .filter(|range| !range.is_empty())
-            .try_for_each(|range| field.check(range))?;
+    let mut values = [Values::default(); 5];
+    for ((text, field), values) in fields.into_iter().zip(&FIELDS).zip(&mut values) {
+        for range in text.split(',').filter(|range| !range.is_empty()) {
+            field.add(range, values)?;
+        }
     }
-    Ok(())
+    Ok(Schedule::Calendar(values))
 }
 
 impl Field {
-    /// Checks `number`, `number-number` or `*`, each with or without `/step`.
-    fn check(&self, range: &str) -> Result<(), String> {
+    /// Adds `number`, `number-number` or `*`, each with or without `/step`.
+    fn add(&self, range: &str, values: &mut Values) -> Result<(), String> {
         let mut parts = range.split('/');
         let (limits, step) = (parts.next().unwrap_or_default(), parts.next());
         let bounds: Vec<&str> = limits.split('-').collect();
@@ -83,6 +106,11 @@ impl Field {
         if step == Some(0) {
             return Err(format!("step of range should be a positive number: {range}"));
         }
+        let step = step.unwrap_or(1);
+        values.is_wildcard |= step == 1 && matches!(bounds[0], "*" | "?");
+        for value in (start..=end).filter(|value| (value - start).is_multiple_of(step)) {
+            values.bits |= 1 << value;
+        }
         Ok(())
     }
 
@@ -107,23 +135,28 @@ fn parse_number(text: &str) -> Result<u64, String> {
     u64::try_from(number).map_err(|_| format!("negative number ({number}) not allowed: {text}"))
 }
 
-fn check_descriptor(text: &str) -> Result<(), String> {
-    const NAMES: [&str; 7] =
-        ["@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly"];
-    match text.strip_prefix("@every ") {
-        Some(duration) => check_duration(duration)
-            .map_err(|fault| format!("failed to parse duration {duration}: time: {fault}")),
-        None if NAMES.contains(&text) => Ok(()),
-        None => Err(format!("unrecognized descriptor: {text}")),
+fn parse_descriptor(text: &str) -> Result<Schedule, String> {
+    if let Some(duration) = text.strip_prefix("@every ") {
+        let seconds = parse_duration(duration)
+            .map_err(|fault| format!("failed to parse duration {duration}: time: {fault}"))?;
+        return Ok(Schedule::Every { seconds: (seconds as i64).max(1) });
+    }
+    match text {
+        "@yearly" | "@annually" => parse("0 0 1 1 *"),
+        "@monthly" => parse("0 0 1 * *"),
+        "@weekly" => parse("0 0 * * 0"),
+        "@daily" | "@midnight" => parse("0 0 * * *"),
+        "@hourly" => parse("0 * * * *"),
+        _ => Err(format!("unrecognized descriptor: {text}")),
     }
 }
 
-/// Checks a duration of Go: `1h30m`, `1.5s`.
-fn check_duration(text: &str) -> Result<(), String> {
-    const UNITS: [&str; 8] = ["ns", "us", "µs", "μs", "ms", "s", "m", "h"];
+/// Seconds of a duration of Go: `1h30m`, `1.5s`.
+fn parse_duration(text: &str) -> Result<f64, String> {
+    let mut seconds = 0.0;
     let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
     if rest == "0" {
-        return Ok(());
+        return Ok(0.0);
     }
     if rest.is_empty() {
         return Err(format!("invalid duration \"{text}\""));
@@ -132,19 +165,23 @@ fn check_duration(text: &str) -> Result<(), String> {
         let is_number = |letter: char| letter.is_ascii_digit() || letter == '.';
         let unit = rest.trim_start_matches(is_number);
         let number = &rest[..rest.len() - unit.len()];
-        if number.parse::<f64>().is_err() {
-            return Err(format!("invalid duration \"{text}\""));
-        }
+        let number: f64 = number.parse().map_err(|_| format!("invalid duration \"{text}\""))?;
         rest = unit.trim_start_matches(|letter: char| !is_number(letter));
         let unit = &unit[..unit.len() - rest.len()];
         if unit.is_empty() {
             return Err(format!("missing unit in duration \"{text}\""));
         }
-        if !UNITS.contains(&unit) {
-            return Err(format!("unknown unit \"{unit}\" in duration \"{text}\""));
-        }
+        seconds += match unit {
+            "ns" => number / 1e9,
+            "us" | "µs" | "μs" => number / 1e6,
+            "ms" => number / 1e3,
+            "s" => number,
+            "m" => number * 60.0,
+            "h" => number * 3600.0,
+            _ => return Err(format!("unknown unit \"{unit}\" in duration \"{text}\"")),
+        };
     }
-    Ok(())
+    Ok(if text.starts_with('-') { -seconds } else { seconds })
 }
 
 #[cfg(test)]
@@ -162,7 +199,7 @@ mod tests {
             "@every 1h30m",
             "TZ=UTC 0 0 * * *",
         ] {
-            assert_eq!(check(good), Ok(()), "{good}");
+            assert_eq!(parse(good).err(), None, "{good}");
         }
         for (bad, wanted) in [
             ("* * * *", "expected exactly 5 fields, found 4: [* * * *]"),
@@ -179,7 +216,7 @@ mod tests {
             ("@every 5", "failed to parse duration 5: time: missing unit in duration \"5\""),
             ("@every x", "failed to parse duration x: time: invalid duration \"x\""),
         ] {
-            assert_eq!(check(bad), Err(wanted.to_owned()), "{bad}");
+            assert_eq!(parse(bad), Err(wanted.to_owned()), "{bad}");
         }
     }
 }

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use api::selector::{Operator, Requirement};
-use client::light::{Node, PodSpec};
 use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
+
+use crate::light::{Node, PodSpec};
 
 /// `nodeSelector` and node affinity of a pod.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -90,7 +91,7 @@ impl NodeAffinity {
 }
 
 impl Term {
-    fn of(term: &NodeSelectorTerm) -> Self {
+    pub(crate) fn of(term: &NodeSelectorTerm) -> Self {
         let expressions = term.match_expressions.as_deref().unwrap_or_default();
         let fields = term.match_fields.as_deref().unwrap_or_default();
         if expressions.is_empty() && fields.is_empty() {
@@ -101,7 +102,7 @@ impl Term {
         Self(labels.zip(names).map(|(labels, names)| Conditions { labels, names }))
     }
 
-    fn matches(&self, node: &Node) -> bool {
+    pub(crate) fn matches(&self, node: &Node) -> bool {
         let Some(conditions) = &self.0 else { return false };
         let name = node.metadata.name.as_deref().unwrap_or_default();
         conditions
@@ -112,7 +113,7 @@ impl Term {
     }
 }
 
-pub(super) fn label<'a>(node: &'a Node, key: &str) -> Option<&'a str> {
+pub fn label<'a>(node: &'a Node, key: &str) -> Option<&'a str> {
     node.metadata.labels.as_ref()?.get(key).map(String::as_str)
 }
 

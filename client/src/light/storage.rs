@@ -1,0 +1,232 @@
+//! Light claims, volumes and storage classes.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::VolumeNodeAffinity;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::{ClusterResourceScope, NamespaceResourceScope};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+
+use super::meta::{light, nullable};
+use super::{Node, Requirements, ResourceList};
+use crate::light_resource;
+use crate::placement::{Term, label};
+
+/// Annotation of a claim: the node on which the scheduler wants its volume provisioned.
+pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+
+/// The predecessor of `storageClassName`, which still takes precedence.
+const BETA_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(default)]
+pub struct Claim {
+    #[serde(deserialize_with = "light")]
+    pub metadata: ObjectMeta,
+    pub spec: ClaimSpec,
+    pub status: StorageStatus,
+}
+light_resource!(
+    Claim,
+    "",
+    "v1",
+    "PersistentVolumeClaim",
+    "persistentvolumeclaims",
+    NamespaceResourceScope
+);
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ClaimSpec {
+    pub access_modes: Vec<String>,
+    pub resources: Requirements,
+    pub selector: Option<Value>,
+    /// `None` asks for the default class, an empty name for none.
+    pub storage_class_name: Option<String>,
+    pub volume_attributes_class_name: Option<Box<str>>,
+    pub volume_mode: String,
+    pub volume_name: String,
+    pub data_source_ref: Option<Value>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct StorageStatus {
+    pub phase: String,
+    /// Of a claim: the class that its volume has now.
+    pub current_volume_attributes_class_name: Option<Box<str>>,
+}
+
+impl Claim {
+    /// Name of the storage class; empty for none.
+    pub fn class(&self) -> &str {
+        annotation(&self.metadata, BETA_CLASS)
+            .or(self.spec.storage_class_name.as_deref())
+            .unwrap_or_default()
+    }
+
+    /// True once the binder has completed the binding, also if the volume was lost since.
+    pub fn is_bound(&self) -> bool {
+        !self.spec.volume_name.is_empty()
+            && annotation(&self.metadata, "pv.kubernetes.io/bind-completed").is_some()
+    }
+
+    pub fn selected_node(&self) -> Option<&str> {
+        annotation(&self.metadata, SELECTED_NODE)
+    }
+
+    /// The `claimRef` of this claim's volume.
+    pub fn reference(&self) -> Value {
+        let meta = &self.metadata;
+        serde_json::json!({
+            "apiVersion": "v1", "kind": "PersistentVolumeClaim", "namespace": meta.namespace,
+            "name": meta.name, "uid": meta.uid, "resourceVersion": meta.resource_version,
+        })
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(default)]
+pub struct Volume {
+    #[serde(deserialize_with = "light")]
+    pub metadata: ObjectMeta,
+    pub spec: VolumeSpec,
+    pub status: StorageStatus,
+}
+light_resource!(Volume, "", "v1", "PersistentVolume", "persistentvolumes", ClusterResourceScope);
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct VolumeSpec {
+    pub access_modes: Vec<String>,
+    pub capacity: ResourceList,
+    pub claim_ref: Option<ClaimRef>,
+    pub node_affinity: Option<VolumeNodeAffinity>,
+    pub persistent_volume_reclaim_policy: String,
+    pub storage_class_name: String,
+    pub volume_attributes_class_name: Option<Box<str>>,
+    pub volume_mode: String,
+    pub host_path: Option<Value>,
+    pub csi: Option<Present>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(default)]
+pub struct ClaimRef {
+    pub namespace: String,
+    pub name: String,
+    /// Empty while the volume is only reserved by name.
+    pub uid: String,
+}
+
+/// An object whose fields are not read.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+pub struct Present {}
+
+impl Volume {
+    /// Name of the storage class; empty for none.
+    pub fn class(&self) -> &str {
+        annotation(&self.metadata, BETA_CLASS).unwrap_or(&self.spec.storage_class_name)
+    }
+
+    /// True if `claimRef` names this claim.
+    pub fn is_reserved_for(&self, claim: &Claim) -> bool {
+        let meta = &claim.metadata;
+        self.spec.claim_ref.as_ref().is_some_and(|named| {
+            meta.name.as_ref() == Some(&named.name)
+                && meta.namespace.as_ref() == Some(&named.namespace)
+                && (named.uid.is_empty() || meta.uid.as_ref() == Some(&named.uid))
+        })
+    }
+
+    pub fn is_reachable_from(&self, node: &Node) -> bool {
+        let required = self.spec.node_affinity.as_ref().and_then(|all| all.required.as_ref());
+        required.is_none_or(|required| {
+            required.node_selector_terms.iter().any(|term| Term::of(term).matches(node))
+        })
+    }
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct StorageClass {
+    #[serde(deserialize_with = "light")]
+    pub metadata: ObjectMeta,
+    pub provisioner: String,
+    pub parameters: BTreeMap<String, String>,
+    pub mount_options: Vec<String>,
+    pub reclaim_policy: String,
+    volume_binding_mode: String,
+    allowed_topologies: Vec<Value>,
+}
+light_resource!(
+    StorageClass,
+    "storage.k8s.io",
+    "v1",
+    "StorageClass",
+    "storageclasses",
+    ClusterResourceScope
+);
+
+impl StorageClass {
+    /// True if claims are bound only once a pod is being scheduled.
+    pub fn waits_for_consumer(&self) -> bool {
+        self.volume_binding_mode == "WaitForFirstConsumer"
+    }
+
+    pub fn has_provisioner(&self) -> bool {
+        self.provisioner != "kubernetes.io/no-provisioner"
+    }
+
+    /// True if `allowedTopologies` includes the node.
+    pub fn allows(&self, node: &Node) -> bool {
+        let holds = |rule: &Value| {
+            let value = rule["key"].as_str().and_then(|key| label(node, key));
+            rule["values"].as_array().into_iter().flatten().any(|allowed| allowed.as_str() == value)
+        };
+        let mut terms = self
+            .allowed_topologies
+            .iter()
+            .filter_map(|term| term["matchLabelExpressions"].as_array());
+        self.allowed_topologies.is_empty() || terms.any(|rules| rules.iter().all(holds))
+    }
+}
+
+/// A volume of a pod that is backed by a claim.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ClaimVolume {
+    pub name: Box<str>,
+    pub persistent_volume_claim: Option<ClaimSource>,
+    pub ephemeral: Option<Present>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ClaimSource {
+    pub claim_name: Box<str>,
+}
+
+impl ClaimVolume {
+    /// Name of the claim, for the pod of this name.
+    pub fn claim_name(&self, pod: &str) -> String {
+        match &self.persistent_volume_claim {
+            Some(source) => source.claim_name.to_string(),
+            None => format!("{pod}-{}", self.name),
+        }
+    }
+}
+
+pub(super) fn claim_volumes<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Vec<ClaimVolume>, D::Error> {
+    let mut volumes: Vec<ClaimVolume> = nullable(deserializer)?;
+    volumes.retain(|volume| volume.persistent_volume_claim.is_some() || volume.ephemeral.is_some());
+    volumes.shrink_to_fit();
+    Ok(volumes)
+}
+
+fn annotation<'a>(meta: &'a ObjectMeta, key: &str) -> Option<&'a str> {
+    meta.annotations.as_ref()?.get(key).map(String::as_str)
+}

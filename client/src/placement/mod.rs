@@ -1,0 +1,10 @@
+//! Rules of placement on which the scheduler and the controllers must agree: pods on nodes, claims
+//! on volumes.
+
+mod affinity;
+mod taints;
+mod volumes;
+
+pub use affinity::{NodeAffinity, Term, label};
+pub use taints::tolerated;
+pub use volumes::{best_volume, mismatch};

@@ -1,0 +1,69 @@
+//! Light DaemonSet.
+
+use client::light::light_metadata;
+use k8s_openapi::NamespaceResourceScope;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::deployment::template;
+use crate::kit::Owner;
+use crate::objects::{Light, Template, UpdateStrategy};
+use crate::revision::{REVISION_LABEL, Versioned};
+
+pub const GENERATION_LABEL: &str = "pod-template-generation";
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct DaemonSet {
+    #[serde(deserialize_with = "light_metadata")]
+    pub metadata: ObjectMeta,
+    pub spec: Spec,
+    pub status: Status,
+}
+client::light_resource!(DaemonSet, "apps", "v1", "DaemonSet", "daemonsets", NamespaceResourceScope);
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Spec {
+    pub template: Template,
+    pub update_strategy: UpdateStrategy,
+    pub min_ready_seconds: i32,
+    pub revision_history_limit: Option<i32>,
+    selector: LabelSelector,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Status {
+    pub observed_generation: Option<i64>,
+    pub desired_number_scheduled: usize,
+    pub current_number_scheduled: usize,
+    pub updated_number_scheduled: usize,
+    pub number_misscheduled: usize,
+    pub number_ready: usize,
+    pub number_available: usize,
+    pub number_unavailable: usize,
+    pub collision_count: Option<i32>,
+}
+
+impl DaemonSet {
+    /// The server's count of template changes.
+    pub fn template_generation(&self) -> Option<&str> {
+        self.annotation("deprecated.daemonset.template.generation")
+    }
+}
+
+impl Owner for DaemonSet {
+    fn label_selector(&self) -> &LabelSelector {
+        &self.spec.selector
+    }
+}
+
+impl Versioned for DaemonSet {
+    const HASH_LABEL: &'static str = REVISION_LABEL;
+
+    fn hash(template: &Value, collisions: Option<i32>) -> String {
+        template::hash(template, collisions)
+    }
+}
