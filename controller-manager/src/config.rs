@@ -18,6 +18,8 @@ pub struct Config {
     /// Signing authority for approved certificate requests. `None` leaves them unsigned.
     pub signing: Option<Signing>,
     pub timings: Timings,
+    /// The built-in provisioner. `None` leaves all provisioning to others.
+    pub local_volumes: Option<crate::LocalVolumes>,
     pub clock: Arc<dyn Clock>,
 }
 
@@ -28,6 +30,7 @@ impl Config {
             root_ca: None,
             signing: None,
             timings: Timings::default(),
+            local_volumes: None,
             clock: Arc::new(SystemClock::default()),
         }
     }
@@ -56,6 +59,8 @@ pub struct Timings {
     pub terminated_pod_threshold: usize,
     /// Interval between discoveries of new resource kinds for the garbage collector.
     pub discovery_interval: Duration,
+    /// Interval between two rounds of an autoscaler (`--horizontal-pod-autoscaler-sync-period`).
+    pub autoscaler_period: Duration,
 }
 
 impl Default for Timings {
@@ -70,6 +75,7 @@ impl Default for Timings {
             orphaned_pod_quarantine: Duration::from_secs(40),
             terminated_pod_threshold: 12_500,
             discovery_interval: Duration::from_secs(30),
+            autoscaler_period: Duration::from_secs(15),
         }
     }
 }

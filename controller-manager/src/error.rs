@@ -28,6 +28,8 @@ pub enum Error {
     HashCollision { name: String },
     #[error("other ControllerRevisions have all names tried for {owner}; delete some of them")]
     RevisionNames { owner: String },
+    #[error("cannot {verb} the directory {path}")]
+    Directory { verb: &'static str, path: std::path::PathBuf, source: std::io::Error },
 }
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -44,6 +46,7 @@ impl Error {
             Error::Selector { .. }
             | Error::UnknownKind { .. }
             | Error::Sign { .. }
+            | Error::Directory { .. }
             | Error::RevisionNames { .. }
             | Error::HashCollision { .. } => None,
         }
@@ -60,7 +63,7 @@ impl Error {
 
     /// The cause, as quoted in Events.
     pub fn message(&self) -> String {
-        self.request().map_or_else(|| self.to_string(), message)
+        self.request().map_or_else(|| Chain(self).to_string(), message)
     }
 
     pub fn is_namespace_terminating(&self) -> bool {

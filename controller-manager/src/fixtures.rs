@@ -68,3 +68,19 @@ pub fn node(name: &str, ready: &str) -> Node {
     }];
     node
 }
+
+/// An object of any kind with this spec.
+pub fn object<K: serde::de::DeserializeOwned>(name: &str, spec: serde_json::Value) -> K {
+    let text = json!({"metadata": meta(name), "spec": spec}).to_string();
+    serde_json::from_str(&text).expect("a valid spec")
+}
+
+/// A Pod named by its state: `o`ld or `n`ew revision (capital if ready), `f`ailed, `t`erminating.
+pub fn versioned_pod(state: char) -> Pod {
+    let mut pod =
+        with_phase(pod(&state.to_string()), if state == 'f' { "Failed" } else { "Running" });
+    let revision = if matches!(state, 'o' | 'O') { "old" } else { "new" };
+    pod.metadata.labels = Some([(crate::revision::REVISION_LABEL.into(), revision.into())].into());
+    pod.metadata.deletion_timestamp = (state == 't').then(|| stamp(at(0)));
+    if state.is_uppercase() { ready_at(pod, 0) } else { pod }
+}

@@ -8,6 +8,7 @@
 //! Ownership: `run` starts one cache per kind for all controllers and one task per controller; each
 //! controller has its own queue and its own API identity.
 
+mod autoscaler;
 mod bootstrap_token;
 mod certificates;
 mod clock;
@@ -39,9 +40,11 @@ mod run;
 mod service_account;
 mod stateful_set;
 mod storage_protection;
+mod volume;
 mod write;
 
 pub use certificates::{Authority, Signing};
 pub use clock::{Clock, SystemClock};
 pub use config::{Config, Timings};
 pub use run::run;
+pub use volume::LocalVolumes;

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::deployment::template;
 use crate::error::{Error, Result};
 use crate::kit::{Owner, Session};
-use crate::objects::{Light, Template};
+use crate::objects::Template;
 use crate::owner::{self, controller_of};
 
 /// Label of a Pod: the revision that it was made from.

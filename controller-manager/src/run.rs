@@ -65,6 +65,13 @@ pub async fn run(config: Config, cancel: CancellationToken) {
     start(Box::pin(crate::cron_job::run(context.clone())));
     start(Box::pin(crate::stateful_set::run(context.clone())));
     start(Box::pin(crate::daemon_set::run(context.clone())));
+    start(Box::pin(crate::autoscaler::run(context.clone())));
+    start(Box::pin(endpoints::run_mirror(context.clone())));
+    start(Box::pin(crate::volume::run_binder(context.clone())));
+    start(Box::pin(crate::volume::run_ephemeral(context.clone())));
+    if let Some(local) = config.local_volumes {
+        start(Box::pin(crate::volume::run_local(context.clone(), local)));
+    }
     start(Box::pin(replicaset::run(context.clone(), caches.replica_sets.clone())));
     start(Box::pin(replicaset::run(context.clone(), caches.replication_controllers.clone())));
     while let Some(ended) = tasks.join_next().await {

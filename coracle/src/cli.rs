@@ -42,6 +42,16 @@ pub enum Command {
     /// Also under the name `kube-apiserver`, with that program's flags. One that is known there and cannot
     /// be honoured here is refused with the reason.
     Apiserver(Box<apiserver::Options>),
+    /// Run the controllers alone
+    ///
+    /// Also under the name `kube-controller-manager`. Replicas elect a leader, with upstream's too.
+    ControllerManager(Box<crate::component::ControllerOptions>),
+    /// Run the scheduler alone
+    ///
+    /// Also under the name `kube-scheduler`. Replicas elect a leader, with upstream's too.
+    Scheduler(Box<crate::component::SchedulerOptions>),
+    /// Tell for each node why it refuses a pod, or how it scores
+    Explain(crate::explain::Arguments),
     /// Run a node that joins an existing cluster
     ///
     /// Also under the name `kubelet`. With a bootstrap token in the bootstrap kubeconfig it requests

@@ -12,9 +12,6 @@ use crate::{
     apiserver, clean, completion, exit, image, kubelet, logging, store, token, up, version,
 };
 
-/// Upstream programs that this binary does not replace yet.
-const NOT_YET: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
-
 /// Runs the program that `arguments[0]` names: `etcd`, `ctl`, `etcdctl`, `etcdutl`, `kube-apiserver`,
 /// `kubelet`, `cfssl` or `cfssljson` by those names, else `coracle` itself.
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
@@ -49,13 +46,10 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if name == "kube-apiserver" {
         return run_apiserver(arguments);
     }
-    if NOT_YET.contains(&name.as_str()) {
-        eprintln!(
-            "error: called as {name:?}, but this version does not replace {name} yet; \
-             `coracle up` runs the whole cluster in one process"
-        );
-        return exit::usage();
-    }
+    let arguments = match crate::component::translate(&name, arguments) {
+        Ok(arguments) => arguments,
+        Err(refusal) => return exit::of_result(Err(refusal.into())),
+    };
     let arguments = match arguments.get(1).and_then(|command| command.to_str()) {
         Some("ctl") => reorder_ctl_flags(arguments),
         Some("apiserver") => match apiserver::translate(arguments) {
@@ -96,6 +90,9 @@ fn dispatch(cli: Cli) -> ExitCode {
         .into()),
         Command::Ctl(arguments) => return run_ctl(*arguments),
         Command::Apiserver(options) => apiserver::run(&options),
+        Command::ControllerManager(options) => crate::component::run_controllers(*options),
+        Command::Scheduler(options) => crate::component::run_scheduler(*options),
+        Command::Explain(arguments) => crate::explain::run(&arguments),
         Command::Kubelet(options) => kubelet::run(&options),
         Command::Token(arguments) => token::run(&arguments),
         Command::Image(arguments) => image::run(arguments),

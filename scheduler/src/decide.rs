@@ -210,22 +210,32 @@ fn choose(
     feasible: &[NodeId],
     rng: &mut impl Rng,
 ) -> NodeId {
+    let mut totals = vec![0; feasible.len()];
+    for (plugin, weight) in scorers(profile, cluster, pod, state, feasible) {
+        add_scores(plugin, weight, cluster, pod, state, feasible, &mut totals);
+    }
+    best(feasible, &totals, rng)
+}
+
+/// Runs PreScore; returns the Score plug-ins that take part, with their weights.
+pub(crate) fn scorers<'a>(
+    profile: &'a Profile,
+    cluster: &Cluster,
+    pod: &PodInfo,
+    state: &mut CycleState,
+    feasible: &[NodeId],
+) -> Vec<(&'a dyn Score, i64)> {
     let mut skipped = Vec::new();
     for plugin in &profile.pre_score {
         if plugin.pre_score(state, pod, cluster, feasible) == Relevance::Skip {
             skipped.push(plugin.name());
         }
     }
-    let mut totals = vec![0; feasible.len()];
-    for (plugin, weight) in &profile.score {
-        if !skipped.contains(&plugin.name()) {
-            add_scores(&**plugin, *weight, cluster, pod, state, feasible, &mut totals);
-        }
-    }
-    best(feasible, &totals, rng)
+    let relevant = profile.score.iter().filter(|(plugin, _)| !skipped.contains(&plugin.name()));
+    relevant.map(|(plugin, weight)| (&**plugin, *weight)).collect()
 }
 
-fn add_scores(
+pub(crate) fn add_scores(
     plugin: &dyn Score,
     weight: i64,
     cluster: &Cluster,

@@ -19,12 +19,14 @@
 //! (microseconds), and never across an await.
 
 pub mod cluster;
+pub mod configuration;
 pub mod decide;
 mod diagnosis;
 pub mod framework;
 pub mod plugins;
 pub mod queue;
 mod run;
+pub mod verdict;
 
 pub use diagnosis::{Diagnosis, FitError};
-pub use run::{Config, run};
+pub use run::{Config, explain, run};

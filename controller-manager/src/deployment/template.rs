@@ -1,9 +1,11 @@
-//! Comparison of Pod templates, and the hash in a ReplicaSet's name.
+//! Comparison of Pod templates.
 //!
-//! The hash only has to be stable: it is written into the ReplicaSet's name, labels and selector.
-//! The ReplicaSet of a template is always found by comparison, never by the hash.
+//! The ReplicaSet of a template is found by comparison, never by the hash in its name: hashes differ
+//! between releases.
 
 use serde_json::{Map, Value};
+
+pub use crate::hash::of_template as hash;
 
 pub const HASH_LABEL: &str = "pod-template-hash";
 
@@ -20,23 +22,9 @@ const PLAIN_MAPS: [&str; 8] = [
     "requests",
 ];
 
-/// Characters that upstream uses in generated names: no vowels, no look-alikes.
-const HASH_ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
-
 /// True if two templates produce the same Pods, apart from the hash label.
 pub fn same(one: &Value, other: &Value) -> bool {
     canonical(one) == canonical(other)
-}
-
-/// Hash of a template. `collisions` is the number of ReplicaSets of other templates that had the
-/// name.
-pub fn hash(template: &Value, collisions: Option<i32>) -> String {
-    let mut fnv = 0x811c_9dc5_u32;
-    let mut eat = |byte: u8| fnv = (fnv ^ u32::from(byte)).wrapping_mul(0x0100_0193);
-    canonical(template).to_string().bytes().for_each(&mut eat);
-    collisions.into_iter().flat_map(i32::to_le_bytes).for_each(&mut eat);
-    let safe = |digit: u8| char::from(HASH_ALPHABET[usize::from(digit) % HASH_ALPHABET.len()]);
-    fnv.to_string().bytes().map(safe).collect()
 }
 
 /// The template without irrelevant differences: nulls, empty lists, empty plain maps, order of
@@ -108,19 +96,5 @@ mod tests {
             assert_eq!(same(&base, &other), expected, "{other}");
             assert_eq!(hash(&base, None) == hash(&other, None), expected, "{other}");
         }
-    }
-
-    #[test]
-    fn the_hash_is_stable_safe_and_moves_with_collisions() {
-        let template = json!({"spec": {"containers": [{"name": "c", "image": "hello"}]}});
-        let plain = hash(&template, None);
-        assert!(
-            (1..=10).contains(&plain.len())
-                && plain.bytes().all(|letter| HASH_ALPHABET.contains(&letter))
-        );
-        // The hash is part of names: it must not change between our versions.
-        assert_eq!(plain, "58dd8b6587");
-        assert_ne!(plain, hash(&template, Some(1)));
-        assert_ne!(hash(&template, Some(1)), hash(&template, Some(2)));
     }
 }

@@ -1,15 +1,18 @@
 //! Endpoints and EndpointSlices: the addresses of the Pods behind each Service.
 //!
 //! `backends` selects a Service's Pods and resolves its ports on them; `subsets` and `slices` build
-//! the two kinds of objects, each written by its own controller. Services without a selector are
-//! ignored: their endpoints come from elsewhere.
+//! the two kinds of objects, each written by its own controller. The Endpoints of a Service without
+//! a selector come from elsewhere, and `mirror` copies them to slices.
 
 mod backends;
 mod handlers;
+mod hints;
+mod mirror;
 mod slice_controller;
 mod slices;
 mod subset_controller;
 mod subsets;
 
+pub use mirror::run as run_mirror;
 pub use slice_controller::run as run_slices;
 pub use subset_controller::run as run_subsets;

@@ -1,5 +1,6 @@
 //! Controller that maintains the EndpointSlices of each Service.
 
+use client::light::Node;
 use client::{Cache, Delta, ObjectKey, WorkQueue};
 use futures::future::join_all;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -8,6 +9,7 @@ use kube::{Api, Client};
 use std::sync::Arc;
 
 use super::handlers::{pods_of, services};
+use super::hints::{self, ZONE};
 use super::slices::{MANAGED_BY, Plan, SERVICE_NAME, plan};
 use crate::clock::Clock;
 use crate::context::{Caches, Context, reconcile_all};
@@ -20,8 +22,6 @@ const CONTROLLER: &str = "endpointslice-controller";
 
 /// Services reconciled at a time, as upstream's `--concurrent-service-endpoint-syncs`.
 const WORKERS: usize = 5;
-
-const ZONE: &str = "topology.kubernetes.io/zone";
 
 struct Controller {
     client: Client,
@@ -46,6 +46,9 @@ pub async fn run(context: Context) {
     let seen = controller.clone();
     let slices: &Cache<EndpointSlice> = &context.caches.slices;
     slices.on_change(move |delta| seen.slice_changed(delta));
+    let seen = controller.clone();
+    context.caches.nodes.on_change(move |delta| seen.node_changed(delta));
+    context.caches.nodes.synced().await;
     context.caches.services.synced().await;
     context.caches.pods.synced().await;
     slices.synced().await;
@@ -54,6 +57,20 @@ pub async fn run(context: Context) {
 }
 
 impl Controller {
+    /// Queues the Services whose zones or hints the change can affect.
+    fn node_changed(&self, delta: &Delta<Node>) {
+        let has_moved = match delta {
+            Delta::Updated { old, new } if old.label(ZONE) != new.label(ZONE) => true,
+            Delta::Updated { old, new } if old.is_ready() == new.is_ready() => return,
+            Delta::Added(_) | Delta::Updated { .. } | Delta::Deleted(_) => false,
+        };
+        for service in self.caches.services.list() {
+            if has_moved || hints::is_automatic(&service) {
+                self.queue.add(ObjectKey::of(&*service));
+            }
+        }
+    }
+
     fn slice_changed(&self, delta: &Delta<EndpointSlice>) {
         let slice = delta.object();
         let Some(service) = slice.label(SERVICE_NAME).filter(|_| is_ours(slice)) else { return };
@@ -87,7 +104,9 @@ impl Controller {
             let node = self.caches.nodes.find("", node)?;
             node.label(ZONE).map(str::to_owned)
         };
-        self.perform(&key, plan(&service, &pods, &existing, zone_of)).await
+        let nodes =
+            if hints::is_automatic(&service) { self.caches.nodes.list() } else { Vec::new() };
+        self.perform(&key, plan(&service, &pods, &existing, &hints::zones(&nodes), zone_of)).await
     }
 
     async fn perform(&self, key: &ObjectKey, plan: Plan) -> Result<()> {

@@ -12,6 +12,7 @@ use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointPort
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::backends::{self, Family, HEADLESS, Port, address, families, hostname, reference};
+use super::hints::{self, Zones};
 use crate::objects::{Light, PodExt, Service};
 use crate::owner;
 
@@ -37,6 +38,7 @@ pub fn plan(
     service: &Service,
     pods: &[Arc<Pod>],
     existing: &[Arc<EndpointSlice>],
+    zones: &Zones,
     zone_of: impl Fn(&str) -> Option<String>,
 ) -> Plan {
     let families = families(service);
@@ -44,7 +46,9 @@ pub fn plan(
     for family in &families {
         let slices = existing.iter().filter(|slice| slice.address_type == family.as_str());
         let slices: Vec<_> = slices.cloned().collect();
-        plan_family(service, *family, groups(service, pods, *family, &zone_of), slices, &mut plan);
+        let mut groups = groups(service, pods, *family, &zone_of);
+        hints::add(service, zones, groups.values_mut().flat_map(Group::values_mut).collect());
+        plan_family(service, *family, groups, slices, &mut plan);
     }
     let foreign = existing
         .iter()
@@ -238,7 +242,7 @@ fn endpoint_port(port: Port) -> EndpointPort {
 }
 
 /// Key that is equal for equal ports in any order.
-fn ports_key(ports: Option<&[EndpointPort]>) -> String {
+pub fn ports_key(ports: Option<&[EndpointPort]>) -> String {
     let mut keys: Vec<String> = ports
         .unwrap_or_default()
         .iter()
@@ -287,7 +291,7 @@ mod tests {
     }
 
     fn replan(service: &Service, pods: &[Arc<Pod>], slices: &[Arc<EndpointSlice>]) -> Plan {
-        plan(service, pods, slices, |_| None)
+        plan(service, pods, slices, &Zones::new(), |_| None)
     }
 
     #[test]

@@ -90,6 +90,11 @@ impl<R: Reconciler> Controller<R> {
         self
     }
 
+    /// Waits for the cache of a kind that is only read.
+    pub fn reads<K: Cached>(self) -> Self {
+        self.watches::<K>(|_, _| {})
+    }
+
     /// Reconciles an object when one that it controls changes.
     pub fn owns<K: Cached>(self) -> Self {
         self.watches::<K>(|delta, queue| {

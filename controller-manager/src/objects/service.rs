@@ -37,6 +37,7 @@ pub struct ServiceSpec {
     pub ports: Vec<ServicePort>,
     #[serde(deserialize_with = "nullable")]
     pub publish_not_ready_addresses: bool,
+    pub traffic_distribution: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]

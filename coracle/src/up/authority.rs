@@ -7,8 +7,8 @@ use certs::x509::{Certificate, Issuer, PrivateKey};
 
 /// Reads `ca.crt` and `ca.key` for each signature, because a rollover replaces them at run time.
 pub struct FilesAuthority {
-    certificates: PathBuf,
-    key: PathBuf,
+    pub certificates: PathBuf,
+    pub key: PathBuf,
 }
 
 impl FilesAuthority {

@@ -85,9 +85,14 @@ impl ControlPlane {
             authority: Arc::new(FilesAuthority::new(&data_dir.pki())),
             duration: options.cluster_signing_duration,
         });
-        components.spawn(controller_manager::run(controllers, components.token()));
-        let scheduler = scheduler::Config::new(connector.clone());
-        components.spawn(scheduler::run(scheduler, components.token()));
+        controllers.local_volumes = options.workloads.local_volumes(data_dir);
+        if !options.workloads.no_controller_manager {
+            components.spawn(controller_manager::run(controllers, components.token()));
+        }
+        if !options.workloads.no_scheduler {
+            let scheduler = scheduler::Config::new(connector.clone());
+            components.spawn(scheduler::run(scheduler, components.token()));
+        }
 
         let listeners = Group::default();
         if let (Some(etcd), ClusterStore::Member(store)) = (etcd, &store) {

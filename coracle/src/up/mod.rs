@@ -18,6 +18,7 @@ mod run_file;
 mod signals;
 mod sudo_user;
 mod tls;
+mod workloads;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -40,6 +41,7 @@ use self::run_file::RunFile;
 use self::tls::Tls;
 use crate::rootless;
 
+pub use self::authority::FilesAuthority;
 pub use self::control_plane::Group;
 pub use self::data_dir::{
     DataDirLock, default_path as default_data_dir, images_path, is_data_dir, is_temporary,
@@ -123,9 +125,12 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
         notes.push(note);
     }
     notes.extend(nodes.note());
+    if nodes.run_containers() {
+        options.workloads.install_class(data_dir, &cluster, &maintenance);
+    }
     maintain_pki(&maintenance, rotation, &tls, events);
     let outcome = tokio::select! {
-        ready = ready::wait(&cluster, &nodes) => ready,
+        ready = ready::wait(options, &cluster, &nodes) => ready,
         signal = signals.next() => Err(anyhow::anyhow!("stopped by {signal} before it was ready")),
         failure = cluster.failed() => Err(failure),
     };

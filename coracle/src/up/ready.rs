@@ -7,6 +7,7 @@ use api::Identity;
 use k8s_openapi::api::core::v1::{Node, ServiceAccount};
 use kube::Api;
 
+use super::Options;
 use super::control_plane::ControlPlane;
 use super::node::Nodes;
 
@@ -16,7 +17,11 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(2);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Waits until the default namespace accepts pods and every node is Ready.
-pub async fn wait(cluster: &ControlPlane, nodes: &Nodes) -> anyhow::Result<()> {
+pub async fn wait(options: &Options, cluster: &ControlPlane, nodes: &Nodes) -> anyhow::Result<()> {
+    // Both depend on controllers, which can only connect once the cluster is announced.
+    if options.workloads.no_controller_manager {
+        return Ok(());
+    }
     let client = (cluster.connector)(Identity::new("system:apiserver", &["system:masters"]));
     let accounts: Api<ServiceAccount> = Api::namespaced(client.clone(), "default");
     let api_nodes: Api<Node> = Api::all(client);

@@ -1,5 +1,7 @@
 //! The scheduler's in-memory model of the cluster: nodes and the pods on them.
 
+mod budget;
+mod images;
 mod labels;
 mod node;
 mod peer_rules;
@@ -11,7 +13,9 @@ mod resources;
 mod spread;
 mod state;
 
+pub use budget::Budget;
 pub use client::placement::{NodeAffinity, Term};
+pub use images::Images;
 pub use labels::Labels;
 pub use node::{NodeId, NodeInfo};
 pub use peer_rules::PeerRules;

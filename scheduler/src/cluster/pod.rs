@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use client::ObjectKey;
-use client::light::Pod;
+use client::light::{ClaimVolume, Pod};
 use client::placement::NodeAffinity;
 use k8s_openapi::api::core::v1::Toleration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
+use super::images::tagged;
 use super::labels::Labels;
 use super::peer_rules::PeerRules;
 use super::ports::HostPort;
@@ -32,6 +33,9 @@ pub struct PodInfo {
     /// Pod affinity, anti-affinity and topology spread constraints.
     pub rules: Option<Box<PeerRules>>,
     pub gates: Vec<String>,
+    pub volumes: Vec<ClaimVolume>,
+    pub images: Vec<Box<str>>,
+    pub scheduler: Option<Box<str>>,
     /// `spec.nodeName`, if set.
     pub node_name: Option<Box<str>>,
     pub start_time: Option<Time>,
@@ -41,6 +45,7 @@ pub struct PodInfo {
 impl PodInfo {
     pub fn of(pod: &Pod) -> Self {
         let spec = &pod.spec;
+        let containers = spec.init_containers.iter().chain(&spec.containers);
         let labels = Labels::of(pod.metadata.labels.as_ref());
         Self {
             key: ObjectKey::of(pod),
@@ -55,6 +60,12 @@ impl PodInfo {
             rules: PeerRules::of(pod, &labels),
             labels,
             gates: spec.scheduling_gates.iter().map(|gate| gate.name.clone()).collect(),
+            volumes: spec.volumes.clone(),
+            images: containers
+                .filter_map(|container| container.image.as_deref())
+                .map(tagged)
+                .collect(),
+            scheduler: spec.scheduler_name.clone(),
             node_name: spec.node_name.clone().filter(|name| !name.is_empty()),
             start_time: pod.status.start_time.clone(),
             deleting: pod.metadata.deletion_timestamp.is_some(),
@@ -70,6 +81,8 @@ impl PodInfo {
             affinity: NodeAffinity::default(),
             rules: pod.rules.and_then(PeerRules::of_assigned),
             gates: Vec::new(),
+            images: Vec::new(),
+            scheduler: None,
             ..pod
         }
     }

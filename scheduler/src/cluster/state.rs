@@ -3,8 +3,11 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
+use client::Cache;
 use client::light::Node;
 
+use super::budget::Budget;
+use super::images::Images;
 use super::labels::Labels;
 use super::node::{NodeId, NodeInfo};
 use super::pod::PodInfo;
@@ -37,6 +40,8 @@ pub struct Cluster {
     /// search.
     with_affinity: BTreeSet<NodeId>,
     namespaces: HashMap<Box<str>, Labels>,
+    images: Images,
+    pub budgets: Cache<Budget>,
 }
 
 impl Cluster {
@@ -69,6 +74,10 @@ impl Cluster {
         self.with_affinity.iter().map(|id| self.node(*id))
     }
 
+    pub fn images(&self) -> &Images {
+        &self.images
+    }
+
     pub fn namespace_label(&self, namespace: &str, key: &str) -> Option<&str> {
         self.namespaces.get(namespace)?.get(key)
     }
@@ -86,8 +95,13 @@ impl Cluster {
     /// Stores the node's current state; returns its id.
     pub fn set_node(&mut self, node: Arc<Node>) -> NodeId {
         let id = self.find_or_create(node.metadata.name.as_deref().unwrap_or_default());
-        let info = self.node_mut(id);
-        if info.node.is_none() {
+        let old = self.node(id).node.clone();
+        self.images.update(
+            id,
+            old.as_ref().map_or(&[], |old| &old.status.images),
+            &node.status.images,
+        );
+        if old.is_none() {
             self.schedulable.push(id);
         }
         self.node_mut(id).set_node(node);
@@ -97,7 +111,9 @@ impl Cluster {
     pub fn remove_node(&mut self, name: &str) {
         let Some(id) = self.find(name) else { return };
         self.schedulable.retain(|known| *known != id);
-        self.node_mut(id).node = None;
+        if let Some(old) = self.node_mut(id).node.take() {
+            self.images.update(id, &old.status.images, &[]);
+        }
         self.release_if_empty(id);
     }
 

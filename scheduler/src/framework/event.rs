@@ -22,6 +22,8 @@ impl Events {
     pub const TOPOLOGY: Self = Self(1 << 6);
     /// A namespace has other labels.
     pub const NAMESPACES: Self = Self(1 << 7);
+    /// A claim, a volume or a storage class changed, or a placed pod that has claims.
+    pub const STORAGE: Self = Self(1 << 8);
     /// All events. For an unschedulable pod: it is not known which events help.
     pub const ALL: Self = Self(u16::MAX);
 

@@ -19,6 +19,6 @@ pub use point::{
     PostFilterResult, PreBind, PreEnqueue, PreFilter, PreScore, QueueSort, Relevance, Reserve,
     Score,
 };
-pub use profile::{MAX_SCORE, Profile, normalize};
+pub use profile::{DEFAULT_SCHEDULER, MAX_SCORE, Profile, normalize};
 pub use rejection::Rejection;
 pub use state::CycleState;

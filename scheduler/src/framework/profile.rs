@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use client::light::Pod;
+
 use super::permit::WaitingPods;
 use super::point::{
     Bind, Filter, Permit, PostBind, PostFilter, PreBind, PreEnqueue, PreFilter, PreScore,
@@ -12,10 +14,16 @@ use super::state::CycleState;
 use crate::cluster::{NodeInfo, PodInfo};
 use crate::plugins;
 
+pub const DEFAULT_SCHEDULER: &str = "default-scheduler";
 pub const MAX_SCORE: i64 = 100;
 
 /// The plug-ins of each point, in the order in which they are called.
+#[derive(Clone)]
 pub struct Profile {
+    /// The `schedulerName` of its pods.
+    pub name: String,
+    /// Further profiles, which share this one's queue and cluster state.
+    pub others: Vec<Profile>,
     pub queue_sort: Arc<dyn QueueSort>,
     pub pre_enqueue: Vec<Arc<dyn PreEnqueue>>,
     pub pre_filter: Vec<Arc<dyn PreFilter>>,
@@ -33,8 +41,8 @@ pub struct Profile {
 }
 
 impl Profile {
-    /// Upstream's default plug-ins and weights, as far as they are implemented here. Without a Bind
-    /// plug-in, which needs a client.
+    /// Upstream's default plug-ins and weights, as far as they are implemented here. Without those that
+    /// need a client.
     pub fn default_plugins() -> Self {
         let affinity = Arc::new(plugins::NodeAffinity);
         let taints = Arc::new(plugins::TaintToleration);
@@ -43,7 +51,10 @@ impl Profile {
         let spread = Arc::new(plugins::PodTopologySpread);
         let peers = Arc::new(plugins::InterPodAffinity);
         let balance = Arc::new(plugins::NodeResourcesBalancedAllocation);
+        let images = Arc::new(plugins::ImageLocality);
         Self {
+            name: DEFAULT_SCHEDULER.to_owned(),
+            others: Vec::new(),
             queue_sort: Arc::new(plugins::PrioritySort),
             pre_enqueue: vec![Arc::new(plugins::SchedulingGates)],
             pre_filter: vec![affinity.clone(), ports.clone(), spread.clone(), peers.clone()],
@@ -64,6 +75,7 @@ impl Profile {
                 spread.clone(),
                 peers.clone(),
                 balance.clone(),
+                images.clone(),
             ],
             score: vec![
                 (taints, 3),
@@ -72,6 +84,7 @@ impl Profile {
                 (peers, 2),
                 (resources, 1),
                 (balance, 1),
+                (images, 1),
             ],
             reserve: Vec::new(),
             permit: Vec::new(),
@@ -82,9 +95,21 @@ impl Profile {
         }
     }
 
+    /// True if the pod names this profile or one of the others.
+    pub fn serves(&self, pod: &Pod) -> bool {
+        let name = pod.spec.scheduler_name.as_deref().unwrap_or(DEFAULT_SCHEDULER);
+        self.name == name || self.others.iter().any(|other| other.name == name)
+    }
+
+    /// The profile that schedules the pod.
+    pub fn of(&self, pod: &PodInfo) -> &Self {
+        let name = pod.scheduler.as_deref().unwrap_or(DEFAULT_SCHEDULER);
+        self.others.iter().find(|other| other.name == name).unwrap_or(self)
+    }
+
     /// Checks if the pod may enter the queue.
     pub fn admits(&self, pod: &PodInfo) -> Result<(), Rejection> {
-        self.pre_enqueue.iter().try_for_each(|plugin| plugin.pre_enqueue(pod))
+        self.of(pod).pre_enqueue.iter().try_for_each(|plugin| plugin.pre_enqueue(pod))
     }
 
     /// True if the node would accept the pod, outside of a scheduling cycle: every filter runs

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use client::ObjectKey;
+
 use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
 use crate::diagnosis::{Diagnosis, write_reasons};
 use crate::framework::{CycleState, Plugin, PostFilter, PostFilterResult, Rejection};
@@ -10,10 +12,10 @@ use crate::framework::{CycleState, Plugin, PostFilter, PostFilterResult, Rejecti
 /// Makes room for a pod by evicting pods of lower priority.
 ///
 /// Among the nodes that the pod would fit on without their lower-priority pods, it selects the one
-/// whose highest victim priority is lowest, then the one with the smallest sum of priorities, then
-/// the one with the fewest victims. It evicts as few pods as possible: beginning with the most
-/// important, each candidate that still fits beside the pod is kept. PodDisruptionBudgets are not
-/// considered.
+/// with the fewest violations of disruption budgets, then the one whose highest victim priority is
+/// lowest, then by the sum of priorities, then by the number of victims. It evicts as few pods as
+/// possible: beginning with those that a budget protects, then by importance, each candidate that
+/// still fits beside the pod is kept.
 pub struct DefaultPreemption;
 
 impl Plugin for DefaultPreemption {
@@ -50,9 +52,9 @@ impl PostFilter for DefaultPreemption {
             if !rejection.resolvable {
                 continue;
             }
-            match victims(pod, cluster.node(*id), fits) {
+            match victims(pod, cluster, cluster.node(*id), fits) {
                 Ok(victims) => {
-                    let cost = Cost::of(&victims);
+                    let cost = Cost::of(cluster, &victims);
                     if best.as_ref().is_none_or(|(least, ..)| cost < *least) {
                         best = Some((cost, *id, victims));
                     }
@@ -76,14 +78,16 @@ impl PostFilter for DefaultPreemption {
 /// Rank of a candidate node; the smallest wins.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Cost {
+    violations: usize,
     highest_priority: i32,
     sum: i64,
     count: usize,
 }
 
 impl Cost {
-    fn of(victims: &[Arc<PodInfo>]) -> Self {
+    fn of(cluster: &Cluster, victims: &[Arc<PodInfo>]) -> Self {
         Self {
+            violations: by_protection(cluster, victims).0.len(),
             highest_priority: victims.iter().map(|pod| pod.priority).max().unwrap_or(i32::MIN),
             // Each priority is shifted to be positive, as upstream, so that many low ones do not
             // win over few.
@@ -115,6 +119,7 @@ fn is_evicting(
 /// The pods to evict from the node, or the reason why evicting does not help.
 fn victims(
     pod: &PodInfo,
+    cluster: &Cluster,
     node: &NodeInfo,
     fits: &dyn Fn(&NodeInfo) -> Result<(), Rejection>,
 ) -> Result<Vec<Arc<PodInfo>>, Rejection> {
@@ -130,7 +135,8 @@ fn victims(
     fits(&without)?;
     lower.sort_by(|a, b| b.priority.cmp(&a.priority).then_with(|| started(a).cmp(&started(b))));
     let mut victims = Vec::new();
-    for candidate in lower {
+    let (protected, others) = by_protection(cluster, &lower);
+    for candidate in protected.into_iter().chain(others) {
         let mut spared = without.clone();
         spared.add_pod(candidate.clone());
         if fits(&spared).is_ok() {
@@ -140,6 +146,26 @@ fn victims(
         }
     }
     Ok(victims)
+}
+
+/// The pods whose eviction in this order would exceed a disruption budget, and the others.
+fn by_protection(
+    cluster: &Cluster,
+    pods: &[Arc<PodInfo>],
+) -> (Vec<Arc<PodInfo>>, Vec<Arc<PodInfo>>) {
+    let mut allowed = BTreeMap::new();
+    pods.iter().cloned().partition(|pod| {
+        let mut exceeds = false;
+        for budget in cluster.budgets.list_namespace(&pod.key.namespace) {
+            if budget.covers(pod) {
+                let left =
+                    allowed.entry(ObjectKey::of(&*budget)).or_insert(budget.disruptions_allowed());
+                *left -= 1;
+                exceeds |= *left < 0;
+            }
+        }
+        exceeds
+    })
 }
 
 /// Sort key among pods of equal priority: the longest running is the most important, one that has

@@ -94,7 +94,7 @@ impl Score for NodeResourcesFit {
     }
 }
 
-fn free_percent(there: i64, used: i64) -> i64 {
+pub(super) fn free_percent(there: i64, used: i64) -> i64 {
     if used > there {
         return 0;
     }

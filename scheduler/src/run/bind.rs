@@ -12,7 +12,7 @@ use crate::framework::{BindError, Bound, Profile, Waiting};
 /// Runs in its own task, so that the next pod can be scheduled meanwhile: the cluster state already
 /// counts this one.
 pub(super) async fn bind(shared: Arc<Shared>, pod: Arc<PodInfo>, node: Arc<str>, holds: Vec<Hold>) {
-    match attempt(&shared.profile, &pod, &node, holds).await {
+    match attempt(shared.profile.of(&pod), &pod, &node, holds).await {
         Ok(()) => {
             for plugin in &shared.profile.post_bind {
                 plugin.post_bind(&pod, &node);

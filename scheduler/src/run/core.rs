@@ -65,7 +65,7 @@ impl Core {
             self.queue.remove(&pod.uid);
             return Step::Placed;
         }
-        match decide(profile, &self.cluster, &pod, &mut self.cursor, &mut self.rng) {
+        match decide(profile.of(&pod), &self.cluster, &pod, &mut self.cursor, &mut self.rng) {
             Ok(decision) => match self.reserve(profile, &pod, decision.node, now) {
                 Ok(step) => step,
                 Err(refusal) => {
@@ -94,7 +94,7 @@ impl Core {
         self.cluster.assume(pod.clone(), node);
         let info = self.cluster.node(node);
         let name = info.name.clone();
-        match reserve_and_permit(profile, pod, info, now) {
+        match reserve_and_permit(profile.of(pod), pod, info, now) {
             Ok(holds) => Ok(Step::Bind { pod: pod.clone(), node: name, holds }),
             Err((waits_for, rejection)) => {
                 self.release(profile, pod, &name);
@@ -108,7 +108,7 @@ impl Core {
 
     /// Reverts the reservations of a pod that will not be bound, and releases its resources.
     pub fn release(&mut self, profile: &Profile, pod: &PodInfo, node: &str) {
-        for plugin in &profile.reserve {
+        for plugin in &profile.of(pod).reserve {
             plugin.unreserve(pod, node);
         }
         profile.waiting.forget(&pod.uid);
@@ -128,12 +128,15 @@ impl Core {
     /// pods that are counted by topology domain, is a separate event.
     pub fn on_node_event(&mut self, event: Events, profile: &Profile, node: NodeId) {
         let info = self.cluster.node(node);
-        self.queue.on_event(event, profile, |pod| profile.fits(pod, info));
+        self.queue.on_event(event, profile, |pod| profile.of(pod).fits(pod, info));
     }
 
     /// Retries pods that a changed, new or removed pod may affect through affinity, anti-affinity
     /// or spread constraints.
     pub fn pods_changed(&mut self, profile: &Profile, changed: &PodInfo) {
+        if !changed.volumes.is_empty() {
+            self.retry_all(Events::STORAGE, profile);
+        }
         let cluster = &self.cluster;
         self.queue.on_event(Events::PODS, profile, |pod| pod.is_affected_by(changed, cluster));
     }

@@ -56,7 +56,7 @@ impl World {
     }
 
     fn pod(&mut self, delta: Delta<Pod>) {
-        self.core.pod_changed(&delta, &self.profile, "default-scheduler", self.now);
+        self.core.pod_changed(&delta, &self.profile, self.now);
     }
 
     fn add(&mut self, pod: Value) {

@@ -46,27 +46,26 @@ impl Core {
         }
     }
 
-    /// `scheduler` is the name of this scheduler.
-    pub fn pod_changed(
-        &mut self,
-        delta: &Delta<Pod>,
-        profile: &Profile,
-        scheduler: &str,
-        now: Instant,
-    ) {
+    pub fn pod_changed(&mut self, delta: &Delta<Pod>, profile: &Profile, now: Instant) {
         let pod = delta.object();
         if matches!(delta, Delta::Deleted(_)) || pod.is_finished() {
             return self.pod_gone(pod.metadata.uid.as_deref().unwrap_or_default(), profile);
         }
         match pod.spec.node_name.as_deref().filter(|name| !name.is_empty()) {
             Some(node) => self.pod_assigned(Arc::new(PodInfo::of_assigned(pod)), node, profile),
-            None => self.pod_pending(pod, profile, scheduler, now),
+            None => self.pod_pending(pod, profile, now),
         }
     }
 
     fn pod_gone(&mut self, uid: &str, profile: &Profile) {
         self.queue.remove(uid);
         profile.waiting.forget(uid);
+        if let Some(placed) = self.cluster.placed(uid).filter(|placed| placed.assumed) {
+            let node = self.cluster.node(placed.node);
+            if let Some(pod) = node.pods().iter().find(|pod| *pod.uid == *uid) {
+                profile.of(pod).reserve.iter().for_each(|plugin| plugin.unreserve(pod, &node.name));
+            }
+        }
         let Some(removed) = self.cluster.remove_pod(uid) else { return };
         if let Some(node) = removed.node {
             self.resources_freed(profile, node);
@@ -107,9 +106,9 @@ impl Core {
         }
     }
 
-    fn pod_pending(&mut self, pod: &Pod, profile: &Profile, scheduler: &str, now: Instant) {
+    fn pod_pending(&mut self, pod: &Pod, profile: &Profile, now: Instant) {
         let uid = pod.metadata.uid.as_deref().unwrap_or_default();
-        let ours = pod.spec.scheduler_name.as_deref().unwrap_or("default-scheduler") == scheduler;
+        let ours = profile.serves(pod);
         // A pod that is being deleted only waits for its finalizers.
         if !ours || pod.metadata.deletion_timestamp.is_some() {
             self.queue.remove(uid);

@@ -4,8 +4,11 @@ mod bind;
 mod core;
 #[cfg(test)]
 mod core_test;
+mod explain;
 mod feed;
 mod report;
 mod service;
+mod sources;
 
+pub use explain::explain;
 pub use service::{Config, run};

@@ -3,10 +3,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use api::Identity;
-use client::light::{Node, Pod};
-use client::{Cache, Connector, EventRecorder, cache};
-use k8s_openapi::api::core::v1::{Affinity, Namespace};
-use kube::Api;
+use client::{Cache, Connector, Delta, EventRecorder};
+use kube::Resource;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -15,9 +13,11 @@ use tokio_util::sync::CancellationToken;
 use super::bind;
 use super::core::{Core, Step};
 use super::report::Report;
+use super::sources::Sources;
 use crate::cluster::PodInfo;
-use crate::framework::Profile;
-use crate::plugins::DefaultBinder;
+use crate::configuration::ProfileSettings;
+use crate::framework::{Events, Profile};
+use crate::plugins::{DefaultBinder, VolumeBinding};
 
 /// Maximum number of concurrent bindings and condition writes. Deciding is a hundred times faster
 /// than writing, so without a limit a burst of pods would become as many tasks.
@@ -26,13 +26,10 @@ const MAX_WRITES: usize = 100;
 /// Decisions between two yields to the runtime.
 const BATCH: usize = 32;
 
-/// Field selector for pods that use or request resources of a node.
-const NOT_TERMINATED: &str = "status.phase!=Succeeded,status.phase!=Failed";
-
 pub struct Config {
     pub connector: Connector,
-    /// Schedules the pods with this `schedulerName`.
-    pub scheduler_name: String,
+    /// Variations of `profile`, each for one `schedulerName`. Without any it is used as it is.
+    pub profiles: Vec<ProfileSettings>,
     /// Share of the nodes to find feasible before the best is chosen, in percent; 0 adapts it to
     /// the size of the cluster, as upstream does.
     pub percentage_of_nodes_to_score: u8,
@@ -47,7 +44,7 @@ impl Config {
     pub fn new(connector: Connector) -> Self {
         Self {
             connector,
-            scheduler_name: "default-scheduler".to_owned(),
+            profiles: Vec::new(),
             percentage_of_nodes_to_score: 0,
             seed: rand::random(),
             profile: Profile::default_plugins(),
@@ -62,6 +59,7 @@ pub(super) struct Shared {
     /// Signals that the queue may have a pod to schedule.
     pub changed: Notify,
     pub report: Report,
+    volumes: Arc<VolumeBinding>,
 }
 
 impl Shared {
@@ -95,93 +93,58 @@ async fn schedule(config: Config, token: CancellationToken) {
     if profile.bind.is_empty() {
         profile.bind.push(Arc::new(DefaultBinder(client.clone())));
     }
-    let nodes =
-        Cache::<Node>::start(Api::all(client.clone()), cache::Config::default(), token.clone());
-    let unfinished = cache::Config::fields(NOT_TERMINATED);
-    let pods =
-        Cache::<Pod>::start_pruned(Api::all(client.clone()), unfinished, token.clone(), prune);
-    let namespaces = Cache::<Namespace>::start_pruned(
-        Api::all(client.clone()),
-        cache::Config::default(),
-        token.clone(),
-        prune_namespace,
-    );
-    let recorder = EventRecorder::start(client.clone(), &config.scheduler_name, "", token);
+    let sources = Sources::start(&client, &token);
+    let profile = sources.profiles(profile, &config.profiles);
+    let recorder = EventRecorder::start(client.clone(), &profile.name, "", token);
+    let mut core = Core::new(config.percentage_of_nodes_to_score, config.seed);
+    core.cluster.budgets = sources.budgets.clone();
     let shared = Arc::new(Shared {
-        core: Mutex::new(Core::new(config.percentage_of_nodes_to_score, config.seed)),
-        profile,
+        core: Mutex::new(core),
         changed: Notify::new(),
         report: Report {
             client,
             recorder,
-            pods: pods.clone(),
-            scheduler: config.scheduler_name.clone(),
+            pods: sources.pods.clone(),
+            scheduler: profile.name.clone(),
         },
+        profile,
+        volumes: sources.volume_binding.clone(),
     });
-    subscribe(&shared, &nodes, &pods, &namespaces, config.scheduler_name);
+    subscribe(&shared, &sources.nodes, |shared, delta| {
+        shared.core().node_changed(delta, &shared.profile)
+    });
+    subscribe(&shared, &sources.namespaces, |shared, delta| {
+        shared.core().namespace_changed(delta, &shared.profile)
+    });
+    subscribe(&shared, &sources.pods, |shared, delta| {
+        shared.core().pod_changed(delta, &shared.profile, Instant::now())
+    });
+    subscribe(&shared, &sources.storage.claims, storage_changed);
+    subscribe(&shared, &sources.storage.volumes, storage_changed);
+    subscribe(&shared, &sources.storage.classes, storage_changed);
     // Scheduling before all assigned pods are known would overcommit nodes.
-    nodes.synced().await;
-    namespaces.synced().await;
-    pods.synced().await;
-    tracing::info!(nodes = nodes.len(), pods = pods.len(), "scheduler ready");
+    sources.synced().await;
+    tracing::info!(nodes = sources.nodes.len(), pods = sources.pods.len(), "scheduler ready");
     work(shared).await;
 }
 
-/// Drops the fields of assigned pods that are not used, because most pods are assigned: what
-/// remains is their resources, labels, and rules about other pods.
-fn prune(pod: &mut Pod) {
-    pod.metadata.annotations = None;
-    pod.metadata.owner_references = None;
-    if pod.spec.node_name.is_some() {
-        pod.spec.affinity = pod.spec.affinity.take().and_then(without_node_affinity);
-        pod.spec.tolerations = Vec::new();
-        pod.spec.topology_spread_constraints = Vec::new();
-        pod.status.conditions = Vec::new();
-        pod.status.container_statuses = Vec::new();
-        pod.status.pod_ips = Vec::new();
-    }
-}
-
-fn without_node_affinity(mut affinity: Box<Affinity>) -> Option<Box<Affinity>> {
-    affinity.node_affinity = None;
-    (affinity.pod_affinity.is_some() || affinity.pod_anti_affinity.is_some()).then_some(affinity)
-}
-
-/// Keeps only the labels.
-fn prune_namespace(namespace: &mut Namespace) {
-    namespace.metadata.annotations = None;
-    namespace.metadata.managed_fields = None;
-    namespace.spec = None;
-    namespace.status = None;
-}
-
-fn subscribe(
+fn subscribe<K: Resource + 'static>(
     shared: &Arc<Shared>,
-    nodes: &Cache<Node>,
-    pods: &Cache<Pod>,
-    namespaces: &Cache<Namespace>,
-    scheduler: String,
+    cache: &Cache<K>,
+    handler: fn(&Shared, &Delta<K>),
 ) {
-    // The caches own the handlers, and `shared` owns the pods' cache: a strong reference would be a
-    // cycle.
+    // The caches own the handlers, and `shared` owns caches: a strong reference would be a cycle.
     let weak = Arc::downgrade(shared);
-    nodes.on_change(move |delta| {
+    cache.on_change(move |delta| {
         let Some(shared) = weak.upgrade() else { return };
-        shared.core().node_changed(delta, &shared.profile);
+        handler(&shared, delta);
         shared.changed.notify_one();
     });
-    let weak = Arc::downgrade(shared);
-    namespaces.on_change(move |delta| {
-        let Some(shared) = weak.upgrade() else { return };
-        shared.core().namespace_changed(delta, &shared.profile);
-        shared.changed.notify_one();
-    });
-    let weak = Arc::downgrade(shared);
-    pods.on_change(move |delta| {
-        let Some(shared) = weak.upgrade() else { return };
-        shared.core().pod_changed(delta, &shared.profile, &scheduler, Instant::now());
-        shared.changed.notify_one();
-    });
+}
+
+fn storage_changed<K>(shared: &Shared, _: &Delta<K>) {
+    shared.volumes.wake();
+    shared.core().retry_all(Events::STORAGE, &shared.profile);
 }
 
 /// Never returns. Schedules as long as there are pods and free write slots, then sleeps until
@@ -192,7 +155,8 @@ async fn work(shared: Arc<Shared>) {
         let mut due = None;
         let mut idle = false;
         for _ in 0..BATCH {
-            if writes.len() >= MAX_WRITES {
+            // A slow provisioner must not take the slots of other pods.
+            if writes.len() >= MAX_WRITES + shared.volumes.waiting() {
                 idle = true;
                 break;
             }

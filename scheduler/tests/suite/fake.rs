@@ -119,8 +119,10 @@ impl Fake {
         let path: Vec<&str> = parts.uri.path().trim_start_matches("/api/v1/").split('/').collect();
         let query = parts.uri.query().unwrap_or_default();
         let answer = match (&parts.method, &path[..]) {
-            (&Method::GET, [plural]) if query.contains("watch=true") => self.lock().watch(plural),
-            (&Method::GET, [plural]) => self.lock().list(plural),
+            (&Method::GET, [.., plural]) if query.contains("watch=true") => {
+                self.lock().watch(plural)
+            }
+            (&Method::GET, [.., plural]) => self.lock().list(plural),
             (&Method::POST, [_, _, "events"]) => self.lock().event(body),
             (&Method::PATCH, [_, _, "events", _]) => {
                 respond(200, json!({"metadata": {}, "involvedObject": {}}))
@@ -167,7 +169,7 @@ impl State {
     /// is never an unseen event between the list and the watch but those that a test waits for.
     fn watch(&mut self, plural: &str) -> Answer {
         let known = ["nodes", "pods", "namespaces"].into_iter().find(|known| *known == plural);
-        let plural = known.expect("something that is watched");
+        let plural = known.unwrap_or("kinds without objects");
         let (sender, receiver) = mpsc::unbounded_channel::<Value>();
         // Events since the list: the watch begins with all objects, and a cache ignores those it
         // has.

@@ -1,0 +1,24 @@
+//! PersistentVolumes and their claims: binding, release, and the claims of ephemeral volumes.
+//!
+//! Volumes are created and deleted by provisioners, which find their work by annotations. `local`
+//! is one of them and has no other privileges.
+
+mod binder;
+mod ephemeral;
+mod local;
+mod plan;
+mod release;
+
+pub use binder::run as run_binder;
+pub use ephemeral::run as run_ephemeral;
+pub use local::{LocalVolumes, run as run_local};
+
+const ACCOUNT: &str = "persistent-volume-binder";
+const SOURCE: &str = "persistentvolume-controller";
+
+/// Annotation of a claim: the provisioner that is asked for a volume.
+const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
+/// Annotation of a volume: the provisioner that made it and deletes it.
+const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
+/// Annotation of either: the reference to the other was not set by a user.
+const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";

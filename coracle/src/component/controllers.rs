@@ -1,0 +1,100 @@
+//! `coracle controller-manager`.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use certs::x509::Certificate;
+use client::https::Kubeconfig;
+use controller_manager::{Authority, Config, Signing};
+
+use super::accounts;
+use super::election::Election;
+use super::health::Health;
+use super::run::Replica;
+use crate::up::{FilesAuthority, duration};
+
+const PROGRAM: &str = "kube-controller-manager";
+const PORT: u16 = 10257;
+
+#[derive(Debug, clap::Args)]
+pub struct Options {
+    /// Kubeconfig with the server and the credentials
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: PathBuf,
+    #[command(flatten)]
+    controllers: Controllers,
+    #[command(flatten)]
+    election: Election,
+    #[command(flatten)]
+    health: Health,
+}
+
+#[derive(Debug, clap::Args)]
+struct Controllers {
+    /// Run each controller as its own service account [default: false]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
+    use_service_account_credentials: Option<bool>,
+    /// Authority to publish as kube-root-ca.crt [default: that of the kubeconfig]
+    #[arg(long, value_name = "FILE")]
+    root_ca_file: Option<PathBuf>,
+    /// Authority that signs approved certificate requests
+    #[arg(long, value_name = "FILE", requires = "cluster_signing_key_file")]
+    cluster_signing_cert_file: Option<PathBuf>,
+    /// Key of that authority
+    #[arg(long, value_name = "FILE", requires = "cluster_signing_cert_file")]
+    cluster_signing_key_file: Option<PathBuf>,
+    /// Greatest lifetime of the certificates that it signs
+    #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
+    cluster_signing_duration: Duration,
+    /// Time without a heartbeat after which a node is unreachable
+    #[arg(long, value_name = "DURATION", default_value = "50s", value_parser = duration)]
+    node_monitor_grace_period: Duration,
+    /// Number of finished pods to keep, 0 for all
+    #[arg(long, value_name = "N", default_value_t = 12_500)]
+    terminated_pod_gc_threshold: usize,
+    /// Interval between two rounds of an autoscaler
+    #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = duration)]
+    horizontal_pod_autoscaler_sync_period: Duration,
+}
+
+pub fn run(options: Options) -> anyhow::Result<()> {
+    let Options { kubeconfig, controllers, election, health } = options;
+    let election = election.config(PROGRAM, Default::default())?;
+    let kubeconfig = &Kubeconfig::read(&kubeconfig)?;
+    let replica = Replica { program: PROGRAM, kubeconfig, health, default_port: PORT, election };
+    replica.run(Box::new(|cancel| {
+        Ok(Box::pin(controller_manager::run(controllers.config(kubeconfig)?, cancel)))
+    }))
+}
+
+impl Controllers {
+    fn config(self, kubeconfig: &Kubeconfig) -> anyhow::Result<Config> {
+        let mut config = Config::new(match self.use_service_account_credentials {
+            Some(true) => accounts::connector(kubeconfig, PROGRAM)?,
+            Some(false) | None => kubeconfig.connector(PROGRAM)?,
+        });
+        let roots = match &self.root_ca_file {
+            Some(path) => textfile::read(path).context("--root-ca-file")?,
+            None => kubeconfig.authority_pem()?,
+        };
+        Certificate::all_from_pem(&roots).map_err(|error| anyhow!("--root-ca-file is {error}"))?;
+        anyhow::ensure!(
+            !roots.contains("PRIVATE KEY"),
+            "--root-ca-file is published: remove its key"
+        );
+        config.root_ca = Some(tokio::sync::watch::channel(roots).1);
+        if let Some((certificates, key)) =
+            self.cluster_signing_cert_file.zip(self.cluster_signing_key_file)
+        {
+            let authority = Arc::new(FilesAuthority { certificates, key });
+            authority.current().map_err(|fault| anyhow!("--cluster-signing-cert-file: {fault}"))?;
+            config.signing = Some(Signing { authority, duration: self.cluster_signing_duration });
+        }
+        config.timings.node_grace = self.node_monitor_grace_period;
+        config.timings.terminated_pod_threshold = self.terminated_pod_gc_threshold;
+        config.timings.autoscaler_period = self.horizontal_pod_autoscaler_sync_period;
+        Ok(config)
+    }
+}

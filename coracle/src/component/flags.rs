@@ -1,0 +1,63 @@
+//! Upstream's program names, and those of their flags that are not options here.
+
+use std::ffi::OsString;
+
+use crate::exit::Usage;
+
+const COMMANDS: [&str; 2] = ["controller-manager", "scheduler"];
+
+/// Prefixes of flags, and the reason why they are refused.
+const REFUSED: [(&[&str], &str); 6] = [
+    (
+        &["authentication-", "authorization-", "client-ca-file", "requestheader-"],
+        "the secure port has only health checks, which need no login",
+    ),
+    (&["concurrent-", "kube-api-"], "workers are fixed, and requests are not rate-limited"),
+    (&["cloud-", "cluster-name", "configure-cloud-routes"], "there are no cloud controllers"),
+    (&["feature-gates", "emulated-version"], "features cannot be chosen"),
+    (&["profiling", "contention-profiling"], "there are no profiles"),
+    (&["master"], "the server is named in --kubeconfig"),
+];
+
+/// Flags that say what happens anyway.
+const AGREED: [&str; 3] =
+    ["profiling=false", "contention-profiling=false", "leader-elect-resource-lock=leases"];
+
+/// Turns a call as `kube-scheduler` into `coracle scheduler`, and settles upstream's flags. The
+/// arguments of other commands are returned as they are.
+pub fn translate(name: &str, mut arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage> {
+    if let Some(command) = name.strip_prefix("kube-").filter(|rest| COMMANDS.contains(rest)) {
+        arguments.splice(..1, ["coracle".into(), command.into()]);
+    }
+    if !arguments.get(1).is_some_and(|given| COMMANDS.iter().any(|command| given == command)) {
+        return Ok(arguments);
+    }
+    let (mut arguments, mut translated) = (arguments.into_iter(), Vec::new());
+    while let Some(argument) = arguments.next() {
+        let flag = argument
+            .to_str()
+            .filter(|text| text.starts_with('-'))
+            .unwrap_or_default()
+            .trim_start_matches('-');
+        let name = flag.split('=').next().unwrap_or_default();
+        if AGREED.contains(&flag) {
+            continue;
+        }
+        if let Some((_, reason)) = REFUSED
+            .iter()
+            .find(|(prefixes, _)| prefixes.iter().any(|prefix| name.starts_with(prefix)))
+        {
+            return Err(Usage(format!("--{name} cannot be honoured: {reason}; leave it out")));
+        }
+        if matches!(name, "v" | "logging-format") {
+            // The same in all of upstream's programs.
+            let value = if name == flag { arguments.next() } else { None };
+            translated.extend(crate::apiserver::translate(
+                [argument].into_iter().chain(value).collect(),
+            )?);
+        } else {
+            translated.push(argument);
+        }
+    }
+    Ok(translated)
+}

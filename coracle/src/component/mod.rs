@@ -1,0 +1,14 @@
+//! `coracle controller-manager` and `coracle scheduler`, also under upstream's names: clients of the
+//! API of which one replica works while the others wait for its Lease.
+
+mod accounts;
+mod controllers;
+mod election;
+mod flags;
+mod health;
+mod run;
+mod scheduling;
+
+pub use controllers::{Options as ControllerOptions, run as run_controllers};
+pub use flags::translate;
+pub use scheduling::{Options as SchedulerOptions, read_configuration, run as run_scheduler};

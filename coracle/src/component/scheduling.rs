@@ -1,0 +1,61 @@
+//! `coracle scheduler`.
+
+use std::path::{Path, PathBuf};
+
+use client::https::Kubeconfig;
+use scheduler::configuration::Configuration;
+
+use super::election::Election;
+use super::health::Health;
+use super::run::Replica;
+use crate::exit::Usage;
+
+const PROGRAM: &str = "kube-scheduler";
+const PORT: u16 = 10259;
+
+#[derive(Debug, clap::Args)]
+pub struct Options {
+    /// Kubeconfig with the server and the credentials [default: the one named in --config]
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+    /// A KubeSchedulerConfiguration, with profiles and the weights of plug-ins
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    election: Election,
+    #[command(flatten)]
+    health: Health,
+}
+
+pub fn run(options: Options) -> anyhow::Result<()> {
+    let file = read_configuration(options.config.as_deref())?;
+    let election = options.election.config(PROGRAM, file.leader_election)?;
+    let path = options.kubeconfig.or(file.client_connection.kubeconfig);
+    let path = path.ok_or_else(|| {
+        Usage("give --kubeconfig, or clientConnection.kubeconfig in --config".to_owned())
+    })?;
+    let kubeconfig = &Kubeconfig::read(&path)?;
+    let replica = Replica {
+        program: PROGRAM,
+        kubeconfig,
+        health: options.health,
+        default_port: PORT,
+        election,
+    };
+    replica.run(Box::new(move |cancel| {
+        let mut config = scheduler::Config::new(kubeconfig.connector(PROGRAM)?);
+        config.profiles = file.profiles;
+        config.percentage_of_nodes_to_score = file.percentage_of_nodes_to_score;
+        Ok(Box::pin(scheduler::run(config, cancel)))
+    }))
+}
+
+/// The file of `--config`, or the defaults.
+pub fn read_configuration(path: Option<&Path>) -> anyhow::Result<Configuration> {
+    let Some(path) = path else { return Ok(Configuration::default()) };
+    let decoded = api::decode::decode(api::decode::Format::Yaml, textfile::read(path)?.as_bytes());
+    let parsed = decoded
+        .map_err(|error| error.to_string())
+        .and_then(|decoded| Configuration::from_value(decoded.value));
+    Ok(parsed.map_err(|fault| Usage(format!("--config {}: {fault}", path.display())))?)
+}

@@ -1,0 +1,90 @@
+//! `coracle explain pod`: the scheduler's verdict on each node.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use client::https::Kubeconfig;
+use client::light::Pod;
+use kube::Api;
+use scheduler::verdict::Verdict;
+
+use crate::component::read_configuration;
+
+/// Time for listing the cluster.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    #[arg(value_name = "KIND", value_parser = ["pod"])]
+    _kind: String,
+    /// Name of the pod
+    #[arg(value_parser = object_name)]
+    name: String,
+    /// Namespace of the pod
+    #[arg(short, long, default_value = "default", value_parser = object_name)]
+    namespace: String,
+    /// Kubeconfig of a user who may list what the scheduler reads [default: admin.kubeconfig in the
+    /// default data directory]
+    #[arg(long, value_name = "FILE", env = "KUBECONFIG")]
+    kubeconfig: Option<PathBuf>,
+    /// The scheduler's KubeSchedulerConfiguration, if it has one
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Format of the answer
+    #[arg(short, long, default_value = "text", value_parser = ["text", "json"])]
+    output: String,
+}
+
+/// Parser of a name that becomes part of a URL.
+pub fn object_name(text: &str) -> Result<String, &'static str> {
+    let is_valid = text.starts_with(char::is_alphanumeric)
+        && text.chars().all(|letter| matches!(letter, 'a'..='z' | '0'..='9' | '-' | '.'));
+    is_valid.then(|| text.to_owned()).ok_or("a lower-case DNS name is expected")
+}
+
+pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let answer = runtime.block_on(async { tokio::time::timeout(TIMEOUT, judge(arguments)).await });
+    let (node, verdicts) = answer
+        .context("cannot list the cluster; --log-level debug shows the requests that fail")??;
+    if arguments.output == "json" {
+        println!("{:#}", serde_json::json!({"nodeName": node, "nodes": verdicts}));
+        return Ok(());
+    }
+    let place = node.map_or("has no node".to_owned(), |node| format!("is on {node}"));
+    let (fitting, all) =
+        (verdicts.iter().filter(|verdict| verdict.total.is_some()).count(), verdicts.len());
+    println!("pod {} {place}; it fits on {fitting} of {all} nodes now", arguments.name);
+    let width = verdicts.iter().map(|verdict| verdict.node.len()).fold("NODE".len(), usize::max);
+    println!("{:width$}  SCORE  REASONS", "NODE");
+    for Verdict { node, rejections, scores, total } in verdicts {
+        let reasons = rejections.iter().map(|(plugin, reason)| format!("{plugin}: {reason}"));
+        let reasons: Vec<String> = reasons
+            .chain(scores.iter().map(|(plugin, score)| format!("{plugin} {score}")))
+            .collect();
+        let total = total.map_or("-".to_owned(), |total| total.to_string());
+        println!("{node:width$}  {total:>5}  {}", reasons.join("; "));
+    }
+    Ok(())
+}
+
+async fn judge(arguments: &Arguments) -> anyhow::Result<(Option<Box<str>>, Vec<Verdict>)> {
+    let Arguments { name, namespace, .. } = arguments;
+    let configuration = read_configuration(arguments.config.as_deref())?;
+    let path = match &arguments.kubeconfig {
+        Some(path) => path.clone(),
+        None => crate::up::default_data_dir()?.join("admin.kubeconfig"),
+    };
+    let client = Kubeconfig::read(&path).context("--kubeconfig")?.client("coracle")?;
+    let pod = Api::<Pod>::namespaced(client.clone(), namespace)
+        .get_opt(name)
+        .await
+        .context("cannot read the pod")?;
+    let pod = pod.with_context(|| {
+        format!("there is no pod {name} in namespace {namespace}; choose another with -n")
+    })?;
+    let node = pod.spec.node_name.clone();
+    let verdicts = scheduler::explain(client, &configuration.profiles, pod).await;
+    Ok((node, verdicts.map_err(|fault| anyhow!("pod {name}: {fault}"))?))
+}

@@ -1,0 +1,41 @@
+//! The choice of controllers, scheduler and volume provisioner in `coracle up`.
+
+use api::Identity;
+use controller_manager::LocalVolumes;
+
+use super::control_plane::{ControlPlane, Group};
+use super::data_dir::DataDir;
+use super::node::host_name;
+
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct Workloads {
+    /// Run no controllers, so that a separate controller manager can; `ready` then means the API alone
+    #[arg(long)]
+    pub no_controller_manager: bool,
+    /// Run no scheduler, so that a separate one can
+    #[arg(long)]
+    pub no_scheduler: bool,
+    /// Do not provision volumes in the data directory, nor create the StorageClass `standard`
+    #[arg(long)]
+    no_local_volumes: bool,
+}
+
+impl Workloads {
+    pub fn local_volumes(self, data_dir: &DataDir) -> Option<LocalVolumes> {
+        let is_on = !self.no_local_volumes && !self.no_controller_manager;
+        is_on
+            .then(|| LocalVolumes { node: host_name(), directory: data_dir.path().join("volumes") })
+    }
+
+    /// In the background: a claim that comes first gets the class afterwards.
+    pub fn install_class(self, data_dir: &DataDir, cluster: &ControlPlane, group: &Group) {
+        let Some(volumes) = self.local_volumes(data_dir) else { return };
+        let admin = (cluster.connector)(Identity::new("system:apiserver", &["system:masters"]));
+        let token = group.token();
+        group.spawn(async move {
+            if let Some(Err(error)) = token.run_until_cancelled(volumes.install_class(&admin)).await {
+                tracing::warn!(%error, "cannot create the StorageClass; the next start tries again");
+            }
+        });
+    }
+}

@@ -1,0 +1,110 @@
+//! The caches that the scheduler reads, and the plug-ins that depend on them.
+
+use std::fmt::Debug;
+use std::sync::Arc;
+
+use client::light::{Node, Pod};
+use client::{Cache, cache};
+use k8s_openapi::api::core::v1::{Affinity, Namespace};
+use kube::{Api, Client, Resource};
+use serde::de::DeserializeOwned;
+use tokio_util::sync::CancellationToken;
+
+use crate::cluster::Budget;
+use crate::configuration::ProfileSettings;
+use crate::framework::Profile;
+use crate::plugins::{Storage, VolumeBinding};
+
+/// Field selector for pods that use or request resources of a node.
+const NOT_TERMINATED: &str = "status.phase!=Succeeded,status.phase!=Failed";
+
+pub(super) struct Sources {
+    pub nodes: Cache<Node>,
+    pub pods: Cache<Pod>,
+    pub namespaces: Cache<Namespace>,
+    pub budgets: Cache<Budget>,
+    pub storage: Storage,
+    pub volume_binding: Arc<VolumeBinding>,
+}
+
+impl Sources {
+    pub fn start(client: &Client, token: &CancellationToken) -> Self {
+        let (unfinished, every) = (cache::Config::fields(NOT_TERMINATED), cache::Config::default());
+        let storage = Storage {
+            claims: all(client, token),
+            volumes: all(client, token),
+            classes: all(client, token),
+        };
+        Self {
+            nodes: all(client, token),
+            pods: Cache::start_pruned(Api::all(client.clone()), unfinished, token.clone(), prune),
+            namespaces: Cache::start_pruned(
+                Api::all(client.clone()),
+                every,
+                token.clone(),
+                prune_namespace,
+            ),
+            budgets: all(client, token),
+            volume_binding: Arc::new(VolumeBinding::new(client.clone(), storage.clone())),
+            storage,
+        }
+    }
+
+    pub async fn synced(&self) {
+        self.nodes.synced().await;
+        self.pods.synced().await;
+        self.namespaces.synced().await;
+        self.budgets.synced().await;
+        self.storage.claims.synced().await;
+        self.storage.volumes.synced().await;
+        self.storage.classes.synced().await;
+    }
+
+    /// Completes the plug-ins of `base`, and derives the configured profiles from them.
+    pub fn profiles(&self, mut base: Profile, settings: &[ProfileSettings]) -> Profile {
+        base.pre_filter.push(self.volume_binding.clone());
+        base.filter.push(self.volume_binding.clone());
+        base.reserve.push(self.volume_binding.clone());
+        base.pre_bind.push(self.volume_binding.clone());
+        let Some((first, others)) = settings.split_first() else { return base };
+        let others = others.iter().map(|other| other.apply(base.clone())).collect();
+        Profile { others, ..first.apply(base) }
+    }
+}
+
+fn all<K>(client: &Client, token: &CancellationToken) -> Cache<K>
+where
+    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+{
+    Cache::start(Api::all(client.clone()), cache::Config::default(), token.clone())
+}
+
+/// Drops the fields of assigned pods that are not used, because most pods are assigned: what
+/// remains is their resources, labels, and rules about other pods.
+fn prune(pod: &mut Pod) {
+    pod.metadata.annotations = None;
+    pod.metadata.owner_references = None;
+    if pod.spec.node_name.is_some() {
+        pod.spec.affinity = pod.spec.affinity.take().and_then(without_node_affinity);
+        pod.spec.tolerations = Vec::new();
+        pod.spec.topology_spread_constraints = Vec::new();
+        pod.status.conditions = Vec::new();
+        pod.status.container_statuses = Vec::new();
+        pod.status.init_container_statuses = Vec::new();
+        pod.status.pod_ips = Vec::new();
+        pod.spec.containers.iter_mut().for_each(|container| container.image = None);
+    }
+}
+
+fn without_node_affinity(mut affinity: Box<Affinity>) -> Option<Box<Affinity>> {
+    affinity.node_affinity = None;
+    (affinity.pod_affinity.is_some() || affinity.pod_anti_affinity.is_some()).then_some(affinity)
+}
+
+/// Keeps only the labels.
+fn prune_namespace(namespace: &mut Namespace) {
+    namespace.metadata.annotations = None;
+    namespace.metadata.managed_fields = None;
+    namespace.spec = None;
+    namespace.status = None;
+}
