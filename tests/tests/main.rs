@@ -14,3 +14,4 @@ mod pods;
 mod readme;
 mod rootless;
 mod survival;
+mod workloads;

@@ -56,6 +56,6 @@ pub fn read_configuration(path: Option<&Path>) -> anyhow::Result<Configuration> 
     let decoded = api::decode::decode(api::decode::Format::Yaml, textfile::read(path)?.as_bytes());
     let parsed = decoded
         .map_err(|error| error.to_string())
-        .and_then(|decoded| Configuration::from_value(decoded.value));
+        .and_then(|decoded| Configuration::from_value(decoded.object));
     Ok(parsed.map_err(|fault| Usage(format!("--config {}: {fault}", path.display())))?)
 }

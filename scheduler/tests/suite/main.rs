@@ -1,6 +1,7 @@
 //! The scheduler's tests, in one binary.
 
 mod cluster;
+mod configuration;
 mod fake;
 mod filters;
 mod messages;

@@ -65,3 +65,25 @@ fn no_eviction_while_terminating_pods_free_enough() {
     assert_eq!(victims(&mut world, important("p", 10, "2")), None);
     assert!(victims(&mut world, important("p", 10, "4")).is_some());
 }
+
+#[test]
+fn a_disruption_budget_outweighs_priority() {
+    let guarded = || labelled(important("guarded", 1, "2"), json!({"app": "db"}));
+    for (allowed, victim) in [(0, "plain"), (1, "guarded")] {
+        let budget = json!({
+            "metadata": {"name": "db", "namespace": "default"},
+            "spec": {"selector": {"matchLabels": {"app": "db"}}},
+            "status": {"disruptionsAllowed": allowed},
+        });
+        let together =
+            World::new([node("a")]).with(guarded(), "a").with(important("plain", 2, "2"), "a");
+        let apart = World::new([node("a"), node("b")])
+            .with(guarded(), "a")
+            .with(important("plain", 2, "2"), "b");
+        for (mut world, cpu) in [(together, "2"), (apart, "4")] {
+            world.cluster.budgets =
+                client::Cache::of([serde_json::from_value(budget.clone()).unwrap()]);
+            assert_eq!(victims(&mut world, important("p", 10, cpu)).unwrap().1, [victim]);
+        }
+    }
+}
