@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
+use super::descriptions::describe;
 use crate::schema::{Field, ListType, Presence, Schema, Type, definition, lookup};
 
 const PREFIX: &str = "io.k8s.";
@@ -71,7 +72,8 @@ impl Components {
     pub(super) fn into_schemas(mut self) -> Map<String, Value> {
         while let Some(name) = self.pending.pop_first() {
             let Some(schema) = definition(name) else { continue };
-            let written = self.write(schema);
+            let mut written = self.write(schema);
+            describe(name, &mut written);
             self.schemas.insert(format!("{PREFIX}{name}"), written);
         }
         self.schemas

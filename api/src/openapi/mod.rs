@@ -6,6 +6,7 @@
 
 mod components;
 mod custom;
+mod descriptions;
 mod gnostic;
 mod operations;
 mod parameters;
