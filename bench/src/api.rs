@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::Request;
 use http_body_util::{BodyExt, Full};
+use hyper::body::Incoming;
 use hyper::client::conn::http1::SendRequest;
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
@@ -16,6 +17,8 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::cluster::Cluster;
+
+pub const JSON: &str = "application/json";
 
 /// The administrator's TLS configuration, from the kubeconfig.
 pub fn tls(cluster: &Cluster) -> anyhow::Result<Arc<ClientConfig>> {
@@ -59,22 +62,36 @@ impl Client {
         path: &str,
         body: Bytes,
     ) -> anyhow::Result<usize> {
+        let mut body = self.send(method, path, JSON, body).await?;
+        let mut size = 0;
+        while let Some(frame) = body.frame().await {
+            size += frame?.data_ref().map_or(0, Bytes::len);
+        }
+        Ok(size)
+    }
+
+    /// Sends one request and returns the body of a successful response. A PATCH is a server-side apply.
+    pub async fn send(
+        &mut self,
+        method: &str,
+        path: &str,
+        accept: &str,
+        body: Bytes,
+    ) -> anyhow::Result<Incoming> {
         self.sender.ready().await?;
         let request = Request::builder()
             .method(method)
             .uri(path)
             .header("host", &self.host)
-            .header("content-type", "application/json")
-            .header("accept", "application/json")
+            .header(
+                "content-type",
+                if method == "PATCH" { "application/apply-patch+yaml" } else { JSON },
+            )
+            .header("accept", accept)
             .body(Full::new(body))?;
         let response = self.sender.send_request(request).await?;
         let status = response.status();
-        let mut body = response.into_body();
-        let mut size = 0;
-        while let Some(frame) = body.frame().await {
-            size += frame?.data_ref().map_or(0, Bytes::len);
-        }
         ensure!(status.is_success(), "{method} {path}: {status}");
-        Ok(size)
+        Ok(response.into_body())
     }
 }

@@ -41,7 +41,7 @@ impl Cluster {
         self.child.id()
     }
 
-    fn data_dir(&self) -> PathBuf {
+    pub fn data_dir(&self) -> PathBuf {
         self.directory.path().join("data")
     }
 

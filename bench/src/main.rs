@@ -6,6 +6,7 @@
 
 mod api;
 mod cluster;
+mod kubernetes;
 mod kv;
 mod objects;
 mod pods;
@@ -29,9 +30,10 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
     arg_required_else_help = true
 )]
 struct Arguments {
-    /// The binary to measure
-    #[arg(long, default_value = "target/release/coracle", value_name = "FILE")]
-    binary: PathBuf,
+    /// The binary to measure [default: target/dist/coracle for a bench of that profile, else
+    /// target/release/coracle]
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
     #[command(subcommand)]
     command: Command,
 }
@@ -47,6 +49,8 @@ enum Command {
     Objects(objects::Options),
     /// All of the above with their defaults
     All,
+    /// Comparison of the API with a stock kube-apiserver on etcd
+    Api(kubernetes::Options),
     /// Rows of the store's benchmark against any running etcd v3 endpoint
     Store(kv::Options),
     /// Comparison of the store with a real etcd, one after the other on the same disk: figures and
@@ -64,6 +68,10 @@ enum Command {
 
 fn main() -> anyhow::Result<()> {
     let Arguments { binary, command } = Arguments::parse();
+    let sibling = std::env::current_exe()?.with_file_name("coracle");
+    let default =
+        if sibling.ends_with("dist/coracle") { sibling } else { "target/release/coracle".into() };
+    let binary = binary.unwrap_or(default);
     // The store's client is single-threaded by intent: it shares the machine with the server.
     let mut builder = match command {
         Command::Store(_) | Command::Compare(_) | Command::Failover(_) => {
@@ -86,6 +94,7 @@ async fn run(binary: &Path, command: Command) -> anyhow::Result<()> {
             pods::run(&binary, &pods::Options::default()).await?;
             objects::run(&binary, &objects::Options::default()).await
         }
+        Command::Api(options) => kubernetes::run(&existing(binary)?, &options).await,
         Command::Store(options) => kv::run(&options).await,
         Command::Compare(options) => kv::compare(binary, &options).await,
         Command::Failover(options) => kv::failover(&existing(binary)?, &options).await,

@@ -1,4 +1,4 @@
-//! Memory and CPU time of a process, from `/proc`.
+//! Measured processes: their memory and CPU time from `/proc`, and ports for them.
 
 use std::time::Duration;
 
@@ -38,4 +38,13 @@ pub fn cpu(pid: u32) -> anyhow::Result<Duration> {
     let ticks = fields[11].parse::<u64>()? + fields[12].parse::<u64>()?;
     let per_second = nix::unistd::sysconf(nix::unistd::SysconfVar::CLK_TCK)?.unwrap_or(100);
     Ok(Duration::from_secs_f64(ticks as f64 / per_second as f64))
+}
+
+pub fn free_ports(count: usize) -> anyhow::Result<Vec<u16>> {
+    let bound: Vec<_> =
+        (0..count).map(|_| std::net::TcpListener::bind("127.0.0.1:0")).collect::<Result<_, _>>()?;
+    Ok(bound
+        .iter()
+        .map(|socket| socket.local_addr().map(|a| a.port()))
+        .collect::<Result<_, _>>()?)
 }

@@ -11,6 +11,7 @@ use rustls::ClientConfig;
 use store_proto::etcdserverpb as pb;
 
 use super::workloads::RANGE;
+use crate::process::free_ports;
 use crate::wire::{Connection, Endpoint, client_tls};
 
 /// Timeout of a server's first response.
@@ -214,13 +215,4 @@ async fn answers(endpoint: &Endpoint) -> bool {
     };
     let answer = tokio::time::timeout(Duration::from_secs(1), next_request).await;
     matches!(answer, Ok(Ok(_)))
-}
-
-fn free_ports(count: usize) -> anyhow::Result<Vec<u16>> {
-    let bound: Vec<_> =
-        (0..count).map(|_| std::net::TcpListener::bind("127.0.0.1:0")).collect::<Result<_, _>>()?;
-    Ok(bound
-        .iter()
-        .map(|socket| socket.local_addr().map(|a| a.port()))
-        .collect::<Result<_, _>>()?)
 }
