@@ -1,0 +1,59 @@
+"""A cluster of hosts made of network namespaces, whose default route leads nowhere."""
+
+import ctypes
+import os
+import subprocess
+import sys
+
+from images import output
+
+CLONE_NEWNET = 0x40000000
+NETWORK = "198.51.100"
+
+
+def ip(commands, enter=()):
+    subprocess.run([*enter, "ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
+
+
+def addressed(link, number):
+    return ["link set lo up", f"address add {NETWORK}.{number}/24 dev {link}", f"link set {link} up",
+            f"route add default via {NETWORK}.254"]
+
+
+def spawn(stack, command, log):
+    process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=open(log, "w"), text=True))
+    stack.callback(process.terminate)
+    return process
+
+
+def start(stack, options, work):
+    """Moves this process to the first host, starts all nodes, and returns the kubeconfig."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
+        sys.exit(f"cannot make a network namespace: {os.strerror(ctypes.get_errno())}")
+    ip(["link add lan type bridge", *addressed("lan", 1)])
+    data, log = work / "host-1", options.out / "host-1.log"
+    output(options.binary, "image", "import", "--data-dir", data, work / "images.tar")
+    up = [options.binary, "up", "--runtime", "containers", "--bind-address", f"{NETWORK}.1", "--data-dir", data]
+    if not spawn(stack, up, log).stdout.readline().startswith("ready in"):
+        sys.exit(f"the cluster did not start:\n{log.read_text()}")
+    for number in range(2, options.nodes + 1):
+        join(stack, options, work, number)
+    return data / "admin.kubeconfig"
+
+
+def join(stack, options, work, number):
+    name, first = f"host-{number}", work / "host-1"
+    holder = spawn(stack, ["unshare", "--net", "sh", "-c", "echo; exec sleep infinity"], os.devnull)
+    holder.stdout.readline()
+    enter = ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
+    ip([f"link add {name} type veth peer name eth0 netns {holder.pid}", f"link set {name} master lan up"])
+    ip(addressed("eth0", number), enter)
+    data, bootstrap = work / name, work / f"{name}.conf"
+    output(options.binary, "image", "import", "--data-dir", data, work / "images.tar")
+    admin = f"--kubeconfig={first / 'admin.kubeconfig'}"
+    bootstrap.write_text(output(options.binary, "token", "create", "--print-kubeconfig", admin))
+    kubelet = [options.binary, "kubelet", "--runtime", "containers", "--hostname-override", name, "--root-dir", data,
+               "--bootstrap-kubeconfig", bootstrap, "--kubeconfig", data / "kubelet.conf", "--cluster-dns", "10.96.0.10"]
+    spawn(stack, [*enter, *kubelet], options.out / f"{name}.log")
+    for state in ["create", "condition=Ready"]:
+        output(options.peers / "kubectl", admin, "wait", f"--for={state}", f"node/{name}", "--timeout=60s")

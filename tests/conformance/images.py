@@ -1,0 +1,109 @@
+"""Stand-ins for the images of the official suite, made of this machine's programs: no registry is needed."""
+
+import hashlib
+import io
+import json
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+# Programs of which busybox's own version will not do, with their Debian packages. Its shell drops variables
+# such as `data-1`.
+TOOLS = {"bash": "bash", "curl": "curl", "dig": "dnsutils", "getent": "libc-bin", "nc.openbsd": "netcat-openbsd"}
+LINKS = {"bin/sh": "bash", "bin/nc": "nc.openbsd", "usr/bin": "../bin", "agnhost-2": "agnhost", "var/run": "../run"}
+FILES = {
+    "etc/passwd": b"root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n",
+    "etc/group": b"root:x:0:\nnobody:x:65534:\n",
+    "usr/share/nginx/html/index.html": b"<h1>Welcome to nginx!</h1>\n",
+}
+
+
+def output(*command):
+    return subprocess.run(command, check=True, capture_output=True, text=True).stdout
+
+
+def installed(program, package):
+    return Path(shutil.which(program) or sys.exit(f"{program} is missing: install the package {package}"))
+
+
+def tar(files, links=None, directories=()):
+    """An archive of files (name to bytes or Path), symbolic links and world-writable directories."""
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w") as archive:
+        for name in directories:
+            entry = tarfile.TarInfo(name)
+            entry.type, entry.mode = tarfile.DIRTYPE, 0o1777
+            archive.addfile(entry)
+        for name, content in files.items():
+            content = content.read_bytes() if isinstance(content, Path) else content
+            entry = tarfile.TarInfo(name)
+            entry.size, entry.mode = len(content), 0o755
+            archive.addfile(entry, io.BytesIO(content))
+        for name, target in (links or {}).items():
+            entry = tarfile.TarInfo(name)
+            entry.type, entry.linkname = tarfile.SYMTYPE, target
+            archive.addfile(entry)
+    return buffer.getvalue()
+
+
+def base_layer():
+    files = {**FILES, "bin/busybox": installed("busybox", "busybox-static")}
+    for program, package in TOOLS.items():
+        files[f"bin/{program}"] = path = installed(program, package)
+        files.update({library[1:]: Path(library) for library in re.findall(r"/\S+", output("ldd", path))})
+    applets = {f"bin/{name}": "busybox" for name in output("busybox", "--list").split()}
+    links = {name: target for name, target in {**applets, **LINKS}.items() if name not in files}
+    return tar(files, links, ["tmp", "run", "root", "uploads"])
+
+
+def recipes(peers, module):
+    """Further files and the configuration of each image, by the last part of its repository."""
+    porter = module / "test/images/agnhost/porter"
+    agnhost = {"agnhost": peers / "agnhost", **{name: porter / name for name in ["localhost.crt", "localhost.key"]}}
+
+    def until_stopped(command):
+        return {"Cmd": ["sh", "-c", f"trap 'exit 0' TERM; {command} & wait"]}
+
+    def pictures(name):
+        return {"www/data.json": json.dumps({"image": f"{name}.jpg"}).encode()}, until_stopped("httpd -f -h /www")
+
+    return {
+        "agnhost": (agnhost, {"Entrypoint": ["/agnhost"], "Cmd": ["pause"]}),
+        "busybox": ({}, {"Cmd": ["sh"]}),
+        "etcd": ({"usr/local/bin/etcd": peers / "etcd"}, {"Cmd": ["etcd"]}),
+        "glibc-dns-testing": ({}, {"Cmd": ["sh"]}),
+        "kitten": pictures("kitten"),
+        "nautilus": pictures("nautilus"),
+        "nginx": ({}, until_stopped("httpd -f -h /usr/share/nginx/html")),
+        "nonroot": ({}, {"Cmd": ["sh"], "User": "1234"}),
+        "pause": ({}, until_stopped("sleep inf")),
+        "sample-apiserver": ({"server": peers / "sample-apiserver"}, {"Entrypoint": ["/server"]}),
+    }
+
+
+def write(path, peers, module):
+    """Writes all images into one archive, as `docker save` does."""
+    wanted = output(peers / "e2e.test", "--list-images").split()
+    platform = {"os": "linux", "architecture": output("go", "env", "GOARCH").strip()}
+    blobs, manifest = {}, []
+
+    def add(blob):
+        digest = hashlib.sha256(blob).hexdigest()
+        blobs[digest] = blob
+        return digest
+
+    base = add(base_layer())
+    for name, (files, settings) in recipes(peers, module).items():
+        layers = [base, add(tar(files))] if files else [base]
+        # Tests of updates tell images apart by their ids, so each tag is an image of its own.
+        for tag in (tag for tag in wanted if f"/{name}:" in tag and "authenticated" not in tag):
+            config = {
+                **platform,
+                "config": {**settings, "Env": ["PATH=/usr/local/bin:/bin"], "Labels": {"stands-in-for": tag}},
+                "rootfs": {"type": "layers", "diff_ids": [f"sha256:{layer}" for layer in layers]},
+            }
+            manifest.append({"Config": add(json.dumps(config).encode()), "RepoTags": [tag], "Layers": layers})
+    path.write_bytes(tar({**blobs, "manifest.json": json.dumps(manifest).encode()}))

@@ -1,0 +1,38 @@
+"""Summary of ginkgo's JSON report: results by area, failures by cause."""
+
+import json
+import re
+from collections import defaultdict
+
+
+def name(spec):
+    return " ".join([*spec["ContainerHierarchyTexts"], spec["LeafNodeText"]])
+
+
+def cause(spec):
+    """The failure's message without what differs from run to run."""
+    message = re.sub(r"0x[0-9a-f]+|\d{4,}|\d+\.\d+s", "N", spec["Failure"]["Message"])
+    return f"{spec['State']}: {' '.join(message.split())[:300]}"
+
+
+def summarize(path):
+    """Prints the summary and writes the log of each failure beside the report. True if all tests passed."""
+    specs = json.loads(path.read_text())[0]["SpecReports"]
+    # A test that skips itself has a reason; one that was not selected has none.
+    tests = [spec for spec in specs if spec["LeafNodeType"] == "It" and (spec["State"] == "passed" or "Failure" in spec)]
+    areas, causes = defaultdict(list), defaultdict(list)
+    for test in tests:
+        areas[name(test).split()[0].strip("[]")].append(test)
+        if test["State"] != "passed":
+            causes[cause(test)].append(test)
+    for text, failed in sorted(causes.items(), key=lambda item: -len(item[1])):
+        print(text)
+        for test in failed:
+            print(f"    {name(test)}")
+            log = path.with_name(re.sub(r"\W+", "-", name(test)).strip("-")[:200] + ".log")
+            where = "{FileName}:{LineNumber}".format(**test["Failure"]["Location"])
+            log.write_text(f"{test.get('CapturedGinkgoWriterOutput', '')}\n{where}\n{test['Failure']['Message']}\n")
+    print("\n| area | passed | of |\n|---|---|---|")
+    for area, group in [*sorted(areas.items()), ("all", tests)]:
+        print(f"| {area} | {sum(test['State'] == 'passed' for test in group)} | {len(group)} |")
+    return bool(tests) and not causes
