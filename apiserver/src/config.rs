@@ -10,6 +10,7 @@ use certs::{LiveClient, LiveTokenKeys};
 use ipnet::Ipv4Net;
 use store::Store;
 
+use crate::access::Access;
 use crate::clock::{SharedSources, SystemSources};
 use crate::compaction;
 
@@ -24,6 +25,7 @@ pub type CertificateEnds = Arc<dyn Fn() -> Vec<(String, SystemTime)> + Send + Sy
 
 pub struct Config {
     pub store: Arc<dyn Store>,
+    pub access: Access,
     /// Range of the clusterIPs; its first address is that of the Service `kubernetes`.
     pub service_cidr: Ipv4Net,
     pub node_ports: RangeInclusive<u16>,
@@ -49,6 +51,7 @@ impl Config {
     pub fn new(store: Arc<dyn Store>, service_cidr: Ipv4Net, advertise: SocketAddr) -> Self {
         Self {
             store,
+            access: Access::default(),
             service_cidr,
             node_ports: DEFAULT_NODE_PORTS,
             advertise,

@@ -10,8 +10,10 @@
 //! cluster's own components call it without a socket, with their `api::Identity` as a request
 //! extension.
 
+pub mod access;
 pub mod admission;
 mod authn;
+mod authz;
 mod bootstrap;
 mod cache;
 mod chain;
@@ -44,7 +46,7 @@ mod websocket;
 
 pub use bootstrap::BootstrapError;
 pub use cache::ReflectorError;
-pub use chain::{Attributes, Authorizer, BuiltinAuthorizer, Path, ResourcePath, Rules};
+pub use chain::{Attributes, Authorizer, Path, ResourcePath};
 pub use clock::{SharedSources, Sources, SystemSources};
 pub use config::{CertificateEnds, Config, DEFAULT_NODE_PORTS};
 pub use server::{ApiServer, Error};

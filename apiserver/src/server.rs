@@ -11,9 +11,10 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::authz::Authorizers;
 use crate::bootstrap::{self, BootstrapError};
 use crate::cache::ReflectorError;
-use crate::chain::{Authorizer, BuiltinAuthorizer, handle};
+use crate::chain::handle;
 use crate::config::Config;
 use crate::definitions::Definitions;
 use crate::kinds::service::ServiceNetwork;
@@ -48,7 +49,7 @@ impl ApiServer {
     pub async fn new(config: Config) -> Result<Self, Error> {
         let network =
             ServiceNetwork { cidr: config.service_cidr, node_ports: config.node_ports.clone() };
-        let authorizer: Arc<dyn Authorizer> = Arc::new(BuiltinAuthorizer);
+        let authorizer = Arc::new(Authorizers::default());
         let registry = Arc::new(Registry::new(
             &config.rows,
             config.store.clone(),
@@ -57,6 +58,7 @@ impl ApiServer {
             authorizer.clone(),
             config.advertise.to_string(),
         ));
+        authorizer.start(&config.access.authorizers, &registry);
         let token_keys = match config.token_keys {
             Some(keys) => keys,
             None => TokenKeys::generate()?.into(),
@@ -79,7 +81,10 @@ impl ApiServer {
         });
         let server = Self { state, tasks };
         let (registry, stopping) = (&server.state.registry, server.state.stopping.clone());
-        bootstrap::run(registry, config.advertise, &network).await?;
+        tokio::try_join!(
+            bootstrap::reconcile_roles(registry, &*config.store, config.access.default_roles),
+            bootstrap::run(registry, config.advertise, &network),
+        )?;
         let keep = bootstrap::keep(registry.clone(), config.advertise, network, stopping.clone());
         server.tasks.spawn(keep);
         let mut definitions = Definitions::new(registry.clone());

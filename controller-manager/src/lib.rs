@@ -28,6 +28,7 @@ mod orphans;
 mod owner;
 mod pod_gc;
 mod replicaset;
+mod role_aggregation;
 mod root_ca;
 mod run;
 mod service_account;

@@ -8,7 +8,7 @@ use api::{Identity, Status};
 use serde_json::{Value, json};
 
 use super::{Lister, Operation, Request, chain};
-use crate::chain::BuiltinAuthorizer;
+use crate::authz::testing::FixedRoles;
 
 /// Existing objects by plural, namespace and name.
 #[derive(Default)]
@@ -124,7 +124,7 @@ impl Case {
             namespace: self.namespace,
             name: self.name,
             identity: &self.identity,
-            authorizer: &BuiltinAuthorizer,
+            authorizer: &FixedRoles,
             dry_run: false,
             object: self.object.as_mut(),
             old: self.old.as_ref(),

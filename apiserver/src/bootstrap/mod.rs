@@ -3,8 +3,12 @@
 mod addresses;
 mod api_services;
 mod objects;
+mod policy;
 mod run;
 mod write;
 
 pub use api_services::keep as keep_api_services;
+#[cfg(test)]
+pub use policy::parse_rule;
+pub use policy::{DefaultRoles, default_rules, reconcile as reconcile_roles};
 pub use run::{BootstrapError, keep, run};

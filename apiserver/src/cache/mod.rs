@@ -15,6 +15,7 @@
 
 mod change;
 mod entry;
+mod index;
 mod reflector;
 mod resource_cache;
 mod ring;
@@ -22,6 +23,7 @@ mod watchers;
 
 pub use change::{Change, ChangeType, frame};
 pub use entry::Entry;
+pub use index::{Index, Indexed};
 pub use reflector::{Caches, Reflector, ReflectorError};
 pub use resource_cache::{Objects, ResourceCache, Snapshot};
 pub use ring::{Cursor, Lagged};

@@ -4,19 +4,16 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use api::{Identity, Status};
+use api::Status;
 use axum::body::Body;
 use futures::FutureExt;
 use http::header::ACCEPT;
 use http::{HeaderName, HeaderValue, Method, Request, Response};
 use tokio::time::Instant;
 
-use super::authz::{self, Attributes};
 use super::deadline::deadline;
-use super::impersonation::acting;
 use super::request_info::{Path, verb};
-use super::{body, warnings};
-use crate::authn::authenticate;
+use super::{authorization, body, gate, warnings};
 use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
 use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
@@ -116,18 +113,12 @@ async fn answer(
         state.metrics.observe_client_certificate(end.left(SystemTime::now()));
     }
     let uri_path = request.uri().path().to_owned();
-    let known = request.extensions().get::<Identity>().cloned();
-    let identity = authenticate(state, request.headers(), known).await;
-    let acting_as =
-        identity.and_then(|identity| acting(identity, request.headers(), &*state.authorizer));
-    let identity = match acting_as {
+    let target = authorization::target(path, verb, &query);
+    let head = (request.headers(), request.extensions());
+    let identity = match gate::pass(state, head, verb, &target, &uri_path).await {
         Ok(identity) => identity,
         Err(status) => return status_response(&status),
     };
-    let attributes = Attributes { identity: &identity, verb, path, uri_path: &uri_path };
-    if !state.authorizer.allows(&attributes) {
-        return status_response(&authz::refusal(&attributes));
-    }
     let deadline = match deadline(query.get("timeout")) {
         Ok(deadline) => deadline,
         Err(status) => return status_response(&status),

@@ -1,180 +1,215 @@
 //! Impersonation: `Impersonate-User` and its companions (`kubectl --as`).
 //!
-//! The request is carried out as another user, if the authenticated one may do that. The headers
-//! are never ignored: a request that asks for fewer rights than its certificate has must not run
-//! with more.
-
-use std::collections::BTreeMap;
+//! A client needs the verb `impersonate` for the user and each of its attributes. Or it is constrained:
+//! it has `impersonate:<mode>` for them, and `impersonate-on:<mode>:<verb>` for what it does as that user.
 
 use api::resource::authentication;
+use api::validation::names;
 use api::{Identity, Status};
 use http::HeaderMap;
 use percent_encoding::percent_decode_str;
 
-use super::authz::{Attributes, Authorizer, refusal};
-use super::request_info::{Path, ResourcePath};
+use super::authorization::require;
+use super::{Attributes, Path, ResourcePath};
+use crate::authz::{MASTERS, forbidden};
+use crate::state::State;
 
-const USER: &str = "impersonate-user";
-const GROUP: &str = "impersonate-group";
-const UID: &str = "impersonate-uid";
-const EXTRA_PREFIX: &str = "impersonate-extra-";
-
+const PREFIX: &str = "impersonate-";
 const ANONYMOUS: &str = "system:anonymous";
 const AUTHENTICATED: &str = "system:authenticated";
 const UNAUTHENTICATED: &str = "system:unauthenticated";
+/// The mode in which a pod impersonates the node that it runs on.
+const OWN_NODE: &str = "associated-node";
 
-/// The identity that a request acts as: `identity` itself without the headers. 400 if there is no
-/// user or a header is not text, 403 if the user, one of the groups, the uid or an extra field may not
-/// be impersonated.
-pub fn acting(
-    identity: Identity,
+/// The identity that a request acts as; `None` without the headers.
+pub async fn acting(
+    state: &State,
+    request: &Attributes<'_>,
     headers: &HeaderMap,
-    authorizer: &dyn Authorizer,
+) -> Result<Option<Identity>, Status> {
+    let Some(wanted) = wanted(headers)? else { return Ok(None) };
+    Box::pin(authorize(state, request, wanted)).await.map(Some)
+}
+
+async fn authorize(
+    state: &State,
+    request: &Attributes<'_>,
+    mut wanted: Identity,
 ) -> Result<Identity, Status> {
-    let texts = |name: &str| {
-        headers
-            .get_all(name)
-            .iter()
-            .map(|value| value.to_str().map(str::to_owned))
-            .collect::<Result<Vec<_>, _>>()
-            .map_err(|_| Status::bad_request(format!("the header {name} is not plain text")))
+    let Err(mut refusal) = require_all(state, request, "impersonate", parts(&wanted, None)).await
+    else {
+        return Ok(complete(wanted));
     };
-    let user = texts(USER)?.into_iter().next().unwrap_or_default();
-    let mut groups = texts(GROUP)?;
-    if user.is_empty() {
-        let companions = [GROUP, UID].iter().any(|name| headers.contains_key(*name))
-            || headers.keys().any(|name| name.as_str().starts_with(EXTRA_PREFIX));
-        return if companions || headers.contains_key(USER) {
-            Err(Status::bad_request("a group, uid or extra is impersonated without a user"))
-        } else {
-            Ok(identity)
-        };
-    }
-    let account = user.strip_prefix("system:serviceaccount:").and_then(|rest| rest.split_once(':'));
-    let asked = match account {
-        Some((namespace, name)) => resource("serviceaccounts", namespace, name),
-        None => resource("users", "", &user),
-    };
-    let uid = texts(UID)?.into_iter().next().unwrap_or_default();
-    let mut extra = BTreeMap::new();
-    for name in headers.keys() {
-        if let Some(key) = name.as_str().strip_prefix(EXTRA_PREFIX) {
-            let key = percent_decode_str(key).decode_utf8_lossy().into_owned();
-            extra.insert(key, texts(name.as_str())?);
+    for mode in modes(&wanted, request.identity) {
+        let verb = &format!("impersonate-on:{mode}:{}", request.verb);
+        if require(state, &Attributes { verb, ..*request }).await.is_err() {
+            continue;
+        }
+        let verb = format!("impersonate:{mode}");
+        match require_all(state, request, &verb, parts(&wanted, Some(mode))).await {
+            Ok(()) => {
+                wanted.groups.extend(node(&wanted.user).map(|_| "system:nodes".to_owned()));
+                return Ok(complete(wanted));
+            }
+            Err(closer) => refusal = closer,
         }
     }
-    let paths = std::iter::once(asked)
-        .chain(groups.iter().map(|name| resource("groups", "", name)))
-        .chain((!uid.is_empty()).then(|| attribute("uids", "", &uid)))
-        .chain(extra.iter().flat_map(|(key, values)| {
-            values.iter().map(move |value| attribute("userextras", key, value))
-        }));
-    for path in paths {
-        let path = Path::Resource(path);
-        let attributes =
-            Attributes { identity: &identity, verb: "impersonate", path: &path, uri_path: "" };
-        if !authorizer.allows(&attributes) {
-            return Err(refusal(&attributes));
-        }
-    }
-    if let (Some((namespace, _)), true) = (account, groups.is_empty()) {
-        groups.push("system:serviceaccounts".to_owned());
-        groups.push(format!("system:serviceaccounts:{namespace}"));
-    }
-    let everyone = if user == ANONYMOUS { UNAUTHENTICATED } else { AUTHENTICATED };
-    if !groups.iter().any(|group| group == AUTHENTICATED || group == UNAUTHENTICATED) {
-        groups.push(everyone.to_owned());
-    }
-    Ok(Identity { user, uid, groups, extra })
+    Err(refusal)
 }
 
-fn resource(plural: &str, namespace: &str, name: &str) -> ResourcePath {
-    ResourcePath {
-        version: "v1".to_owned(),
-        plural: plural.to_owned(),
-        namespace: namespace.to_owned(),
-        name: name.to_owned(),
-        ..ResourcePath::default()
+async fn require_all(
+    state: &State,
+    request: &Attributes<'_>,
+    verb: &str,
+    parts: Vec<ResourcePath>,
+) -> Result<(), Status> {
+    for part in parts {
+        let excluded = excluded(&part).filter(|_| verb != "impersonate");
+        let attributes = Attributes { verb, path: &Path::Resource(part), ..*request };
+        if let Some(what) = excluded {
+            return Err(forbidden(&attributes, &format!("impersonating {what} is not allowed")));
+        }
+        require(state, &attributes).await?;
+    }
+    Ok(())
+}
+
+/// Description of an attribute that no constrained mode allows.
+fn excluded(part: &ResourcePath) -> Option<&'static str> {
+    let key = &part.subresource;
+    match (part.plural.as_str(), part.name.as_str()) {
+        ("groups", MASTERS) => Some("the system:masters group"),
+        ("groups", "") => Some("the empty string group"),
+        ("userextras", "") => Some("the empty string value in extra"),
+        ("userextras", _)
+            if !names::domain_prefixed_path(key).is_empty() || *key != key.to_lowercase() =>
+        {
+            Some("an invalid key in extra")
+        }
+        _ => None,
     }
 }
 
-/// An attribute of a user, which upstream has in another group than users.
-fn attribute(plural: &str, subresource: &str, name: &str) -> ResourcePath {
-    ResourcePath {
-        group: authentication::GROUP.to_owned(),
-        subresource: subresource.to_owned(),
-        ..resource(plural, "", name)
+/// The user in the headers. Unlike upstream an empty name is refused: a request that asks for fewer
+/// rights than its client has must not run with more.
+fn wanted(headers: &HeaderMap) -> Result<Option<Identity>, Status> {
+    let mut wanted: Option<Identity> = None;
+    for (name, value) in headers {
+        let Some(field) = name.as_str().strip_prefix(PREFIX) else { continue };
+        let value = String::from_utf8(value.as_bytes().to_vec())
+            .map_err(|_| Status::bad_request(format!("the header {name} is not UTF-8")))?;
+        let wanted = wanted.get_or_insert_default();
+        match (field, field.strip_prefix("extra-")) {
+            ("user", _) if wanted.user.is_empty() => wanted.user = value,
+            ("uid", _) if wanted.uid.is_empty() => wanted.uid = value,
+            ("group", _) => wanted.groups.push(value),
+            (_, Some(key)) => {
+                let key = percent_decode_str(key).decode_utf8_lossy().into_owned();
+                wanted.extra.entry(key).or_default().push(value);
+            }
+            _ => {}
+        }
     }
+    if wanted.as_ref().is_some_and(|wanted| wanted.user.is_empty()) {
+        return Err(Status::bad_request("a group, uid or extra is impersonated without a user"));
+    }
+    Ok(wanted)
+}
+
+fn account(user: &str) -> Option<(&str, &str)> {
+    let (namespace, name) = user.strip_prefix("system:serviceaccount:")?.split_once(':')?;
+    (names::dns1123_label(namespace).is_empty() && names::dns1123_subdomain(name).is_empty())
+        .then_some((namespace, name))
+}
+
+fn node(user: &str) -> Option<&str> {
+    user.strip_prefix("system:node:").filter(|name| names::dns1123_subdomain(name).is_empty())
+}
+
+/// The constrained modes that can apply.
+fn modes(wanted: &Identity, client: &Identity) -> &'static [&'static str] {
+    let runs_on = client.extra.get("authentication.kubernetes.io/node-name");
+    let runs_on = runs_on.filter(|_| account(&client.user).is_some());
+    match (node(&wanted.user), account(&wanted.user)) {
+        (None, None) => &["user-info"],
+        _ if *wanted != Identity::new(&wanted.user, &[]) => &[],
+        (Some(node), _) if runs_on.is_some_and(|own| *own == [node]) => {
+            &[OWN_NODE, "arbitrary-node"]
+        }
+        (Some(_), _) => &["arbitrary-node"],
+        (None, Some(_)) => &["serviceaccount"],
+    }
+}
+
+/// The user and its attributes, as the resources on which a permission is needed.
+fn parts(wanted: &Identity, mode: Option<&str>) -> Vec<ResourcePath> {
+    let part = |plural: &str, name: &str| {
+        let is_core = mode.is_none() && !matches!(plural, "uids" | "userextras");
+        ResourcePath {
+            group: if is_core { "" } else { authentication::GROUP }.to_owned(),
+            version: "v1".to_owned(),
+            plural: plural.to_owned(),
+            name: name.to_owned(),
+            ..ResourcePath::default()
+        }
+    };
+    let mut parts = vec![match (account(&wanted.user), node(&wanted.user), mode) {
+        (Some((namespace, name)), ..) => {
+            ResourcePath { namespace: namespace.to_owned(), ..part("serviceaccounts", name) }
+        }
+        (_, Some(_), Some(OWN_NODE)) => part("nodes", "*"),
+        (_, Some(node), Some(_)) => part("nodes", node),
+        _ => part("users", &wanted.user),
+    }];
+    parts.extend((!wanted.uid.is_empty()).then(|| part("uids", &wanted.uid)));
+    parts.extend(wanted.groups.iter().map(|group| part("groups", group)));
+    for (key, values) in &wanted.extra {
+        let extra =
+            |value: &String| ResourcePath { subresource: key.clone(), ..part("userextras", value) };
+        parts.extend(values.iter().map(extra));
+    }
+    parts
+}
+
+/// Adds the groups that such a user has when it is authenticated.
+fn complete(mut wanted: Identity) -> Identity {
+    if let Some((namespace, name)) = account(&wanted.user).filter(|_| wanted.groups.is_empty()) {
+        wanted.groups = Identity::service_account(namespace, name).groups;
+    }
+    let everyone = if wanted.user == ANONYMOUS { UNAUTHENTICATED } else { AUTHENTICATED };
+    if !wanted.is_in(everyone) && !wanted.is_in(UNAUTHENTICATED) {
+        wanted.groups.push(everyone.to_owned());
+    }
+    wanted
 }
 
 #[cfg(test)]
 mod tests {
-    use http::{HeaderName, HeaderValue};
-
     use super::*;
-    use crate::chain::BuiltinAuthorizer;
 
-    fn act(
-        identity: Identity,
-        headers: &[(&'static str, &'static str)],
-    ) -> Result<Identity, Status> {
-        let headers = headers
-            .iter()
-            .map(|(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value)))
-            .collect();
-        acting(identity, &headers, &BuiltinAuthorizer)
-    }
-
-    fn admin() -> Identity {
-        Identity::new("admin", &["system:masters"])
+    fn read(headers: &[(&str, &str)]) -> Result<Option<Identity>, u16> {
+        let headers = headers.iter().map(|(name, value)| {
+            (format!("{PREFIX}{name}").parse().unwrap(), value.parse().unwrap())
+        });
+        wanted(&headers.collect()).map(|wanted| wanted.map(complete)).map_err(|status| status.code)
     }
 
     #[test]
-    fn an_administrator_acts_as_anybody() {
-        let rows: [(&[(&str, &str)], Identity); 5] = [
-            (&[], admin()),
-            (&[(USER, "jane")], Identity::new("jane", &[AUTHENTICATED])),
-            (
-                &[
-                    (USER, "jane"),
-                    (GROUP, "a"),
-                    (GROUP, "b"),
-                    (UID, "7"),
-                    ("impersonate-extra-example.com%2fteam", "red"),
-                ],
-                Identity {
-                    uid: "7".to_owned(),
-                    ..Identity::new("jane", &["a", "b", AUTHENTICATED])
-                        .with("example.com/team", "red")
-                },
-            ),
-            (&[(USER, ANONYMOUS)], Identity::new(ANONYMOUS, &[UNAUTHENTICATED])),
-            (
-                &[(USER, "system:serviceaccount:a:b")],
-                Identity::new(
-                    "system:serviceaccount:a:b",
-                    &["system:serviceaccounts", "system:serviceaccounts:a", AUTHENTICATED],
-                ),
-            ),
-        ];
-        for (headers, expected) in rows {
-            assert_eq!(act(admin(), headers), Ok(expected));
+    fn headers_name_a_user() {
+        let jane = Identity::new("jané", &["a", AUTHENTICATED]).with("example.com/team", "red");
+        let all =
+            [("user", "jané"), ("group", "a"), ("uid", "7"), ("extra-example.com%2fteam", "red")];
+        assert_eq!(read(&all), Ok(Some(Identity { uid: "7".to_owned(), ..jane })));
+        assert_eq!(read(&[]), Ok(None));
+        for user in [
+            Identity::new(ANONYMOUS, &[UNAUTHENTICATED]),
+            Identity::service_account("a", "b"),
+            Identity::new("system:serviceaccount:A_:b", &[AUTHENTICATED]),
+        ] {
+            assert_eq!(read(&[("user", &user.user)]), Ok(Some(user)));
         }
-    }
-
-    #[test]
-    fn nobody_else_does_and_a_group_needs_a_user() {
-        let jane = Identity::new("jane", &[AUTHENTICATED]);
-        let refused = act(jane, &[(USER, "admin"), (GROUP, "system:masters")]).unwrap_err();
-        assert_eq!(
-            (refused.code, refused.message.as_str()),
-            (
-                403,
-                "users \"admin\" is forbidden: User \"jane\" cannot impersonate resource \"users\" in API group \"\" at the cluster scope"
-            )
-        );
-        assert_eq!(act(Identity::node("n"), &[(USER, "admin")]).unwrap_err().code, 403);
-        assert_eq!(act(admin(), &[(GROUP, "a")]).unwrap_err().code, 400);
-        assert_eq!(act(admin(), &[("impersonate-extra-x", "a")]).unwrap_err().code, 400);
+        for header in [("group", "a"), ("extra-x", "a"), ("user", "")] {
+            assert_eq!(read(&[header]), Err(400));
+        }
     }
 }

@@ -4,17 +4,15 @@
 //! → handler → warnings → metrics. One function runs the steps in order, instead of a tower of
 //! layers, because the order is the contract and should be readable in one place.
 
-mod authz;
+pub mod authorization;
 mod body;
-mod controllers;
 mod deadline;
+mod gate;
 mod handle;
 mod impersonation;
 mod request_info;
-mod rules;
 mod warnings;
 
-pub use authz::{Attributes, Authorizer, BuiltinAuthorizer, refusal};
+pub use crate::authz::{Attributes, Authorizer, refusal};
 pub use handle::handle;
 pub use request_info::{Path, ResourcePath};
-pub use rules::{PathRule, ResourceRule, Rules};

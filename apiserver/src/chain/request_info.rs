@@ -19,6 +19,9 @@ pub struct ResourcePath {
     pub watch: bool,
     /// Path segments after the subresource (`proxy/some/path`).
     pub rest: Vec<String>,
+    /// Selectors of a request for many objects. Only set for authorizers.
+    pub field_selector: String,
+    pub label_selector: String,
 }
 
 impl ResourcePath {
@@ -74,6 +77,7 @@ impl Path {
             name: rest.next().unwrap_or_default(),
             subresource: rest.next().unwrap_or_default(),
             rest: rest.collect(),
+            ..ResourcePath::default()
         })
     }
 }

@@ -172,8 +172,8 @@ impl Registry {
         Ok(created)
     }
 
-    /// A patch that creates an object also takes the permission to create it.
-    fn allow_create(&self, scope: &Scope<'_>) -> Result<(), Status> {
+    /// A patch or update that creates an object also takes the permission to create it.
+    pub(super) fn allow_create(&self, scope: &Scope<'_>) -> Result<(), Status> {
         let row = &scope.asked.row;
         let path = Path::Resource(ResourcePath {
             group: row.group.to_string(),

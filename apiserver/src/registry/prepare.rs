@@ -22,6 +22,7 @@ use super::metadata::{
 use super::ownership::take_sent;
 use super::plugins::{self, Operation};
 use super::scope::Scope;
+use crate::authz::rbac::check_grant;
 use crate::kinds::Context;
 
 /// The endpoint of an update, which decides what it may change.
@@ -128,6 +129,7 @@ impl Registry {
         warnings: &mut Vec<String>,
     ) -> Result<Value, Status> {
         let (row, hooks) = (&scope.kind.row, scope.kind.hooks);
+        check_grant(self, &*self.authorizer, scope, &object, None)?;
         let context = self.context(scope);
         // First, because Jobs select their pods by uid.
         stamp_new(&mut object, row.has_generation, context.now, self.sources.uid());
@@ -157,6 +159,7 @@ impl Registry {
         warnings: &mut Vec<String>,
     ) -> Result<Value, Status> {
         let (row, hooks) = (&scope.kind.row, scope.kind.hooks);
+        check_grant(self, &*self.authorizer, scope, &object, Some(old))?;
         match endpoint {
             Endpoint::Internal => {}
             Endpoint::Main => row.strategy.prepare_for_update(&mut object, old),

@@ -233,7 +233,11 @@ impl Registry {
         let creates = endpoint == Endpoint::Main
             && scope.kind.row.creates_on_update
             && text(&object, "metadata.resourceVersion").is_empty();
-        if missing && creates { self.create(scope, object, warnings).await } else { replaced }
+        if !(missing && creates) {
+            return replaced;
+        }
+        self.allow_create(scope)?;
+        self.create(scope, object, warnings).await
     }
 
     /// Commits; an Event whose shared lease has expired meanwhile gets another one.

@@ -29,7 +29,8 @@ async fn strangers_may_only_ask_for_health_and_version() {
     let (_, message) = world.get("/metrics").await.refusal(403);
     assert_eq!(message, "forbidden: User \"jane\" cannot get path \"/metrics\"");
     world.identify(Some(Identity::controller("replicaset-controller")));
-    assert_eq!(world.get("/api/v1/nodes").await.code, 200);
+    world.get("/api/v1/pods").await.expect(200);
+    world.get("/api/v1/nodes").await.refusal(403);
 }
 
 #[tokio::test]

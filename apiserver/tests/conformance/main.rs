@@ -3,6 +3,7 @@
 mod harness;
 
 mod answers;
+mod authorization;
 mod certificates;
 mod chain;
 mod custom_resources;

@@ -12,6 +12,7 @@
 mod kind;
 mod lease;
 mod pod;
+mod role;
 mod service;
 mod storage;
 mod template;
@@ -20,6 +21,7 @@ mod workload;
 pub use kind::Light;
 pub use lease::Lease;
 pub use pod::{Phase, PodExt};
+pub use role::ClusterRole;
 pub use service::{Service, ServicePort};
 pub use storage::{AttributesClass, Claim, Volume};
 pub use template::Template;

@@ -2,7 +2,7 @@
 
 use api::resource::Verb;
 use api::resource::authorization::{GROUP, validate_access_review};
-use api::resource::fields::{at, items, map, text};
+use api::resource::fields::{at, map, text};
 use api::{Identity, Status};
 use axum::body::Body;
 use http::Response;
@@ -10,7 +10,9 @@ use serde_json::{Value, json};
 
 use super::body::{answered, match_namespace, question};
 use super::{Handler, Route};
-use crate::chain::{Attributes, Path, PathRule, ResourcePath, ResourceRule, Rules};
+use crate::authz::rbac::{Rule, joined, texts};
+use crate::authz::{Decision, Rules, selectors};
+use crate::chain::{Attributes, Path, ResourcePath, authorization};
 use crate::registry::Kind;
 use crate::rest::Call;
 
@@ -19,14 +21,13 @@ pub const ROUTES: &[Route] = &[
     Route::new((GROUP, "selfsubjectaccessreviews"), "", Verb::Create, REVIEW),
     Route::new((GROUP, "subjectaccessreviews"), "", Verb::Create, REVIEW),
     Route::new((GROUP, "selfsubjectrulesreviews"), "", Verb::Create, |call, kind, warnings| {
-        Box::pin(std::future::ready(list_rules(call, kind, warnings)))
+        Box::pin(list_rules(call, kind, warnings))
     }),
 ];
 
-const REVIEW: Handler =
-    |call, kind, warnings| Box::pin(std::future::ready(review_access(call, kind, warnings)));
+const REVIEW: Handler = |call, kind, warnings| Box::pin(review_access(call, kind, warnings));
 
-fn review_access(
+async fn review_access(
     call: &Call,
     kind: &Kind,
     warnings: &mut Vec<String>,
@@ -45,12 +46,8 @@ fn review_access(
         "SelfSubjectAccessReview" => call.identity.clone(),
         _ => subject(spec),
     };
-    let allowed = is_allowed(call, &subject, spec);
-    Ok(answered(review, json!({ "allowed": allowed })))
-}
-
-fn texts(value: &Value, field: &str) -> Vec<String> {
-    items(value, field).iter().map(|item| text(item, "").to_owned()).collect()
+    let status = status(call, &subject, spec).await;
+    Ok(answered(review, status))
 }
 
 /// The user that a review asks about.
@@ -64,11 +61,19 @@ fn subject(spec: &Value) -> Identity {
     }
 }
 
-/// Selectors in the question are not used: no rule of the authorizer depends on them.
-fn is_allowed(call: &Call, identity: &Identity, spec: &Value) -> bool {
+async fn status(call: &Call, identity: &Identity, spec: &Value) -> Value {
+    let mut errors = Vec::new();
     let (attributes, path) = match at(spec, "resourceAttributes") {
         Some(resource) => {
             let part = |field: &str| text(resource, field).to_owned();
+            let mut selector = |field: &str, read: fn(&Value) -> Option<String>| {
+                read(&resource[field]).unwrap_or_else(|| {
+                    errors.push(format!(
+                        "spec.resourceAttributes.{field} ignored due to parse error"
+                    ));
+                    String::new()
+                })
+            };
             let path = ResourcePath {
                 group: part("group"),
                 version: part("version"),
@@ -76,6 +81,8 @@ fn is_allowed(call: &Call, identity: &Identity, spec: &Value) -> bool {
                 plural: part("resource"),
                 name: part("name"),
                 subresource: part("subresource"),
+                field_selector: selector("fieldSelector", selectors::read_fields),
+                label_selector: selector("labelSelector", selectors::read_labels),
                 ..ResourcePath::default()
             };
             (resource, Path::Resource(path))
@@ -83,10 +90,21 @@ fn is_allowed(call: &Call, identity: &Identity, spec: &Value) -> bool {
         None => (at(spec, "nonResourceAttributes").unwrap_or(&Value::Null), Path::Other),
     };
     let (verb, uri_path) = (text(attributes, "verb"), text(attributes, "path"));
-    call.state.authorizer.allows(&Attributes { identity, verb, path: &path, uri_path })
+    let attributes = Attributes { identity, verb, path: &path, uri_path };
+    let decision = authorization::decide(&call.state, &attributes).await;
+    let mut status = json!({"allowed": decision.is_allowed()});
+    if matches!(decision, Decision::Deny(_)) {
+        status["denied"] = true.into();
+    }
+    for (field, text) in [("reason", decision.reason()), ("evaluationError", &errors.join("; "))] {
+        if !text.is_empty() {
+            status[field] = text.into();
+        }
+    }
+    status
 }
 
-fn list_rules(
+async fn list_rules(
     call: &Call,
     kind: &Kind,
     warnings: &mut Vec<String>,
@@ -96,24 +114,24 @@ fn list_rules(
     if namespace.is_empty() {
         return Err(Status::bad_request("no namespace on request"));
     }
+    call.state.registry.catch_up().await?;
     let rules = call.state.authorizer.rules(&call.identity, namespace);
     // As upstream, the answer does not repeat the question.
     review["spec"] = json!({});
     Ok(answered(review, rules_status(rules)))
 }
 
-fn rules_status(rules: Rules) -> Value {
-    let resources = rules.resources.into_iter().map(|rule| {
-        let ResourceRule { verbs, groups, resources } = rule;
-        json!({"verbs": verbs, "apiGroups": groups, "resources": resources})
+fn rules_status(Rules { rules, incomplete, errors }: Rules) -> Value {
+    let listed = |wanted: fn(&&Rule) -> bool| {
+        Value::from_iter(rules.iter().filter(wanted).map(Rule::to_json))
+    };
+    let mut status = json!({
+        "resourceRules": listed(|rule| rule.paths.is_empty()),
+        "nonResourceRules": listed(|rule| !rule.paths.is_empty()),
+        "incomplete": incomplete,
     });
-    let paths = rules.paths.into_iter().map(|rule| {
-        let PathRule { verbs, paths } = rule;
-        json!({"verbs": verbs, "nonResourceURLs": paths})
-    });
-    json!({
-        "resourceRules": resources.collect::<Vec<_>>(),
-        "nonResourceRules": paths.collect::<Vec<_>>(),
-        "incomplete": rules.incomplete,
-    })
+    if !errors.is_empty() {
+        status["evaluationError"] = joined(&errors).into();
+    }
+    status
 }

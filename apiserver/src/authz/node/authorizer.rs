@@ -1,0 +1,149 @@
+//! Decisions for nodes, from the caches.
+//!
+//! Upstream keeps a graph of all references. Here the only index is that of pods by node, and the few
+//! pods of one node and namespace are read when it asks: kubelets ask once per pod and object.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, OnceLock};
+
+use api::Identity;
+use api::resource::fields::text;
+use bytes::Bytes;
+use serde_json::Value;
+
+use super::policy::{Condition, condition};
+use super::references::{pod_uses, volume_uses};
+use crate::authz::rbac::Rule;
+use crate::authz::{Attributes, Authorizer, Decision, Rules};
+use crate::bootstrap::default_rules;
+use crate::cache::{Entry, Index, Indexed, ResourceCache};
+use crate::chain::{Path, ResourcePath};
+use crate::registry::Served;
+
+const CLAIMS: &str = "persistentvolumeclaims";
+
+/// Keys of pods by node.
+#[derive(Default)]
+struct Placement(HashMap<String, BTreeSet<Bytes>>);
+
+impl Indexed for Placement {
+    fn insert(&mut self, cache: &ResourceCache, key: &Bytes, entry: &Arc<Entry>) {
+        let node = entry.field(&cache.row, "spec.nodeName").unwrap_or_default();
+        self.0.entry(node.to_owned()).or_default().insert(key.clone());
+    }
+
+    fn remove(&mut self, cache: &ResourceCache, key: &Bytes, entry: &Entry) {
+        let node = entry.field(&cache.row, "spec.nodeName").unwrap_or_default();
+        if self.0.get_mut(node).is_some_and(|pods| pods.remove(key) && pods.is_empty()) {
+            self.0.remove(node);
+        }
+    }
+}
+
+pub struct NodeAuthorizer {
+    served: Arc<Served>,
+    pods: Arc<ResourceCache>,
+    placement: Index<Placement>,
+    rules: OnceLock<Vec<Rule>>,
+}
+
+fn node_of(identity: &Identity) -> Option<&str> {
+    identity.user.strip_prefix("system:node:").filter(|_| identity.is_in("system:nodes"))
+}
+
+/// A quick test that saves parsing objects in which a name does not occur.
+fn mentions(entry: &Entry, name: &str) -> bool {
+    str::from_utf8(&entry.value).is_ok_and(|json| json.contains(name))
+}
+
+impl NodeAuthorizer {
+    pub fn new(served: Arc<Served>) -> Option<Self> {
+        let pods = served.resource("", "pods")?.cache.clone();
+        Some(Self { served, placement: Index::new(pods.clone()), pods, rules: OnceLock::new() })
+    }
+
+    fn is_related(&self, node: &str, path: &ResourcePath) -> bool {
+        let ResourcePath { group, plural, namespace, name, .. } = path;
+        let object = || {
+            let kind = self.served.resource(group, plural)?;
+            kind.cache.get(&kind.suffix(namespace, name))?.object()
+        };
+        match plural.as_str() {
+            "pods" | "volumeattachments" | "resourceslices" | "podcertificaterequests" => {
+                object().is_some_and(|object| text(&object, "spec.nodeName") == node)
+            }
+            "persistentvolumes" => object().is_some_and(|volume| self.mounts(node, &volume)),
+            _ => {
+                self.has_pod_using(node, plural, namespace, name)
+                    || plural == "secrets" && self.has_volume_using(node, namespace, name)
+            }
+        }
+    }
+
+    fn has_pod_using(&self, node: &str, plural: &str, namespace: &str, name: &str) -> bool {
+        let keys = Bytes::from(format!("{namespace}/"))..Bytes::from(format!("{namespace}0"));
+        let keys: Option<Vec<Bytes>> =
+            self.placement.with(|nodes| Some(nodes.0.get(node)?.range(keys).cloned().collect()));
+        let pods = keys.iter().flatten().filter_map(|key| self.pods.get(key));
+        // The name of an ephemeral volume's claim is not in the pod.
+        pods.filter(|pod| plural == CLAIMS || mentions(pod, name))
+            .filter_map(|pod| pod.object())
+            .any(|pod| text(&pod, "spec.nodeName") == node && pod_uses(&pod, plural, name))
+    }
+
+    fn mounts(&self, node: &str, volume: &Value) -> bool {
+        let claim = text(volume, "spec.claimRef.name");
+        let namespace = text(volume, "spec.claimRef.namespace");
+        !claim.is_empty() && self.has_pod_using(node, CLAIMS, namespace, claim)
+    }
+
+    fn has_volume_using(&self, node: &str, namespace: &str, secret: &str) -> bool {
+        let Some(kind) = self.served.resource("", "persistentvolumes") else { return false };
+        let volumes = kind.cache.snapshot(0).objects;
+        volumes
+            .values()
+            .filter(|volume| mentions(volume, secret))
+            .filter_map(|volume| volume.object())
+            .any(|volume| volume_uses(&volume, namespace, secret) && self.mounts(node, &volume))
+    }
+
+    fn check(&self, attributes: &Attributes<'_>) -> Result<(), String> {
+        let node = node_of(attributes.identity).ok_or_else(String::new)?;
+        if node.is_empty() {
+            return Err(format!("unknown node for user {:?}", attributes.identity.user));
+        }
+        let Path::Resource(path) = attributes.path else { return Err(String::new()) };
+        match condition(node, attributes.verb, path) {
+            Condition::Always => Ok(()),
+            Condition::Never(reason) => Err(reason),
+            Condition::Related if path.name.is_empty() => Err("No Object name found".to_owned()),
+            Condition::Related if self.is_related(node, path) => Ok(()),
+            Condition::Related => {
+                Err(format!("no relationship found between node '{node}' and this object"))
+            }
+            Condition::InRole => {
+                let rules = self.rules.get_or_init(|| default_rules("system:node"));
+                if rules.iter().any(|rule| rule.allows(attributes)) {
+                    Ok(())
+                } else {
+                    Err(String::new())
+                }
+            }
+        }
+    }
+}
+
+impl Authorizer for NodeAuthorizer {
+    fn decide(&self, attributes: &Attributes<'_>) -> Decision {
+        self.check(attributes)
+            .map_or_else(Decision::NoOpinion, |()| Decision::Allow(Arc::default()))
+    }
+
+    fn rules(&self, identity: &Identity, _namespace: &str) -> Rules {
+        if node_of(identity).is_none() {
+            return Rules::default();
+        }
+        let errors = vec!["node authorizer does not support user rule resolution".to_owned()];
+        Rules { rules: Vec::new(), incomplete: true, errors }
+    }
+}

@@ -1,0 +1,14 @@
+//! Role-based access control.
+
+mod authorizer;
+mod bindings;
+mod coverage;
+mod escalation;
+mod rule;
+
+pub use authorizer::{Rbac, joined};
+pub use coverage::uncovered;
+pub use escalation::check_grant;
+pub use rule::{Rule, texts};
+
+pub const GROUP: &str = "rbac.authorization.k8s.io";

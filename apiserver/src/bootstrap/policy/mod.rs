@@ -1,0 +1,15 @@
+//! The default roles and bindings: upstream's in `upstream.txt`, Coracle's own in `coracle.txt`.
+//!
+//! They are some two hundred objects on the way to the first answer. So they bypass the write path:
+//! their stored form is written directly, in a few transactions, and a test holds it to what the
+//! write path would store.
+
+mod objects;
+mod reconcile;
+mod table;
+
+pub use objects::default_rules;
+#[cfg(test)]
+pub use objects::parse_rule;
+pub use reconcile::reconcile;
+pub use table::DefaultRoles;
