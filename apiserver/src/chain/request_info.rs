@@ -32,6 +32,7 @@ impl ResourcePath {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "nearly every request names a resource")]
 pub enum Path {
     Resource(ResourcePath),
     Other,
