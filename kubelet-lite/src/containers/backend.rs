@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 
 use super::state::{Containers, blocking, failed};
 use crate::image::{self, Credentials, HELLO_REFERENCE, ImageRecord, Reference, Store};
 use crate::runtime::{
-    Container, ContainerConfig, Error, ExecOutput, Image, PullAuth, Runtime, RuntimeEvent, Sandbox,
-    SandboxConfig,
+    Container, ContainerConfig, Error, ExecOutput, Image, Process, PullAuth, Runtime, RuntimeEvent,
+    Sandbox, SandboxConfig, Stdio,
 };
 
 #[async_trait]
@@ -93,6 +94,18 @@ impl Runtime for Containers {
         timeout: Duration,
     ) -> Result<ExecOutput, Error> {
         self.run_in_container(id, command, timeout).await
+    }
+
+    async fn exec(&self, id: &str, command: Vec<String>, stdio: Stdio) -> Result<Process, Error> {
+        self.spawn(id, command, stdio).await
+    }
+
+    async fn attach(&self, id: &str, stdio: Stdio) -> Result<Process, Error> {
+        self.follow(id, stdio).await
+    }
+
+    async fn connect(&self, sandbox_id: &str, port: u16) -> Result<TcpStream, Error> {
+        self.dial(sandbox_id, port).await
     }
 
     async fn image_status(&self, image: &str) -> Result<Option<Image>, Error> {

@@ -2,18 +2,20 @@
 
 use std::collections::HashMap;
 use std::io;
+use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream as StdStream;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncWriteExt, Interest};
 use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::oneshot;
 
+use super::descriptors::{self, Ends};
 use super::directory::SHIM_SOCKET;
-use super::protocol::{Decoder, ExitEvent, Frame, Reply, Request};
+use super::protocol::{Decoder, ExitEvent, FRAME_LIMIT, Frame, Reply, Request};
 
 /// Timeout of a request. A shim answers in milliseconds, unless a start waits for a slow disk or the
 /// pod's end for its processes.
@@ -42,8 +44,11 @@ pub(crate) struct ShimClient {
     reader: tokio::task::AbortHandle,
 }
 
+/// A reply, and the descriptors that came with it.
+type Answer = (Reply, Vec<OwnedFd>);
+
 /// Senders of the replies that are awaited, by request id; `None` once the connection has closed.
-type Pending = Mutex<Option<HashMap<u64, oneshot::Sender<Reply>>>>;
+type Pending = Mutex<Option<HashMap<u64, oneshot::Sender<Answer>>>>;
 
 impl ShimClient {
     /// Connects to the shim of a sandbox directory. The path of its socket may exceed the limit
@@ -69,19 +74,38 @@ impl ShimClient {
 
     /// Sends a request and waits for its reply.
     pub(crate) async fn call(&self, request: Request) -> Result<Reply, ShimError> {
+        self.exchange(request).await.map(|(reply, _)| reply)
+    }
+
+    /// Sends a request that is answered with streams.
+    pub(crate) async fn open(&self, request: Request) -> Result<Ends, ShimError> {
+        match self.exchange(request).await? {
+            (Reply::Opened { streams }, fds) if streams.len() == fds.len() => {
+                Ok(streams.into_iter().zip(fds).collect())
+            }
+            _ => Err(ShimError::UnexpectedReply),
+        }
+    }
+
+    async fn exchange(&self, request: Request) -> Result<Answer, ShimError> {
         use std::sync::atomic::{AtomicU64, Ordering};
         static IDS: AtomicU64 = AtomicU64::new(1);
         let id = IDS.fetch_add(1, Ordering::Relaxed);
+        let frame = Frame::Request { id, request }.encode();
+        if frame.len() > FRAME_LIMIT {
+            // The shim would hang up, which ends its pod.
+            return Err(ShimError::Refused("argument list too long".to_owned()));
+        }
         let (sender, receiver) = oneshot::channel();
         lock(&self.waiting).as_mut().ok_or(ShimError::Disconnected)?.insert(id, sender);
-        let frame = Frame::Request { id, request }.encode();
+
         let sent = self.writer.lock().await.write_all(&frame).await;
         if sent.is_err() {
             return Err(ShimError::Disconnected);
         }
         let answered = tokio::time::timeout(TIMEOUT, receiver).await;
         match answered {
-            Ok(Ok(Reply::Failed { reason })) => Err(ShimError::Refused(reason)),
+            Ok(Ok((Reply::Failed { reason }, _))) => Err(ShimError::Refused(reason)),
             Ok(Ok(reply)) => Ok(reply),
             Ok(Err(_)) => Err(ShimError::Disconnected),
             Err(_) => {
@@ -100,20 +124,24 @@ impl Drop for ShimClient {
     }
 }
 
-async fn read(mut stream: OwnedReadHalf, waiting: Arc<Pending>, listener: Listener) {
+async fn read(stream: OwnedReadHalf, waiting: Arc<Pending>, listener: Listener) {
     let mut decoder = Decoder::default();
     let mut buffer = vec![0; 4096];
-    'connection: while let Ok(read) = stream.read(&mut buffer).await {
-        if read == 0 {
-            break;
-        }
+    let mut fds = Vec::new();
+    let socket: &UnixStream = stream.as_ref();
+    'connection: loop {
+        let receive = || descriptors::receive(socket, &mut buffer, &mut fds);
+        let Ok(read @ 1..) = socket.async_io(Interest::READABLE, receive).await else { break };
         decoder.push(&buffer[..read]);
         loop {
             match decoder.next() {
                 Ok(Some(Frame::Reply { id, reply })) => {
+                    let count =
+                        if let Reply::Opened { streams } = &reply { streams.len() } else { 0 };
+                    let own = fds.drain(..count.min(fds.len())).collect();
                     let sender = lock(&waiting).as_mut().and_then(|waiting| waiting.remove(&id));
                     if let Some(sender) = sender {
-                        let _ = sender.send(reply);
+                        let _ = sender.send((reply, own));
                     }
                 }
                 Ok(Some(Frame::Exit(end))) => listener(Some(end)),
@@ -127,6 +155,6 @@ async fn read(mut stream: OwnedReadHalf, waiting: Arc<Pending>, listener: Listen
     listener(None);
 }
 
-fn lock(waiting: &Pending) -> MutexGuard<'_, Option<HashMap<u64, oneshot::Sender<Reply>>>> {
+fn lock(waiting: &Pending) -> MutexGuard<'_, Option<HashMap<u64, oneshot::Sender<Answer>>>> {
     waiting.lock().unwrap_or_else(PoisonError::into_inner)
 }

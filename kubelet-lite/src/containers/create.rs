@@ -9,7 +9,7 @@ use super::device;
 use super::directory::{ContainerDirectory, ContainerRecord, SandboxDirectory, SandboxRecord};
 use super::host_namespaces::HostNamespaces;
 use super::pod::{Pod, PodContainer};
-use super::protocol::{Phase, Reply, Request, SHIM_VERSION, StartContainer, Status};
+use super::protocol::{CONFINING_SHIM, Phase, Reply, Request, StartContainer, Status};
 use super::rootfs::{self, MountError};
 use super::rootless::Rootless;
 use super::spec::{ContainerSpec, PodNamespaces, command_line, environment};
@@ -49,7 +49,7 @@ impl Containers {
         config: ContainerConfig,
     ) -> Result<String, Error> {
         let pod = self.find_pod(sandbox_id)?;
-        if pod.state().record.shim_version < SHIM_VERSION {
+        if pod.state().record.shim_version < CONFINING_SHIM {
             // It would run the container with more privileges than configured.
             self.stop_sandbox(sandbox_id).await?;
             return Err(failed(CREATE)(
@@ -77,6 +77,7 @@ impl Containers {
                 log_path: config.log_path.clone(),
                 tty: config.tty,
                 stdin: config.stdin,
+                stdin_once: config.stdin_once,
                 oom_score_adj: config.resources.oom_score_adj,
                 stop_signal: nix::libc::SIGTERM,
                 cgroup: format!("{}/{}", pod_record.cgroup, &id[..16]),

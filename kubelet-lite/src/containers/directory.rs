@@ -87,6 +87,8 @@ pub(crate) struct ContainerRecord {
     pub tty: bool,
     #[serde(default)]
     pub stdin: bool,
+    #[serde(default)]
+    pub stdin_once: bool,
     pub oom_score_adj: Option<i32>,
     /// Number of the signal that asks it to exit.
     pub stop_signal: i32,

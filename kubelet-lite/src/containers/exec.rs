@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+
 use std::time::Duration;
 
 use super::client::ShimClient;
@@ -16,8 +16,6 @@ const EXEC: &str = "exec";
 const OUTPUT_LIMIT: u64 = 16 * 1024 * 1024;
 /// Exit code of a command that could not be executed, as in a shell.
 const NOT_FOUND: i32 = 126;
-
-static EXECS: AtomicU64 = AtomicU64::new(1);
 
 impl Containers {
     pub(crate) async fn run_in_container(
@@ -76,8 +74,7 @@ struct Running {
 
 impl Running {
     fn new(pod: Arc<Pod>, shim: Arc<ShimClient>, container: &str) -> Self {
-        let exec = EXECS.fetch_add(1, Ordering::Relaxed);
-        pod.state().execs.insert(exec, None);
+        let exec = pod.expect_exec();
         let directory = pod.directory.container(container).path().to_owned();
         let stdout = directory.join(format!("exec-{exec}.out"));
         let stderr = directory.join(format!("exec-{exec}.err"));

@@ -97,6 +97,13 @@ impl Pod {
         self.wait_for(timeout, ended).await.is_some()
     }
 
+    /// Id for a new command whose exit is waited for. Random: commands of an earlier runtime may still run.
+    pub(crate) fn expect_exec(&self) -> u64 {
+        let exec = rand::random();
+        self.state().execs.insert(exec, None);
+        exec
+    }
+
     pub(crate) fn apply(&self, end: ExitEvent) {
         self.update(|state| match end {
             ExitEvent::Container(status) => {
@@ -224,6 +231,7 @@ mod tests {
                 log_path: "/log".into(),
                 tty: false,
                 stdin: false,
+                stdin_once: false,
                 oom_score_adj: None,
                 stop_signal: 15,
                 cgroup: "/c".into(),

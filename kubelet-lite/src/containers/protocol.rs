@@ -10,9 +10,12 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// Version of the shim, recorded with each sandbox. Raised when a shim could not run a newer runtime's
-/// containers as configured. 0 is a shim without seccomp, which leaves capabilities to libcontainer.
-pub(crate) const SHIM_VERSION: u32 = 1;
+/// Version of the shim, recorded with each sandbox. A shim hangs up on a request that it does not know.
+pub(crate) const SHIM_VERSION: u32 = 2;
+/// First version with seccomp, which does not leave capabilities to libcontainer.
+pub(crate) const CONFINING_SHIM: u32 = 1;
+/// First version with [`Request::Spawn`] and [`Request::Attach`].
+pub(crate) const STREAMING_SHIM: u32 = 2;
 /// Longest frame, in bytes. A list of a hundred containers takes a twentieth of it.
 pub(crate) const FRAME_LIMIT: usize = 1 << 20;
 const LENGTH_BYTES: usize = 4;
@@ -47,6 +50,13 @@ pub(crate) enum Request {
     /// Kills such a command.
     KillExec {
         exec: u64,
+    },
+    /// Runs a command with pipes or a terminal and answers with [`Reply::Opened`]; its exit is an event.
+    Spawn(Spawn),
+    /// Answers with [`Reply::Opened`]: a copy of the container's output from now on, and its input.
+    Attach {
+        container: String,
+        input: Input,
     },
     /// Kills everything in the pod, then ends the shim.
     Quit,
@@ -89,9 +99,47 @@ pub(crate) struct Exec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Reply {
     Done,
-    Started { pid: i32 },
-    Listed { pause: Option<i32>, containers: Vec<Status> },
-    Failed { reason: String },
+    Started {
+        pid: i32,
+    },
+    Listed {
+        pause: Option<i32>,
+        containers: Vec<Status>,
+    },
+    Failed {
+        reason: String,
+    },
+    /// A file descriptor for each of the streams comes with the frame.
+    Opened {
+        streams: Vec<StreamKind>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Spawn {
+    pub container: String,
+    pub command: Vec<String>,
+    pub stdin: bool,
+    pub tty: bool,
+    /// Id of the command in [`ExitEvent::Exec`].
+    pub exec: u64,
+}
+
+/// A client's claim to a container's standard input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Input {
+    None,
+    Shared,
+    /// The shim keeps no copy, so that the input ends with the client's.
+    Taken,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum StreamKind {
+    Stdin,
+    Stdout,
+    Stderr,
+    Terminal,
 }
 
 /// The exit of a process.

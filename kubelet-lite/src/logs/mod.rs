@@ -4,5 +4,6 @@
 pub mod filter;
 pub mod line;
 pub mod options;
+pub mod rotation;
 pub mod stream;
 pub mod tail;

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use super::filter::Filter;
 use super::options::Options;
-use super::tail;
+use super::{rotation, tail};
 use crate::runtime::{Container, ContainerState, Runtime};
 
 /// Chunks queued for the reader: a slow reader stops the reading of the file and uses no memory.
@@ -71,6 +71,10 @@ async fn stream(
     loop {
         // Checked before reading: all that it wrote until its end is then in the file.
         let running = options.follow && is_running(&*runtime, &container).await;
+        let next = match options.follow {
+            true => rotation::successor(&container.log_path, &file).await?,
+            false => None,
+        };
         loop {
             let read = file.read(&mut chunk).await?;
             if read == 0 {
@@ -80,6 +84,10 @@ async fn stream(
             if filter.is_full() {
                 return Ok(());
             }
+        }
+        if let Some(next) = next {
+            file = next;
+            continue;
         }
         if !running || filter.is_full() {
             return Ok(());

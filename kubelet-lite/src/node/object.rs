@@ -80,7 +80,7 @@ pub fn status(facts: &Facts<'_>, images: &[Image]) -> Value {
         "operatingSystem": "linux",
         "architecture": machine.architecture,
     });
-    if let Some(swap) = machine.swap_bytes {
+    if let Some(swap) = machine.swap_bytes.filter(|bytes| *bytes > 0) {
         info["swap"] = json!({"capacity": swap});
     }
     json!({

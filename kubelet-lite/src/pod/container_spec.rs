@@ -37,6 +37,7 @@ pub struct Container {
     pub termination_message_policy: Option<String>,
     pub security_context: Option<Box<SecurityContext>>,
     pub stdin: bool,
+    pub stdin_once: bool,
     pub tty: bool,
     pub restart_policy: Option<RestartPolicy>,
     pub restart_policy_rules: Vec<RestartRule>,

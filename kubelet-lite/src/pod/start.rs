@@ -15,6 +15,7 @@ use super::types::{Container as Spec, Pod, PullPolicy};
 use super::worker::Worker;
 use crate::layout::Layout;
 use crate::lifecycle;
+use crate::logs::rotation;
 use crate::runtime::{ContainerConfig, ContainerState, Error, Image, Sandbox};
 
 /// Retry interval after a configuration error: about that of upstream's pod worker.
@@ -337,7 +338,7 @@ impl Worker {
         let log: PathBuf =
             self.shared.layout.pod_logs(pod).join(Layout::log(&old.name, old.attempt));
         let said = self.shared.layout.termination_log(pod.uid(), &old.name, old.attempt);
-        for file in [log, said] {
+        for file in rotation::generations(&log).into_iter().chain([said]) {
             match tokio::fs::remove_file(&file).await {
                 Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                     tracing::warn!(pod = pod.key(), file = %file.display(), %error, "file not removed");

@@ -8,15 +8,18 @@ use std::path::PathBuf;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 
 pub mod detect;
 pub mod events;
 pub mod hollow;
 pub mod kind;
+mod process;
 
 pub use kind::RuntimeKind;
 pub use network::HostPort;
+pub use process::{Pipe, Process, Stdio};
 
 /// Configuration of a pod sandbox.
 #[derive(Clone, Debug, Default)]
@@ -140,6 +143,8 @@ pub struct ContainerConfig {
     pub tty: bool,
     /// Standard input stays open without data; otherwise it is empty.
     pub stdin: bool,
+    /// Standard input ends with that of the first client that attaches.
+    pub stdin_once: bool,
     /// Replaces the image's stop signal when not empty.
     pub stop_signal: String,
     pub resources: Resources,
@@ -224,6 +229,8 @@ pub enum Error {
     /// Becomes `CreateContainerError`, `RunContainerError` or `FailedCreatePodSandBox`.
     #[error("{operation}: {reason}")]
     Failed { operation: &'static str, reason: String },
+    #[error("the runtime of this node does not support {0}")]
+    Unsupported(&'static str),
 }
 
 /// Credentials for a registry.
@@ -294,6 +301,26 @@ pub trait Runtime: Send + Sync + 'static {
     ) -> Result<ExecOutput, Error> {
         let reason = format!("container {id}: {} cannot exec yet", self.version());
         Err(Error::Failed { operation: "exec", reason })
+    }
+
+    /// Starts a command in a running container.
+    async fn exec(
+        &self,
+        _id: &str,
+        _command: Vec<String>,
+        _stdio: Stdio,
+    ) -> Result<Process, Error> {
+        Err(Error::Unsupported("exec"))
+    }
+
+    /// The streams of a container's first process from now on. Its exit code is not reported.
+    async fn attach(&self, _id: &str, _stdio: Stdio) -> Result<Process, Error> {
+        Err(Error::Unsupported("attach"))
+    }
+
+    /// Connects to a port of `localhost` in a sandbox.
+    async fn connect(&self, _sandbox_id: &str, _port: u16) -> Result<TcpStream, Error> {
+        Err(Error::Unsupported("port forwarding"))
     }
 
     /// True if pods are only simulated: then no volume, environment or log file is created.

@@ -6,15 +6,13 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::Nodes;
+use super::{Nodes, Refusal};
 use crate::layout::Layout;
 use crate::logs::options::Options;
 use crate::logs::stream;
 use crate::pod::actual::Actual;
 use crate::pod::status::PodStatus;
 use crate::runtime::Container;
-
-type Refusal = (StatusCode, String);
 
 pub(super) async fn logs(
     State(nodes): State<Nodes>,

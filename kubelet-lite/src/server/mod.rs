@@ -6,6 +6,10 @@ mod metrics;
 mod pods;
 mod routes;
 mod serve;
+mod streams;
 
 pub use routes::{Nodes, router};
 pub use serve::KubeletServer;
+
+/// An error response: plain text, as upstream's.
+type Refusal = (http::StatusCode, String);

@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 
-use super::{logs, metrics, pods};
+use super::{logs, metrics, pods, streams};
 use crate::kubelet::NodeHandle;
 use crate::pod::handle::Handle;
 
@@ -31,6 +31,8 @@ impl Nodes {
 }
 
 pub fn router(nodes: Nodes) -> Router {
+    let command = get(streams::command).post(streams::command);
+    let port_forward = get(streams::port_forward).post(streams::port_forward);
     Router::new()
         .route("/healthz", get(|| async { "ok" }))
         .route("/healthz/{check}", get(|| async { "ok" }))
@@ -38,10 +40,13 @@ pub fn router(nodes: Nodes) -> Router {
         .route("/pods/", get(pods::list))
         .route("/metrics", get(metrics::metrics))
         .route("/containerLogs/{namespace}/{pod}/{container}", get(logs::logs))
-        .route("/exec/{*rest}", any(|| not_yet("exec")))
+        .route("/exec/{namespace}/{pod}/{container}", command.clone())
+        .route("/exec/{namespace}/{pod}/{uid}/{container}", command.clone())
+        .route("/attach/{namespace}/{pod}/{container}", command.clone())
+        .route("/attach/{namespace}/{pod}/{uid}/{container}", command)
+        .route("/portForward/{namespace}/{pod}", port_forward.clone())
+        .route("/portForward/{namespace}/{pod}/{uid}", port_forward)
         .route("/run/{*rest}", any(|| not_yet("run")))
-        .route("/attach/{*rest}", any(|| not_yet("attach")))
-        .route("/portForward/{*rest}", any(|| not_yet("port-forward")))
         .fallback(|| async { (StatusCode::NOT_FOUND, "404 page not found\n") })
         .with_state(nodes)
 }

@@ -63,9 +63,8 @@ impl Child<'_> {
         let mut start = || {
             restrict_devices(&spec)?;
             if self.tty {
-                let master = terminal::open(pid.as_raw());
-                let master = master.map_err(|error| format!("terminal: {error}"))?;
-                ends.streams.push((master, "stdout"));
+                let opened = terminal::open(pid.as_raw()).and_then(ShimEnds::of_terminal);
+                ends = opened.map_err(|error| format!("terminal: {error}"))?;
             }
             container.start().map_err(|error| chain(&error))?;
             reported_error(&errors).map_or(Ok(()), Err)
@@ -124,6 +123,11 @@ impl Child<'_> {
     fn write_process(&self, path: &Path, spec: &Spec, command: Vec<String>) -> Result<(), String> {
         let mut process = spec.process().clone().ok_or("config.json does not have a process")?;
         process.set_args(Some(command));
+        let mut env = process.env().clone().unwrap_or_default();
+        if self.tty && !env.iter().any(|pair| pair.starts_with("TERM=")) {
+            env.push("TERM=xterm".to_owned());
+            process.set_env(Some(env));
+        }
         let json = serde_json::to_vec(&process).map_err(|error| error.to_string())?;
         std::fs::write(path, json).map_err(|error| format!("{}: {error}", path.display()))
     }

@@ -1,8 +1,15 @@
 //! Container logs in CRI format: `<time> <stream> <F|P> <text>`.
 
+use std::cell::RefCell;
 use std::fs::File;
-use std::io::{self, Read, Write};
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::io::{self, Read};
+use std::os::fd::{AsFd, OwnedFd};
+use std::rc::Rc;
+
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+
+use super::followers::Followers;
+use super::log_file::LogFile;
 
 /// Longest line, in bytes; longer ones are split, as in containerd.
 const LINE_LIMIT: usize = 16 * 1024;
@@ -57,12 +64,13 @@ impl Framer {
     }
 }
 
-/// One of a container's output streams, copied to the log file.
+/// One of a container's output streams, copied to the log file and to attached clients.
 #[derive(Debug)]
 pub(super) struct Stream {
     pipe: File,
     framer: Framer,
-    log: File,
+    log: Rc<RefCell<LogFile>>,
+    pub(super) followers: Followers,
 }
 
 /// Result of a read: whether more output may follow.
@@ -74,16 +82,37 @@ pub(super) enum Drained {
 
 impl Stream {
     /// `pipe` does not block.
-    pub(super) fn new(pipe: OwnedFd, stream: &'static str, log: File) -> Self {
-        Self { pipe: pipe.into(), framer: Framer::new(stream), log }
+    pub(super) fn new(pipe: OwnedFd, stream: &'static str, log: Rc<RefCell<LogFile>>) -> Self {
+        Self {
+            pipe: pipe.into(),
+            framer: Framer::new(stream),
+            log,
+            followers: Followers::default(),
+        }
     }
 
-    pub(super) fn fd(&self) -> BorrowedFd<'_> {
-        self.pipe.as_fd()
+    pub(super) fn name(&self) -> &'static str {
+        self.framer.stream
+    }
+
+    /// The event after which `pump` gets on.
+    pub(super) fn interest(&self) -> PollFd<'_> {
+        match self.followers.lagging() {
+            Some(client) => PollFd::new(client, PollFlags::POLLOUT),
+            None => PollFd::new(self.pipe.as_fd(), PollFlags::POLLIN),
+        }
+    }
+
+    pub(super) fn pump(&mut self) -> Drained {
+        if self.followers.lagging().is_none() {
+            return self.copy();
+        }
+        self.followers.send(&[]);
+        Drained::ForNow
     }
 
     /// Copies one buffer. If the log file cannot be written, lines are lost; the container goes on.
-    pub(super) fn pump(&mut self) -> Drained {
+    fn copy(&mut self) -> Drained {
         let mut buffer = [0; READ_SIZE];
         let read = match self.pipe.read(&mut buffer) {
             Ok(read) => read,
@@ -97,9 +126,10 @@ impl Stream {
             0 => self.framer.finish(&time, &mut lines),
             read => self.framer.push(&buffer[..read], &time, &mut lines),
         }
-        let _ = self.log.write_all(&lines);
+        let _ = self.log.borrow_mut().append(&lines);
+        self.followers.send(&buffer[..read]);
         match read {
-            0 => Drained::AtEnd,
+            0 if self.followers.lagging().is_none() => Drained::AtEnd,
             _ => Drained::ForNow,
         }
     }
@@ -112,7 +142,7 @@ impl Stream {
             if !self.is_readable() {
                 return Drained::ForNow;
             }
-            if self.pump() == Drained::AtEnd {
+            if self.copy() == Drained::AtEnd {
                 return Drained::AtEnd;
             }
         }
@@ -120,7 +150,6 @@ impl Stream {
     }
 
     fn is_readable(&self) -> bool {
-        use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
         let mut fds = [PollFd::new(self.pipe.as_fd(), PollFlags::POLLIN)];
         poll(&mut fds, PollTimeout::ZERO).is_ok_and(|ready| ready > 0)
     }

@@ -7,12 +7,15 @@
 mod child;
 mod device_filter;
 mod executor;
+mod followers;
 mod inherited;
+mod log_file;
 mod logs;
 mod oom;
 mod output;
 mod privileges;
 mod server;
+mod streams;
 mod terminal;
 
 use std::ffi::OsString;

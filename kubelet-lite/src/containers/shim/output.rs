@@ -25,6 +25,14 @@ pub(super) struct ShimEnds {
     pub(super) streams: Vec<ReadEnd>,
     /// Write end of standard input. Without it the process would read the end of its input.
     pub(super) stdin: Option<OwnedFd>,
+    pub(super) terminal: Option<OwnedFd>,
+}
+
+impl ShimEnds {
+    pub(super) fn of_terminal(master: OwnedFd) -> io::Result<Self> {
+        let streams = vec![(master.try_clone()?, "stdout")];
+        Ok(Self { streams, stdin: Some(master.try_clone()?), terminal: Some(master) })
+    }
 }
 
 /// Standard input of a process without a terminal.
@@ -51,7 +59,12 @@ impl Output {
             }
         };
         let streams = vec![(stdout, "stdout"), (stderr, "stderr")];
-        Ok(Self { child_stdin, child_stdout, child_stderr, shim: ShimEnds { streams, stdin } })
+        Ok(Self {
+            child_stdin,
+            child_stdout,
+            child_stderr,
+            shim: ShimEnds { streams, stdin, terminal: None },
+        })
     }
 
     pub(super) fn files(stdout: &Path, stderr: &Path) -> io::Result<Self> {

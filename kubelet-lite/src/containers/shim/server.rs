@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::os::fd::AsFd;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -17,13 +17,17 @@ use rustix::process::WaitOptions;
 
 use super::child::Child;
 use super::executor::START_FAILED;
-use super::logs::{Drained, Stream};
-use super::output::{Output, ShimEnds, Stdin};
+use super::log_file::LogFile;
+use super::logs::Drained;
+use super::output::{Output, Stdin};
+use super::streams::{self, Streams};
 use super::{inherited, oom};
 use crate::containers::cgroup;
+use crate::containers::descriptors::{self, Ends};
 use crate::containers::directory::{SHIM_SOCKET, STATUS_FILE, write_atomically};
 use crate::containers::protocol::{
-    Decoder, Exec, ExitEvent, Frame, Phase, Reply, Request, StartContainer, StartPause, Status,
+    Decoder, Exec, ExitEvent, Frame, Input, Phase, Reply, Request, Spawn, StartContainer,
+    StartPause, Status,
 };
 
 /// Most clients at once. The kubelet has one connection, and a new one after a crash.
@@ -57,8 +61,7 @@ struct Container {
     cgroup: String,
     shares_pids: bool,
     oom_score_adj: Option<i32>,
-    streams: Vec<Stream>,
-    stdin: Option<OwnedFd>,
+    streams: Streams,
 }
 
 impl Server {
@@ -121,19 +124,19 @@ impl Server {
 
     fn wait(&self) -> io::Result<Vec<Token>> {
         let mut tokens = vec![Token::Signals, Token::Listener];
-        let mut fds: Vec<BorrowedFd<'_>> = vec![self.signals.as_fd(), self.listener.as_fd()];
+        let readable = |fd| PollFd::new(fd, PollFlags::POLLIN);
+        let mut fds = vec![readable(self.signals.as_fd()), readable(self.listener.as_fd())];
         for (at, client) in self.clients.iter().enumerate() {
             tokens.push(Token::Client(at));
-            fds.push(client.stream.as_fd());
+            fds.push(readable(client.stream.as_fd()));
         }
         for (id, container) in &self.containers {
-            for (at, stream) in container.streams.iter().enumerate() {
+            for (at, stream) in container.streams.outputs.iter().enumerate() {
                 tokens.push(Token::Stream(id.clone(), at));
-                fds.push(stream.fd());
+                fds.push(stream.interest());
             }
         }
-        let mut fds: Vec<PollFd<'_>> =
-            fds.into_iter().map(|fd| PollFd::new(fd, PollFlags::POLLIN)).collect();
+
         match poll(&mut fds, PollTimeout::NONE) {
             Ok(_) => {}
             Err(Errno::EINTR) => return Ok(vec![]),
@@ -174,8 +177,11 @@ impl Server {
         loop {
             match self.clients[at].decoder.next() {
                 Ok(Some(Frame::Request { id, request })) => {
-                    let reply = self.handle(request);
-                    self.clients[at].send(&Frame::Reply { id, reply });
+                    let mut ends = Ends::new();
+                    let reply = Frame::Reply { id, reply: self.handle(request, &mut ends) };
+                    let client = &mut self.clients[at];
+                    client.gone |=
+                        descriptors::send(&client.stream, &reply.encode(), &ends).is_err();
                 }
                 Ok(Some(Frame::Reply { .. } | Frame::Exit(_))) => {}
                 Ok(None) => return,
@@ -184,13 +190,20 @@ impl Server {
         }
     }
 
-    fn handle(&mut self, request: Request) -> Reply {
+    /// `ends` takes the descriptors that go with the reply.
+    fn handle(&mut self, request: Request, ends: &mut Ends) -> Reply {
+        let opened = |new: Ends| {
+            *ends = new;
+            Reply::Opened { streams: ends.iter().map(|(kind, _)| *kind).collect() }
+        };
         let result = match request {
             Request::StartPause(start) => self.start_pause(&start),
             Request::Start(start) => self.start(start),
             Request::Signal { container, signal } => self.signal(&container, signal),
             Request::Exec(exec) => self.exec(exec),
             Request::KillExec { exec } => Ok(self.kill_exec(exec)),
+            Request::Spawn(spawn) => self.spawn(spawn).map(opened),
+            Request::Attach { container, input } => self.attach(&container, input).map(opened),
             Request::List => Ok(Reply::Listed {
                 pause: self.pause,
                 containers: self.containers.values().map(|c| c.status.clone()).collect(),
@@ -240,15 +253,13 @@ impl Server {
             cgroup: start.cgroup.clone(),
             shares_pids: start.shares_pids,
             oom_score_adj: start.oom_score_adj,
-            streams: vec![],
-            stdin: None,
+            streams: Streams::default(),
         };
         let outcome = match self.launch(&start) {
-            Ok((pid, streams, stdin)) => {
+            Ok((pid, streams)) => {
                 container.status.pid = pid;
                 container.status.phase = Phase::Running;
                 container.streams = streams;
-                container.stdin = stdin;
                 Ok(Reply::Started { pid })
             }
             Err(reason) => {
@@ -264,17 +275,14 @@ impl Server {
         outcome
     }
 
-    fn launch(
-        &self,
-        start: &StartContainer,
-    ) -> Result<(i32, Vec<Stream>, Option<OwnedFd>), String> {
+    fn launch(&self, start: &StartContainer) -> Result<(i32, Streams), String> {
         let output = match (start.tty, start.stdin) {
             (true, _) => Output::nothing(),
             (false, true) => Output::pipes(Stdin::Open),
             (false, false) => Output::pipes(Stdin::Empty),
         };
         let output = output.map_err(|error| format!("output: {error}"))?;
-        let log = open_log(&start.log_path)
+        let log = LogFile::open(&start.log_path)
             .map_err(|error| format!("log {}: {error}", start.log_path.display()))?;
         let state = self.state_directory()?;
         let child = Child {
@@ -285,26 +293,38 @@ impl Server {
             tty: start.tty,
         };
         let (pid, ends) = child.start(output)?;
-        let ShimEnds { streams: ends, stdin } = ends;
-        let mut streams = vec![];
-        for (pipe, name) in ends {
-            let log = log.try_clone().map_err(|error| format!("log: {error}"))?;
-            streams.push(Stream::new(pipe, name, log));
-        }
-        Ok((pid, streams, stdin))
+        Ok((pid, Streams::new(ends, log)))
     }
 
     fn exec(&mut self, exec: Exec) -> Result<Reply, String> {
+        let Exec { container, command, stdout, stderr, exec } = exec;
+        let output = Output::files(&stdout, &stderr).map_err(|error| error.to_string())?;
+        self.run_command(Spawn { container, command, stdin: false, tty: false, exec }, output)
+    }
+
+    fn spawn(&mut self, spawn: Spawn) -> Result<Ends, String> {
+        let pid = self.running(&spawn.container)?.status.pid;
+        let (output, ends) =
+            streams::for_command(pid, &spawn).map_err(|error| error.to_string())?;
+        self.run_command(spawn, output).map(|_| ends)
+    }
+
+    fn attach(&mut self, id: &str, input: Input) -> Result<Ends, String> {
+        self.running(id)?;
+        let container = self.containers.get_mut(id).expect("it runs");
+        container.streams.attach(input).map_err(|error| error.to_string())
+    }
+
+    fn run_command(&mut self, exec: Spawn, output: Output) -> Result<Reply, String> {
         let container = self.running(&exec.container)?;
         let bundle = container.status_file.parent().unwrap_or(Path::new("")).to_owned();
-        let output = Output::files(&exec.stdout, &exec.stderr).map_err(|e| e.to_string())?;
         let state = self.state_directory()?;
         let child = Child {
             id: &exec.container,
             state: &state,
             bundle: &bundle,
             oom_score_adj: container.oom_score_adj,
-            tty: false,
+            tty: exec.tty,
         };
         let pid = child.exec(exec.command, output)?;
         self.execs.insert(pid, exec.exec);
@@ -370,7 +390,8 @@ impl Server {
             cgroup::kill_all(&container.cgroup);
         }
         // Its last output is in the log before its exit is reported.
-        container.streams.retain_mut(|stream| stream.drain() == Drained::ForNow);
+        container.streams.outputs.retain_mut(|stream| stream.drain() == Drained::ForNow);
+        container.streams.close_input();
         let status = &mut container.status;
         status.phase = Phase::Exited;
         status.exit_code = exit_code;
@@ -387,11 +408,11 @@ impl Server {
             return;
         };
         // The container may have exited in the meantime, which removes its streams.
-        let Some(stream) = container.streams.get_mut(at) else {
+        let Some(stream) = container.streams.outputs.get_mut(at) else {
             return;
         };
         if stream.pump() == Drained::AtEnd {
-            container.streams.remove(at);
+            container.streams.outputs.remove(at);
         }
     }
 
@@ -461,14 +482,6 @@ impl Container {
             eprintln!("shim: {}: {error}", self.status_file.display());
         }
     }
-}
-
-fn open_log(path: &Path) -> io::Result<File> {
-    use std::os::unix::fs::OpenOptionsExt;
-    if let Some(parent) = path.parent() {
-        fs::create_dir_all(parent)?;
-    }
-    fs::OpenOptions::new().create(true).append(true).mode(0o640).open(path)
 }
 
 fn now() -> i64 {

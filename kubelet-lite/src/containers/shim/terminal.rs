@@ -5,8 +5,8 @@
 //! side, which is the first terminal in the container.
 
 use std::fs::File;
-use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::io::{self, IsTerminal};
+use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
 
 use nix::errno::Errno;
@@ -18,7 +18,7 @@ use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 const FIRST: &str = "/dev/pts/0";
 const CONSOLE: &str = "/dev/console";
 
-/// Opens the master of the first terminal in the container of `pid`, non-blocking.
+/// Opens the master of a new terminal in the container of `pid`, non-blocking.
 pub(super) fn open(pid: i32) -> io::Result<OwnedFd> {
     let root = File::open(format!("/proc/{pid}/root"))?;
     let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::NONBLOCK | OFlags::CLOEXEC;
@@ -31,9 +31,23 @@ pub(super) fn open(pid: i32) -> io::Result<OwnedFd> {
     Ok(master)
 }
 
+/// Opens the other side of a terminal without its name, which a running container could redirect.
+pub(super) fn open_peer(master: &OwnedFd) -> io::Result<OwnedFd> {
+    let flags = libc::O_RDWR | libc::O_NOCTTY | libc::O_CLOEXEC;
+    // SAFETY: the call has no memory arguments, and returns a new descriptor.
+    unsafe {
+        let peer = Errno::result(libc::ioctl(master.as_raw_fd(), libc::TIOCGPTPEER, flags))?;
+        Ok(OwnedFd::from_raw_fd(peer))
+    }
+}
+
 /// Gives this process the terminal: as its standard streams, as the controlling one, and as the console.
 /// Needs the capabilities that the container may not have.
 pub(super) fn attach() -> io::Result<()> {
+    if io::stdin().is_terminal() {
+        // A command of exec, which has a terminal of its own.
+        return Ok(rustix::process::ioctl_tiocsctty(io::stdin())?);
+    }
     let terminal =
         File::options().read(true).write(true).custom_flags(libc::O_NOCTTY).open(FIRST)?;
     fchown(&terminal, Some(geteuid()), None)?;

@@ -1,0 +1,120 @@
+//! `/exec`, `/attach` and `/portForward`: finds the container, then hands the connection over.
+
+use std::collections::BTreeMap;
+
+use axum::extract::{Path, Query, Request, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use http_server::Upgrade;
+
+use super::{Nodes, Refusal};
+use crate::kubelet::NodeHandle;
+use crate::pod::actual::Actual;
+use crate::runtime::{ContainerState, Stdio};
+use crate::streaming::forward::{self, MAX_PORTS, Target};
+use crate::streaming::handshake::{self, Agreement, Transport};
+use crate::streaming::{command, session};
+
+/// Parameters of the path: `namespace`, `pod`, and perhaps `uid` and `container`.
+type Names = BTreeMap<String, String>;
+type Pairs = Vec<(String, String)>;
+
+pub(super) async fn command(
+    State(nodes): State<Nodes>,
+    Path(names): Path<Names>,
+    Query(query): Query<Pairs>,
+    request: Request,
+) -> Result<Response, Refusal> {
+    let stdio = stdio(&query)?;
+    let agreement = handshake::negotiate(request.headers(), handshake::COMMAND)?;
+    let (node, actual) = find(&nodes, &names).await?;
+    let name = &names["container"];
+    let container = actual.current(name).filter(|found| found.state == ContainerState::Running);
+    let container =
+        container.ok_or_else(|| bad_request(format!("container {name:?} is not running")))?;
+    let (runtime, id) = (node.runtime.clone(), container.id.clone());
+    let start: command::Start = if request.uri().path().starts_with("/attach/") {
+        Box::pin(async move { runtime.attach(&id, stdio).await })
+    } else {
+        let words: Vec<String> = values(&query, "command").map(str::to_owned).collect();
+        if words.is_empty() {
+            return Err(bad_request("you must specify a command"));
+        }
+        Box::pin(async move { runtime.exec(&id, words, stdio).await })
+    };
+    let service = command::service(stdio, agreement.version, start);
+    switch(request, agreement, service)
+}
+
+pub(super) async fn port_forward(
+    State(nodes): State<Nodes>,
+    Path(names): Path<Names>,
+    Query(query): Query<Pairs>,
+    request: Request,
+) -> Result<Response, Refusal> {
+    let agreement = handshake::negotiate(request.headers(), handshake::PORT_FORWARD)?;
+    let ports = match agreement.transport {
+        Transport::WebSocket(_) => ports(&query)?,
+        Transport::Spdy | Transport::Tunnel => Vec::new(),
+    };
+    let (node, actual) = find(&nodes, &names).await?;
+    let sandbox = actual.ready_sandbox().ok_or_else(|| bad_request("the pod is not running"))?;
+    let target = Target { runtime: node.runtime.clone(), sandbox_id: sandbox.id.clone() };
+    switch(request, agreement, forward::service(target, &ports))
+}
+
+async fn find<'a>(nodes: &'a Nodes, names: &Names) -> Result<(&'a NodeHandle, Actual), Refusal> {
+    let (node, handle) = nodes
+        .find(&names["namespace"], &names["pod"])
+        .filter(|(_, handle)| names.get("uid").is_none_or(|uid| uid == handle.pod().uid()))
+        .ok_or((StatusCode::NOT_FOUND, "pod does not exist".to_owned()))?;
+    if node.runtime.pretends() {
+        return Err(bad_request(format!(
+            "the pods of node {} are simulated and have no process: real ones need --runtime containers",
+            node.name
+        )));
+    }
+    let found = node.runtime.pod(handle.pod().uid()).await;
+    let (sandboxes, containers) =
+        found.map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
+    Ok((node, Actual::new(sandboxes, containers)))
+}
+
+fn switch(
+    mut request: Request,
+    agreement: Agreement,
+    service: session::Service,
+) -> Result<Response, Refusal> {
+    let upgrade = request.extensions_mut().remove::<Upgrade>();
+    let upgrade = upgrade.ok_or_else(|| bad_request("the connection cannot be upgraded"))?;
+    // The listener waits for the holder of the upgrade, and tells it when to end.
+    tokio::spawn(session::run(upgrade, agreement.transport, service));
+    Ok((StatusCode::SWITCHING_PROTOCOLS, agreement.headers).into_response())
+}
+
+fn stdio(query: &Pairs) -> Result<Stdio, Refusal> {
+    let is_set = |name| values(query, name).next() == Some("1");
+    let (stdin, stdout, tty) = (is_set("input"), is_set("output"), is_set("tty"));
+    let stderr = is_set("error") && !tty; // A terminal has one output.
+    match stdin || stdout || stderr {
+        true => Ok(Stdio { stdin, stdout, stderr, tty }),
+        false => Err(bad_request("you must specify at least 1 of stdin, stdout, stderr")),
+    }
+}
+
+fn ports(query: &Pairs) -> Result<Vec<u16>, Refusal> {
+    let texts = values(query, "port").flat_map(|list| list.split(','));
+    let ports: Option<Vec<u16>> =
+        texts.map(|text| text.parse().ok().filter(|port| *port > 0)).collect();
+    ports.filter(|ports| (1..=MAX_PORTS).contains(&ports.len())).ok_or_else(|| {
+        bad_request(format!("the query must name 1 to {MAX_PORTS} ports, each from 1 to 65535"))
+    })
+}
+
+fn values<'a>(query: &'a Pairs, name: &'a str) -> impl Iterator<Item = &'a str> {
+    query.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
+}
+
+fn bad_request(message: impl Into<String>) -> Refusal {
+    (StatusCode::BAD_REQUEST, message.into())
+}

@@ -1,0 +1,101 @@
+//! Port forwarding: a pair of channels, for data and for an error, is one connection into the pod.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+
+use super::channel::{CHUNK_BYTES, Channel, Channels, deliver};
+use super::session::Service;
+use super::websocket::Planned;
+use crate::runtime::Runtime;
+
+/// Ports of one WebSocket: in base64 the numbers of their channels have to stay ASCII.
+pub const MAX_PORTS: usize = 40;
+
+#[derive(Clone)]
+pub struct Target {
+    pub runtime: Arc<dyn Runtime>,
+    pub sandbox_id: String,
+}
+
+/// `ports` are those of a client that speaks plain WebSocket, with one connection to each.
+pub fn service(target: Target, ports: &[u16]) -> Service {
+    let pairs = ports.iter().flat_map(|port| [(port, "data"), (port, "error")]);
+    let planned = pairs.zip(0_u8..).map(|((port, kind), number)| {
+        let headers = [
+            ("streamtype", kind.to_owned()),
+            ("port", port.to_string()),
+            ("requestid", (number / 2).to_string()),
+        ];
+        let headers = headers.map(|(name, value)| (name.to_owned(), value)).into();
+        Planned { number, headers, greeting: Some(port.to_le_bytes().to_vec()) }
+    });
+    Service {
+        planned: planned.collect(),
+        serve: Box::new(|channels| Box::pin(serve(channels, target))),
+    }
+}
+
+async fn serve(mut channels: Channels, target: Target) {
+    // Both are bounded by the transport's limit of open streams.
+    let mut unpaired: HashMap<String, Channel> = HashMap::new();
+    let mut connections = JoinSet::new();
+    while let Some(channel) = channels.recv().await {
+        while connections.try_join_next().is_some() {}
+        unpaired.retain(|_, channel| !channel.reset.is_cancelled());
+        let Some(other) = unpaired.remove(channel.header("requestid")) else {
+            unpaired.insert(channel.header("requestid").to_owned(), channel);
+            continue;
+        };
+        let is_data = channel.header("streamtype") == "data";
+        let (data, error) = if is_data { (channel, other) } else { (other, channel) };
+        connections.spawn(forward(target.clone(), data, error));
+    }
+    while connections.join_next().await.is_some() {}
+}
+
+async fn forward(target: Target, mut data: Channel, mut error: Channel) {
+    error.incoming.close();
+    let port = data.header("port").to_owned();
+    let connected = match port.parse() {
+        Ok(port @ 1..) => target
+            .runtime
+            .connect(&target.sandbox_id, port)
+            .await
+            .map_err(|error| error.to_string()),
+        _ => Err("the port must be a number from 1 to 65535".to_owned()),
+    };
+    match connected {
+        Ok(socket) => copy(socket, &mut data).await,
+        Err(reason) => {
+            let message =
+                format!("error forwarding port {port} to pod {}: {reason}", target.sandbox_id);
+            error.outgoing.send(message.as_bytes()).await;
+        }
+    }
+    data.outgoing.finish().await;
+    error.outgoing.finish().await;
+}
+
+/// Ends with the pod's direction. A broken connection is not reported: kubectl would give up all others.
+async fn copy(mut socket: TcpStream, data: &mut Channel) {
+    let (mut reader, mut writer) = socket.split();
+    let inward = async {
+        let _ = deliver(&mut data.incoming, &mut writer).await;
+        data.incoming.close();
+        data.reset.cancelled().await;
+    };
+    let outward = async {
+        let mut chunk = vec![0; CHUNK_BYTES];
+        while let Ok(read @ 1..) = reader.read(&mut chunk).await {
+            data.outgoing.send(&chunk[..read]).await;
+        }
+    };
+    tokio::select! {
+        () = inward => {}
+        () = outward => {}
+    }
+}

@@ -1,0 +1,19 @@
+//! Kubernetes' streaming protocols: exec, attach and port forwarding over WebSocket and SPDY.
+//!
+//! ```text
+//! handshake ──► websocket ─────────┬─► channels ──► command   a process's standard streams
+//!           ├─► websocket ─► spdy ─┤            └─► forward   TCP connections into a pod
+//!           └─► spdy ──────────────┘
+//! ```
+//!
+//! A transport turns a connection into channels; the services know no transport. As in upstream there
+//! is no flow control for one channel: a reader that stalls holds up its connection.
+
+mod channel;
+pub mod command;
+pub mod forward;
+pub mod handshake;
+pub mod session;
+mod spdy;
+mod spdy_headers;
+mod websocket;
