@@ -7,7 +7,7 @@ use std::process::Command;
 const SOURCE: &str = "hello/main.rs";
 
 fn main() {
-    println!("cargo::rerun-if-changed={SOURCE}");
+    println!("cargo::rerun-if-changed=hello");
     println!("cargo::rerun-if-changed=build.rs");
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo sets OUT_DIR")).join("hello");
     let rustc = env::var_os("RUSTC").expect("cargo sets RUSTC");

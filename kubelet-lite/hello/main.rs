@@ -2,7 +2,16 @@
 //!
 //! It is linked statically and uses nothing but the standard library, so that the image is this one
 //! file. The same file is the pause process that holds a pod's namespaces. The other commands are for
-//! tests, and for trying things out without another image.
+//! tests. Called by the name of one of the `tools`, it is that tool.
+
+mod dns;
+mod files;
+mod http;
+mod pattern;
+mod shell;
+mod syntax;
+mod tar;
+mod tools;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
@@ -45,7 +54,7 @@ extern "C" fn leave_with(signum: i32) {
 }
 
 fn on_signal(signum: i32, handler: usize) {
-    // SAFETY: the handler is SIG_DFL, SIG_IGN or a function that does nothing but `_exit`.
+    // SAFETY: the handler is SIG_DFL, SIG_IGN or a function that does nothing but `_exit` or set a flag.
     unsafe { signal(signum, handler) };
 }
 
@@ -57,6 +66,12 @@ fn main() {
     }
     let args: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = args.iter().map(String::as_str).collect();
+    let called = std::env::args().next().unwrap_or_default();
+    if let Some(tool) =
+        tools::NAMES.split(' ').find(|tool| called.rsplit('/').next() == Some(*tool))
+    {
+        run_tool(tool, &words);
+    }
     match words.as_slice() {
         [] | ["serve"] => serve(port_from_env()),
         ["serve", "--port", port] | ["--port", port] => serve(number(port)),
@@ -79,6 +94,18 @@ fn main() {
         ["allocate", mebibytes] => allocate(number(mebibytes)),
         _ => fail(USAGE),
     }
+}
+
+/// Handler that exits with the code of a process that the signal has killed.
+extern "C" fn die(signum: i32) {
+    leave_with(128 + signum);
+}
+
+fn run_tool(name: &str, args: &[&str]) -> ! {
+    for signum in [SIGINT, SIGTERM] {
+        on_signal(signum, die as *const () as usize);
+    }
+    exit(tools::run(name, args).inspect_err(|error| eprintln!("{name}: {error}")).unwrap_or(1))
 }
 
 fn serve(port: u16) {

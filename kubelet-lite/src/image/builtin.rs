@@ -17,9 +17,16 @@ pub const HELLO_REFERENCE: &str = "docker.io/coracle/hello:1";
 /// The program in it, which is also the pause process of every sandbox.
 pub const HELLO: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/hello"));
 
+const TOOLS: &str = include_str!("../../hello/tools.txt");
+
 const PASSWD: &[u8] =
     b"root:x:0:0:root:/:/\nhello:x:1000:1000:hello:/:/\nnobody:x:65534:65534:nobody:/:/\n";
 const GROUP: &[u8] = b"root:x:0:\nhello:x:1000:\nnobody:x:65534:\n";
+
+/// True for the image of a release whose program had no tools.
+pub(super) fn is_outdated(config: &ImageConfig) -> bool {
+    config.entrypoint == ["/hello"] && config.env == ["PATH=/"]
+}
 
 /// Adds the image to the store. Its digests depend on the program alone.
 pub(super) fn register(store: &Store) -> Result<(), Error> {
@@ -32,7 +39,7 @@ pub(super) fn register(store: &Store) -> Result<(), Error> {
         os: "linux".to_owned(),
         variant: None,
         config: ImageConfig {
-            env: vec!["PATH=/".to_owned()],
+            env: vec!["PATH=/bin:/".to_owned()],
             entrypoint: vec!["/hello".to_owned()],
             working_dir: "/".to_owned(),
             ..ImageConfig::default()
@@ -53,12 +60,19 @@ pub(super) fn register(store: &Store) -> Result<(), Error> {
 
 fn write_layer(path: &Path) -> std::io::Result<()> {
     let mut tar = tar::Builder::new(std::fs::File::create(path)?);
-    for (directory, mode) in [("etc/", 0o755), ("tmp/", 0o1777)] {
+    for (directory, mode) in [("bin/", 0o755), ("etc/", 0o755), ("tmp/", 0o1777)] {
         append(&mut tar, tar::EntryType::Directory, directory, mode, &[])?;
     }
     append(&mut tar, tar::EntryType::Regular, "etc/passwd", 0o644, PASSWD)?;
     append(&mut tar, tar::EntryType::Regular, "etc/group", 0o644, GROUP)?;
     append(&mut tar, tar::EntryType::Regular, "hello", 0o755, HELLO)?;
+    for tool in TOOLS.split_whitespace() {
+        tar.append_link(
+            &mut header(tar::EntryType::Symlink, 0o777, 0),
+            format!("bin/{tool}"),
+            "../hello",
+        )?;
+    }
     tar.into_inner()?.flush()
 }
 
@@ -69,10 +83,14 @@ fn append<W: Write>(
     mode: u32,
     content: &[u8],
 ) -> std::io::Result<()> {
+    tar.append_data(&mut header(kind, mode, content.len()), path, content)
+}
+
+fn header(kind: tar::EntryType, mode: u32, size: usize) -> tar::Header {
     let mut header = tar::Header::new_gnu();
     header.set_entry_type(kind);
     header.set_mode(mode);
-    header.set_size(content.len() as u64);
+    header.set_size(size as u64);
     header.set_mtime(0);
-    tar.append_data(&mut header, path, content)
+    header
 }

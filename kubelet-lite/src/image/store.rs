@@ -63,7 +63,9 @@ impl Store {
     pub fn find(&self, name: &str) -> Result<Option<ImageRecord>, Error> {
         let query = Query::parse(name)?;
         let find = |index: ImageIndex| index.images.into_iter().find(|image| query.matches(image));
-        if let Some(image) = find(self.read_index()?) {
+        if let Some(image) = find(self.read_index()?)
+            && !(query.is_name(HELLO_REFERENCE) && builtin::is_outdated(&self.config(&image)?))
+        {
             return Ok(Some(image));
         }
         if !query.is_name(HELLO_REFERENCE) {

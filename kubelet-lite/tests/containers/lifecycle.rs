@@ -236,7 +236,7 @@ async fn environment_mounts_and_working_directory_are_the_pods() {
     let mut config = node.container_config("env", &["env"]);
     config.env = vec![("B".into(), "2".into()), ("A".into(), "a=b c".into())];
     let env = node.output(&sandbox, config).await;
-    assert_eq!(env, "PATH=/\nHOSTNAME=env-0\nHOME=/\nB=2\nA=a=b c\n");
+    assert_eq!(env, "PATH=/bin:/\nHOSTNAME=env-0\nHOME=/\nB=2\nA=a=b c\n");
 
     let volume = node.path().join("volume");
     std::fs::create_dir(&volume).unwrap();

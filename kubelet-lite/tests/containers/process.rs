@@ -124,7 +124,7 @@ async fn processes_start_as_runcs_do() {
         let ids: Vec<&str> = stat.split(' ').collect();
         assert_eq!((ids[0], ids[0]), (ids[4], ids[5]), "{which}: it leads its session");
         assert_eq!(ids[6], "0", "{which}: no terminal");
-        assert!(text.contains("PATH=/\0HOSTNAME=process\0HOME=/\0"), "{which}: {text}");
+        assert!(text.contains("PATH=/bin:/\0HOSTNAME=process\0HOME=/\0"), "{which}: {text}");
     }
     let exec = async |words: &[&str]| {
         let words: Vec<String> = words.iter().map(ToString::to_string).collect();
