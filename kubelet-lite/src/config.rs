@@ -32,6 +32,8 @@ pub struct KubeletConfig {
     pub capacity: Capacity,
     /// DNS of pods with `ClusterFirst`. Without, they get the node's resolver.
     pub cluster_dns: Option<ClusterDns>,
+    /// The resolver that pods inherit. Without, the host's, or the one behind its local stub.
+    pub resolv_conf: Option<PathBuf>,
     pub clock: Clock,
 }
 
@@ -80,6 +82,7 @@ impl KubeletConfig {
             labels: BTreeMap::new(),
             taints: Vec::new(),
             cluster_dns: None,
+            resolv_conf: None,
             clock: system_clock(),
         }
     }

@@ -22,8 +22,9 @@ use kube::{Api, Client};
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-use crate::config::KubeletConfig;
+use crate::config::{ClusterDns, KubeletConfig};
 use crate::layout::Layout;
+use crate::node::machine::Capacity;
 use crate::node::registration::Registration;
 use crate::pod::handle::Handle;
 use crate::pod::pull_records::PullRecords;
@@ -48,6 +49,10 @@ impl Registry {
 
     fn get(&self, uid: &str) -> Option<Arc<Handle>> {
         self.lock().get(uid).cloned()
+    }
+
+    pub fn all(&self) -> Vec<Arc<Handle>> {
+        self.lock().values().cloned().collect()
     }
 
     pub fn len(&self) -> usize {
@@ -77,6 +82,8 @@ pub struct NodeHandle {
     pub runtime: Arc<dyn Runtime>,
     pub layout: Layout,
     pub client: Client,
+    pub cluster_dns: Option<ClusterDns>,
+    pub capacity: Capacity,
 }
 
 pub struct Kubelet {
@@ -101,6 +108,8 @@ impl Kubelet {
             runtime: self.config.runtime.clone(),
             layout: Layout::new(&self.config.root_dir),
             client: self.client.clone(),
+            cluster_dns: self.config.cluster_dns.clone(),
+            capacity: self.config.capacity.clone(),
         }
     }
 
@@ -124,6 +133,8 @@ impl Kubelet {
             layout: Layout::new(&config.root_dir),
             node_ip: config.node_ip.to_string(),
             allocatable: config.capacity.list(),
+            pods: registry.clone(),
+            resizing: tokio::sync::Mutex::default(),
             id_prefix,
             client,
             events,

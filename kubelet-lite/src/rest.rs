@@ -80,3 +80,16 @@ pub fn code(error: &kube::Error) -> Option<u16> {
         _ => None,
     }
 }
+
+/// The apiserver's own words for an error, for events.
+pub fn message(error: kube::Error) -> String {
+    match error {
+        kube::Error::Api(status) => status.message.clone(),
+        other => other.to_string(),
+    }
+}
+
+/// GETs an object. The error is a text for events.
+pub async fn object(client: &Client, path: &str) -> Result<Value, String> {
+    get(client, path).await.map_err(message)
+}

@@ -54,6 +54,9 @@ pub struct Options {
     /// DNS domain of the cluster, for --cluster-dns
     #[arg(long, value_name = "NAME", default_value = "cluster.local")]
     pub cluster_domain: String,
+    /// Resolver configuration that pods inherit [default: the host's]
+    #[arg(long, value_name = "FILE", value_parser = existing)]
+    pub resolv_conf: Option<PathBuf>,
     /// Labels to register the node with: a=b,c=d
     #[arg(long, value_name = "LABELS", value_delimiter = ',', value_parser = label)]
     pub node_labels: Vec<(String, String)>,
@@ -126,6 +129,11 @@ impl Options {
     pub fn labels(&self) -> BTreeMap<String, String> {
         self.node_labels.iter().cloned().collect()
     }
+}
+
+fn existing(path: &str) -> std::io::Result<PathBuf> {
+    std::fs::metadata(path)?;
+    std::path::absolute(path)
 }
 
 /// Makes a path absolute: it is written into the kubeconfig, which would resolve it differently.

@@ -123,6 +123,7 @@ impl Node<'_> {
         let mut config =
             KubeletConfig::new(name, connector, plan.runtime, root, self.node_ip, port);
         config.pod_cidr = plan.pod_cidr;
+        config.resolv_conf = self.options.resolv_conf.clone();
         config.labels = self.options.labels();
         config.taints = self.options.register_with_taints.clone();
         config.cluster_dns = self.options.dns();
@@ -235,8 +236,11 @@ async fn became_true(token: &CancellationToken, flag: &mut watch::Receiver<bool>
 }
 
 fn listener_tls(pair: PairFiles, authorities: PathBuf) -> anyhow::Result<LiveServer> {
-    let clients =
-        ClientFiles { authorities: Authorities::All(authorities), ..ClientFiles::default() };
+    let clients = ClientFiles {
+        authorities: Authorities::All(authorities),
+        demand: certs::ClientAuth::Optional,
+        ..ClientFiles::default()
+    };
     let alpn = ["h2", "http/1.1"];
     let files = ServerFiles::open("the kubelet", pair, Some(clients), Protocol::default(), &alpn);
     Ok(LiveServer::new(files.context("cannot serve")?, None))

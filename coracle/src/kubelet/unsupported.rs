@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use crate::exit::Usage;
 
-const FLAGS: [&str; 64] = [
+const FLAGS: [&str; 63] = [
     "allowed-unsafe-sysctls",
     "anonymous-auth",
     "authentication-token-webhook",
@@ -60,7 +60,6 @@ const FLAGS: [&str; 64] = [
     "register-node",
     "registry-burst",
     "registry-qps",
-    "resolv-conf",
     "runtime-cgroups",
     "seccomp-default",
     "serialize-image-pulls",

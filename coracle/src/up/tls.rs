@@ -44,7 +44,7 @@ impl Tls {
         let (required, optional) = (ClientAuth::Required, ClientAuth::Optional);
         Ok(Self {
             apiserver: serve("the API", "apiserver", kubernetes, optional)?,
-            kubelet: serve("the kubelet", "kubelet-server", kubernetes, required)?,
+            kubelet: serve("the kubelet", "kubelet-server", kubernetes, optional)?,
             etcd_clients: serve("the store's clients", "etcd/server", etcd, required)?,
             etcd_peers: serve("the store's peers", "etcd/peer", etcd, required)?,
             kubelet_client: ClientConfigFiles::open(

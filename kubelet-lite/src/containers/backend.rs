@@ -1,16 +1,20 @@
 //! The [`Runtime`] trait, implemented by [`Containers`].
 
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 
+use super::cgroup;
+use super::sandbox::remove_tree;
 use super::state::{Containers, blocking, failed};
 use crate::image::{self, Credentials, HELLO_REFERENCE, ImageRecord, Reference, Store};
 use crate::runtime::{
-    Container, ContainerConfig, Error, ExecOutput, Image, Process, PullAuth, Runtime, RuntimeEvent,
-    Sandbox, SandboxConfig, Stdio,
+    Container, ContainerConfig, Error, ExecOutput, Image, Process, PullAuth, Resources, Runtime,
+    RuntimeEvent, Sandbox, SandboxConfig, Stdio, Usage,
 };
 
 #[async_trait]
@@ -106,6 +110,55 @@ impl Runtime for Containers {
 
     async fn connect(&self, sandbox_id: &str, port: u16) -> Result<TcpStream, Error> {
         self.dial(sandbox_id, port).await
+    }
+
+    async fn resize(
+        &self,
+        sandbox_id: &str,
+        pod: Resources,
+        containers: BTreeMap<String, Resources>,
+    ) -> Result<(), Error> {
+        if !self.enforces_limits() {
+            return Ok(());
+        }
+        let sandbox = self.find_pod(sandbox_id)?;
+        blocking("resize", move || {
+            let state = sandbox.state();
+            let group = state.record.cgroup.clone();
+            // Exited containers too: on v1 no group may have more processor time than its parent.
+            let records = state.containers.values().map(|entry| &entry.record);
+            let children: Vec<_> = records
+                .filter_map(|record| Some((record.cgroup.clone(), containers.get(&record.name)?)))
+                .collect();
+            drop(state);
+            cgroup::resize(&group, &pod, &children).map_err(failed("resize"))
+        })
+        .await
+    }
+
+    fn usage(&self, id: &str) -> Option<Usage> {
+        let group = match self.find_pod(id) {
+            Ok(pod) => pod.state().record.cgroup.clone(),
+            Err(_) => {
+                self.find_container(id).ok()?.state().containers.get(id)?.record.cgroup.clone()
+            }
+        };
+        cgroup::usage(&group)
+    }
+
+    async fn copy_image(&self, image: &str, target: &Path) -> Result<(), Error> {
+        const COPY: &str = "copy image";
+        let record = self.find_image(image).await?;
+        let record = record.ok_or_else(|| Error::ImageNotFound { image: image.to_owned() })?;
+        let (store, target) = (self.store.clone(), target.to_owned());
+        blocking(COPY, move || {
+            let partial = target.with_extension("partial");
+            remove_tree(&partial)?;
+            std::fs::create_dir_all(&partial).map_err(failed(COPY))?;
+            store.copy_tree(&record, &partial).map_err(failed(COPY))?;
+            std::fs::rename(partial, target).map_err(failed(COPY))
+        })
+        .await
     }
 
     async fn image_status(&self, image: &str) -> Result<Option<Image>, Error> {

@@ -77,6 +77,7 @@ impl Containers {
                 log_path: config.log_path.clone(),
                 tty: config.tty,
                 stdin: config.stdin,
+                pid_target: pid_target(&pod, &config.pid_target)?,
                 stdin_once: config.stdin_once,
                 oom_score_adj: config.resources.oom_score_adj,
                 stop_signal: nix::libc::SIGTERM,
@@ -226,6 +227,16 @@ fn remove_files(directory: &ContainerDirectory, store: &Store, id: &str) -> Resu
     store.release(id).map_err(failed(REMOVE))
 }
 
+fn pid_target(pod: &Pod, name: &str) -> Result<Option<i32>, Error> {
+    let state = pod.state();
+    match state.containers.values().find(|entry| entry.is_running() && entry.record.name == name) {
+        None if !name.is_empty() => {
+            Err(failed(CREATE)(format!("target container {name} is not running")))
+        }
+        target => Ok(target.map(|entry| entry.status.pid)),
+    }
+}
+
 fn start_request(pod: &Pod, sandbox: &SandboxRecord, record: &ContainerRecord) -> StartContainer {
     StartContainer {
         container: record.id.clone(),
@@ -235,7 +246,7 @@ fn start_request(pod: &Pod, sandbox: &SandboxRecord, record: &ContainerRecord) -
         stdin: record.stdin,
         oom_score_adj: record.oom_score_adj,
         cgroup: record.cgroup.clone(),
-        shares_pids: sandbox.shares_pids || sandbox.host_pid,
+        shares_pids: sandbox.shares_pids || sandbox.host_pid || record.pid_target.is_some(),
     }
 }
 
@@ -345,6 +356,7 @@ impl Creation {
                 host_ipc: self.pod.host_ipc,
                 host_pid: self.pod.host_pid,
                 shares_pids: self.pod.shares_pids,
+                pid_target: self.record.pid_target,
             },
             shm: match self.pod.host_ipc {
                 true => Path::new("/dev/shm"),

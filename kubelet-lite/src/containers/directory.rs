@@ -89,6 +89,9 @@ pub(crate) struct ContainerRecord {
     pub stdin: bool,
     #[serde(default)]
     pub stdin_once: bool,
+    /// A process of another container, whose PID namespace it joins.
+    #[serde(default)]
+    pub pid_target: Option<i32>,
     pub oom_score_adj: Option<i32>,
     /// Number of the signal that asks it to exit.
     pub stop_signal: i32,

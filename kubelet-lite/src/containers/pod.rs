@@ -232,6 +232,7 @@ mod tests {
                 tty: false,
                 stdin: false,
                 stdin_once: false,
+                pid_target: None,
                 oom_score_adj: None,
                 stop_signal: 15,
                 cgroup: "/c".into(),

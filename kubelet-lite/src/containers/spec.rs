@@ -16,6 +16,8 @@ pub(crate) struct PodNamespaces {
     pub host_ipc: bool,
     pub host_pid: bool,
     pub shares_pids: bool,
+    /// A process whose PID namespace is joined instead.
+    pub pid_target: Option<i32>,
 }
 
 /// A device node of the host, for privileged containers.
@@ -148,7 +150,9 @@ impl ContainerSpec<'_> {
         if !pod.host_ipc {
             namespaces.push(of_pause("ipc", "ipc"));
         }
-        if pod.shares_pids {
+        if let Some(pid) = pod.pid_target.filter(|_| !pod.host_pid) {
+            namespaces.push(json!({ "type": "pid", "path": format!("/proc/{pid}/ns/pid") }));
+        } else if pod.shares_pids {
             namespaces.push(of_pause("pid", "pid"));
         } else if !pod.host_pid {
             namespaces.push(json!({ "type": "pid" }));
@@ -406,6 +410,7 @@ mod tests {
                 host_network: host,
                 host_ipc: host,
                 host_pid: host,
+                pid_target: None,
                 shares_pids: false,
             },
             shm: Path::new("/s"),

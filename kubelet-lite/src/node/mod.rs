@@ -4,3 +4,4 @@
 pub mod machine;
 pub mod object;
 pub mod registration;
+pub mod usage;

@@ -81,6 +81,7 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
         log_path: shared.layout.pod_logs(pod).join(Layout::log(&spec.name, input.attempt)),
         tty: spec.tty,
         stdin: spec.stdin,
+        pid_target: spec.target_container_name.clone(),
         stdin_once: spec.stdin_once,
         stop_signal: spec
             .lifecycle

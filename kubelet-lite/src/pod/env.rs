@@ -8,6 +8,8 @@ use super::expand::expand;
 use super::field::{self, Facts};
 use super::qos;
 use super::types::{Container, EnvSource, KeyRef, Pod};
+use crate::volume::claim::Backing;
+use crate::volume::issued::{Issue, Place};
 
 /// Keys and values of a ConfigMap or Secret.
 pub type Values = BTreeMap<String, Vec<u8>>;
@@ -18,6 +20,9 @@ pub type Values = BTreeMap<String, Vec<u8>>;
 pub struct References {
     pub config_maps: BTreeMap<String, Values>,
     pub secrets: BTreeMap<String, Values>,
+    /// For volumes alone: their tokens and certificates, and new claims by volume name.
+    pub issued: BTreeMap<Place, Issue>,
+    pub claims: BTreeMap<String, Backing>,
 }
 
 /// Becomes the message of `CreateContainerConfigError`.
@@ -206,6 +211,7 @@ mod tests {
         let references = References {
             config_maps: BTreeMap::from([("cm".to_owned(), values(&[("k", "v"), ("a b", "w")]))]),
             secrets: BTreeMap::from([("s".to_owned(), values(&[("p", "q")]))]),
+            ..References::default()
         };
         let services = [("WEB_PORT".to_owned(), "80".to_owned())];
         let allocatable = BTreeMap::new();

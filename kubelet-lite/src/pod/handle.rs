@@ -15,6 +15,7 @@ pub struct Handle {
 struct Slot {
     pod: Arc<Pod>,
     gone: bool,
+    allocated: Option<Arc<Pod>>,
     references_changed: bool,
     reported: Option<Arc<PodStatus>>,
 }
@@ -31,7 +32,7 @@ pub struct Desired {
 
 impl Handle {
     pub fn new(pod: Arc<Pod>, gone: bool) -> Self {
-        let slot = Slot { pod, gone, references_changed: false, reported: None };
+        let slot = Slot { pod, gone, references_changed: false, allocated: None, reported: None };
         Self { slot: Mutex::new(slot), wake: Notify::new() }
     }
 
@@ -85,6 +86,15 @@ impl Handle {
     /// The status that this kubelet reported last, since its start.
     pub fn reported(&self) -> Option<Arc<PodStatus>> {
         self.slot().reported.clone()
+    }
+
+    /// The pod with the resources that the node has granted it, once its worker runs.
+    pub fn allocated(&self) -> Option<Arc<Pod>> {
+        self.slot().allocated.clone()
+    }
+
+    pub fn set_allocated(&self, pod: Arc<Pod>) {
+        self.slot().allocated = Some(pod);
     }
 
     /// True if nothing new may be started for this pod.

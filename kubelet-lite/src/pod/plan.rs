@@ -33,6 +33,7 @@ pub enum Cause {
     Liveness,
     Startup,
     ImageChanged,
+    Resized,
     /// The runtime does not know its state.
     Unknown,
 }
@@ -183,6 +184,12 @@ fn run(input: Input<'_>) -> Plan {
             run_container(input, spec, &mut plan);
         }
     }
+    for Spec { name, .. } in &pod.spec.ephemeral_containers {
+        // They run once, also where the runtime has lost the record.
+        if actual.next_attempt(name, &pod.status) == 0 {
+            plan.actions.push(Action::StartContainer { name: name.clone(), attempt: 0 });
+        }
+    }
     tidy(input, &mut plan);
     plan
 }
@@ -280,7 +287,7 @@ fn probe_grace(pod: &Pod, spec: &Spec, cause: Cause) -> i64 {
     let probe = match cause {
         Cause::Liveness => spec.liveness_probe.as_ref(),
         Cause::Startup => spec.startup_probe.as_ref(),
-        Cause::PodEnds | Cause::ImageChanged | Cause::Unknown => None,
+        Cause::PodEnds | Cause::ImageChanged | Cause::Unknown | Cause::Resized => None,
     };
     let own = probe.and_then(|probe| probe.termination_grace_period_seconds);
     own.map_or_else(|| grace(pod), |seconds| seconds.max(MIN_GRACE_SECONDS))

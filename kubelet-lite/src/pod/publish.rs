@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
+use super::resize::{IN_PROGRESS, PENDING};
 use super::status::{Address, Condition, PodStatus};
 
 /// True if the API's status differs from `want`. Conditions that are not in `want` have other owners.
@@ -9,7 +10,14 @@ pub fn differs(have: &PodStatus, want: &PodStatus) -> bool {
     let conditions_differ =
         want.conditions.iter().any(|condition| have.condition(&condition.kind) != Some(condition));
     let rest = |status: &PodStatus| PodStatus { conditions: Vec::new(), ..status.clone() };
-    conditions_differ || rest(have) != rest(want)
+    conditions_differ || obsolete(have, want).next().is_some() || rest(have) != rest(want)
+}
+
+/// Conditions of the kubelet that are removed when they no longer hold.
+fn obsolete(have: &PodStatus, want: &PodStatus) -> impl Iterator<Item = &'static str> {
+    [PENDING, IN_PROGRESS]
+        .into_iter()
+        .filter(|kind| have.condition(kind).is_some() && want.condition(kind).is_none())
 }
 
 /// A strategic merge patch from `have` to `want`, for `/status`. The uid makes it miss a pod of the
@@ -32,7 +40,8 @@ pub fn patch(uid: &str, have: &PodStatus, want: &PodStatus) -> Value {
         .conditions
         .iter()
         .map(|condition| condition_patch(have.condition(&condition.kind), condition));
-    status.insert("conditions".to_owned(), conditions.collect());
+    let removed = obsolete(have, want).map(|kind| json!({"type": kind, "$patch": "delete"}));
+    status.insert("conditions".to_owned(), conditions.chain(removed).collect());
     replace_addresses(&mut status, "podIPs", &have.pod_ips, &want.pod_ips);
     replace_addresses(&mut status, "hostIPs", &have.host_ips, &want.host_ips);
     json!({"metadata": {"uid": uid}, "status": status})

@@ -140,11 +140,9 @@ pub fn pod_resources(pod: &Pod) -> Resources {
         let own = pod_limit(pod, name).map(|limit| amount(name, Some(limit)));
         own.or_else(of_containers).map(|limit| limit.saturating_add(overhead(pod, name)))
     };
-    let cpu_request = pod_request(pod, "cpu")
-        .or_else(|| total(pod, &|container| Some(amount("cpu", request(container, "cpu")))));
     let cpu_limit = limits("cpu");
     Resources {
-        cpu_shares: Some(cpu_shares(cpu_request.unwrap_or(0).saturating_add(overhead(pod, "cpu")))),
+        cpu_shares: Some(cpu_shares(requested(pod, "cpu"))),
         cpu_quota: cpu_limit.map(cpu_quota),
         cpu_period: cpu_limit.and(u64::try_from(CPU_PERIOD).ok()),
         memory_limit_bytes: limits("memory"),
@@ -153,8 +151,19 @@ pub fn pod_resources(pod: &Pod) -> Resources {
     }
 }
 
+/// The pod's claim on its node, in thousandths of a CPU or in bytes.
+pub fn requested(pod: &Pod, name: &str) -> i64 {
+    let of_containers = || total(pod, &|container| Some(amount(name, request(container, name))));
+    pod_request(pod, name).or_else(of_containers).unwrap_or(0).saturating_add(overhead(pod, name))
+}
+
+/// An entry of a resource list, in the same units.
+pub fn listed(list: &BTreeMap<String, String>, name: &str) -> i64 {
+    amount(name, quantity(list, name))
+}
+
 fn overhead(pod: &Pod, name: &str) -> i64 {
-    amount(name, quantity(&pod.spec.overhead, name))
+    listed(&pod.spec.overhead, name)
 }
 
 fn cpu_shares(milli_cpu: i64) -> u64 {

@@ -47,7 +47,7 @@ pub fn referenced_by(pod: &Pod) -> Objects {
             wanted.insert((kind, name.to_owned()));
         }
     };
-    for container in pod.spec.all_containers() {
+    for container in pod.spec.all_containers().chain(&pod.spec.ephemeral_containers) {
         for from in &container.env_from {
             from.config_map_ref.iter().for_each(|target| add(Kind::ConfigMap, &target.name));
             from.secret_ref.iter().for_each(|target| add(Kind::Secret, &target.name));

@@ -45,10 +45,12 @@ pub fn report(input: Input<'_>) -> PodStatus {
     let statuses = |specs: &[Spec]| -> Vec<ContainerStatus> {
         specs.iter().map(|spec| container_status(input, spec)).collect()
     };
+    let ephemeral = pod.spec.ephemeral_containers.iter();
     let mut status = PodStatus {
         observed_generation: pod.metadata.generation,
         init_container_statuses: statuses(&pod.spec.init_containers),
         container_statuses: statuses(&pod.spec.containers),
+        ephemeral_container_statuses: ephemeral.map(|spec| ephemeral_status(input, spec)).collect(),
         start_time: Some(input.start_time),
         qos_class: old.qos_class.clone().or_else(|| Some(super::qos::class(pod).to_owned())),
         host_ip: Some(input.node_ip.to_owned()),
@@ -84,6 +86,15 @@ fn set_addresses(input: Input<'_>, status: &mut PodStatus) {
     status.pod_ips = ips;
 }
 
+/// An ephemeral container is never ready, and one that is lost does not come back.
+fn ephemeral_status(input: Input<'_>, spec: &Spec) -> ContainerStatus {
+    let mut status = container_status(input, spec);
+    if status.last_state.terminated.is_some() {
+        status.state = std::mem::take(&mut status.last_state);
+    }
+    ContainerStatus { ready: false, started: None, ..status }
+}
+
 fn container_status(input: Input<'_>, spec: &Spec) -> ContainerStatus {
     let Input { pod, actual, .. } = input;
     let written = pod.status.container(&spec.name);
@@ -100,6 +111,8 @@ fn container_status(input: Input<'_>, spec: &Spec) -> ContainerStatus {
         return status;
     };
     status.restart_count = container.attempt;
+    status.allocated_resources = spec.resources.requests.clone();
+    status.resources = Some(spec.resources.clone());
     status.image_id = container.image_ref.clone();
     status.container_id = format!("{}{}", input.id_prefix, container.id);
     if let Some(previous) = actual.previous(&spec.name) {

@@ -47,7 +47,7 @@ impl Worker {
         start_time: Time,
     ) -> bool {
         let back_off_seconds = |name: &str| self.crashes.delay_seconds(name);
-        let want = report::report(report::Input {
+        let mut want = report::report(report::Input {
             pod,
             actual,
             plan,
@@ -60,6 +60,7 @@ impl Worker {
             back_off_seconds: &back_off_seconds,
             now: Time::from_nanos(self.shared.now()),
         });
+        want.conditions.extend(self.resize.condition.as_deref().cloned());
         if !publish::differs(&pod.status, &want) {
             return true;
         }

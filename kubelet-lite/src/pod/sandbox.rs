@@ -1,20 +1,20 @@
 //! Creation of a pod's sandbox, after its directories and volumes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::path::Path;
 use std::sync::Arc;
 
 use client::EventType::{Normal, Warning};
 
 use super::actual;
-use super::env;
 use super::qos;
+use super::shared::Shared;
 use super::time::NANOS_PER_SECOND;
 use super::types::{Pod, PodDnsConfig};
 use super::worker::Worker;
-use super::{references, shared::Shared};
+use crate::rest;
 use crate::runtime::{DnsConfig, HostPort, SandboxConfig};
-use crate::volume::payload::Context;
-use crate::volume::setup;
 
 /// Pauses after a failed sandbox or volume: doubled from the first to the last.
 const RETRY_SECONDS: (i64, i64) = (1, 16);
@@ -22,6 +22,14 @@ const RETRY_SECONDS: (i64, i64) = (1, 16);
 const MAX_HOSTNAME: usize = 63;
 /// Longest hostname that Linux takes.
 const MAX_FQDN: usize = 64;
+/// Handlers of RuntimeClasses that mean an ordinary container.
+const HANDLERS: [&str; 3] = ["coracle", "runc", "crun"];
+
+/// The resolver's limits, as upstream.
+const MAX_NAMESERVERS: usize = 3;
+const MAX_SEARCHES: usize = 32;
+/// The host's resolver, and the servers behind systemd-resolved's stub at 127.0.0.53.
+const RESOLV_CONFS: [&str; 2] = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"];
 
 impl Worker {
     pub(super) async fn create_sandbox(&mut self, pod: &Arc<Pod>, attempt: u32) -> bool {
@@ -32,7 +40,8 @@ impl Worker {
             self.shared.event(pod, Warning, "FailedMount", message);
             return self.sandbox_failed();
         }
-        let config = match sandbox_config(&self.shared, pod, attempt) {
+        let class = self.check_runtime_class(pod).await;
+        let config = match class.and_then(|()| sandbox_config(&self.shared, pod, attempt)) {
             Ok(config) => config,
             Err(reason) => return self.no_sandbox(pod, &reason),
         };
@@ -69,89 +78,22 @@ impl Worker {
         false
     }
 
-    /// Directories and volumes. Nothing for a runtime that pretends.
-    pub(super) async fn prepare(&mut self, pod: &Arc<Pod>) -> Result<(), String> {
-        if self.shared.config.runtime.pretends() || self.volumes_ready {
+    /// There is one runtime. A class that asks for another, which may isolate more, must not get it silently.
+    async fn check_runtime_class(&self, pod: &Pod) -> Result<(), String> {
+        let name = pod.spec.runtime_class_name.as_deref().unwrap_or_default();
+        if name.is_empty() || self.shared.config.runtime.pretends() {
             return Ok(());
         }
-        let references = self.references(pod).await?;
-        self.set_up_volumes(pod, references).await?;
-        self.volumes_ready = true;
-        Ok(())
-    }
-
-    /// ConfigMaps and Secrets of the pod. Starts to watch them.
-    pub(super) async fn references(&mut self, pod: &Pod) -> Result<env::References, String> {
-        let wanted = references::referenced_by(pod);
-        let shared = self.shared.clone();
-        shared.references.subscribe(&mut self.subscriptions, pod.namespace(), wanted, &self.handle);
-        self.subscriptions.values().await.map_err(|error| error.to_string())
-    }
-
-    pub(super) async fn set_up_volumes(
-        &self,
-        pod: &Arc<Pod>,
-        references: env::References,
-    ) -> Result<(), String> {
-        let (shared, pod) = (self.shared.clone(), pod.clone());
-        let stamp = stamp(shared.now());
-        let work = move || {
-            let context =
-                Context { pod: &pod, references: &references, allocatable: &shared.allocatable };
-            std::fs::create_dir_all(shared.layout.pod(pod.uid()))
-                .and_then(|()| std::fs::create_dir_all(shared.layout.pod_logs(&pod)))
-                .map_err(|error| error.to_string())?;
-            setup::set_up(&shared.layout, &context, &stamp).map_err(|error| error.to_string())
-        };
-        tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| Err(error.to_string()))
-    }
-
-    /// Updates the files of volumes, and retries containers that waited for an object.
-    pub(super) async fn use_new_references(&mut self, pod: &Arc<Pod>) {
-        self.retry_at.clear();
-        if !self.volumes_ready || self.handle.is_ending() {
-            return;
-        }
-        let result = match self.references(pod).await {
-            Ok(references) => self.set_up_volumes(pod, references).await,
-            Err(error) => Err(error),
-        };
-        if let Err(message) = result {
-            self.shared.event(pod, Warning, "FailedMount", message);
+        let path = format!("/apis/node.k8s.io/v1/runtimeclasses/{name}");
+        let class = Box::pin(rest::object(&self.shared.client, &path)).await?;
+        match class["handler"].as_str().unwrap_or_default() {
+            handler if HANDLERS.contains(&handler) => Ok(()),
+            handler => Err(format!(
+                "no runtime for {handler:?} is configured: this node has {}",
+                HANDLERS.join(", ")
+            )),
         }
     }
-
-    /// Removes the volumes of a deleted pod.
-    pub(super) async fn unmount(&mut self, pod: &Pod) {
-        if self.shared.config.runtime.pretends() {
-            return;
-        }
-        self.volumes_ready = false;
-        let (layout, uid) = (self.shared.layout.clone(), pod.uid().to_owned());
-        let result = tokio::task::spawn_blocking(move || setup::tear_down(&layout, &uid)).await;
-        if let Ok(Err(error)) = result {
-            tracing::warn!(pod = pod.key(), %error, "pod directory not removed");
-        }
-    }
-
-    /// Removes volumes and logs of a pod that is gone.
-    pub(super) async fn clean_up(&mut self, pod: &Pod) {
-        self.unmount(pod).await;
-        if self.shared.config.runtime.pretends() {
-            return;
-        }
-        let logs = self.shared.layout.pod_logs(pod);
-        let result = tokio::task::spawn_blocking(move || setup::remove(&logs)).await;
-        if let Ok(Err(error)) = result {
-            tracing::warn!(pod = pod.key(), %error, "pod logs not removed");
-        }
-    }
-}
-
-/// Upstream's name of an atomic writer's directory, to the second.
-fn stamp(now: i64) -> String {
-    let time = super::time::Time::from_nanos(now).to_string();
-    time.trim_end_matches('Z').replace(['-', ':', 'T'], "_")
 }
 
 /// Hostname inside the pod, without a domain.
@@ -166,9 +108,6 @@ pub fn hostname(pod: &Pod) -> &str {
 
 fn sandbox_config(shared: &Shared, pod: &Pod, attempt: u32) -> Result<SandboxConfig, String> {
     let spec = &pod.spec;
-    if let Some(class) = spec.runtime_class_name.as_deref().filter(|class| !class.is_empty()) {
-        return Err(format!("RuntimeClass {class:?} is not supported yet"));
-    }
     if spec.host_users == Some(false) && !shared.config.runtime.pretends() {
         return Err("hostUsers: false (a user namespace) is not supported yet".to_owned());
     }
@@ -194,7 +133,7 @@ fn sandbox_config(shared: &Shared, pod: &Pod, attempt: u32) -> Result<SandboxCon
         namespace: pod.namespace().to_owned(),
         uid: pod.uid().to_owned(),
         attempt,
-        hostname,
+        hostname: if spec.host_network { String::new() } else { hostname },
         labels: pod.metadata.labels.clone().unwrap_or_default(),
         annotations: pod.metadata.annotations.clone().unwrap_or_default(),
         host_network: spec.host_network,
@@ -242,15 +181,36 @@ fn dns(shared: &Shared, pod: &Pod) -> DnsConfig {
         "ClusterFirstWithHostNet" => shared.config.cluster_dns.as_ref(),
         _ => None,
     };
-    match (cluster, own) {
-        (None, None) => DnsConfig::default(),
-        (cluster, own) => {
-            let host = host_dns(&std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default());
-            let base =
-                cluster.map_or_else(|| host.clone(), |dns| dns.config(pod.namespace(), &host));
-            own.map_or_else(|| base.clone(), |own| merge(base.clone(), own))
-        }
+    if shared.config.runtime.pretends() {
+        return DnsConfig::default();
     }
+    let read = |path: &Path| host_dns(&std::fs::read_to_string(path).unwrap_or_default());
+    let host = match &shared.config.resolv_conf {
+        Some(path) => read(path),
+        None if spec.host_network => read(RESOLV_CONFS[0].as_ref()),
+        None => reachable(RESOLV_CONFS.map(|path| read(path.as_ref()))),
+    };
+    let base = match cluster {
+        Some(cluster) => cluster.config(pod.namespace(), &host),
+        None => host,
+    };
+    let mut dns = merge(base, own.unwrap_or(&PodDnsConfig::default()));
+    let mut seen = BTreeSet::from([".".to_owned()]);
+    dns.searches.retain(|search| seen.insert(search.clone()));
+    dns.searches.truncate(MAX_SEARCHES);
+    dns.nameservers.truncate(MAX_NAMESERVERS);
+    dns
+}
+
+/// The first configuration with servers that a pod can reach: its loopback is not the host's.
+fn reachable([host, behind_stub]: [DnsConfig; 2]) -> DnsConfig {
+    let is_remote =
+        |server: &String| !server.parse().is_ok_and(|address: IpAddr| address.is_loopback());
+    let usable =
+        [&host, &behind_stub].into_iter().find(|dns| dns.nameservers.iter().any(is_remote));
+    let Some(mut dns) = usable.cloned() else { return host };
+    dns.nameservers.retain(is_remote);
+    dns
 }
 
 /// Lists are joined without repeats; an option of the pod's own wins.
@@ -299,6 +259,17 @@ fn host_dns(resolv_conf: &str) -> DnsConfig {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn pods_get_the_servers_behind_a_stub() {
+        for (files, expected) in [
+            (["nameserver 127.0.0.53", "nameserver 192.0.2.1"], "192.0.2.1"),
+            (["nameserver ::1\nnameserver 192.0.2.2", "nameserver 192.0.2.1"], "192.0.2.2"),
+            (["nameserver 127.0.0.1", ""], "127.0.0.1"),
+        ] {
+            assert_eq!(reachable(files.map(host_dns)).nameservers, [expected]);
+        }
+    }
 
     #[test]
     fn host_ports_are_those_of_containers_and_sidecars() {

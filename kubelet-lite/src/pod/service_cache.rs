@@ -1,6 +1,7 @@
 //! Cache of the cluster's Services, for the service environment variables.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -16,7 +17,9 @@ use super::services::{Service, ServicePort};
 const FIRST_LIST: Duration = Duration::from_secs(5);
 
 /// `None` until the first list is complete.
-type List = Option<Arc<Vec<Service>>>;
+type List = Option<Services>;
+/// By namespace and name.
+type Services = BTreeMap<(String, String), Service>;
 
 /// The watch starts with the first call of `list`: hollow nodes never need it.
 pub struct ServiceCache {
@@ -34,11 +37,18 @@ impl ServiceCache {
         Self { client, cancel, started: Mutex::new(None) }
     }
 
-    pub async fn list(&self) -> Result<Arc<Vec<Service>>, NotRead> {
+    /// The Services that pods of a namespace may get variables for.
+    pub async fn list(&self, namespace: &str) -> Result<Vec<Service>, NotRead> {
         let mut receiver = self.receiver();
         let first = tokio::time::timeout(FIRST_LIST, receiver.wait_for(Option::is_some)).await;
         match first {
-            Ok(Ok(services)) => services.clone().ok_or(NotRead),
+            Ok(Ok(services)) => {
+                let all = services.iter().flat_map(Services::values);
+                Ok(all
+                    .filter(|one| one.namespace == namespace || one.name == "kubernetes")
+                    .cloned()
+                    .collect())
+            }
             Ok(Err(_)) | Err(_) => Err(NotRead),
         }
     }
@@ -58,45 +68,27 @@ impl ServiceCache {
 async fn feed(client: Client, cancel: CancellationToken, sender: watch::Sender<List>) {
     let api: Api<ApiService> = Api::all(client);
     let mut stream = std::pin::pin!(watcher(api, watcher::Config::default()).default_backoff());
-    let mut list: Vec<Service> = Vec::new();
+    let mut listed = Services::new();
     while let Some(Some(event)) = cancel.run_until_cancelled(stream.next()).await {
-        let ready = match event {
-            Ok(watcher::Event::Init) => {
-                list.clear();
-                false
+        match event {
+            Ok(watcher::Event::Init) => listed.clear(),
+            Ok(watcher::Event::InitApply(service)) => listed.extend([keyed(service)]),
+            Ok(watcher::Event::InitDone) => {
+                _ = sender.send_replace(Some(std::mem::take(&mut listed)))
             }
-            Ok(watcher::Event::InitApply(service)) => {
-                put(&mut list, read(service));
-                false
-            }
-            Ok(watcher::Event::InitDone) => true,
             Ok(watcher::Event::Apply(service)) => {
-                put(&mut list, read(service));
-                true
+                sender.send_modify(|list| list.get_or_insert_default().extend([keyed(service)]))
             }
-            Ok(watcher::Event::Delete(service)) => {
-                let gone = read(service);
-                list.retain(|known| !same(known, &gone));
-                true
-            }
-            Err(error) => {
-                tracing::debug!(%error, "watch of services");
-                false
-            }
-        };
-        if ready {
-            sender.send_replace(Some(Arc::new(list.clone())));
+            Ok(watcher::Event::Delete(service)) => sender
+                .send_modify(|list| _ = list.get_or_insert_default().remove(&keyed(service).0)),
+            Err(error) => tracing::debug!(%error, "watch of services"),
         }
     }
 }
 
-fn same(a: &Service, b: &Service) -> bool {
-    (&a.namespace, &a.name) == (&b.namespace, &b.name)
-}
-
-fn put(list: &mut Vec<Service>, service: Service) {
-    list.retain(|known| !same(known, &service));
-    list.push(service);
+fn keyed(service: ApiService) -> ((String, String), Service) {
+    let service = read(service);
+    ((service.namespace.clone(), service.name.clone()), service)
 }
 
 fn read(service: ApiService) -> Service {

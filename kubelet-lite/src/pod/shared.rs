@@ -9,6 +9,7 @@ use super::references::ReferenceCache;
 use super::service_cache::ServiceCache;
 use super::types::Pod;
 use crate::config::KubeletConfig;
+use crate::kubelet::Registry;
 use crate::layout::Layout;
 
 pub struct Shared {
@@ -16,6 +17,10 @@ pub struct Shared {
     pub client: Client,
     pub events: EventRecorder,
     pub layout: Layout,
+    /// All pods of the node.
+    pub pods: Registry,
+    /// Held by a resize from its check to its end, so that two do not take the same room.
+    pub resizing: tokio::sync::Mutex<()>,
     pub references: ReferenceCache,
     pub pull_records: PullRecords,
     pub services: ServiceCache,
@@ -44,8 +49,12 @@ impl Shared {
         reason: &str,
         message: impl Into<String>,
     ) {
-        let is_init = pod.spec.init_containers.iter().any(|init| init.name == container);
-        let list = if is_init { "initContainers" } else { "containers" };
+        let lists = [
+            ("initContainers", &pod.spec.init_containers),
+            ("ephemeralContainers", &pod.spec.ephemeral_containers),
+        ];
+        let list = lists.iter().find(|(_, specs)| specs.iter().any(|spec| spec.name == container));
+        let list = list.map_or("containers", |(name, _)| name);
         let regarding = ObjectReference {
             resource_version: pod.metadata.resource_version.clone(),
             field_path: Some(format!("spec.{list}{{{container}}}")),

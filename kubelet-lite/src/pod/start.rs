@@ -24,8 +24,8 @@ const RETRY_SECONDS: i64 = 10;
 const PULL_ERROR_SHOWN_SECONDS: i64 = 2;
 
 /// A failed attempt to start a container.
-struct Refusal {
-    waiting_reason: WaitingReason,
+pub(super) struct Refusal {
+    pub(super) waiting_reason: WaitingReason,
     /// Event reason and message; `None` if the event has been sent already.
     event: Option<(&'static str, String)>,
     retry_seconds: i64,
@@ -167,7 +167,7 @@ impl Worker {
     }
 
     /// Makes the image present, by the container's pull policy.
-    async fn image(&mut self, pod: &Arc<Pod>, spec: &Spec) -> Result<Image, Refusal> {
+    pub(super) async fn image(&mut self, pod: &Arc<Pod>, spec: &Spec) -> Result<Image, Refusal> {
         let runtime = self.shared.config.runtime.clone();
         let policy = spec.pull_policy();
         let present = runtime
@@ -305,8 +305,12 @@ impl Worker {
     ) -> Result<ContainerConfig, Refusal> {
         let refuse = |message: String| Refusal::new("CreateContainerConfigError", message);
         let references = self.references(pod).await.map_err(refuse)?;
-        let services =
-            self.shared.services.list().await.map_err(|error| refuse(error.to_string()))?;
+        let services = self
+            .shared
+            .services
+            .list(pod.namespace())
+            .await
+            .map_err(|error| refuse(error.to_string()))?;
         let shared = self.shared.clone();
         let (pod, sandbox, spec, image) =
             (pod.clone(), sandbox.clone(), spec.clone(), image.clone());

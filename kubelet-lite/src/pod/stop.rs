@@ -39,6 +39,7 @@ impl Worker {
                 Cause::ImageChanged => {
                     format!("Container {name} definition changed, will be restarted")
                 }
+                Cause::Resized => format!("Container {name} resize requires restart"),
                 Cause::Unknown => {
                     format!("Container {name} is in unknown state, try killing it before restart")
                 }

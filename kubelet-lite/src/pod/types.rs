@@ -151,6 +151,7 @@ pub struct PodSpec {
     pub volumes: Vec<Volume>,
     pub init_containers: Vec<Container>,
     pub containers: Vec<Container>,
+    pub ephemeral_containers: Vec<Container>,
     pub readiness_gates: Vec<ReadinessGate>,
     pub runtime_class_name: Option<String>,
     pub priority_class_name: Option<String>,
@@ -169,7 +170,9 @@ impl PodSpec {
     }
 
     pub fn container(&self, name: &str) -> Option<&Container> {
-        self.all_containers().find(|container| container.name == name)
+        self.all_containers()
+            .chain(&self.ephemeral_containers)
+            .find(|container| container.name == name)
     }
 }
 

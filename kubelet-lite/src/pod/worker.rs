@@ -20,6 +20,7 @@ use super::handle::{Desired, Handle};
 use super::plan::{self, Action, Plan, Stage};
 use super::references::Subscriptions;
 use super::report::WaitingReason;
+use super::resize::{Resize, Resized};
 use super::shared::Shared;
 use super::termination;
 use super::time::{NANOS_PER_SECOND, Time};
@@ -27,6 +28,7 @@ use super::types::Pod;
 use crate::probe::run::Probers;
 use crate::rest;
 use crate::runtime::{ContainerState, SandboxState};
+use crate::volume::issued::Issued;
 
 /// Interval of rounds without an event, a safety net.
 const RESYNC_INTERVAL: Duration = Duration::from_secs(60);
@@ -65,6 +67,10 @@ pub struct Worker {
     write_failed: bool,
     pub(super) subscriptions: Subscriptions,
     pub(super) volumes_ready: bool,
+    /// Time of the next update of the volumes.
+    pub(super) volumes_due: Option<i64>,
+    pub(super) issued: Issued,
+    pub(super) resize: Resize,
     probers: Probers,
 }
 
@@ -106,6 +112,9 @@ impl Worker {
             write_failed: false,
             subscriptions: Subscriptions::default(),
             volumes_ready: false,
+            volumes_due: Some(0),
+            issued: Issued::default(),
+            resize: Resize::default(),
             probers,
         }
     }
@@ -194,8 +203,19 @@ impl Worker {
             }
         };
         if references_changed {
-            self.use_new_references(&pod).await;
+            // Containers may have waited for an object.
+            self.retry_at.clear();
+            self.volumes_due = Some(0);
         }
+        let pod = match self.follow_resize(pod, &actual).await {
+            Resized::To(pod) => pod,
+            Resized::Stopping => return Next::Sleep(None),
+            Resized::Restarted => return Next::Again,
+        };
+        let refresh = match actual.ready_sandbox() {
+            Some(_) => self.refresh_volumes(&pod).await,
+            None => None,
+        };
         let now = self.shared.now();
         self.retry_at.retain(|_, again| *again > now);
         let start_time = *self
@@ -230,7 +250,7 @@ impl Worker {
         if plan.stage == Stage::Stopped && pod.is_deleted() && published && !gone {
             return self.delete(&pod).await;
         }
-        Next::Sleep(self.next_wake(&plan))
+        Next::Sleep(self.next_wake(&plan).into_iter().chain(refresh).min())
     }
 
     fn after(&self, pause: Duration) -> i64 {

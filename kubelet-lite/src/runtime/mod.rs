@@ -4,7 +4,7 @@
 //! socket would fit the same trait. Times are nanoseconds since the epoch, as in CRI.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -145,6 +145,8 @@ pub struct ContainerConfig {
     pub stdin: bool,
     /// Standard input ends with that of the first client that attaches.
     pub stdin_once: bool,
+    /// Name of a running container whose PID namespace it joins, unless empty.
+    pub pid_target: String,
     /// Replaces the image's stop signal when not empty.
     pub stop_signal: String,
     pub resources: Resources,
@@ -192,6 +194,15 @@ pub struct Image {
     /// Numeric user from the image's config, if it names one.
     pub uid: Option<i64>,
     pub username: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Usage {
+    /// Processor time since the start.
+    pub cpu_nanos: u64,
+    pub memory_bytes: u64,
+    /// Memory without the file cache that the kernel drops first.
+    pub working_set_bytes: u64,
 }
 
 /// Output and exit code of a command in a container.
@@ -321,6 +332,26 @@ pub trait Runtime: Send + Sync + 'static {
     /// Connects to a port of `localhost` in a sandbox.
     async fn connect(&self, _sandbox_id: &str, _port: u16) -> Result<TcpStream, Error> {
         Err(Error::Unsupported("port forwarding"))
+    }
+
+    /// Changes the limits of a sandbox, and of its containers by name.
+    async fn resize(
+        &self,
+        _sandbox_id: &str,
+        _pod: Resources,
+        _containers: BTreeMap<String, Resources>,
+    ) -> Result<(), Error> {
+        Err(Error::Unsupported("resizing"))
+    }
+
+    /// Usage of a sandbox or a container, if it is measured. Blocking.
+    fn usage(&self, _id: &str) -> Option<Usage> {
+        None
+    }
+
+    /// Creates a directory with the files of an image that is present, completely or not at all.
+    async fn copy_image(&self, _image: &str, _target: &Path) -> Result<(), Error> {
+        Err(Error::Unsupported("image volumes"))
     }
 
     /// True if pods are only simulated: then no volume, environment or log file is created.

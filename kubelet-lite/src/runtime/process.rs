@@ -42,7 +42,9 @@ pub struct Pipe {
 impl Pipe {
     pub fn new(fd: OwnedFd) -> io::Result<Self> {
         rustix::io::ioctl_fionbio(&fd, true)?;
-        Ok(Self { fd: AsyncFd::new(fd)?, ends_terminal_input: false })
+        // SAFETY: the descriptor is owned, and never replaced.
+        let fd = unsafe { AsyncFd::register(fd) }?;
+        Ok(Self { fd, ends_terminal_input: false })
     }
 
     /// Types Ctrl-D when dropped: a terminal's input cannot be closed apart from its output.

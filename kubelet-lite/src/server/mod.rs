@@ -1,11 +1,13 @@
 //! The kubelet's https server: one listener for all nodes of the process.
 
 mod access;
+mod configz;
 mod logs;
 mod metrics;
 mod pods;
 mod routes;
 mod serve;
+mod stats;
 mod streams;
 
 pub use routes::{Nodes, router};

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 
-use super::{logs, metrics, pods, streams};
+use super::{Refusal, configz, logs, metrics, pods, stats, streams};
 use crate::kubelet::NodeHandle;
 use crate::pod::handle::Handle;
 
@@ -22,6 +22,13 @@ impl Nodes {
 
     pub fn iter(&self) -> impl Iterator<Item = &NodeHandle> {
         self.0.iter()
+    }
+
+    /// The node that the apiserver's proxy names, or else the first.
+    pub(super) fn addressed(&self, headers: &HeaderMap) -> Result<&NodeHandle, Refusal> {
+        let name = headers.get("x-coracle-node");
+        let node = self.iter().find(|node| name.is_none_or(|name| *name == node.name));
+        node.ok_or((StatusCode::NOT_FOUND, "this server has no such node".to_owned()))
     }
 
     /// The pod of that name, and its node.
@@ -39,6 +46,9 @@ pub fn router(nodes: Nodes) -> Router {
         .route("/pods", get(pods::list))
         .route("/pods/", get(pods::list))
         .route("/metrics", get(metrics::metrics))
+        .route("/metrics/resource", get(stats::resource_metrics))
+        .route("/stats/summary", get(stats::summary))
+        .route("/configz", get(configz::configz))
         .route("/containerLogs/{namespace}/{pod}/{container}", get(logs::logs))
         .route("/exec/{namespace}/{pod}/{container}", command.clone())
         .route("/exec/{namespace}/{pod}/{uid}/{container}", command.clone())

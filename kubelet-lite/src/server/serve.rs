@@ -1,11 +1,14 @@
 //! The kubelet's listener.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use axum::middleware::from_fn_with_state;
 use certs::LiveServer;
 use http_server::{Client, Limits};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
+use tower::util::MapRequest;
 
 use super::{Nodes, access, router};
 
@@ -21,22 +24,24 @@ const LIMITS: Limits = Limits {
 pub struct KubeletServer;
 
 impl KubeletServer {
-    /// Serves until cancelled, then closes open streams. `tls` has to require and verify a client
-    /// certificate; only administrators and the apiserver are authorized. Connections of a revoked
-    /// client are closed at once.
+    /// Serves until cancelled, then closes open streams. `tls` has to verify client certificates;
+    /// clients without one need a token. Connections of a revoked client are closed at once.
     pub async fn serve(
         listener: TcpListener,
         tls: impl Into<LiveServer>,
         nodes: Nodes,
         cancel: CancellationToken,
     ) {
-        let service = router(nodes);
+        let access = Arc::new(access::Access::new(nodes.clone()));
+        let service = router(nodes).layer(from_fn_with_state(access, access::guard));
         let service = move |client: &Client| {
             let caller = client.certificate().and_then(access::identity_of);
-            match caller.as_ref().filter(|caller| access::is_authorized(caller)) {
-                Some(_) => service.clone(),
-                None => access::forbidden(caller.as_ref()),
-            }
+            MapRequest::new(service.clone(), move |mut request: http::Request<_>| {
+                if let Some(caller) = &caller {
+                    request.extensions_mut().insert(caller.clone());
+                }
+                request
+            })
         };
         http_server::serve(listener, tls.into(), LIMITS, service, cancel).await;
     }

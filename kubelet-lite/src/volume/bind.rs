@@ -55,6 +55,8 @@ fn bind(
             directory::host_path(source)?;
             PathBuf::from(&source.path)
         }
+        None if volume.is_claimed() => fs::canonicalize(layout.volume(pod.uid(), volume))
+            .map_err(|error| format!("volume {:?}: {error}", volume.name))?,
         None => layout.volume(pod.uid(), volume),
     };
     let sub_path = if mount.sub_path_expr.is_empty() {
@@ -68,11 +70,7 @@ fn bind(
     } else {
         Path::new("/").join(&mount.mount_path)
     };
-    let from_objects = volume.config_map.is_some()
-        || volume.secret.is_some()
-        || volume.downward_api.is_some()
-        || volume.projected.is_some();
-    Ok(Mount { host_path, container_path, readonly: mount.read_only || from_objects })
+    Ok(Mount { host_path, container_path, readonly: mount.read_only || volume.is_read_only() })
 }
 
 /// A variable without a value is an error: the path would be shared by accident.

@@ -1,10 +1,14 @@
 //! Volumes: their spec (`spec`), files from API objects (`payload`) and their atomic update
 //! (`atomic`), emptyDir and hostPath (`directory`), setup and teardown of a pod's volumes (`setup`),
-//! and container mounts (`bind`).
+//! container mounts (`bind`), persistent volumes (`claim`), tokens and certificates (`issued`).
 
 pub mod atomic;
 pub mod bind;
+pub mod claim;
 pub mod directory;
+pub mod issued;
 pub mod payload;
+mod pod_certificate;
 pub mod setup;
 pub mod spec;
+mod trust_bundle;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::atomic::{Entry, Payload};
+use super::issued::Issue;
 use super::spec::{
     ConfigMapSource, DEFAULT_FILE_MODE, DownwardApiSource, KeyToPath, SecretSource, Volume,
 };
@@ -10,6 +11,7 @@ use crate::pod::env::{References, Values};
 use crate::pod::field;
 use crate::pod::qos;
 use crate::pod::types::Pod;
+use crate::user_namespace::Ids;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -68,7 +70,10 @@ pub fn payload(context: &Context<'_>, volume: &Volume) -> Result<Option<Payload>
         add_downward_api(context, source, defaults, &mut payload)?;
     } else if let Some(projected) = &volume.projected {
         let defaults = Defaults::new(projected.default_mode, projected.default_user);
-        for source in &projected.sources {
+        for (index, source) in projected.sources.iter().enumerate() {
+            if let Some(issue) = context.references.issued.get(&(volume.name.clone(), index)) {
+                add_issue(context.pod, issue, defaults, &mut payload);
+            }
             if let Some(name) = source.other.keys().next() {
                 return Err(Error::Source(name.clone()));
             }
@@ -86,6 +91,26 @@ pub fn payload(context: &Context<'_>, volume: &Volume) -> Result<Option<Payload>
         return Ok(None);
     }
     Ok(Some(payload))
+}
+
+/// As upstream, the files are for their readers alone where these are known: by the pod's user or group.
+fn add_issue(pod: &Pod, issue: &Issue, defaults: Defaults, payload: &mut Payload) {
+    let user = issue.user.or(defaults.user).or_else(|| common_user(pod));
+    let group = pod.spec.security_context.as_ref().and_then(|security| security.fs_group);
+    let mode = (user.is_some() || group.is_some()).then_some(0o600);
+    for (path, content) in &issue.files {
+        payload.insert(path.clone(), defaults.entry(content.clone().into_bytes(), mode, user));
+    }
+}
+
+/// The `runAsUser` of all containers, if they agree. One that the node lacks is refused at their start.
+fn common_user(pod: &Pod) -> Option<u32> {
+    let of_pod = pod.spec.security_context.as_ref().and_then(|security| security.run_as_user);
+    let mut users = pod.spec.all_containers().map(|container| {
+        container.security_context.as_ref().and_then(|security| security.run_as_user).or(of_pod)
+    });
+    let user = users.next()?.filter(|first| users.all(|user| user == Some(*first)))?;
+    u32::try_from(user).ok().filter(|user| Ids::users().contains(*user))
 }
 
 fn add_config_map(
@@ -192,6 +217,7 @@ mod tests {
         let references = References {
             config_maps: BTreeMap::from([("cm".to_owned(), values("k"))]),
             secrets: BTreeMap::from([("s".to_owned(), values("p"))]),
+            ..References::default()
         };
         let allocatable = BTreeMap::new();
         let context = Context { pod: &pod, references: &references, allocatable: &allocatable };
@@ -254,10 +280,7 @@ mod tests {
                 json!({"secret": {"secretName": "s", "items": [{"key": "z", "path": "z"}]}}),
                 Error::NoSecretKey("z".into()),
             ),
-            (
-                json!({"projected": {"sources": [{"serviceAccountToken": {"path": "token"}}]}}),
-                Error::Source("serviceAccountToken".into()),
-            ),
+            (json!({"projected": {"sources": [{"future": {}}]}}), Error::Source("future".into())),
             (
                 json!({"downwardAPI": {"items": [{"path": "x", "fieldRef": {"fieldPath": "status.podIP"}}]}}),
                 Error::Field("status.podIP".into()),

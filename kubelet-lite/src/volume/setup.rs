@@ -7,9 +7,9 @@ use std::path::Path;
 use api::quantity::Quantity;
 
 use super::atomic::{self, Group};
-use super::directory;
 use super::payload::{Context, payload};
 use super::spec::Volume;
+use super::{claim, directory};
 use crate::layout::Layout;
 use crate::pod::qos;
 use crate::user_namespace::Ids;
@@ -52,6 +52,12 @@ fn set_up_one(
         ));
     }
     let path = layout.volume(pod.uid(), volume);
+    if let Some(backing) = context.references.claims.get(&volume.name) {
+        return claim::link(&path, backing, group.filter(|_| !volume.is_read_only()));
+    }
+    if volume.is_claimed() || volume.image.is_some() {
+        return Ok(()); // It is there already, and never changes.
+    }
     if let Some(files) = payload(context, volume).map_err(|error| error.to_string())? {
         fs::create_dir_all(&path).map_err(|error| error.to_string())?;
         let written = atomic::write(&path, &files, Group(group), stamp);

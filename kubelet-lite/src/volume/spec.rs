@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use crate::pod::types::{FieldRef, ResourceFieldRef};
+use crate::pod::types::{FieldRef, PullPolicy, ResourceFieldRef};
 
 /// Mode of files in configMap, secret, downwardAPI and projected volumes unless they say.
 pub const DEFAULT_FILE_MODE: u32 = 0o644;
@@ -21,12 +21,30 @@ pub struct Volume {
     #[serde(rename = "downwardAPI")]
     pub downward_api: Option<Box<DownwardApiSource>>,
     pub projected: Option<Box<ProjectedSource>>,
+    pub persistent_volume_claim: Option<Box<ClaimSource>>,
+    pub ephemeral: Option<IgnoredAny>,
+    pub image: Option<Box<ImageSource>>,
     /// Any other source, by name.
     #[serde(flatten)]
     pub other: BTreeMap<String, IgnoredAny>,
 }
 
 impl Volume {
+    /// True if no container may write it, whatever its mount says.
+    pub fn is_read_only(&self) -> bool {
+        self.config_map.is_some()
+            || self.secret.is_some()
+            || self.downward_api.is_some()
+            || self.projected.is_some()
+            || self.image.is_some()
+            || self.persistent_volume_claim.as_ref().is_some_and(|claim| claim.read_only)
+    }
+
+    /// True if a persistent volume backs it.
+    pub fn is_claimed(&self) -> bool {
+        self.persistent_volume_claim.is_some() || self.ephemeral.is_some()
+    }
+
     /// Upstream's plug-in name, which is also the name of the directory of its volumes.
     pub fn plugin(&self) -> &'static str {
         if self.config_map.is_some() {
@@ -37,6 +55,10 @@ impl Volume {
             "kubernetes.io~downward-api"
         } else if self.projected.is_some() {
             "kubernetes.io~projected"
+        } else if self.is_claimed() {
+            "kubernetes.io~local-volume"
+        } else if self.image.is_some() {
+            "kubernetes.io~image"
         } else {
             "kubernetes.io~empty-dir"
         }
@@ -123,7 +145,57 @@ pub struct Projection {
     pub secret: Option<SecretSource>,
     #[serde(rename = "downwardAPI")]
     pub downward_api: Option<DownwardApiSource>,
-    /// `serviceAccountToken`, `clusterTrustBundle`, `podCertificate`: refused by name.
+    pub service_account_token: Option<Box<TokenSource>>,
+    pub cluster_trust_bundle: Option<Box<TrustBundleSource>>,
+    pub pod_certificate: Option<Box<CertificateSource>>,
+    /// Any other source, by name.
     #[serde(flatten)]
     pub other: BTreeMap<String, IgnoredAny>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct TokenSource {
+    pub audience: String,
+    pub expiration_seconds: Option<i64>,
+    pub path: String,
+    pub user: Option<u32>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct TrustBundleSource {
+    pub name: Option<String>,
+    pub signer_name: String,
+    pub label_selector: Option<serde_json::Value>,
+    pub optional: bool,
+    pub path: String,
+    pub user: Option<u32>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct CertificateSource {
+    pub signer_name: String,
+    pub key_type: String,
+    pub max_expiration_seconds: Option<i64>,
+    pub credential_bundle_path: String,
+    pub key_path: String,
+    pub certificate_chain_path: String,
+    pub user_annotations: BTreeMap<String, String>,
+    pub user: Option<u32>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ClaimSource {
+    pub claim_name: String,
+    pub read_only: bool,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct ImageSource {
+    pub reference: String,
+    pub pull_policy: Option<PullPolicy>,
 }

@@ -67,8 +67,8 @@ impl Cluster {
         let admin = connector(Identity::new("admin", &["system:masters"]));
         let files = tempfile::tempdir().expect("a directory");
         let cluster = Self { admin, runtime, connector, files, _server: server };
-        let account =
-            json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default"}});
+        let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default"},
+            "automountServiceAccountToken": false});
         cluster.create("/api/v1/namespaces/default/serviceaccounts", &account).await;
         cluster
     }

@@ -47,7 +47,7 @@ async fn the_server_serves_logs_pods_and_health() {
         ("/containerLogs/default/none/c", StatusCode::NOT_FOUND),
         ("/containerLogs/default/web/c?previous=true", StatusCode::BAD_REQUEST),
         ("/containerLogs/default/web/c?tailLines=x", StatusCode::BAD_REQUEST),
-        ("/exec/default/web/c", StatusCode::NOT_IMPLEMENTED),
+        ("/exec/default/web/c", StatusCode::BAD_REQUEST),
         ("/nowhere", StatusCode::NOT_FOUND),
     ];
     for (path, status) in refused {

@@ -4,6 +4,7 @@
 //! libcontainer creates and limits the containers' own groups. Their parents are managed here with
 //! plain files: [`remove`] must work on what a crash has left, without any saved state.
 
+mod running;
 mod unified;
 
 use std::fs;
@@ -15,6 +16,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::runtime::Resources;
+pub(crate) use running::{resize, usage};
 
 /// Attempts to remove a group: two seconds in all. A process exits within milliseconds of SIGKILL, or
 /// hangs in the kernel.

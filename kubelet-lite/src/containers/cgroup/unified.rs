@@ -98,7 +98,7 @@ pub(super) fn create(root: &Path, path: &str, resources: &Resources) -> io::Resu
 }
 
 /// Interface files and their values.
-fn limits(resources: &Resources) -> Vec<(&'static str, String)> {
+pub(super) fn limits(resources: &Resources) -> Vec<(&'static str, String)> {
     let mut files = vec![];
     if let Some(limit) = resources.memory_limit_bytes {
         files.push(("memory.max", limit.to_string()));

@@ -1,0 +1,80 @@
+//! Resource usage of the machine, its pods and their containers at one moment.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use crate::pod::time::system_clock;
+use crate::runtime::{Container, ContainerState, Error, Runtime, Sandbox, SandboxState, Usage};
+
+/// Unit of `/proc/stat`: a hundredth of a second.
+const NANOS_PER_TICK: u64 = 10_000_000;
+
+pub struct Sample {
+    /// Nanoseconds since the epoch.
+    pub time: i64,
+    pub pods: Vec<PodSample>,
+    /// By the id of a sandbox or container, or [`Sample::NODE`]. Simulated pods have none.
+    pub usage: HashMap<String, Usage>,
+}
+
+pub struct PodSample {
+    pub sandbox: Sandbox,
+    /// Those that run.
+    pub containers: Vec<Container>,
+}
+
+impl Sample {
+    pub const NODE: &str = "";
+
+    pub async fn take(runtime: Arc<dyn Runtime>) -> Result<Self, Error> {
+        let (mut pods, mut ids) = (Vec::new(), Vec::new());
+        let sandboxes = runtime.list_pod_sandboxes().await?;
+        for sandbox in sandboxes.into_iter().filter(|one| one.state == SandboxState::Ready) {
+            let mut containers = runtime.list_containers(Some(&sandbox.id)).await?;
+            containers.retain(|container| container.state == ContainerState::Running);
+            ids.extend(containers.iter().map(|one| &one.id).chain([&sandbox.id]).cloned());
+            pods.push(PodSample { sandbox, containers });
+        }
+        let read = move || {
+            let file = |path| std::fs::read_to_string(path).unwrap_or_default();
+            let node =
+                (Self::NODE.to_owned(), of_machine(&file("/proc/stat"), &file("/proc/meminfo")));
+            let usage =
+                ids.into_iter().filter_map(|id| runtime.usage(&id).map(|usage| (id, usage)));
+            Self { time: system_clock()(), pods, usage: usage.chain([node]).collect() }
+        };
+        tokio::task::spawn_blocking(read)
+            .await
+            .map_err(|error| Error::Failed { operation: "read usage", reason: error.to_string() })
+    }
+}
+
+fn of_machine(stat: &str, meminfo: &str) -> Usage {
+    let field = |text: &str, key: &str, index: usize| -> u64 {
+        let line = text.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
+        line.split_whitespace().nth(index).and_then(|word| word.parse().ok()).unwrap_or(0)
+    };
+    // User, nice, system, interrupts and soft interrupts.
+    let ticks: u64 = [0, 1, 2, 5, 6].into_iter().map(|index| field(stat, "cpu ", index)).sum();
+    let bytes = |key| field(meminfo, key, 0) * 1024;
+    let memory_bytes = bytes("MemTotal:").saturating_sub(bytes("MemFree:"));
+    let working_set_bytes = memory_bytes.saturating_sub(bytes("Inactive(file):"));
+    Usage { cpu_nanos: ticks * NANOS_PER_TICK, memory_bytes, working_set_bytes }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn idle_time_and_inactive_cache_do_not_count() {
+        let usage = of_machine(
+            "cpu  1 2 3 900 90 4 5 0\n",
+            "MemTotal: 9 kB\nMemFree: 5 kB\nInactive(file): 3 kB",
+        );
+        assert_eq!(
+            usage,
+            Usage { cpu_nanos: 150_000_000, memory_bytes: 4096, working_set_bytes: 1024 }
+        );
+    }
+}

@@ -1,0 +1,209 @@
+//! In-place resize. The rest of the worker sees the pod with the resources that are in force, so that a
+//! container that restarts meanwhile gets no more than the node has granted.
+
+use std::sync::Arc;
+
+use client::EventType::Normal;
+
+use super::actual::{self, Actual};
+use super::plan::{Cause, MIN_GRACE_SECONDS};
+use super::qos;
+use super::status::Condition;
+use super::time::{NANOS_PER_SECOND, Time};
+use super::types::{Container, Pod, ResourceRequirements};
+use super::worker::Worker;
+
+pub const PENDING: &str = "PodResizePending";
+pub const IN_PROGRESS: &str = "PodResizeInProgress";
+
+/// Pause before a resize that is deferred or has failed is tried again.
+const RETRY_SECONDS: i64 = 5;
+
+#[derive(Default)]
+pub struct Resize {
+    pub condition: Option<Box<Condition>>,
+    /// Containers that were stopped for the resize. They start again whatever their restart policy.
+    stopped: Vec<String>,
+}
+
+pub enum Resized {
+    To(Arc<Pod>),
+    Stopping,
+    Restarted,
+}
+
+/// Type, reason and message of a condition.
+type Obstacle = (&'static str, &'static str, String);
+
+impl Worker {
+    pub(super) async fn follow_resize(&mut self, pod: Arc<Pod>, actual: &Actual) -> Resized {
+        let old = self.handle.allocated().unwrap_or_else(|| {
+            // After a restart of the kubelet, the status has what is in force.
+            Arc::new(sized(&pod, |name| pod.status.container(name)?.resources.as_ref()))
+        });
+        let is_settled = has_same_size(&old, &pod) && self.resize.stopped.is_empty();
+        if is_settled || self.handle.is_ending() || pod.status.is_terminal() {
+            self.resize = Resize::default();
+            self.handle.set_allocated(pod.clone());
+            return Resized::To(pod);
+        }
+        Box::pin(self.change_size(&old, pod, actual)).await
+    }
+
+    async fn change_size(&mut self, old: &Pod, mut pod: Arc<Pod>, actual: &Actual) -> Resized {
+        let shared = self.shared.clone();
+        let turn = shared.resizing.lock().await;
+        let mut outcome = self.check_room(old, &pod);
+        if outcome.is_ok() {
+            // A resize that fails must not stop its containers at each try.
+            let has_failed = self.resize.condition.as_ref().is_some_and(|last| {
+                last.kind == IN_PROGRESS && last.observed_generation == pod.metadata.generation
+            });
+            if has_failed {
+                outcome = self.apply_size(&pod, actual).await;
+            }
+        }
+        if outcome.is_ok() {
+            if self.stop_for_resize(old, &pod, actual) {
+                return Resized::Stopping;
+            }
+            outcome = self.apply_size(&pod, actual).await;
+        }
+        self.report_resize(&pod, outcome.clone().err());
+        if outcome.is_err() {
+            let mut kept = sized(&pod, |name| Some(&old.spec.container(name)?.resources));
+            kept.spec.resources.clone_from(&old.spec.resources);
+            pod = Arc::new(kept);
+        }
+        self.handle.set_allocated(pod.clone());
+        drop(turn);
+        let mut stopped = std::mem::take(&mut self.resize.stopped);
+        stopped.retain(|name| !actual.current(name).is_some_and(actual::is_alive));
+        for name in &stopped {
+            self.start_container(&pod, actual, name, actual.next_attempt(name, &pod.status)).await;
+        }
+        if stopped.is_empty() { Resized::To(pod) } else { Resized::Restarted }
+    }
+
+    fn check_room(&self, old: &Pod, pod: &Pod) -> Result<(), Obstacle> {
+        let handles = self.shared.pods.all();
+        let others = handles.iter().map(|other| other.allocated().unwrap_or_else(|| other.pod()));
+        let others: Vec<_> = others
+            .filter(|other| other.uid() != pod.uid() && !other.status.is_terminal())
+            .collect();
+        for name in ["cpu", "memory"] {
+            let requested = qos::requested(pod, name);
+            if requested > qos::requested(old, name) {
+                let used = others
+                    .iter()
+                    .map(|other| qos::requested(other, name))
+                    .fold(0, i64::saturating_add);
+                fit(name, requested, used, qos::listed(&self.shared.allocatable, name))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// True while a container runs whose `resizePolicy` asks for a restart.
+    fn stop_for_resize(&mut self, old: &Pod, pod: &Arc<Pod>, actual: &Actual) -> bool {
+        let mut waits = false;
+        for (before, spec) in old.spec.all_containers().zip(pod.spec.all_containers()) {
+            let running = actual.current(&spec.name).filter(|one| actual::is_alive(one));
+            let Some(container) = running.filter(|_| needs_restart(before, spec)) else { continue };
+            let grace = pod.grace_seconds().max(MIN_GRACE_SECONDS);
+            self.stop_container(pod, &container.id, &spec.name, grace, Cause::Resized);
+            if !self.resize.stopped.contains(&spec.name) {
+                self.resize.stopped.push(spec.name.clone());
+            }
+            waits = true;
+        }
+        waits
+    }
+
+    async fn apply_size(&self, pod: &Pod, actual: &Actual) -> Result<(), Obstacle> {
+        let config = &self.shared.config;
+        let Some(sandbox) = actual.ready_sandbox().filter(|_| !config.runtime.pretends()) else {
+            return Ok(());
+        };
+        let memory = i64::try_from(config.capacity.memory_bytes).unwrap_or(i64::MAX);
+        let containers = pod.spec.all_containers();
+        let containers = containers
+            .map(|spec| (spec.name.clone(), qos::container_resources(pod, spec, memory)))
+            .collect();
+        let resized = config.runtime.resize(&sandbox.id, qos::pod_resources(pod), containers).await;
+        resized.map_err(|error| (IN_PROGRESS, "Error", error.to_string()))
+    }
+
+    fn report_resize(&mut self, pod: &Pod, obstacle: Option<Obstacle>) {
+        let Some((kind, reason, message)) = obstacle else {
+            self.resize.condition = None;
+            self.volumes_due = Some(0); // downwardAPI volumes may show resources.
+            return self.shared.event(pod, Normal, "ResizeCompleted", "Pod resize completed");
+        };
+        let now = self.shared.now();
+        if reason != "Infeasible" {
+            self.retry_at.insert(kind.to_owned(), now + RETRY_SECONDS * NANOS_PER_SECOND);
+        }
+        let since = pod.status.condition(kind).and_then(|old| old.last_transition_time);
+        self.resize.condition = Some(Box::new(Condition {
+            kind: kind.to_owned(),
+            status: "True".to_owned(),
+            observed_generation: pod.metadata.generation,
+            last_transition_time: since.or(Some(Time::from_nanos(now))),
+            reason: Some(reason.to_owned()),
+            message: Some(message),
+        }));
+    }
+}
+
+fn has_same_size(a: &Pod, b: &Pod) -> bool {
+    let mut pairs = a.spec.all_containers().zip(b.spec.all_containers());
+    a.spec.resources == b.spec.resources && pairs.all(|(a, b)| a.resources == b.resources)
+}
+
+/// The pod with other resources for some of its containers.
+fn sized<'a>(pod: &Pod, resources: impl Fn(&str) -> Option<&'a ResourceRequirements>) -> Pod {
+    let mut pod = pod.clone();
+    for container in pod.spec.init_containers.iter_mut().chain(&mut pod.spec.containers) {
+        if let Some(resources) = resources(&container.name) {
+            container.resources.clone_from(resources);
+        }
+    }
+    pod
+}
+
+fn needs_restart(old: &Container, new: &Container) -> bool {
+    new.resize_policy.iter().filter(|policy| policy.restart_policy == "RestartContainer").any(
+        |policy| {
+            let size = |of: &ResourceRequirements| {
+                [&of.requests, &of.limits].map(|list| qos::listed(list, &policy.resource_name))
+            };
+            size(&old.resources) != size(&new.resources)
+        },
+    )
+}
+
+fn fit(name: &str, requested: i64, used: i64, capacity: i64) -> Result<(), Obstacle> {
+    let (reason, lack) = match requested {
+        _ if requested > capacity => {
+            ("Infeasible", format!("capacity: {name}, requested: {requested}"))
+        }
+        _ if requested > capacity - used => {
+            ("Deferred", format!("resource: {name}, requested: {requested}, used: {used}"))
+        }
+        _ => return Ok(()),
+    };
+    Err((PENDING, reason, format!("Node didn't have enough {lack}, capacity: {capacity}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_fits_now_later_or_never() {
+        for (requested, expected) in [(6, None), (7, Some("Deferred")), (11, Some("Infeasible"))] {
+            assert_eq!(fit("cpu", requested, 4, 10).err().map(|obstacle| obstacle.1), expected);
+        }
+    }
+}

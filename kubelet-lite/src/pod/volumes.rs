@@ -1,0 +1,147 @@
+//! A worker's care for its pod's volumes: setup, refresh and removal.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use client::EventType::Warning;
+
+use super::time::{NANOS_PER_SECOND, Time};
+use super::types::{Container, Pod};
+use super::worker::Worker;
+use super::{env, references};
+use crate::volume::payload::Context;
+use crate::volume::spec::ImageSource;
+use crate::volume::{claim, setup};
+
+/// Pause after a failed refresh; the pod keeps the files that it has.
+const REFRESH_RETRY_SECONDS: i64 = 10;
+
+impl Worker {
+    /// Directories and volumes. Nothing for a runtime that pretends.
+    pub(super) async fn prepare(&mut self, pod: &Arc<Pod>) -> Result<(), String> {
+        if self.shared.config.runtime.pretends() || self.volumes_ready {
+            return Ok(());
+        }
+        // Boxed: the workers of hollow pods would each hold room for it.
+        Box::pin(self.set_up_volumes(pod)).await
+    }
+
+    /// Updates the volumes of a running pod if that is due, as it is at once for an adopted one. Returns the
+    /// time of the next update.
+    pub(super) async fn refresh_volumes(&mut self, pod: &Arc<Pod>) -> Option<i64> {
+        if self.shared.config.runtime.pretends() || self.handle.is_gone() {
+            return None;
+        }
+        let now = self.shared.now();
+        if self.volumes_due? <= now
+            && let Err(message) = Box::pin(self.set_up_volumes(pod)).await
+        {
+            self.shared.event(pod, Warning, "FailedMount", message);
+            self.volumes_due = Some(now + REFRESH_RETRY_SECONDS * NANOS_PER_SECOND);
+        }
+        self.volumes_due
+    }
+
+    async fn set_up_volumes(&mut self, pod: &Arc<Pod>) -> Result<(), String> {
+        let shared = self.shared.clone();
+        let mut references = self.references(pod).await?;
+        let now = Time::from_nanos(shared.now());
+        let refreshed = self.issued.refresh(&shared.client, pod, now).await;
+        let refreshed = refreshed.map_err(|error| error.to_string());
+        if !self.volumes_ready {
+            // Later, a source that fails has its earlier files, and the others are written.
+            refreshed.clone()?;
+        }
+        references.issued = self.issued.current.clone();
+        for volume in &pod.spec.volumes {
+            let path = shared.layout.volume(pod.uid(), volume);
+            let failed = |reason| setup::Error { volume: volume.name.clone(), reason }.to_string();
+            if volume.is_claimed() && !path.is_symlink() {
+                let backing = claim::resolve(&shared.client, pod, volume).await.map_err(failed)?;
+                references.claims.insert(volume.name.clone(), backing);
+            } else if let Some(source) = volume.image.as_ref().filter(|_| !path.exists()) {
+                self.unpack_image(pod, &volume.name, source, &path).await.map_err(failed)?;
+            }
+        }
+        self.write_volumes(pod, references).await?;
+        self.volumes_ready = true;
+        self.volumes_due = self.issued.refresh_at().map(Time::nanos);
+        refreshed
+    }
+
+    async fn unpack_image(
+        &mut self,
+        pod: &Arc<Pod>,
+        name: &str,
+        source: &ImageSource,
+        path: &Path,
+    ) -> Result<(), String> {
+        let wanted = Container {
+            name: name.to_owned(),
+            image: source.reference.clone(),
+            image_pull_policy: source.pull_policy,
+            ..Container::default()
+        };
+        self.image(pod, &wanted).await.map_err(|refusal| refusal.waiting_reason.message)?;
+        let copied = self.shared.config.runtime.copy_image(&source.reference, path).await;
+        copied.map_err(|error| error.to_string())
+    }
+
+    /// ConfigMaps and Secrets of the pod. Starts to watch them.
+    pub(super) async fn references(&mut self, pod: &Pod) -> Result<env::References, String> {
+        let wanted = references::referenced_by(pod);
+        let shared = self.shared.clone();
+        shared.references.subscribe(&mut self.subscriptions, pod.namespace(), wanted, &self.handle);
+        self.subscriptions.values().await.map_err(|error| error.to_string())
+    }
+
+    async fn write_volumes(
+        &self,
+        pod: &Arc<Pod>,
+        references: env::References,
+    ) -> Result<(), String> {
+        let (shared, pod) = (self.shared.clone(), pod.clone());
+        let stamp = stamp(shared.now());
+        let work = move || {
+            let context =
+                Context { pod: &pod, references: &references, allocatable: &shared.allocatable };
+            std::fs::create_dir_all(shared.layout.pod(pod.uid()))
+                .and_then(|()| std::fs::create_dir_all(shared.layout.pod_logs(&pod)))
+                .map_err(|error| error.to_string())?;
+            setup::set_up(&shared.layout, &context, &stamp).map_err(|error| error.to_string())
+        };
+        tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| Err(error.to_string()))
+    }
+
+    /// Removes the volumes of a deleted pod.
+    pub(super) async fn unmount(&mut self, pod: &Pod) {
+        if self.shared.config.runtime.pretends() {
+            return;
+        }
+        self.volumes_ready = false;
+        let (layout, uid) = (self.shared.layout.clone(), pod.uid().to_owned());
+        let result = tokio::task::spawn_blocking(move || setup::tear_down(&layout, &uid)).await;
+        if let Ok(Err(error)) = result {
+            tracing::warn!(pod = pod.key(), %error, "pod directory not removed");
+        }
+    }
+
+    /// Removes volumes and logs of a pod that is gone.
+    pub(super) async fn clean_up(&mut self, pod: &Pod) {
+        self.unmount(pod).await;
+        if self.shared.config.runtime.pretends() {
+            return;
+        }
+        let logs = self.shared.layout.pod_logs(pod);
+        let result = tokio::task::spawn_blocking(move || setup::remove(&logs)).await;
+        if let Ok(Err(error)) = result {
+            tracing::warn!(pod = pod.key(), %error, "pod logs not removed");
+        }
+    }
+}
+
+/// Upstream's name of an atomic writer's directory, to the second.
+fn stamp(now: i64) -> String {
+    let time = Time::from_nanos(now).to_string();
+    time.trim_end_matches('Z').replace(['-', ':', 'T'], "_")
+}

@@ -1,0 +1,118 @@
+//! The projected source `podCertificate`: a key that is made on the node, and a PodCertificateRequest.
+
+use api::resource::fields::{items, text};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use certs::x509::{self, AlternativeNames, KeyAlgorithm, PrivateKey, Subject};
+use kube::Client;
+use serde_json::{Value, json};
+
+use super::issued::{Issue, account_path};
+use super::spec::CertificateSource;
+use crate::pod::time::Time;
+use crate::pod::types::Pod;
+use crate::rest;
+
+/// A request that waits for its signer.
+pub(super) struct Pending {
+    path: String,
+    key: String,
+}
+
+/// Makes a request unless one is pending, and fails until it is answered. One that was denied stays
+/// pending, so that it is not made again as long as it exists.
+pub(super) async fn fetch(
+    client: &Client,
+    pod: &Pod,
+    source: &CertificateSource,
+    slot: &mut Option<Pending>,
+) -> Result<Issue, String> {
+    let pending = match slot {
+        Some(pending) => pending,
+        None => slot.insert(request(client, pod, source).await?),
+    };
+    let outcome = match rest::get(client, &pending.path).await {
+        Ok(request) => Ok(issue(source, &pending.key, &request)?),
+        Err(error) if rest::is_not_found(&error) => Err(rest::message(error)),
+        Err(error) => return Err(rest::message(error)),
+    };
+    *slot = None;
+    outcome
+}
+
+async fn request(
+    client: &Client,
+    pod: &Pod,
+    source: &CertificateSource,
+) -> Result<Pending, String> {
+    let node_name = pod.spec.node_name.as_deref().unwrap_or_default();
+    let node = rest::object(client, &format!("/api/v1/nodes/{node_name}")).await?;
+    let account = rest::object(client, &account_path(pod)).await?;
+    let algorithm = algorithm(&source.key_type)?;
+    let made = tokio::task::spawn_blocking(move || generate(algorithm)).await;
+    let (key, stub) =
+        made.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+    let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()});
+    let request = json!({
+        "apiVersion": "certificates.k8s.io/v1", "kind": "PodCertificateRequest",
+        "metadata": {"generateName": "req-", "ownerReferences": [owner]},
+        "spec": {
+            "signerName": source.signer_name,
+            "podName": pod.name(), "podUID": pod.uid(),
+            "serviceAccountName": text(&account, "metadata.name"),
+            "serviceAccountUID": text(&account, "metadata.uid"),
+            "nodeName": node_name, "nodeUID": text(&node, "metadata.uid"),
+            "maxExpirationSeconds": source.max_expiration_seconds,
+            "stubPKCS10Request": stub,
+            "unverifiedUserAnnotations": source.user_annotations,
+        },
+    });
+    let namespace = pod.namespace();
+    let path =
+        format!("/apis/certificates.k8s.io/v1/namespaces/{namespace}/podcertificaterequests");
+    let made: Value = rest::create(client, &path, &request).await.map_err(rest::message)?;
+    Ok(Pending { path: format!("{path}/{}", text(&made, "metadata.name")), key })
+}
+
+fn algorithm(key_type: &str) -> Result<KeyAlgorithm, String> {
+    Ok(match key_type {
+        "RSA3072" => KeyAlgorithm::Rsa(3072),
+        "RSA4096" => KeyAlgorithm::Rsa(4096),
+        "ECDSAP256" => KeyAlgorithm::EcdsaP256,
+        "ECDSAP384" => KeyAlgorithm::EcdsaP384,
+        "ECDSAP521" => KeyAlgorithm::EcdsaP521,
+        "ED25519" => KeyAlgorithm::Ed25519,
+        other => return Err(format!("podCertificate: keyType {other:?} is not supported")),
+    })
+}
+
+/// A key as PEM, and in base64 the empty signing request that proves its possession.
+fn generate(algorithm: KeyAlgorithm) -> Result<(String, String), x509::Error> {
+    let key = PrivateKey::generate(algorithm)?;
+    let stub = x509::Request::new(&key, &Subject::default(), &AlternativeNames::default(), &[])?;
+    Ok((key.to_pkcs8_pem()?, STANDARD.encode(stub.der())))
+}
+
+fn issue(source: &CertificateSource, key: &str, request: &Value) -> Result<Issue, String> {
+    let chain = text(request, "status.certificateChain");
+    let Some(refresh_at) = Time::parse(text(request, "status.beginRefreshAt")) else {
+        let name = text(request, "metadata.name");
+        return Err(match items(request, "status.conditions").first() {
+            Some(end) => format!(
+                "PodCertificateRequest {name}: {}: {}",
+                text(end, "type"),
+                text(end, "message")
+            ),
+            None => {
+                format!("PodCertificateRequest {name} waits for the signer {}", source.signer_name)
+            }
+        });
+    };
+    let mut files = vec![
+        (source.credential_bundle_path.clone(), format!("{key}{chain}")),
+        (source.key_path.clone(), key.to_owned()),
+        (source.certificate_chain_path.clone(), chain.to_owned()),
+    ];
+    files.retain(|(path, _)| !path.is_empty());
+    Ok(Issue { files, user: source.user, refresh_at })
+}

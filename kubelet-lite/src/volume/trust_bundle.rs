@@ -1,0 +1,83 @@
+//! The projected source `clusterTrustBundle`.
+
+use std::collections::BTreeSet;
+
+use api::resource::fields::{entry, items, text};
+use api::selector::LabelSelector;
+use certs::x509::{decode_pem, encode_pem};
+use kube::Client;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+
+use super::issued::Issue;
+use super::spec::TrustBundleSource;
+use crate::pod::time::Time;
+use crate::rest;
+
+const BUNDLES: &str = "/apis/certificates.k8s.io/v1/clustertrustbundles";
+/// Time after which a change reaches the pod: about the period of upstream's pod worker.
+const REFRESH_SECONDS: i64 = 60;
+
+pub(super) async fn fetch(
+    client: &Client,
+    source: &TrustBundleSource,
+    now: Time,
+) -> Result<Issue, String> {
+    let field = match &source.name {
+        Some(name) => format!("metadata.name={name}"),
+        None => format!("spec.signerName={}", source.signer_name),
+    };
+    let path = format!("{BUNDLES}?fieldSelector={}", utf8_percent_encode(&field, NON_ALPHANUMERIC));
+    let anchors = anchors(source, items(&rest::object(client, &path).await?, "items"))?;
+    if anchors.is_empty() && !source.optional {
+        return Err(format!("no ClusterTrustBundle with {field} matches"));
+    }
+    let files = vec![(source.path.clone(), anchors)];
+    Ok(Issue { files, user: source.user, refresh_at: Time(now.0 + REFRESH_SECONDS) })
+}
+
+/// The certificates of the selected bundles, each once and without comments.
+fn anchors(source: &TrustBundleSource, bundles: &[Value]) -> Result<String, String> {
+    let selector = match (&source.name, &source.label_selector) {
+        (Some(_), _) => LabelSelector::everything(),
+        (None, None) => LabelSelector::nothing(),
+        (None, selector) => {
+            LabelSelector::from_object(selector.as_ref()).map_err(|error| error.to_string())?
+        }
+    };
+    let mut anchors = BTreeSet::new();
+    for bundle in bundles
+        .iter()
+        .filter(|bundle| selector.matches(|key| entry(bundle, "metadata.labels", key)))
+    {
+        let blocks =
+            decode_pem(text(bundle, "spec.trustBundle")).map_err(|error| error.to_string())?;
+        anchors.extend(blocks.iter().map(|block| encode_pem("CERTIFICATE", &block.contents)));
+    }
+    Ok(anchors.into_iter().collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn bundles_are_selected_and_joined() {
+        let [a, b] = [b"a", b"b"].map(|contents| encode_pem("CERTIFICATE", contents));
+        let both = format!("{a}{b}");
+        let bundles = [
+            json!({"metadata": {"labels": {"live": "1"}}, "spec": {"trustBundle": a}}),
+            json!({"spec": {"trustBundle": both}}),
+        ];
+        for (label_selector, expected) in [
+            (None, ""),
+            (Some(json!({})), &both),
+            (Some(json!({"matchLabels": {"live": "1"}})), &a),
+        ] {
+            let source = TrustBundleSource { label_selector, ..Default::default() };
+            assert_eq!(anchors(&source, &bundles).unwrap(), expected);
+        }
+    }
+}
