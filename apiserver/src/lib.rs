@@ -18,6 +18,7 @@ mod chain;
 mod clock;
 mod compaction;
 mod config;
+mod connect;
 mod definitions;
 pub mod discovery;
 mod encoding;

@@ -198,7 +198,7 @@ fn hollow_pods_get_past_their_init_containers_and_probes() {
     cluster.kubectl_with(&["create", "-f", "-"], pod).ok();
     cluster.kubectl(&["wait", "--for=condition=Ready", "pod/p", "--timeout=60s"]).ok();
     let refusal = cluster.kubectl(&["exec", "p", "--", "true"]).err();
-    assert!(refusal.contains("pods/exec is not implemented yet"), "{refusal}");
+    assert!(refusal.contains("are simulated and have no process"), "{refusal}");
 }
 
 #[test]

@@ -1,13 +1,18 @@
 //! ServiceAccount: every pod runs as a service account of its namespace.
-//!
-//! No token is mounted yet: that needs the TokenRequest API and projected volumes.
+//! Its token is mounted into every container, unless the pod or the account opts out.
 
 use api::Status;
-use api::resource::fields::{entry, items, text};
+use api::resource::fields::{at, entry, items, items_mut, text};
+use rand::seq::IndexedRandom;
+use serde_json::{Value, json};
 
 use super::{Lister, Operation, Request};
 
 const DEFAULT_ACCOUNT: &str = "default";
+const VOLUME_PREFIX: &str = "kube-api-access-";
+const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+/// An hour, and the odd seconds by which upstream knows the tokens of this volume.
+const TOKEN_SECONDS: i64 = 3607;
 const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
 
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
@@ -37,7 +42,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
         .object
         .as_deref_mut()
         .and_then(|pod| pod.get_mut("spec"))
-        .and_then(serde_json::Value::as_object_mut)
+        .and_then(Value::as_object_mut)
     else {
         return Ok(());
     };
@@ -51,7 +56,56 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     if !secrets.is_empty() && !has_own {
         spec.insert("imagePullSecrets".into(), secrets.to_vec().into());
     }
+    let field = "automountServiceAccountToken";
+    let wish =
+        spec.get(field).and_then(Value::as_bool).or(at(&account, field).and_then(Value::as_bool));
+    if let Some(pod) = request.object.as_deref_mut().filter(|_| wish != Some(false)) {
+        mount_token(&mut pod["spec"]);
+    }
     Ok(())
+}
+
+/// Idempotent. A container's own mount at the token's path wins.
+fn mount_token(spec: &mut Value) {
+    let mut names = items(spec, "volumes").iter().map(|volume| text(volume, "name"));
+    let existing = names.find(|name| name.starts_with(VOLUME_PREFIX)).map(str::to_owned);
+    let name = existing.clone().unwrap_or_else(volume_name);
+    let mut is_mounted = false;
+    for list in ["initContainers", "containers"] {
+        for container in items_mut(spec, list) {
+            let mounts = items(container, "volumeMounts");
+            if !mounts.iter().any(|mount| text(mount, "mountPath") == MOUNT_PATH) {
+                let mount = json!({"name": name, "readOnly": true, "mountPath": MOUNT_PATH});
+                push(container, "volumeMounts", mount);
+                is_mounted = true;
+            }
+        }
+    }
+    if is_mounted && existing.is_none() {
+        push(spec, "volumes", token_volume(&name));
+    }
+}
+
+fn volume_name() -> String {
+    let letters = (0..5).filter_map(|_| b"bcdfghjklmnpqrstvwxz2456789".choose(&mut rand::rng()));
+    VOLUME_PREFIX.chars().chain(letters.map(|letter| char::from(*letter))).collect()
+}
+
+fn token_volume(name: &str) -> Value {
+    let namespace = json!({"apiVersion": "v1", "fieldPath": "metadata.namespace"});
+    json!({"name": name, "projected": {"defaultMode": 0o644, "sources": [
+        {"serviceAccountToken": {"expirationSeconds": TOKEN_SECONDS, "path": "token"}},
+        {"configMap": {"name": "kube-root-ca.crt", "items": [{"key": "ca.crt", "path": "ca.crt"}]}},
+        {"downwardAPI": {"items": [{"path": "namespace", "fieldRef": namespace}]}},
+    ]}})
+}
+
+fn push(object: &mut Value, list: &str, item: Value) {
+    match object.as_object_mut().map(|fields| fields.entry(list).or_insert(Value::Null)) {
+        Some(Value::Array(items)) => items.push(item),
+        Some(absent) => *absent = json!([item]),
+        None => {}
+    }
 }
 
 #[cfg(test)]
@@ -83,6 +137,26 @@ mod tests {
             "403 pods \"p\" is forbidden: error looking up service account default/x: \
              serviceaccount \"x\" not found"
         );
+    }
+
+    #[test]
+    fn the_token_is_mounted_unless_pod_or_account_opts_out() {
+        for (of_account, of_pod, is_mounted) in [
+            (None, None, true),
+            (Some(false), None, false),
+            (Some(false), Some(true), true),
+            (Some(true), Some(false), false),
+        ] {
+            let account = json!({"automountServiceAccountToken": of_account});
+            let world = World::default().namespace("default", "Active");
+            let world = world.with("serviceaccounts", "default", "default", account);
+            let spec = json!({"automountServiceAccountToken": of_pod, "containers": [{}]});
+            let spec = pod(spec).run(&world).expect("admitted")["spec"].take();
+            let name = &spec["volumes"][0]["name"];
+            assert_eq!(name.is_string(), is_mounted, "{of_account:?} {of_pod:?}");
+            assert_eq!(&spec["containers"][0]["volumeMounts"][0]["name"], name);
+            assert_eq!(pod(spec.clone()).run(&world).expect("admitted")["spec"], spec);
+        }
     }
 
     #[test]

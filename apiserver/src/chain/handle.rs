@@ -17,6 +17,7 @@ use super::impersonation::acting;
 use super::request_info::{Path, verb};
 use super::{body, warnings};
 use crate::authn::authenticate;
+use crate::connect;
 use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
 use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
@@ -49,11 +50,12 @@ pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body>
         status_response(&Status::internal("this request caused apiserver to panic"))
     });
     let failed = response.status().is_client_error() || response.status().is_server_error();
-    if failed {
+    let is_verbatim = matches!(&path, Path::Resource(path) if connect::is_connect(path));
+    if failed && !is_verbatim {
         let accept = accept.as_ref().and_then(|value| value.to_str().ok());
         response = encode_as(Accept::parse(accept).error_type(), response).await;
     }
-    if failed || !is_long_running(verb, &path) {
+    if !is_verbatim && (failed || !is_long_running(verb, &path)) {
         response = if pretty { indent(response) } else { response };
         response = if gzip { compress(response).await } else { response };
     }
@@ -132,6 +134,12 @@ async fn answer(
         Ok(deadline) => deadline,
         Err(status) => return status_response(&status),
     };
+    if let Path::Resource(path) = path
+        && connect::is_connect(path)
+    {
+        let relayed = connect::serve(state, path, &identity, request).await;
+        return relayed.unwrap_or_else(|status| status_response(&status));
+    }
     let mut warnings = Vec::new();
     let work = async {
         let (mut parts, body) = request.into_parts();

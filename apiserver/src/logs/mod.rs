@@ -4,5 +4,6 @@ mod container;
 mod kubelet;
 mod serve;
 
+pub use container::choose as choose_container;
 pub use kubelet::KubeletClient;
-pub use serve::serve;
+pub use serve::{kubelet_refusal, serve};

@@ -1,24 +1,27 @@
 //! Handler of `pods/log`.
 
+use std::time::Duration;
+
 use api::Status;
-use api::resource::fields::{items, number, text};
+use api::resource::fields::text;
 use api::status::Reason;
 use axum::body::Body;
 use futures::StreamExt;
 use futures::future::ready;
 use http::header::CONTENT_TYPE;
-use http::{HeaderValue, Response, StatusCode};
+use http::{HeaderMap, HeaderValue, Request, Response, StatusCode};
 use http_body_util::{BodyExt, BodyStream, Limited};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::Value;
 
 use super::container::choose;
+use crate::connect::read;
+use crate::outbound::{self, Destination, relay};
 use crate::registry::{Kind, Query, parse};
 use crate::rest::Call;
 use crate::websocket;
 
-/// Port of kubelets whose Node has none in its status.
-const DEFAULT_KUBELET_PORT: u16 = 10250;
+/// Time limit for the connection and the head of the response.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum length of a kubelet's error text that is passed on, as upstream.
 const MAX_ERROR_BYTES: usize = 10_000;
@@ -53,9 +56,9 @@ pub async fn serve(call: &Call, pods: &Kind) -> Result<Response<Body>, Status> {
         *response.status_mut() = StatusCode::NO_CONTENT;
         return Ok(response);
     }
-    let (host, port) = address(call, node).await?;
+    let kubelet = call.state.kubelets.of(&read(&call.state, "nodes", "", node).await?)?;
     let path = log_path(namespace, name, &container, &call.query);
-    let response = call.state.kubelets.get(&host, port, &path).await?;
+    let response = get(&kubelet, &path).await?;
     let (head, body) = response.into_parts();
     if !head.status.is_success() {
         return Err(kubelet_refusal(head.status.as_u16(), body).await);
@@ -104,35 +107,13 @@ fn check_options(query: &Query) -> Result<(), Status> {
     Ok(())
 }
 
-/// Host and port of the node's kubelet, from the Node's status.
-async fn address(call: &Call, node: &str) -> Result<(String, u16), Status> {
-    let registry = &call.state.registry;
-    let nodes = registry.kind("", "v1", "nodes").ok_or_else(Status::no_such_resource)?;
-    let kv = registry
-        .storage
-        .get(&nodes.key("", node))
-        .await?
-        .ok_or_else(|| Status::not_found(nodes.target(node)))?;
-    let object = parse(&nodes.row, &kv.value)?;
-    kubelet_address(&object).ok_or_else(|| {
-        Status::internal(format!(
-            "no preferred addresses found; known addresses of node {node}: []"
-        ))
+async fn get(kubelet: &Destination, path: &str) -> Result<Response<Body>, Status> {
+    let exchange =
+        async { relay(kubelet, Request::get(path).body(Body::empty())?, HeaderMap::new()).await };
+    let response = tokio::time::timeout(TIMEOUT, exchange).await;
+    response.unwrap_or(Err(outbound::Error::Timeout)).map_err(|error| {
+        Status::internal(format!("Get \"https://{}{path}\": {error}", kubelet.authority()))
     })
-}
-
-fn kubelet_address(node: &Value) -> Option<(String, u16)> {
-    let host = ["InternalIP", "ExternalIP", "Hostname"].iter().find_map(|wanted| {
-        items(node, "status.addresses")
-            .iter()
-            .find(|address| text(address, "type") == *wanted)
-            .map(|address| text(address, "address").to_owned())
-    })?;
-    let port = u16::try_from(number(node, "status.daemonEndpoints.kubeletEndpoint.Port"))
-        .ok()
-        .filter(|port| *port > 0)
-        .unwrap_or(DEFAULT_KUBELET_PORT);
-    Some((host, port))
 }
 
 fn log_path(namespace: &str, pod: &str, container: &str, query: &Query) -> String {
@@ -149,7 +130,7 @@ fn log_path(namespace: &str, pod: &str, container: &str, query: &Query) -> Strin
 }
 
 /// A kubelet's error as a Status: its text, with a reason by its code.
-async fn kubelet_refusal(code: u16, body: hyper::body::Incoming) -> Status {
+pub async fn kubelet_refusal(code: u16, body: Body) -> Status {
     let text = match Limited::new(body, MAX_ERROR_BYTES).collect().await {
         Ok(collected) => String::from_utf8_lossy(&collected.to_bytes()).trim().to_owned(),
         Err(_) => "the kubelet's answer could not be read".to_owned(),
@@ -170,7 +151,6 @@ async fn kubelet_refusal(code: u16, body: hyper::body::Incoming) -> Status {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
 
     use super::*;
 
@@ -185,15 +165,5 @@ mod tests {
         );
         assert_eq!(check_options(&Query::parse(Some("tailLines=-1"))).unwrap_err().code, 422);
         assert_eq!(check_options(&Query::parse(Some("tailLines=0"))), Ok(()));
-    }
-
-    #[test]
-    fn the_kubelets_address_is_in_the_nodes_status() {
-        let node = json!({"status": {
-            "addresses": [{"type": "Hostname", "address": "n"}, {"type": "InternalIP", "address": "10.0.0.1"}],
-            "daemonEndpoints": {"kubeletEndpoint": {"Port": 4321}},
-        }});
-        assert_eq!(kubelet_address(&node), Some(("10.0.0.1".to_owned(), 4321)));
-        assert_eq!(kubelet_address(&json!({})), None);
     }
 }

@@ -56,7 +56,7 @@ impl ServicePort {
         chosen.ok_or_else(|| Error::NoEndpoints(self.name.clone()))
     }
 
-    fn slices(&self, registry: &Registry) -> Vec<Value> {
+    pub fn slices(&self, registry: &Registry) -> Vec<Value> {
         let Some(kind) = registry.resource("discovery.k8s.io", "endpointslices") else {
             return Vec::new();
         };

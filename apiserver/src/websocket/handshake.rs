@@ -38,6 +38,15 @@ pub fn bearer_protocol(headers: &HeaderMap) -> Option<&str> {
     words(headers, SEC_WEBSOCKET_PROTOCOL).find_map(|word| word.strip_prefix(BEARER_PREFIX))
 }
 
+/// Keeps the client's token from the server that a request is relayed to.
+pub fn remove_bearer_protocol(headers: &mut HeaderMap) {
+    let others = offered(headers).collect::<Vec<_>>().join(", ");
+    headers.remove(SEC_WEBSOCKET_PROTOCOL);
+    if let Some(others) = others.parse().ok().filter(|_| !others.is_empty()) {
+        headers.insert(SEC_WEBSOCKET_PROTOCOL, others);
+    }
+}
+
 /// The sub-protocols that the client offers, without the one that is a credential.
 fn offered(headers: &HeaderMap) -> impl Iterator<Item = &str> {
     words(headers, SEC_WEBSOCKET_PROTOCOL).filter(|word| !word.starts_with(BEARER_PREFIX))

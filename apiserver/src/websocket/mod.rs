@@ -8,4 +8,4 @@ mod frame;
 mod handshake;
 
 pub use answer::{answer_bytes, answer_events};
-pub use handshake::{bearer_protocol, is_asked};
+pub use handshake::{bearer_protocol, is_asked, remove_bearer_protocol};

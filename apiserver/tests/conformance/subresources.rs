@@ -126,11 +126,11 @@ async fn logs_need_a_pod_a_container_and_a_node() {
 }
 
 #[tokio::test]
-async fn what_is_not_there_yet_says_so() {
+async fn a_missing_pod_takes_no_connections() {
     let world = World::new().await;
     for name in ["exec", "attach", "portforward", "proxy"] {
-        let refusal = world.get(&format!("{PODS}/a/{name}")).await.refusal(501);
-        assert_eq!(refusal.1, format!("pods/{name} is not implemented yet"));
+        let refusal = world.get(&format!("{PODS}/a/{name}")).await.refusal(404);
+        assert_eq!(refusal.1, "pods \"a\" not found");
     }
     world.get(&format!("{PODS}/a/nonsense")).await.refusal(404);
 }

@@ -42,16 +42,6 @@ const TABLE: [&[Route]; 11] = [
     token::ROUTES,
 ];
 
-/// Subresources that upstream serves and that are not supported yet.
-const NOT_YET: [(&str, &str); 6] = [
-    ("pods", "exec"),
-    ("pods", "attach"),
-    ("pods", "portforward"),
-    ("pods", "proxy"),
-    ("services", "proxy"),
-    ("nodes", "proxy"),
-];
-
 /// Matches every resource that lists the subresource.
 const ANY: (&str, &str) = ("*", "*");
 
@@ -100,14 +90,10 @@ pub async fn serve(
 ) -> Result<Response<Body>, Status> {
     let name = call.path.subresource.as_str();
     let Some(listed) = kind.row.subresource(name) else {
-        let resource = kind.row.plural.as_ref();
         if kind.row.custom.is_some() {
             return Err(Status::not_found(kind.target(&call.path.name)));
         }
-        return Err(match NOT_YET.contains(&(resource, name)) {
-            true => Status::not_implemented(&format!("{resource}/{name}")),
-            false => Status::no_such_resource(),
-        });
+        return Err(Status::no_such_resource());
     };
     let verb = match call.method {
         Method::GET | Method::HEAD => Verb::Get,

@@ -15,7 +15,6 @@ use crate::rest::write::{patch_at, update_at};
 
 const PODS: (&str, &str) = ("", "pods");
 const DEBUGGING: &str = "ephemeralcontainers";
-const NOT_RUN: &str = "the container is stored, but nodes do not run ephemeral containers yet";
 
 pub const ROUTES: &[Route] = &[
     Route::new(PODS, "resize", Verb::Get, GET),
@@ -34,12 +33,8 @@ async fn write(
     kind: &Arc<Kind>,
     warnings: &mut Vec<String>,
 ) -> Result<Response<Body>, Status> {
-    let written = match call.method {
-        Method::PATCH => patch_at(call, kind, Endpoint::Subresource, warnings).await?,
-        _ => update_at(call, kind, Endpoint::Subresource, warnings).await?,
-    };
-    if call.path.subresource == DEBUGGING {
-        warnings.push(NOT_RUN.to_owned());
+    match call.method {
+        Method::PATCH => patch_at(call, kind, Endpoint::Subresource, warnings).await,
+        _ => update_at(call, kind, Endpoint::Subresource, warnings).await,
     }
-    Ok(written)
 }

@@ -1,0 +1,10 @@
+//! Subresources that connect a client to a pod, a Service or a node: exec, attach, portforward, proxy.
+//!
+//! The apiserver finds the destination and relays bytes. The kubelet speaks the streaming protocols.
+
+mod links;
+mod pod_streams;
+mod proxy;
+mod serve;
+
+pub use serve::{is_connect, read, serve};

@@ -1,0 +1,61 @@
+//! Dispatch of connecting requests, and their relay.
+
+use api::{Identity, Status};
+use axum::body::Body;
+use http::{HeaderMap, Request, Response};
+use serde_json::Value;
+
+use super::{pod_streams, proxy};
+use crate::chain::ResourcePath;
+use crate::outbound::{self, Destination};
+use crate::registry::parse;
+use crate::state::State;
+use crate::websocket;
+
+/// True for a request whose body and response are relayed as they are, without a time limit.
+pub fn is_connect(path: &ResourcePath) -> bool {
+    let is_namespaced = match (path.plural.as_str(), path.subresource.as_str()) {
+        ("pods", "exec" | "attach" | "portforward") | ("pods" | "services", "proxy") => true,
+        ("nodes", "proxy") => false,
+        _ => return false,
+    };
+    path.group.is_empty()
+        && path.version == "v1"
+        && !path.watch
+        && is_namespaced != path.namespace.is_empty()
+}
+
+pub async fn serve(
+    state: &State,
+    path: &ResourcePath,
+    identity: &Identity,
+    request: Request<Body>,
+) -> Result<Response<Body>, Status> {
+    match path.subresource.as_str() {
+        "proxy" => Box::pin(proxy::serve(state, path, request)).await,
+        _ => Box::pin(pod_streams::serve(state, path, identity, request)).await,
+    }
+}
+
+/// An object of the core group, from the store.
+pub async fn read(
+    state: &State,
+    plural: &str,
+    namespace: &str,
+    name: &str,
+) -> Result<Value, Status> {
+    let kind = state.registry.kind("", "v1", plural).ok_or_else(Status::no_such_resource)?;
+    let stored = state.registry.storage.get(&kind.key(namespace, name)).await?;
+    parse(&kind.row, &stored.ok_or_else(|| Status::not_found(kind.target(name)))?.value)
+}
+
+pub(super) async fn relay(
+    to: &Destination,
+    target: &str,
+    mut request: Request<Body>,
+    trusted: HeaderMap,
+) -> Result<Response<Body>, outbound::Error> {
+    *request.uri_mut() = target.parse().map_err(|_| outbound::Error::Url(target.to_owned()))?;
+    websocket::remove_bearer_protocol(request.headers_mut());
+    outbound::relay(to, request, trusted).await
+}
