@@ -31,6 +31,8 @@ pub struct Config {
     pub advertise: SocketAddr,
     /// Client certificate for requests to kubelets; without it logs cannot be read.
     pub kubelet_client_tls: Option<LiveClient>,
+    /// Client certificate by which aggregated APIs know their front proxy. Each APIService says whom to trust.
+    pub proxy_client_tls: Option<LiveClient>,
     /// Keys of service-account tokens. Without them the apiserver makes one, whose tokens end with
     /// the process.
     pub token_keys: Option<LiveTokenKeys>,
@@ -53,6 +55,7 @@ impl Config {
             node_ports: DEFAULT_NODE_PORTS,
             advertise,
             kubelet_client_tls: None,
+            proxy_client_tls: None,
             token_keys: None,
             certificate_ends: None,
             min_request_timeout: DEFAULT_MIN_REQUEST_TIMEOUT,

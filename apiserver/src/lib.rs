@@ -11,6 +11,7 @@
 //! extension.
 
 pub mod admission;
+mod aggregation;
 mod authn;
 mod bootstrap;
 mod cache;
@@ -42,6 +43,7 @@ mod version;
 mod watch;
 mod websocket;
 
+pub use aggregation::proxy_client;
 pub use bootstrap::BootstrapError;
 pub use cache::ReflectorError;
 pub use chain::{Attributes, Authorizer, BuiltinAuthorizer, Path, ResourcePath, Rules};

@@ -14,6 +14,7 @@ use api::resource::Resource;
 use bytes::Bytes;
 use serde_json::json;
 
+use crate::aggregation::Remotes;
 use crate::negotiation::Accept;
 use crate::version::GIT_VERSION;
 
@@ -78,10 +79,12 @@ pub struct Documents {
     rows: Vec<Arc<Resource>>,
     hash: String,
     v2: Forms,
+    /// The v2 documents of aggregated APIs.
+    foreign: Vec<Bytes>,
 }
 
 impl Documents {
-    pub fn new(rows: &[Arc<Resource>]) -> Self {
+    pub fn new(rows: &[Arc<Resource>], remotes: &Remotes) -> Self {
         let mut by_path: BTreeMap<String, Vec<Arc<Resource>>> = BTreeMap::new();
         for row in rows {
             let root = if row.group.is_empty() { "api" } else { "apis" };
@@ -90,21 +93,36 @@ impl Documents {
         let documents: HashMap<String, Document> = by_path
             .into_iter()
             .map(|(path, rows)| {
-                let hash = hash_of(&rows);
+                let hash = hash_of(&rows, &[]);
                 let group = rows[0].group.to_string();
                 let version = rows[0].version.to_string();
                 (path, Document { group, version, rows, hash, forms: Forms::default() })
             })
             .collect();
-        let paths: BTreeMap<&String, serde_json::Value> = documents
+        let mut paths: BTreeMap<String, serde_json::Value> = documents
             .iter()
             .map(|(path, document)| {
                 let url = format!("/openapi/v3/{path}?hash={}", document.hash);
-                (path, json!({ "serverRelativeURL": url }))
+                (path.clone(), json!({ "serverRelativeURL": url }))
             })
             .collect();
+        let mut foreign = Vec::new();
+        for remote in remotes.values() {
+            let Some(offer) = &remote.offer else { continue };
+            foreign.extend(offer.openapi_v2.clone());
+            if let Some(url) = &offer.openapi_v3 {
+                paths.insert(remote.path(), json!({ "serverRelativeURL": url }));
+            }
+        }
         let index = Bytes::from(json!({ "paths": paths }).to_string());
-        Self { documents, index, hash: hash_of(rows), rows: rows.to_vec(), v2: Forms::default() }
+        Self {
+            documents,
+            index,
+            hash: hash_of(rows, &foreign),
+            foreign,
+            rows: rows.to_vec(),
+            v2: Forms::default(),
+        }
     }
 
     /// The v2 document in the accepted media type.
@@ -112,10 +130,14 @@ impl Documents {
         let media_type = V2.negotiate(accept)?;
         let rows = || self.rows.iter().map(AsRef::as_ref).collect::<Vec<&Resource>>();
         let bytes = match media_type {
-            JSON => self.v2.json.get_or_init(|| api::openapi::v2_document(&rows()).into()),
-            _ => {
-                self.v2.protobuf.get_or_init(|| api::openapi::v2_document_protobuf(&rows()).into())
-            }
+            JSON => self
+                .v2
+                .json
+                .get_or_init(|| api::openapi::v2_document(&rows(), &self.foreign).into()),
+            _ => self
+                .v2
+                .protobuf
+                .get_or_init(|| api::openapi::v2_document_protobuf(&rows(), &self.foreign).into()),
         };
         Ok(Served { media_type, bytes: bytes.clone(), hash: &self.hash })
     }
@@ -144,9 +166,9 @@ impl Documents {
     }
 }
 
-fn hash_of(rows: &[Arc<Resource>]) -> String {
+fn hash_of(rows: &[Arc<Resource>], foreign: &[Bytes]) -> String {
     let mut hasher = DefaultHasher::new();
-    (GIT_VERSION, env!("CARGO_PKG_VERSION")).hash(&mut hasher);
+    (GIT_VERSION, env!("CARGO_PKG_VERSION"), foreign).hash(&mut hasher);
     for row in rows {
         (&row.kind, &row.plural, row.namespaced, row.subresources.len()).hash(&mut hasher);
         row.custom.as_ref().map(|custom| custom.definition.digest).hash(&mut hasher);
@@ -160,7 +182,7 @@ mod tests {
 
     #[test]
     fn the_media_type_follows_the_accept_header() {
-        let documents = Documents::new(&api::resource::builtin());
+        let documents = Documents::new(&api::resource::builtin(), &Remotes::new());
         let v2 = |accept| documents.v2(accept).map(|served| (served.media_type, served.bytes[0]));
         let v3 = |accept| {
             let served = documents.v3("apis/apps/v1", accept).expect("served");

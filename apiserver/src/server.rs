@@ -11,6 +11,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::aggregation::Aggregator;
 use crate::bootstrap::{self, BootstrapError};
 use crate::cache::ReflectorError;
 use crate::chain::{Authorizer, BuiltinAuthorizer, handle};
@@ -84,6 +85,10 @@ impl ApiServer {
         server.tasks.spawn(keep);
         let mut definitions = Definitions::new(registry.clone());
         definitions.serve().await?;
+        if let Some(aggregator) = Aggregator::start(registry.clone(), config.proxy_client_tls).await
+        {
+            server.tasks.spawn(aggregator.run(stopping.clone()));
+        }
         // Only now is it known which APIServices are for nothing.
         server.tasks.spawn(bootstrap::keep_api_services(registry.clone(), stopping));
         server.tasks.spawn(definitions.run(server.state.stopping.clone()));

@@ -13,6 +13,7 @@ use super::entry::{Entry, MalformedEntries, Operation, read, write};
 use super::field_set::field_set;
 use super::last_applied;
 use super::merge::{merge, remove};
+use super::prune::across_versions;
 use super::set::Set;
 use super::shape::Shape;
 use super::update::{UpdateError, all_of};
@@ -94,7 +95,14 @@ pub fn apply(
     let last = last.map(|position| entries.swap_remove(position));
     let mut merged = before.clone().into_owned();
     merge(shape, &mut merged, config);
-    if let Some(last) =
+    let is_foreign = |entry: &Entry<'_>| entry.api_version != writer.api_version;
+    if let Some(last) = &last
+        && versions.moves_fields()
+        && entries.iter().chain([last]).any(is_foreign)
+    {
+        merged = across_versions(versions, &merged, last, &own.with(named.clone()), &entries)
+            .map_err(ApplyError::Version)?;
+    } else if let Some(last) =
         last.as_ref().filter(|last| has_same_fields(writer, versions, last, &merged))
     {
         let gone = no_longer_owned(shape, &merged, &last.fields, &named, &entries);
@@ -104,7 +112,6 @@ pub fn apply(
     let mut difference = compare(shape, &before, &merged);
     writer.limit(&mut difference.written);
     writer.limit(&mut difference.removed);
-    let is_foreign = |entry: &Entry<'_>| entry.api_version != writer.api_version;
     let new = match entries.iter().any(is_foreign) {
         true => versions.stored(&merged, writer.api_version),
         false => Cow::Borrowed(&merged),

@@ -27,6 +27,7 @@ mod fields_v1;
 mod item;
 mod last_applied;
 mod merge;
+mod prune;
 mod scale;
 mod sent;
 mod set;

@@ -52,7 +52,7 @@ pub enum Identity<'s> {
 pub enum Keys<'s> {
     /// Separated by commas.
     Joined(&'s str),
-    List(&'s [String]),
+    List(&'s [Box<str>]),
 }
 
 impl<'s> Keys<'s> {
@@ -62,7 +62,7 @@ impl<'s> Keys<'s> {
             Keys::List(names) => ("", names),
         };
         let joined = joined.split(',').filter(|name| !name.is_empty());
-        joined.chain(list.iter().map(String::as_str))
+        joined.chain(list.iter().map(|name| &**name))
     }
 }
 

@@ -61,6 +61,11 @@ pub trait Versions {
 
     /// An object of a version as it is stored. Borrowed likewise.
     fn stored<'v>(&self, object: &'v Value, api_version: &str) -> Cow<'v, Value>;
+
+    /// True if a conversion can move any field, and sets no defaults: that of a webhook.
+    fn moves_fields(&self) -> bool {
+        false
+    }
 }
 
 impl<'a> Writer<'a> {

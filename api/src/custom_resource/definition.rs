@@ -12,6 +12,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::Schema;
+use crate::apply::Shape;
 use crate::json_path::JsonPath;
 
 /// Finalizer that keeps a definition until its objects are gone.
@@ -39,8 +40,8 @@ pub struct Definition {
     pub namespaced: bool,
     /// Set in definitions of long ago only, whose schemas need not be structural: nothing is pruned.
     pub preserves_unknown: bool,
-    /// Versions are converted by a webhook.
-    pub has_webhook: bool,
+    /// `spec.conversion.webhook`, if one converts the versions.
+    pub webhook: Option<Value>,
     pub versions: Vec<Version>,
     /// Fields that can be selected in any version, with their paths.
     pub selectable: Vec<(String, JsonPath)>,
@@ -60,6 +61,8 @@ pub struct Version {
     pub has_status: bool,
     pub scale: Option<Scale>,
     pub columns: Vec<PrinterColumn>,
+    /// Paths of the fields that can be selected in this version: `.spec.color`.
+    pub selectable: Vec<String>,
     /// Position of the schema in the spec's JSON.
     schema_text: Option<Range<usize>>,
     schema: OnceLock<Arc<Schema>>,
@@ -108,7 +111,7 @@ impl Definition {
         Ok(Self {
             namespaced: spec.scope == "Namespaced",
             preserves_unknown: spec.preserve_unknown_fields,
-            has_webhook: spec.conversion.strategy == "Webhook",
+            webhook: spec.conversion.webhook.filter(|_| spec.conversion.strategy == "Webhook"),
             versions: versions.collect(),
             group: spec.group,
             names: spec.names,
@@ -131,6 +134,24 @@ impl Definition {
 
     pub fn position(&self, version: &str) -> Option<usize> {
         self.versions.iter().position(|known| known.name == version)
+    }
+
+    /// The position of `example.com/v1`.
+    pub fn find(&self, api_version: &str) -> Option<usize> {
+        self.position(api_version.strip_prefix(&self.group)?.strip_prefix('/')?)
+    }
+
+    pub fn api_version(&self, version: usize) -> String {
+        format!("{}/{}", self.group, self.versions[version].name)
+    }
+
+    /// Shape of a version for server-side apply.
+    pub fn shape(&self, version: usize) -> Shape<'_> {
+        if self.preserves_unknown {
+            Shape::Unknown { atomic: false }
+        } else {
+            self.schema(version).shape()
+        }
     }
 
     /// The version that objects are stored in.
@@ -201,6 +222,7 @@ struct Spec<'a> {
 struct Conversion {
     #[serde(default)]
     strategy: String,
+    webhook: Option<Value>,
 }
 
 #[derive(Deserialize)]
@@ -278,6 +300,7 @@ impl StoredVersion<'_> {
             has_status: subresources.status.is_some(),
             scale: subresources.scale,
             columns: self.additional_printer_columns,
+            selectable: self.selectable_fields.into_iter().map(|field| field.json_path).collect(),
             schema_text: text,
             schema: OnceLock::new(),
         }
@@ -335,7 +358,7 @@ mod tests {
         assert!(definition.adopt(&Bytes::copy_from_slice(&stored)));
         assert!(!definition.adopt(&Bytes::from_static(b"{\"spec\":{}}")));
         assert_eq!((definition.storage(), definition.position("v1")), (1, Some(1)));
-        assert!(definition.namespaced && !definition.has_webhook);
+        assert!(definition.namespaced && definition.webhook.is_none());
         assert_eq!(definition.selectable.len(), 1);
         let [old, new] = definition.versions.as_slice() else { panic!("two versions") };
         let warning = "example.com/v1beta1 Widget is deprecated; use example.com/v1 Widget";

@@ -23,6 +23,10 @@ const VERBS: [Verb; 8] = [
     Verb::Watch,
 ];
 
+/// Metadata that clients can change, but not through `/status`.
+const WRITABLE_METADATA: [&str; 5] =
+    ["annotations", "finalizers", "generateName", "labels", "ownerReferences"];
+
 /// One version of a custom resource.
 #[derive(Clone, Debug)]
 pub struct CustomKind {
@@ -60,11 +64,6 @@ impl CustomKind {
         self.version().storage
     }
 
-    /// True if a webhook would have to convert objects for this version.
-    pub fn needs_webhook(&self) -> bool {
-        self.definition.has_webhook && !self.is_stored()
-    }
-
     fn row(self, names: &Names) -> Resource {
         let definition = self.definition.clone();
         let version = &definition.versions[self.version];
@@ -87,6 +86,7 @@ impl CustomKind {
                 .collect(),
             name_check: names::dns1123_subdomain,
             has_generation: true,
+            status_keeps: WRITABLE_METADATA.map(Into::into).into(),
             updates_any_version: false,
             deprecation: version.deprecation.clone().map(Into::into),
             storage_prefix: format!("/registry/{group}/{plural}").into(),
@@ -117,8 +117,22 @@ impl CustomKind {
         Ok(unknown)
     }
 
+    /// The same for the result of an apply. As upstream, a null stays, and validation refuses it.
+    pub fn fit_applied(&self, object: &mut Value) -> Result<(), String> {
+        if let Some(metadata) = object.get_mut("metadata") {
+            fit_metadata(metadata).map_err(|error| error.to_string())?;
+        }
+        if !self.definition.preserves_unknown {
+            self.schema().prune(object);
+        }
+        self.schema().fit_embedded(object).map_err(|error| error.to_string())?;
+        whole_numbers(object);
+        Ok(())
+    }
+
     /// A stored object in this version. As upstream, it has the fields and defaults of the schema that
-    /// it was stored with, as far as this version's schema has them too.
+    /// it was stored with, as far as this version's schema has them too. Where a webhook converts,
+    /// it stays in the version that it has.
     pub fn read_stored(&self, mut object: Value) -> Value {
         let stored = text(&object, "apiVersion").rsplit('/').next().unwrap_or_default();
         if let Some(version) = self.definition.position(stored) {
@@ -128,8 +142,10 @@ impl CustomKind {
                 return object;
             }
         }
-        self.rename(self.version, &mut object);
-        self.coerce(self.version, &mut object);
+        if self.definition.webhook.is_none() {
+            self.rename(self.version, &mut object);
+            self.coerce(self.version, &mut object);
+        }
         object
     }
 
@@ -149,11 +165,11 @@ impl CustomKind {
     }
 
     fn rename(&self, version: usize, object: &mut Value) {
-        let name = &self.definition.versions[version].name;
-        object["apiVersion"] = format!("{}/{name}", self.definition.group).into();
+        object["apiVersion"] = self.definition.api_version(version).into();
     }
 
-    fn coerce(&self, version: usize, object: &mut Value) {
+    /// Removes what the schema of a version does not have.
+    pub fn coerce(&self, version: usize, object: &mut Value) {
         if !self.definition.preserves_unknown {
             let schema = self.definition.schema(version);
             schema.prune(object);

@@ -15,7 +15,6 @@
 mod columns;
 pub mod definition;
 mod kind;
-pub mod rules;
 pub mod scale;
 pub mod schema;
 pub mod status;

@@ -7,6 +7,10 @@ use crate::custom_resource::CustomKind;
 use crate::resource::Resource;
 use crate::resource::fields::{flag, items};
 
+const API_VERSION: &str = "APIVersion defines the group and version of this object's schema.";
+const KIND: &str = "Kind is the name of this object's type, in CamelCase.";
+const METADATA: &str = "Standard object's metadata.";
+
 /// Adds a custom resource and its list; returns references to both.
 pub(super) fn add(
     components: &mut Components,
@@ -19,7 +23,7 @@ pub(super) fn add(
     let kinds = |kind: &str| json!([{"group": group, "kind": kind, "version": version}]);
     let list_kind = resource.list_kind();
 
-    let metadata = json!({"allOf": [components.meta("ObjectMeta")]});
+    let metadata = json!({"description": METADATA, "allOf": [components.meta("ObjectMeta")]});
     let mut schema = custom.definition.schema_json(custom.version);
     let is_open = custom.definition.preserves_unknown || flag(&schema, PRESERVE);
     if !schema.is_object() || components.is_v2() && is_open {
@@ -33,6 +37,11 @@ pub(super) fn add(
         }
     }
     schema["x-kubernetes-group-version-kind"] = kinds(&resource.kind);
+    let selectable = &custom.version().selectable;
+    if !selectable.is_empty() {
+        let field = |path: &String| json!({"fieldPath": path.trim_start_matches('.')});
+        schema["x-kubernetes-selectable-fields"] = selectable.iter().map(field).collect();
+    }
     let object = components.add(name(&resource.kind), schema);
     let list = json!({
         "type": "object",
@@ -83,8 +92,8 @@ fn add_type_and_metadata(schema: &mut Value, metadata: &Value) {
         *properties = json!({});
     }
     for (name, property) in [
-        ("apiVersion", json!({"type": "string"})),
-        ("kind", json!({"type": "string"})),
+        ("apiVersion", json!({"type": "string", "description": API_VERSION})),
+        ("kind", json!({"type": "string", "description": KIND})),
         ("metadata", metadata.clone()),
     ] {
         properties[name] = property;
@@ -108,7 +117,7 @@ fn downgrade(schema: &mut Value) {
     let (is_nullable, is_open) = (flag(schema, "nullable"), flag(schema, PRESERVE));
     let Value::Object(members) = schema else { return };
     let mut remove = |names: &[&str]| names.iter().for_each(|name| drop(members.remove(*name)));
-    remove(&["allOf", "anyOf", "oneOf", "not", "nullable", "required"]);
+    remove(&["allOf", "anyOf", "oneOf", "not", "nullable", "required", "default"]);
     if is_nullable || is_open {
         remove(&["items", "properties", "type"]);
     }

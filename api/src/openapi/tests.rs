@@ -145,7 +145,7 @@ fn the_v2_document_says_the_same() {
     let table = builtin();
     let resources: Vec<&Resource> = table.iter().map(AsRef::as_ref).collect();
     let document: Value =
-        serde_json::from_slice(&super::v2_document(&resources)).expect("the document is JSON");
+        serde_json::from_slice(&super::v2_document(&resources, &[])).expect("the document is JSON");
     let definitions = document["definitions"].as_object().expect("definitions");
     let mut found = BTreeSet::new();
     references(&document, &mut found);
@@ -222,9 +222,9 @@ fn the_v3_document_has_a_protobuf_form() {
 fn the_v2_document_has_a_protobuf_form() {
     let table = builtin();
     let resources: Vec<&Resource> = table.iter().map(AsRef::as_ref).collect();
-    let bytes = super::v2_document_protobuf(&resources);
+    let bytes = super::v2_document_protobuf(&resources, &[]);
     let json: Value =
-        serde_json::from_slice(&super::v2_document(&resources)).expect("the document is JSON");
+        serde_json::from_slice(&super::v2_document(&resources, &[])).expect("the document is JSON");
     let document = fields(&bytes);
     assert_eq!(document[0], (1, b"2.0".to_vec()));
     assert_eq!(entry_names(&nested(&document, 8)), keys(&json["paths"]));

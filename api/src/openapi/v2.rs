@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
 use super::components::Components;
@@ -11,10 +12,10 @@ use super::paths::{self, Paths};
 use super::v3::VERSION;
 use crate::resource::Resource;
 
-/// The document for `/openapi/v2` as JSON.
-pub fn v2_document(resources: &[&Resource]) -> Vec<u8> {
+/// The document for `/openapi/v2` as JSON. `foreign` are the documents of aggregated APIs.
+pub fn v2_document(resources: &[&Resource], foreign: &[Bytes]) -> Vec<u8> {
     let (mut paths, mut definitions) = (String::new(), String::new());
-    for_each_part(resources, &mut |part| {
+    for_each_part(resources, foreign, &mut |part| {
         for (text, field) in [(&mut paths, "paths"), (&mut definitions, "definitions")] {
             let members = part[field].to_string();
             let members = &members[1..members.len() - 1];
@@ -33,10 +34,10 @@ pub fn v2_document(resources: &[&Resource]) -> Vec<u8> {
 
 /// The same in the protobuf form that client-go asks for
 /// (`application/com.github.proto-openapi.spec.v2@v1.0+protobuf`).
-pub fn v2_document_protobuf(resources: &[&Resource]) -> Vec<u8> {
+pub fn v2_document_protobuf(resources: &[&Resource], foreign: &[Bytes]) -> Vec<u8> {
     let mut document = Vec::new();
     // Readers of protobuf merge messages that follow each other.
-    for_each_part(resources, &mut |part| document.extend(gnostic::v2::document(part)));
+    for_each_part(resources, foreign, &mut |part| document.extend(gnostic::v2::document(part)));
     document
 }
 
@@ -47,7 +48,7 @@ fn info() -> Value {
 /// Makes a document of all built-in resources, and one of each version of a custom group with what
 /// the earlier ones do not have. As values, the schemas of many custom resources take several times
 /// the memory of their text, so they are never there together.
-fn for_each_part(resources: &[&Resource], take: &mut dyn FnMut(&Value)) {
+fn for_each_part(resources: &[&Resource], foreign: &[Bytes], take: &mut dyn FnMut(&Value)) {
     let (custom, built_in): (Vec<&Resource>, Vec<&Resource>) =
         resources.iter().copied().partition(|resource| resource.custom.is_some());
     let first = document(&built_in);
@@ -55,18 +56,24 @@ fn for_each_part(resources: &[&Resource], take: &mut dyn FnMut(&Value)) {
     let names = first["definitions"].as_object().into_iter().flat_map(Map::keys).cloned();
     let mut known: BTreeSet<String> = names.collect();
     drop(first);
+    let mut take_new = |mut part: Value| {
+        if let Some(definitions) = part["definitions"].as_object_mut() {
+            definitions.retain(|name, _| known.insert(name.clone()));
+        }
+        take(&part);
+    };
     for version in versions(&custom) {
         let in_version: Vec<&Resource> = custom
             .iter()
             .copied()
             .filter(|resource| (&*resource.group, &*resource.version) == version)
             .collect();
-        let mut part = document(&in_version);
-        if let Some(definitions) = part["definitions"].as_object_mut() {
-            definitions.retain(|name, _| known.insert(name.clone()));
-        }
-        take(&part);
+        take_new(document(&in_version));
     }
+    let foreign = foreign.iter().filter_map(|text| serde_json::from_slice::<Value>(text).ok());
+    foreign
+        .filter(|part| part["paths"].is_object() && part["definitions"].is_object())
+        .for_each(take_new);
 }
 
 fn versions<'a>(resources: &[&'a Resource]) -> BTreeSet<(&'a str, &'a str)> {

@@ -6,5 +6,5 @@ mod objects;
 mod run;
 mod write;
 
-pub use api_services::keep as keep_api_services;
+pub use api_services::{keep as keep_api_services, report_availability};
 pub use run::{BootstrapError, keep, run};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use api::object::encode;
+use api::object::{decode, encode_with};
 use api::resource::Resource;
 use bytes::Bytes;
 use imbl::OrdMap;
@@ -155,8 +155,8 @@ impl ResourceCache {
     /// current schema here, once for all readers.
     pub fn read_entry(&self, kv: &KeyValue) -> Result<Entry, EntryError> {
         let Some(custom) = &self.row.custom else { return Entry::read(&self.row, kv) };
-        let object = custom.stored().read_stored(serde_json::from_slice(&kv.value)?);
-        let value = if object.is_object() { encode(&object).into() } else { Bytes::new() };
+        let (object, managed) = decode(&kv.value)?;
+        let value = Bytes::from(encode_with(&custom.stored().read_stored(object), managed));
         let is_current = value == kv.value;
         let value = if is_current { kv.value.clone() } else { value };
         Entry::read(&self.row, &KeyValue { value, ..kv.clone() })

@@ -16,6 +16,7 @@ use super::deadline::deadline;
 use super::impersonation::acting;
 use super::request_info::{Path, verb};
 use super::{body, warnings};
+use crate::aggregation;
 use crate::authn::authenticate;
 use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
@@ -134,6 +135,9 @@ async fn answer(
     };
     let mut warnings = Vec::new();
     let work = async {
+        if let Some(remote) = aggregation::route(&state.registry, &uri_path) {
+            return aggregation::proxy(state, &remote, &identity, request).await;
+        }
         let (mut parts, body) = request.into_parts();
         let body = match parts.method {
             Method::GET | Method::HEAD => bytes::Bytes::new(),

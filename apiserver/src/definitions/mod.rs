@@ -11,7 +11,9 @@
 //! same statuses, and whoever writes second writes nothing.
 
 mod cleanup;
+pub mod conversion;
 mod known;
+pub mod rules;
 mod run;
 mod write;
 

@@ -8,8 +8,8 @@ use super::legacy::verb_names;
 
 /// The list of groups. `groups` are names with their versions in order of preference, each with its
 /// resources; the core group's name is empty.
-pub(super) fn group_discovery_list(version: &str, groups: &[(&str, Versions<'_>)]) -> Value {
-    let items: Vec<Value> = groups
+pub(super) fn groups(groups: &[(&str, Versions<'_>)]) -> Vec<Value> {
+    groups
         .iter()
         .map(|(name, versions)| {
             let mut metadata = Map::new();
@@ -22,7 +22,10 @@ pub(super) fn group_discovery_list(version: &str, groups: &[(&str, Versions<'_>)
                 .collect();
             json!({"metadata": metadata, "versions": versions})
         })
-        .collect();
+        .collect()
+}
+
+pub(super) fn group_discovery_list(version: &str, items: &[Value]) -> Value {
     json!({
         "kind": "APIGroupDiscoveryList",
         "apiVersion": format!("apidiscovery.k8s.io/{version}"),

@@ -8,10 +8,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use api::resource::Resource;
+use api::resource::fields::{items, text};
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::{Versions, aggregated, legacy};
+use super::{Versions, aggregated, legacy, remote};
+use crate::aggregation::Remotes;
 use crate::negotiation::{Accept, MediaType};
 
 /// Parameters of the aggregated documents' media types.
@@ -63,6 +65,15 @@ pub struct Documents {
 impl Documents {
     /// `server_address` (`host:port`) is the address that `/api` returns to clients.
     pub fn new(resources: &[Arc<Resource>], server_address: &str) -> Self {
+        Self::with_remotes(resources, &Remotes::new(), server_address)
+    }
+
+    /// The same with the groups of aggregated APIs, whose servers answer for their versions.
+    pub(crate) fn with_remotes(
+        resources: &[Arc<Resource>],
+        remotes: &Remotes,
+        server_address: &str,
+    ) -> Self {
         let groups = group(resources);
         let mut paths = HashMap::new();
         let (core, named): (Vec<_>, Vec<_>) =
@@ -70,9 +81,16 @@ impl Documents {
         let core_versions: Vec<&str> =
             core.iter().flat_map(|(_, versions)| versions).map(|(version, _)| *version).collect();
         let versions = legacy::api_versions(&core_versions, server_address);
-        paths.insert("/api".to_owned(), Forms::list(&versions, &core));
-        let summaries = named.iter().map(|(name, versions)| summary(name, versions)).collect();
-        paths.insert("/apis".to_owned(), Forms::list(&legacy::group_list(summaries), &named));
+        paths.insert("/api".to_owned(), Forms::list(&versions, &aggregated::groups(&core)));
+        let mut groups = aggregated::groups(&named);
+        remote::merge(&mut groups, remotes);
+        let summaries = groups.iter().map(summary).collect();
+        paths.insert("/apis".to_owned(), Forms::list(&legacy::group_list(summaries), &groups));
+        for group in &groups {
+            let single = Forms::single(&legacy::single_group(summary(group)));
+            paths.insert(format!("/apis/{}", text(group, "metadata.name")), single);
+        }
+
         for (_, versions) in &core {
             for (version, resources) in versions {
                 let list = legacy::resource_list(version, resources);
@@ -80,8 +98,6 @@ impl Documents {
             }
         }
         for (name, versions) in &named {
-            let single = legacy::single_group(summary(name, versions));
-            paths.insert(format!("/apis/{name}"), Forms::single(&single));
             for (version, resources) in versions {
                 let list = legacy::resource_list(&format!("{name}/{version}"), resources);
                 paths.insert(format!("/apis/{name}/{version}"), Forms::single(&list));
@@ -128,9 +144,10 @@ fn group(resources: &[Arc<Resource>]) -> Vec<(&str, Versions<'_>)> {
     groups
 }
 
-fn summary(name: &str, versions: &Versions<'_>) -> serde_json::Map<String, Value> {
-    let versions: Vec<&str> = versions.iter().map(|(version, _)| *version).collect();
-    legacy::group(name, &versions)
+fn summary(group: &Value) -> serde_json::Map<String, Value> {
+    let versions: Vec<&str> =
+        items(group, "versions").iter().map(|version| text(version, "version")).collect();
+    legacy::group(text(group, "metadata.name"), &versions)
 }
 
 impl Forms {
@@ -138,7 +155,7 @@ impl Forms {
         Self { legacy: Document::new("", legacy), v2: None, v2beta1: None }
     }
 
-    fn list(legacy: &Value, groups: &[(&str, Versions<'_>)]) -> Self {
+    fn list(legacy: &Value, groups: &[Value]) -> Self {
         let aggregated = |version| aggregated::group_discovery_list(version, groups);
         Self {
             legacy: Document::new("", legacy),

@@ -3,6 +3,7 @@
 mod aggregated;
 mod documents;
 mod legacy;
+mod remote;
 
 pub use documents::{Document, Documents, Found};
 

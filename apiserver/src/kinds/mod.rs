@@ -4,7 +4,7 @@
 //! Plain rules are in the resource table of the `api` crate; a kind without a file here has no
 //! others. The registry knows no kind by name: it calls the [`Hooks`] that [`hooks`] finds.
 
-mod api_service;
+pub mod api_service;
 mod certificate_signing_request;
 mod cluster_trust_bundle;
 mod device_taint_rule;
@@ -27,7 +27,6 @@ use crate::cache::ResourceCache;
 use crate::clock::Sources;
 use service::ServiceNetwork;
 
-pub use api_service::condition as api_service_condition;
 pub use certificate_signing_request::parse as certificate_request;
 
 /// The hooks of a resource, by group and plural.

@@ -11,10 +11,9 @@ use serde_json::{Map, Value};
 use super::core::Registry;
 use super::metadata::metadata_mut;
 use super::options::FieldValidation;
-use super::ownership::{REPLICAS, SCALE, ScaleVersion, part};
+use super::ownership::{SCALE, ScaleVersion, ServedVersions, part};
 use super::prepare::{Edited, Endpoint, Stored, match_url};
 use super::scope::{Scope, Written};
-use super::subresources::{scale_of, set_replicas};
 use super::write::MAX_ATTEMPTS;
 use crate::chain::{Attributes, Path, ResourcePath, refusal};
 use crate::clock::time_text;
@@ -125,12 +124,16 @@ impl Registry {
         config: &Configuration,
         warnings: &mut Vec<String>,
     ) -> Result<Written, Status> {
+        let versions = self.versions(scope);
         for _ in 0..MAX_ATTEMPTS {
             let applied = self
                 .edit(scope, endpoint, warnings, &mut |stored, notes| {
-                    self.merge(scope, endpoint, config, Some(stored), notes)
+                    self.merge(scope, &versions, endpoint, config, Some(stored), notes)
                 })
                 .await;
+            if versions.views.fetch(self, scope.kind).await? {
+                continue;
+            }
             let is_missing = matches!(&applied, Err(status) if status.code == 404);
             if !is_missing || !scope.subresource.is_empty() {
                 return applied;
@@ -151,7 +154,8 @@ impl Registry {
     ) -> Result<Option<Written>, Status> {
         self.catch_up().await?;
         let mut notes = Vec::new();
-        let mut wanted = self.merge(scope, Endpoint::Main, config, None, &mut notes)?;
+        let mut wanted =
+            self.merge(scope, &self.versions(scope), Endpoint::Main, config, None, &mut notes)?;
         let uid = text(&wanted.object, "metadata.uid");
         if !uid.is_empty() {
             return Err(Status::conflict(
@@ -192,12 +196,12 @@ impl Registry {
     fn merge(
         &self,
         scope: &Scope<'_>,
+        versions: &ServedVersions<'_>,
         endpoint: Endpoint,
         config: &Configuration,
         stored: Option<Stored<'_>>,
         warnings: &mut Vec<String>,
     ) -> Result<Edited, Status> {
-        let versions = self.versions(scope);
         config.check(&versions.asked, &scope.asked.row.kind)?;
         let now = time_text(self.sources.now());
         let writer = Writer {
@@ -212,9 +216,16 @@ impl Registry {
             managed: stored.map_or("", |stored| stored.managed),
             unset: scope.asked.unset(),
         };
-        let Applied { object, managed } =
-            apply::apply(&writer, &versions, live, &config.object, scope.options.force)
+        let Applied { mut object, managed } =
+            apply::apply(&writer, versions, live, &config.object, scope.options.force)
                 .map_err(|error| config.refuse(error))?;
+        if !versions.views.is_complete() {
+            // No client sees this: `apply` fetches the conversion and merges again.
+            return Err(Status::internal("a conversion is missing"));
+        }
+        if let Some(custom) = &scope.asked.row.custom {
+            custom.fit_applied(&mut object).map_err(untyped)?;
+        }
         check_types(scope, &object, config)?;
         config.report(scope.options.field_validation, warnings)?;
         check_name(scope, &object)?;
@@ -230,6 +241,7 @@ impl Registry {
     ) -> Result<Written, Status> {
         let versions = ScaleVersion::get();
         let unset = versions.0.unset();
+        let path = scope.kind.replicas_path();
         let api_version = scope.asked.row.api_version();
         self.edit(scope, Endpoint::Main, warnings, &mut |stored, notes| {
             config.check(SCALE, "Scale")?;
@@ -242,18 +254,16 @@ impl Registry {
                 part: part(scope, Endpoint::Main),
             };
             let unreadable = |error: apply::MalformedEntries| config.refuse(error.into());
-            let scale = scale_of(stored.object);
-            let owners = apply::to_scale(stored.managed, &REPLICAS).map_err(unreadable)?;
+            let scale = scope.kind.scale_of(stored.object);
+            let owners = apply::to_scale(stored.managed, &path).map_err(unreadable)?;
             let live = Live { object: Some(&scale), managed: &owners, unset: &unset };
             let applied =
                 apply::apply(&writer, &versions, live, &config.object, scope.options.force)
                     .map_err(|error| config.refuse(error))?;
             config.report(scope.options.field_validation, notes)?;
             check_name(scope, &applied.object)?;
-            let mut object = stored.object.clone();
-            set_replicas(&mut object, &applied.object)?;
-            let managed =
-                apply::from_scale(stored.managed, &applied.managed, &REPLICAS, &api_version);
+            let object = scope.kind.scaled(stored.object, &applied.object)?;
+            let managed = apply::from_scale(stored.managed, &applied.managed, &path, &api_version);
             Ok(Edited { object, managed: Some(managed.map_err(unreadable)?) })
         })
         .await

@@ -7,11 +7,12 @@ use api::Status;
 use api::resource::Resource;
 use arc_swap::ArcSwap;
 use store::Store;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Notify};
 
 use super::event_lease::EventLeases;
 use super::storage::Storage;
 use super::{Kind, Served};
+use crate::aggregation::Remote;
 use crate::cache::{Caches, Reflector, ReflectorError, ResourceCache};
 use crate::chain::Authorizer;
 use crate::clock::SharedSources;
@@ -25,6 +26,8 @@ pub struct Registry {
     served: ArcSwap<Served>,
     /// Locked while the set of resources changes.
     rows: Mutex<Rows>,
+    /// Wakes the keeper of the local APIServices.
+    pub rows_changed: Notify,
     pub storage: Storage,
     pub reflector: Arc<Reflector>,
     pub sources: SharedSources,
@@ -51,10 +54,11 @@ impl Registry {
         address: String,
     ) -> Self {
         let caches = caches_of(rows, &Caches::new());
-        let served = Served::new(rows.to_vec(), &caches, address);
+        let served = Served::at(address).with_rows(rows.to_vec(), &caches);
         Self {
             served: ArcSwap::from_pointee(served),
             rows: Mutex::new(Rows { built_in: rows.to_vec(), custom: Vec::new() }),
+            rows_changed: Notify::new(),
             storage: Storage::new(store.clone()),
             reflector: Arc::new(Reflector::new(store.clone(), caches)),
             event_leases: EventLeases::new(store, sources.clone()),
@@ -79,6 +83,12 @@ impl Registry {
         self.change(&rows).await
     }
 
+    /// Sets or removes the aggregated API of an APIService.
+    pub async fn serve_remote(&self, name: &str, remote: Option<Remote>) {
+        let _rows = self.rows.lock().await;
+        self.served.store(Arc::new(self.served().with_remote(name, remote)));
+    }
+
     async fn change(&self, rows: &Rows) -> Result<(), ReflectorError> {
         // A definition cannot replace a built-in resource.
         let is_built_in = |custom: &Resource| {
@@ -87,9 +97,10 @@ impl Registry {
         let custom = rows.custom.iter().filter(|row| !is_built_in(row));
         let rows: Vec<Arc<Resource>> = rows.built_in.iter().chain(custom).cloned().collect();
         let caches = caches_of(&rows, &self.reflector.caches());
-        let served = Served::new(rows, &caches, self.served().address().to_owned());
+        let served = self.served().with_rows(rows, &caches);
         self.reflector.replace_caches(caches).await?;
         self.served.store(Arc::new(served));
+        self.rows_changed.notify_one();
         Ok(())
     }
 

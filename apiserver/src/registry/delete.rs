@@ -49,7 +49,7 @@ impl Registry {
         let mut current = self.storage.get(&key).await?;
         for _ in 0..MAX_ATTEMPTS {
             let Some(kv) = current.take() else { return Err(scope.not_found()) };
-            let (old, managed) = scope.kind.decode_owned(&kv.value)?;
+            let (old, managed) = self.decode(scope.kind, &kv.value).await?;
             // As upstream, this error names the kind.
             let row = &scope.kind.row;
             let resource = ResourceName { group: &row.group, plural: &row.kind };
@@ -67,7 +67,7 @@ impl Registry {
                 }
                 DeletePlan::Mark(mut object) => {
                     metadata_mut(&mut object).remove("resourceVersion");
-                    let value = scope.kind.encode(&object, &managed);
+                    let value = self.encode(scope.kind, &object, &managed).await?;
                     (Action::Put { value: value.clone(), lease: kv.lease }, value)
                 }
                 DeletePlan::Remove if scope.kind.row.strategy.has_grace_period() => {

@@ -16,6 +16,8 @@ use store::KeyValue;
 use super::metadata::metadata_mut;
 use super::ownership::take_sent;
 use crate::cache::{Entry, ResourceCache};
+use crate::definitions::conversion::Converter;
+use crate::definitions::rules::Rules;
 use crate::kinds::{Hooks, hooks};
 
 pub struct Kind {
@@ -28,6 +30,9 @@ pub struct Kind {
     /// The kind in its stored version, if that is another one.
     stored: Option<Arc<Kind>>,
     unset: OnceLock<Value>,
+    /// Set if a webhook converts the objects. The methods here then convert nothing: see `convert`.
+    pub converter: Option<Arc<Converter>>,
+    rules: OnceLock<Option<Box<Rules>>>,
 }
 
 impl Kind {
@@ -35,7 +40,9 @@ impl Kind {
         let schema = api::schema::lookup(&row.group, &row.version, &row.kind);
         let schema = schema.filter(|_| row.custom.is_none());
         let hooks = hooks(&row);
-        Self { row, schema, cache, hooks, stored: None, unset: OnceLock::new() }
+        let converter = Converter::of(&row).map(Arc::new);
+        let (unset, rules) = Default::default();
+        Self { row, schema, cache, hooks, stored: None, unset, converter, rules }
     }
 
     /// A version of a kind that is stored in another one.
@@ -51,7 +58,20 @@ impl Kind {
 
     /// Shape of the objects for server-side apply.
     pub fn shape(&self) -> Shape<'_> {
-        self.schema.map_or(Shape::Unknown { atomic: false }, Schema::shape)
+        match &self.row.custom {
+            Some(custom) => custom.definition.shape(custom.version),
+            None => self.schema.map_or(Shape::Unknown { atomic: false }, Schema::shape),
+        }
+    }
+
+    /// The validation rules of a custom resource, compiled at the first call.
+    pub fn rules(&self) -> Option<&Rules> {
+        let custom = self.row.custom.as_ref()?;
+        let compile = || {
+            let schema = custom.definition.schema_json(custom.version);
+            Rules::compile(&schema, &cel::Environment::stored()).map(Box::new)
+        };
+        self.rules.get_or_init(compile).as_deref()
     }
 
     /// An object in which no field has been set, as Go writes it.
@@ -67,13 +87,8 @@ impl Kind {
         }
     }
 
-    /// Reads a stored object for a write, without its `managedFields`.
-    pub fn decode(&self, value: &Bytes) -> Result<Value, Status> {
-        self.decode_owned(value).map(|(object, _)| object)
-    }
-
-    /// The same with the `managedFields` as JSON, empty if there are none. A value that cannot be read
-    /// is corruption, not the client's fault.
+    /// Reads a stored object for a write, and its `managedFields` as JSON, empty if there are none. A
+    /// value that cannot be read is corruption, not the client's fault.
     pub fn decode_owned(&self, value: &Bytes) -> Result<(Value, String), Status> {
         let unreadable = |error: &dyn std::fmt::Display| {
             let plural = &self.row.plural;
@@ -82,8 +97,8 @@ impl Kind {
         let form = self.stored().row.stored_form(value).map_err(|error| unreadable(&error))?;
         let (object, managed) = decode(&form).map_err(|error| unreadable(&error))?;
         let object = match &self.row.custom {
-            Some(custom) => custom.read_stored(object),
-            None => object,
+            Some(custom) if self.converter.is_none() => custom.read_stored(object),
+            _ => object,
         };
         Ok((object, managed.to_owned()))
     }
@@ -91,8 +106,10 @@ impl Kind {
     /// The bytes to store for an object that `decode` or a client gave, with its `managedFields`.
     pub fn encode(&self, object: &Value, managed: &str) -> Bytes {
         match &self.row.custom {
-            Some(custom) => encode_with(&custom.to_stored(object), managed).into(),
-            None => encode_with(object, managed).into(),
+            Some(custom) if !custom.is_stored() => {
+                encode_with(&custom.to_stored(object), managed).into()
+            }
+            _ => encode_with(object, managed).into(),
         }
     }
 
@@ -142,7 +159,7 @@ impl Kind {
 
     /// The same for a cached object.
     pub fn entry(&self, entry: &Arc<Entry>) -> Arc<Entry> {
-        if self.is_stored() {
+        if self.is_stored() || self.converter.is_some() {
             return entry.clone();
         }
         let kv = KeyValue {

@@ -17,6 +17,7 @@
 
 mod apply;
 mod body;
+mod convert;
 mod core;
 mod custom;
 mod delete;

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use api::apply::{self, Part, Shape, Versions, Writer};
-use api::resource::fields::number;
+use api::custom_resource::CustomKind;
 use api::schema::Schema;
 use serde_json::Value;
 
@@ -15,12 +15,10 @@ use super::core::Registry;
 use super::metadata::metadata_mut;
 use super::prepare::{Endpoint, Stored};
 use super::scope::Scope;
-use super::subresources::scale_of;
+use super::write::MAX_ATTEMPTS;
 use super::{Kind, Served};
 use crate::clock::time_text;
-
-/// Path of the number of replicas in the kinds that have a `/scale`.
-pub(super) const REPLICAS: [&str; 2] = ["spec", "replicas"];
+use crate::definitions::conversion::Views;
 
 pub(super) const SCALE: &str = "autoscaling/v1";
 
@@ -30,6 +28,7 @@ pub(super) struct ServedVersions<'s> {
     scope: &'s Scope<'s>,
     /// The version that the client asked for.
     pub asked: String,
+    pub views: Views,
 }
 
 impl ServedVersions<'_> {
@@ -45,14 +44,28 @@ impl ServedVersions<'_> {
 
 impl Versions for ServedVersions<'_> {
     fn shape(&self, api_version: &str) -> Result<Option<Shape<'_>>, String> {
+        // A version that is no longer served keeps its owners.
+        if let Some(CustomKind { definition, .. }) = &self.scope.kind.row.custom {
+            return Ok(definition.find(api_version).map(|version| definition.shape(version)));
+        }
         Ok(self.kind(api_version).map(Kind::shape))
     }
 
+    fn moves_fields(&self) -> bool {
+        self.scope.kind.converter.is_some()
+    }
+
     fn view<'v>(&self, stored: &'v Value, api_version: &str) -> Cow<'v, Value> {
+        if self.moves_fields() {
+            return self.views.get(stored, api_version);
+        }
         self.kind(api_version).map_or(Cow::Borrowed(stored), |kind| kind.view(stored))
     }
 
     fn stored<'v>(&self, object: &'v Value, api_version: &str) -> Cow<'v, Value> {
+        if self.moves_fields() {
+            return self.views.get(object, &self.asked);
+        }
         match self.kind(api_version) {
             Some(kind) if kind.row.conversion.is_some() => {
                 Cow::Owned(kind.to_stored(object.clone()))
@@ -101,7 +114,12 @@ pub(super) fn part<'s>(scope: &Scope<'s>, endpoint: Endpoint) -> Part<'s> {
 
 impl Registry {
     pub(super) fn versions<'s>(&self, scope: &'s Scope<'s>) -> ServedVersions<'s> {
-        ServedVersions { served: self.served(), scope, asked: scope.asked.row.api_version() }
+        ServedVersions {
+            served: self.served(),
+            scope,
+            asked: scope.asked.row.api_version(),
+            views: Views::default(),
+        }
     }
 
     /// The `managedFields` of a new object in its stored version.
@@ -124,7 +142,7 @@ impl Registry {
 
     /// The `managedFields` after an update, from those sent and those stored. As upstream, an error
     /// keeps them as they are.
-    pub(super) fn own_changed(
+    pub(super) async fn own_changed(
         &self,
         scope: &Scope<'_>,
         endpoint: Endpoint,
@@ -147,37 +165,41 @@ impl Registry {
             now: &now,
             part: part(scope, endpoint),
         };
-        let updated = if scope.subresource == "scale" {
-            own_scale(&writer, old, new, &begin)
-        } else {
-            apply::update(&writer, &versions, old, new, &begin)
-        };
-        match updated {
-            Ok(Some(updated)) => updated,
-            Ok(None) => begin.into_owned(),
-            Err(error) => {
-                tracing::debug!(%error, "managedFields stay as they are");
-                managed.to_owned()
-            }
+        for _ in 0..MAX_ATTEMPTS {
+            let updated = if scope.subresource == "scale" {
+                own_scale(scope.kind, &writer, old, new, &begin)
+            } else {
+                apply::update(&writer, &versions, old, new, &begin)
+            };
+            let error = match (versions.views.fetch(self, scope.kind).await, updated) {
+                (Ok(true), _) => continue,
+                (Ok(false), Ok(updated)) => return updated.unwrap_or_else(|| begin.into_owned()),
+                (Ok(false), Err(error)) => error.to_string(),
+                (Err(status), _) => status.to_string(),
+            };
+            tracing::debug!(error, "managedFields stay as they are");
+            break;
         }
+        managed.to_owned()
     }
 }
 
 /// Ownership after an update of `/scale`. As upstream, replicas that nobody owns stay so.
 fn own_scale(
+    kind: &Kind,
     writer: &Writer<'_>,
     old: &Value,
     new: &Value,
     managed: &str,
 ) -> Result<Option<String>, apply::UpdateError> {
-    let replicas = |object| number(object, "spec.replicas");
-    if replicas(old) == replicas(new) {
+    let (before, after) = (kind.scale_of(old), kind.scale_of(new));
+    if before["spec"] == after["spec"] {
         return Ok(None);
     }
-    let scale = apply::to_scale(managed, &REPLICAS)?;
-    let (before, after) = (scale_of(old), scale_of(new));
+    let path = kind.replicas_path();
+    let scale = apply::to_scale(managed, &path)?;
     let writer_of_scale = Writer { api_version: SCALE, ..*writer };
     let updated = apply::update(&writer_of_scale, &ScaleVersion::get(), &before, &after, &scale)?;
     let Some(updated) = updated else { return Ok(None) };
-    Ok(Some(apply::from_scale(managed, &updated, &REPLICAS, writer.api_version)?))
+    Ok(Some(apply::from_scale(managed, &updated, &path, writer.api_version)?))
 }

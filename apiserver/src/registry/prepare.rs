@@ -22,6 +22,7 @@ use super::metadata::{
 use super::ownership::take_sent;
 use super::plugins::{self, Operation};
 use super::scope::Scope;
+use crate::definitions::rules;
 use crate::kinds::Context;
 
 /// The endpoint of an update, which decides what it may change.
@@ -99,8 +100,10 @@ impl Registry {
         let old = stored.object;
         let sent = take_sent(&mut object);
         prepare_changed(scope, endpoint, old, &mut object);
-        let managed =
-            managed.unwrap_or_else(|| self.own_changed(scope, endpoint, stored, &object, sent));
+        let managed = match managed {
+            Some(managed) => managed,
+            None => self.own_changed(scope, endpoint, stored, &object, sent).await,
+        };
         if endpoint != Endpoint::Internal {
             self.admit(scope, Operation::Update, Some(&mut object), Some(old), warnings).await?;
         }
@@ -138,6 +141,7 @@ impl Registry {
         errors.extend(row.validate_finalizers(&object));
         errors.extend(row.validate(&object));
         errors.extend(hooks.validate(&object));
+        rules::validate(scope.kind, &object, None, &mut errors, warnings);
         if let Some(conversion) = &scope.asked.row.conversion {
             errors = errors.into_iter().map(conversion.error).collect();
             errors.extend((conversion.validate)(&object, None));
@@ -183,6 +187,7 @@ impl Registry {
             }
         });
         errors.extend(hooks.validate_update(&object, old));
+        rules::validate(scope.kind, &object, Some(old), &mut errors, warnings);
         if let Some(conversion) = &scope.asked.row.conversion {
             errors = errors.into_iter().map(conversion.error).collect();
             if endpoint == Endpoint::Main {

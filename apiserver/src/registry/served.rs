@@ -9,13 +9,16 @@ use std::sync::{Arc, OnceLock};
 use api::resource::Resource;
 
 use super::Kind;
+use crate::aggregation::{Remote, Remotes};
 use crate::cache::{Caches, ResourceCache};
 use crate::{discovery, openapi};
 
+#[derive(Default)]
 pub struct Served {
     /// By group, version and plural.
     kinds: HashMap<(String, String, String), Arc<Kind>>,
     rows: Vec<Arc<Resource>>,
+    remotes: Remotes,
     /// Address of the server in `/api`.
     address: String,
     // Documents cost some milliseconds for all resources, which a start need not wait for.
@@ -24,8 +27,14 @@ pub struct Served {
 }
 
 impl Served {
-    /// `caches` has one for the storage prefix of every row.
-    pub fn new(rows: Vec<Arc<Resource>>, caches: &Caches, address: String) -> Self {
+    /// An empty set.
+    pub fn at(address: String) -> Self {
+        Self { address, ..Self::default() }
+    }
+
+    /// The set with other resources. `caches` has one for the storage prefix of every row. Unchanged kinds
+    /// are kept, with their compiled rules and their connections.
+    pub fn with_rows(&self, rows: Vec<Arc<Resource>>, caches: &Caches) -> Self {
         let mut kinds = HashMap::new();
         let mut by_prefix = HashMap::new();
         // Stored versions first: the others are views of them.
@@ -34,16 +43,34 @@ impl Served {
         for row in stored.into_iter().chain(views) {
             let prefix = ResourceCache::prefix_of(row);
             let Some(cache) = caches.get(&prefix) else { continue };
-            let kind = match (row.conversion.is_some(), by_prefix.get(&prefix)) {
-                (true, Some(stored)) => Kind::view_of(Arc::clone(stored), row.clone()),
-                _ => Kind::new(row.clone(), cache.clone()),
-            };
-            let kind = Arc::new(kind);
-            by_prefix.entry(prefix).or_insert_with(|| kind.clone());
             let key = (row.group.to_string(), row.version.to_string(), row.plural.to_string());
+            let is_same =
+                |old: &&Arc<Kind>| Arc::ptr_eq(&old.row, row) && Arc::ptr_eq(&old.cache, cache);
+            let stored = by_prefix.get(&prefix).filter(|_| row.conversion.is_some());
+            let kind = match (stored, self.kinds.get(&key).filter(is_same)) {
+                (Some(stored), _) => Arc::new(Kind::view_of(Arc::clone(stored), row.clone())),
+                (None, Some(same)) => same.clone(),
+                (None, None) => Arc::new(Kind::new(row.clone(), cache.clone())),
+            };
+            by_prefix.entry(prefix).or_insert_with(|| kind.clone());
             kinds.insert(key, kind);
         }
-        Self { kinds, rows, address, discovery: OnceLock::new(), openapi: OnceLock::new() }
+        Self { kinds, rows, remotes: self.remotes.clone(), ..Self::at(self.address.clone()) }
+    }
+
+    /// The set with or without the aggregated API of an APIService.
+    pub fn with_remote(&self, name: &str, remote: Option<Remote>) -> Self {
+        let mut remotes = self.remotes.clone();
+        match remote {
+            Some(remote) => remotes.insert(name.to_owned(), Arc::new(remote)),
+            None => remotes.remove(name),
+        };
+        let (kinds, rows) = (self.kinds.clone(), self.rows.clone());
+        Self { kinds, rows, remotes, ..Self::at(self.address.clone()) }
+    }
+
+    pub fn remotes(&self) -> &Remotes {
+        &self.remotes
     }
 
     pub fn kind(&self, group: &str, version: &str, plural: &str) -> Option<&Arc<Kind>> {
@@ -62,11 +89,13 @@ impl Served {
     }
 
     pub fn discovery(&self) -> &discovery::Documents {
-        self.discovery.get_or_init(|| discovery::Documents::new(&self.rows, &self.address))
+        self.discovery.get_or_init(|| {
+            discovery::Documents::with_remotes(&self.rows, &self.remotes, &self.address)
+        })
     }
 
     pub fn openapi(&self) -> &openapi::Documents {
-        self.openapi.get_or_init(|| openapi::Documents::new(&self.rows))
+        self.openapi.get_or_init(|| openapi::Documents::new(&self.rows, &self.remotes))
     }
 
     pub fn address(&self) -> &str {

@@ -88,7 +88,7 @@ impl Registry {
         for _ in 0..MAX_ATTEMPTS {
             let mut object = prepared.object.clone();
             let allocation = self.allocate(scope, &taken, None, Some(&mut object))?;
-            let value = scope.kind.encode(&object, &prepared.managed);
+            let value = self.encode(scope.kind, &object, &prepared.managed).await?;
             if scope.options.dry_run {
                 let exists = self.storage.get(&key).await?.is_some();
                 return Ok((!exists).then_some(Written { value, revision: 0, created: true }));
@@ -152,7 +152,7 @@ impl Registry {
         for _ in 0..MAX_ATTEMPTS {
             let Some(kv) = current.take() else { return Err(scope.not_found()) };
             let mut notes = Vec::new();
-            let (mut old, managed) = scope.kind.decode_owned(&kv.value)?;
+            let (mut old, managed) = self.decode(scope.kind, &kv.value).await?;
             let managed = managed.as_str();
             metadata_mut(&mut old)
                 .insert("resourceVersion".into(), kv.mod_revision.to_string().into());
@@ -195,7 +195,7 @@ impl Registry {
         if managed != old_managed && object == *old {
             managed = keep_times(old_managed, managed);
         }
-        let value = scope.kind.encode(&object, &managed);
+        let value = self.encode(scope.kind, &object, &managed).await?;
         let unchanged = value == kv.value && !remove;
         if unchanged || scope.options.dry_run {
             let written = Written { value, revision: kv.mod_revision, created: false };

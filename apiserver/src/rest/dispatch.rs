@@ -107,14 +107,6 @@ fn missing(call: &Call) -> Result<Response<Body>, Status> {
 /// Refuses what a custom resource cannot do now.
 fn check_custom(call: &Call, kind: &Kind) -> Result<(), Status> {
     let Some(custom) = &kind.row.custom else { return Ok(()) };
-    if custom.needs_webhook() {
-        let (version, stored) = (&kind.row.version, custom.stored());
-        let stored = &stored.version().name;
-        return Err(Status::internal(format!(
-            "conversion webhooks are not supported yet: objects are stored as {stored}, and cannot be \
-             converted to {version}"
-        )));
-    }
     if custom.is_terminating && call.method == Method::POST && call.path.subresource.is_empty() {
         let body = call.any_object(&kind.row.kind).ok().flatten().unwrap_or_default();
         let name = text(&body, "metadata.name");

@@ -1,5 +1,6 @@
 //! Selection of objects for LIST, WATCH and deletecollection.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use api::Status;
@@ -26,6 +27,13 @@ pub struct Filter {
     name: Option<String>,
 }
 
+/// The fields that clients can select by. The row of a custom resource has those of all versions.
+fn selectable(row: &Resource) -> Cow<'_, [Cow<'static, str>]> {
+    let Some(custom) = &row.custom else { return Cow::Borrowed(&row.selectable_fields) };
+    let paths = custom.version().selectable.iter();
+    paths.map(|path| Cow::Owned(path.trim_start_matches('.').to_owned())).collect()
+}
+
 impl Filter {
     pub fn parse(kind: &Kind, namespace: &str, query: &Query) -> Result<Self, Status> {
         Self::new(&kind.row, &kind.cache.row, namespace, query)
@@ -42,9 +50,7 @@ impl Filter {
             .map_err(|error| Status::bad_request(error.to_string()))?;
         let fields = FieldSelector::parse(query.get("fieldSelector").unwrap_or_default())
             .map_err(|error| Status::bad_request(error.to_string()))?;
-        fields
-            .check(&row.selectable_fields)
-            .map_err(|error| Status::bad_request(error.to_string()))?;
+        fields.check(&selectable(row)).map_err(|error| Status::bad_request(error.to_string()))?;
         let selected = || {
             let selected = fields.exact(NAMESPACE).unwrap_or_default();
             if names::dns1123_label(selected).is_empty() { selected } else { "" }
@@ -69,6 +75,17 @@ impl Filter {
             self.name = Some(name.to_owned());
         }
         Ok(self)
+    }
+
+    /// The conditions on namespace and name, which hold in every version of an object.
+    pub fn by_key(&self) -> Self {
+        let name = self.exact_name().map(str::to_owned);
+        Self {
+            name,
+            labels: LabelSelector::everything(),
+            fields: FieldSelector::default(),
+            ..self.clone()
+        }
     }
 
     /// True if every object of the namespace (or of all) is selected.

@@ -30,22 +30,22 @@ pub async fn get(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
     let version = call.query.get("resourceVersion").map(parse_version).transpose()?;
     let Some(revision) = version else {
         let kv = registry.storage.get(&kind.key(namespace, name)).await?.ok_or_else(missing)?;
-        return object_response(call, kind, 200, &kv, form);
+        return object_response(call, kind, 200, &kv, form).await;
     };
     wait_for(registry, revision).await?;
     let entry = kind.cache.get(&kind.suffix(namespace, name)).ok_or_else(missing)?;
-    entry_response(call, kind, 200, &kind.entry(&entry), form)
+    entry_response(call, kind, 200, &*registry.view_entry(kind, entry).await?, form)
 }
 
 /// The response with an object that was just read or written, in the accepted form.
-pub fn object_response(
+pub async fn object_response(
     call: &Call,
     kind: &Kind,
     code: u16,
     kv: &KeyValue,
     form: Form,
 ) -> Result<Response<Body>, Status> {
-    let kv = &KeyValue { value: kind.view_bytes(&kv.value), ..kv.clone() };
+    let kv = &KeyValue { value: call.state.registry.view(kind, &kv.value).await?, ..kv.clone() };
     if form == Form::Objects && splice_offset(&kv.value).is_some() {
         return Ok(plain(code, &Spliced::new(&kv.value, kv.mod_revision)));
     }
@@ -57,7 +57,7 @@ pub fn object_response(
     entry_response(call, kind, code, &entry, form)
 }
 
-pub fn written_response(
+pub async fn written_response(
     call: &Call,
     kind: &Kind,
     written: &Written,
@@ -65,14 +65,14 @@ pub fn written_response(
     let form = call.accept().form(true)?;
     let code = if written.created { 201 } else { 200 };
     if written.revision == 0 && form == Form::Objects {
-        return Ok(json_response(code, kind.view_bytes(&written.value)));
+        return Ok(json_response(code, call.state.registry.view(kind, &written.value).await?));
     }
     let kv = KeyValue {
         value: written.value.clone(),
         mod_revision: written.revision,
         ..KeyValue::default()
     };
-    object_response(call, kind, code, &kv, form)
+    object_response(call, kind, code, &kv, form).await
 }
 
 fn entry_response(

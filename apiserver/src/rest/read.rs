@@ -20,6 +20,9 @@ pub const FRESHNESS_TIMEOUT: Duration = Duration::from_secs(3);
 /// Keys per request to the store, for revisions that the cache no longer has.
 const HISTORY_PAGE: i64 = 5_000;
 
+/// Objects that a webhook converts before it is checked whether the page is full.
+const CONVERTED_PAGE: usize = 500;
+
 /// Waits until the caches have everything up to `revision`; 504 on timeout.
 pub async fn wait_for(registry: &Registry, revision: i64) -> Result<(), Status> {
     if registry.reflector.reached(revision, FRESHNESS_TIMEOUT).await {
@@ -45,6 +48,34 @@ pub struct Page {
 
 /// Reads the page that `options` ask for.
 pub async fn read_page(
+    registry: &Registry,
+    kind: &Kind,
+    filter: &Filter,
+    options: &ListOptions,
+) -> Result<Page, Status> {
+    let Some(converter) = &kind.converter else {
+        return stored_page(registry, kind, filter, options).await;
+    };
+    // Selectors are about the converted objects.
+    let unlimited = ListOptions { at: options.at.clone(), limit: 0 };
+    let mut all = stored_page(registry, kind, &filter.by_key(), &unlimited).await?;
+    let mut selection = Selection::new(filter, options.limit);
+    let mut left = all.entries.len();
+    for entries in all.entries.chunks_mut(CONVERTED_PAGE) {
+        converter.entries(registry, entries.iter_mut().collect()).await?;
+        for entry in entries {
+            let key = kind.suffix(&entry.indexed.namespace, &entry.indexed.name);
+            selection.offer(&key.into(), entry);
+            left -= 1;
+            if selection.is_full() {
+                return Ok(selection.page(all.revision, left));
+            }
+        }
+    }
+    Ok(selection.page(all.revision, 0))
+}
+
+async fn stored_page(
     registry: &Registry,
     kind: &Kind,
     filter: &Filter,

@@ -37,13 +37,22 @@ pub async fn watch(call: &Call, kind: &Arc<Kind>) -> Result<Response<Body>, Stat
     let start = WatchStart::parse(&call.query)?;
     let duration = duration(call)?;
     let renderer = Renderer::new(kind.clone(), output, table_options(call)?);
+    // Selectors are about the converted objects.
+    let cached = if kind.converter.is_some() { &filter.by_key() } else { &filter };
     // Before the beginning is read, so that no change after it is missed.
-    let subscription = kind.cache.subscribe(filter.interest());
-    let beginning = begin(call, kind, &filter, &start).await;
+    let subscription = kind.cache.subscribe(cached.interest());
+    let mut beginning = begin(call, kind, cached, &start).await;
+    if let (Some(converter), Ok(Beginning { initial, .. })) = (&kind.converter, &mut beginning) {
+        match converter.entries(&call.state.registry, initial.iter_mut().collect()).await {
+            Ok(()) => initial.retain(|entry| filter.matches(entry)),
+            Err(status) => beginning = Err(status),
+        }
+    }
     let watch = WatchStream {
         cache: kind.cache.clone(),
         subscription,
         reflector: call.state.registry.reflector.clone(),
+        conversion: kind.converter.clone().map(|by| (by, call.state.registry.clone())),
         renderer,
         filter,
         marks_end: start.marks_end,

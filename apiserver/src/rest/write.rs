@@ -18,7 +18,7 @@ use super::respond::{json_response, value_response};
 use crate::negotiation::{PatchType, body_format};
 use crate::registry::{
     Configuration, DeleteOptions, Deleted, Endpoint, Kind, MAX_FIELD_MANAGER_BYTES, Patch, Scope,
-    WriteOptions, Written, delete_options, details, read, read_object,
+    WriteOptions, delete_options, details, read, read_object,
 };
 
 impl Call {
@@ -85,7 +85,7 @@ pub async fn create(
     let object = call.object(kind, &options, warnings)?;
     let scope = call.scope(kind, &options);
     let written = call.state.registry.create(&scope, object, warnings).await?;
-    written_response(call, kind, &written)
+    written_response(call, kind, &written).await
 }
 
 pub async fn update(
@@ -106,7 +106,7 @@ pub async fn update_at(
     let object = call.object(kind, &options, warnings)?;
     let scope = call.scope(kind, &options);
     let written = call.state.registry.replace(&scope, endpoint, object, warnings).await?;
-    written_response(call, kind, &written)
+    written_response(call, kind, &written).await
 }
 
 pub async fn patch(
@@ -134,7 +134,7 @@ pub async fn patch_at(
         let patch = Patch::read(patch_type, &call.body)?;
         registry.patch(&scope, endpoint, &patch, warnings).await?
     };
-    written_response(call, kind, &written)
+    written_response(call, kind, &written).await
 }
 
 pub async fn delete(
@@ -148,12 +148,12 @@ pub async fn delete(
     match call.state.registry.delete(&scope, &delete, warnings).await? {
         Deleted::Gone { last, uid } => {
             if kind.row.returns_deleted {
-                return written_response(call, kind, &last);
+                return written_response(call, kind, &last).await;
             }
             let details = details(&scope, &uid);
             Ok(value_response(200, &Status::success(200, Some(&details))))
         }
-        Deleted::Waiting(written) => written_response(call, kind, &written),
+        Deleted::Waiting(written) => written_response(call, kind, &written).await,
     }
 }
 
@@ -165,11 +165,10 @@ pub async fn delete_collection(call: &Call, kind: &Arc<Kind>) -> Result<Response
     let list = ListOptions::parse(&call.query, filter.single().is_some())?;
     let entries = read_page(registry, kind, &filter, &list).await?.entries;
     let scope = call.scope(kind, &options);
-    let deleted = registry.delete_all(&scope, &delete, entries).await?;
+    let mut deleted = registry.delete_all(&scope, &delete, entries).await?;
     let revision = registry.reflector.revision();
-    let deleted: Vec<Written> = deleted
-        .into_iter()
-        .map(|written| Written { value: kind.view_bytes(&written.value), ..written })
-        .collect();
+    for written in &mut deleted {
+        written.value = registry.view(kind, &written.value).await?;
+    }
     Ok(json_response(200, written_list(&kind.row, &deleted, revision)))
 }

@@ -12,7 +12,9 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::render::Renderer;
-use crate::cache::{Cursor, Entry, Lagged, Reflector, ResourceCache, Subscription};
+use crate::cache::{Change, Cursor, Entry, Lagged, Reflector, ResourceCache, Subscription};
+use crate::definitions::conversion::Converter;
+use crate::registry::Registry;
 use crate::rest::Filter;
 
 /// Interval of bookmarks, as upstream: about a minute.
@@ -38,6 +40,8 @@ pub struct WatchStream {
     pub cache: Arc<ResourceCache>,
     pub subscription: Subscription,
     pub reflector: Arc<Reflector>,
+    /// Set if a webhook converts the objects.
+    pub conversion: Option<(Arc<Converter>, Arc<Registry>)>,
     pub filter: Filter,
     pub renderer: Renderer,
     /// True if an annotated bookmark follows the initial objects.
@@ -117,7 +121,7 @@ impl Running {
             if let Some(revision) = self.initial_end.take() {
                 return Some(self.watch.renderer.bookmark(revision, true));
             }
-            if self.take_changes() {
+            if self.take_changes().await {
                 continue;
             }
             match self.bookmark.take().filter(|revision| *revision >= self.after) {
@@ -128,7 +132,7 @@ impl Running {
     }
 
     /// Copies new changes from the ring; `false` if there are none for this watch.
-    fn take_changes(&mut self) -> bool {
+    async fn take_changes(&mut self) -> bool {
         if let Some(first) = self.watch.subscription.take()
             && !std::mem::replace(&mut self.has_unread, true)
         {
@@ -137,13 +141,9 @@ impl Running {
         if !self.has_unread {
             return false;
         }
-        let changes = match self.watch.cache.changes(self.cursor) {
-            Ok((changes, next)) => {
-                self.cursor = next;
-                changes
-            }
-            Err(Lagged { oldest }) => {
-                let status = Status::too_old_resource_version(self.after, oldest);
+        let changes = match self.read_changes().await {
+            Ok(changes) => changes,
+            Err(status) => {
                 self.ready.push_back(self.watch.renderer.error(&status));
                 self.ended = true;
                 return true;
@@ -161,6 +161,16 @@ impl Running {
         }
         self.has_unread = !changes.is_empty();
         self.has_unread
+    }
+
+    async fn read_changes(&mut self) -> Result<Vec<Arc<Change>>, Status> {
+        let lagged = |Lagged { oldest }| Status::too_old_resource_version(self.after, oldest);
+        let (changes, next) = self.watch.cache.changes(self.cursor).map_err(lagged)?;
+        self.cursor = next;
+        match &self.watch.conversion {
+            Some((converter, registry)) => Box::pin(converter.changes(registry, &changes)).await,
+            None => Ok(changes),
+        }
     }
 
     async fn wait(&mut self) {

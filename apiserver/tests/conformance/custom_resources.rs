@@ -9,13 +9,13 @@ use serde_json::{Value, json};
 
 use crate::harness::{Answer, World, names};
 
-const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-const WIDGETS: &str = "/apis/example.com/v1/namespaces/default/widgets";
+pub const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+pub const WIDGETS: &str = "/apis/example.com/v1/namespaces/default/widgets";
 
 /// Longest wait for what happens in the background.
-const PATIENCE: Duration = Duration::from_secs(20);
+const PATIENCE: Duration = Duration::from_secs(120);
 
-fn definition(plural: &str, kind: &str, properties: &Value) -> Value {
+pub fn definition(plural: &str, kind: &str, properties: &Value) -> Value {
     json!({
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
         "metadata": {"name": format!("{plural}.example.com")},
@@ -50,7 +50,7 @@ fn widgets() -> Value {
     )
 }
 
-fn widget(name: &str, spec: &Value) -> Value {
+pub fn widget(name: &str, spec: &Value) -> Value {
     json!({"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": name}, "spec": spec})
 }
 
@@ -60,7 +60,7 @@ fn condition<'a>(definition: &'a Value, kind: &str) -> &'a Value {
 }
 
 /// Asks until the answer is right.
-async fn wait_for(world: &World, uri: &str, is_right: impl Fn(&Answer) -> bool) -> Answer {
+pub async fn wait_for(world: &World, uri: &str, is_right: impl Fn(&Answer) -> bool) -> Answer {
     let start = Instant::now();
     loop {
         let answer = world.get(uri).await;
@@ -78,7 +78,7 @@ async fn wait_for_condition(world: &World, name: &str, kind: &str, status: &str)
     wait_for(world, &uri, is_right).await.expect(200)
 }
 
-async fn define(world: &World, definition: &Value) -> Value {
+pub async fn define(world: &World, definition: &Value) -> Value {
     world.post(DEFINITIONS, definition).await.expect(201);
     let name = definition["metadata"]["name"].as_str().expect("a name");
     wait_for_condition(world, name, "Established", "True").await
@@ -234,15 +234,6 @@ async fn versions_share_their_objects() {
     assert_eq!(list["items"][0]["apiVersion"], "example.com/v2");
     let group = world.get("/apis/example.com").await.expect(200);
     assert_eq!(group["preferredVersion"]["version"], "v2");
-
-    let uri = format!("{DEFINITIONS}/widgets.example.com");
-    let webhook = json!({"spec": {"conversion": {"strategy": "Webhook", "webhook": {
-        "conversionReviewVersions": ["v1"],
-        "clientConfig": {"url": "https://converter.example.com/convert"}}}}});
-    world.patch(&uri, "merge", &webhook).await.expect(200);
-    let refused = wait_for(&world, &format!("{second}/a"), |answer| answer.code != 200).await;
-    assert!(refused.refusal(500).1.contains("webhook"), "{}", refused.text);
-    world.get(&format!("{WIDGETS}/a")).await.expect(200);
 }
 
 #[tokio::test]

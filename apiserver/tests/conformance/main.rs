@@ -9,6 +9,7 @@ mod custom_resources;
 mod deletion;
 mod dry_run;
 mod encodings;
+mod extensions;
 mod jobs;
 mod listener;
 mod lists;

@@ -10,6 +10,11 @@ type Fixed = (&'static str, &'static [&'static str], &'static str);
 
 /// Flags that are accepted with these values alone.
 const FIXED: &[Fixed] = &[
+    (
+        "aggregator-reject-forwarding-redirect",
+        &["true"],
+        "redirects of aggregated APIs are refused",
+    ),
     ("allow-privileged", &["true"], "privileged pods are always allowed"),
     (
         "anonymous-auth",
@@ -24,6 +29,7 @@ const FIXED: &[Fixed] = &[
         "the admission plug-ins cannot be chosen yet",
     ),
     ("enable-bootstrap-token-auth", &["true"], "bootstrap tokens are always accepted"),
+    ("enable-aggregator-routing", &["true"], "a Service is always called at its endpoints"),
     ("enable-garbage-collector", &["true"], "it belongs to the controller manager here"),
     ("enable-priority-and-fairness", &["false"], "requests are not put in order of priority yet"),
     ("event-ttl", &["1h", "60m", "1h0m0s"], "events are kept for an hour"),
@@ -59,7 +65,6 @@ const NOTHING: &str = "there is nothing that it could change yet";
 /// Flags that are refused, by name or, with a hyphen at the end, by prefix.
 const REFUSED: &[(&str, &str)] = &[
     ("admission-control-config-file", ADMISSION),
-    ("aggregator-", AGGREGATION),
     ("allow-metric-labels", METRICS),
     ("allow-metric-labels-manifest", METRICS),
     ("api-audiences", ACCOUNTS),
@@ -78,7 +83,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("egress-selector-config-file", NOTHING),
     ("emulated-version", NOTHING),
     ("emulation-forward-compatible", NOTHING),
-    ("enable-aggregator-routing", AGGREGATION),
     ("enable-logs-handler", NOTHING),
     ("encryption-provider-config", ENCRYPTION),
     ("encryption-provider-config-automatic-reload", ENCRYPTION),
@@ -102,9 +106,8 @@ const REFUSED: &[(&str, &str)] = &[
     ("max-", LOAD),
     ("min-compatibility-version", NOTHING),
     ("oidc-", USERS),
-    ("peer-", AGGREGATION),
+    ("peer-", NOTHING),
     ("permit-", NOTHING),
-    ("proxy-client-", AGGREGATION),
     ("requestheader-", AGGREGATION),
     ("runtime-config", "the served versions cannot be chosen"),
     ("runtime-config-emulation-forward-compatible", NOTHING),

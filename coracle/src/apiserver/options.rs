@@ -65,6 +65,12 @@ pub struct Options {
     /// Key of --kubelet-client-certificate
     #[arg(long, value_name = "FILE", requires = "kubelet_client_certificate")]
     pub kubelet_client_key: Option<PathBuf>,
+    /// Client certificate for aggregated APIs, which believe the user in its requests' headers
+    #[arg(long, value_name = "FILE", requires = "proxy_client_key_file")]
+    pub proxy_client_cert_file: Option<PathBuf>,
+    /// Key of --proxy-client-cert-file
+    #[arg(long, value_name = "FILE", requires = "proxy_client_cert_file")]
+    pub proxy_client_key_file: Option<PathBuf>,
     /// Authorities of the kubelets' certificates [default: any certificate is accepted]
     #[arg(long, value_name = "FILE")]
     pub kubelet_certificate_authority: Option<PathBuf>,
@@ -99,6 +105,10 @@ impl Options {
     /// Certificate and key given by flags.
     pub fn serving_pair(&self) -> Option<PairFiles> {
         pair(&self.tls_cert_file, &self.tls_private_key_file)
+    }
+
+    pub fn proxy_client_pair(&self) -> Option<PairFiles> {
+        pair(&self.proxy_client_cert_file, &self.proxy_client_key_file)
     }
 
     pub fn kubelet_client_pair(&self) -> Option<PairFiles> {

@@ -82,10 +82,13 @@ async fn start(
     let others = options.service_account_key_file.clone();
     let token_keys = signing.map(|signing| LiveTokenKeys::of_files(signing, others)).transpose();
     let token_keys = token_keys.context("cannot use the keys of service-account tokens")?;
+    let proxy_client = options.proxy_client_pair().map(apiserver::proxy_client).transpose();
+    let proxy_client_tls = proxy_client.context("cannot use --proxy-client-cert-file")?;
     let store = options.etcd.connect().await?;
     let config = apiserver::Config {
         node_ports: options.service_node_port_range.clone(),
         kubelet_client_tls: kubelets,
+        proxy_client_tls,
         token_keys,
         min_request_timeout: Duration::from_secs(options.min_request_timeout.into()),
         compaction_interval: options.etcd_compaction_interval,

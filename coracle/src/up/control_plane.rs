@@ -67,6 +67,7 @@ impl ControlPlane {
         let port = listener.local_addr()?.port();
         let config = apiserver::Config {
             kubelet_client_tls: Some(tls.kubelet_client.clone()),
+            proxy_client_tls: Some(tls.proxy_client.clone()),
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
             certificate_ends: Some(certificate_ends(pki.endings)),
             ..apiserver::Config::new(

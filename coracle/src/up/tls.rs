@@ -20,6 +20,8 @@ pub struct Tls {
     pub etcd_peers: LiveServer,
     /// Client configuration of the API server for kubelets.
     pub kubelet_client: LiveClient,
+    /// Its certificate for aggregated APIs.
+    pub proxy_client: LiveClient,
     revocations: Arc<Revocations>,
 }
 
@@ -47,6 +49,7 @@ impl Tls {
             kubelet: serve("the kubelet", "kubelet-server", kubernetes, required)?,
             etcd_clients: serve("the store's clients", "etcd/server", etcd, required)?,
             etcd_peers: serve("the store's peers", "etcd/peer", etcd, required)?,
+            proxy_client: apiserver::proxy_client(files(pki, "front-proxy-client"))?,
             kubelet_client: ClientConfigFiles::open(
                 "calls to kubelets",
                 Some(files(pki, "apiserver-kubelet-client")),

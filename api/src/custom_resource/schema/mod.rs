@@ -9,6 +9,7 @@ mod embedded;
 mod lists;
 mod prune;
 mod read;
+mod shape;
 mod share;
 #[cfg(test)]
 mod tests;

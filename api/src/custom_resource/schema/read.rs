@@ -14,18 +14,18 @@ use crate::resource::fields::{flag, items, map, text};
 
 impl Schema {
     pub fn read(json: &Value) -> Arc<Schema> {
-        let mut shared = Shared::default();
-        let schema = read(json, &mut shared);
-        shared.share(schema)
+        Arc::new(Schema { is_root: true, ..Self::read_part(json) })
     }
 
     /// A schema of its own, for a check of a part of a definition.
     pub fn read_part(json: &Value) -> Schema {
-        read(json, &mut Shared::default())
+        read(json, false, &mut Shared::default())
     }
 }
 
-fn read(json: &Value, shared: &mut Shared) -> Schema {
+fn read(json: &Value, in_open: bool, shared: &mut Shared) -> Schema {
+    let preserves_unknown = flag(json, "x-kubernetes-preserve-unknown-fields");
+    let applies_unknown = in_open || preserves_unknown;
     let kind = match text(json, "type") {
         _ if flag(json, "x-kubernetes-int-or-string") => Type::IntOrString,
         "object" => Type::Object,
@@ -38,7 +38,7 @@ fn read(json: &Value, shared: &mut Shared) -> Schema {
     };
     let mut properties: Vec<(Box<str>, Arc<Schema>)> = members(json, "properties")
         .map(|(name, property)| {
-            let property = read(property, shared);
+            let property = read(property, applies_unknown, shared);
             (name.as_str().into(), shared.share(property))
         })
         .collect();
@@ -47,7 +47,9 @@ fn read(json: &Value, shared: &mut Shared) -> Schema {
     Schema {
         kind,
         nullable: flag(json, "nullable"),
-        preserves_unknown: flag(json, "x-kubernetes-preserve-unknown-fields"),
+        preserves_unknown,
+        applies_unknown,
+        is_root: false,
         embedded: flag(json, "x-kubernetes-embedded-resource"),
         atomic: text(json, "x-kubernetes-map-type") == "atomic",
         list: match text(json, "x-kubernetes-list-type") {
@@ -60,13 +62,13 @@ fn read(json: &Value, shared: &mut Shared) -> Schema {
             Some(Value::Bool(true)) => Additional::Any,
             Some(Value::Bool(false)) => Additional::Refused,
             Some(values @ Value::Object(_)) => {
-                let values = read(values, shared);
+                let values = read(values, applies_unknown, shared);
                 Additional::Values(shared.share(values))
             }
             _ => Additional::Undefined,
         },
         items: json.get("items").filter(|items| items.is_object()).map(|items| {
-            let items = read(items, shared);
+            let items = read(items, applies_unknown, shared);
             shared.share(items)
         }),
         default: json.get("default").filter(|default| !default.is_null()).cloned().map(Box::new),
@@ -77,7 +79,8 @@ fn read(json: &Value, shared: &mut Shared) -> Schema {
 fn limits(json: &Value, kind: Type, shared: &mut Shared) -> Limits {
     let number = |name: &str| json.get(name).and_then(Value::as_f64);
     let count = |name: &str| json.get(name).and_then(Value::as_i64);
-    let mut parts = |name: &str| items(json, name).iter().map(|part| read(part, shared)).collect();
+    let mut parts =
+        |name: &str| items(json, name).iter().map(|part| read(part, false, shared)).collect();
     let (all_of, any_of, one_of) = (parts("allOf"), parts("anyOf"), parts("oneOf"));
     let values = items(json, "enum");
     Limits {
@@ -99,7 +102,10 @@ fn limits(json: &Value, kind: Type, shared: &mut Shared) -> Limits {
         all_of,
         any_of,
         one_of,
-        not: json.get("not").filter(|not| not.is_object()).map(|not| Box::new(read(not, shared))),
+        not: json
+            .get("not")
+            .filter(|not| not.is_object())
+            .map(|not| Box::new(read(not, false, shared))),
     }
 }
 

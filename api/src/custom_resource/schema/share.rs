@@ -49,7 +49,7 @@ fn is_same(a: &Schema, b: &Schema) -> bool {
     };
     let own = |schema: &Schema| {
         let Schema { kind, nullable, preserves_unknown, embedded, atomic, .. } = schema;
-        (*kind, *nullable, *preserves_unknown, *embedded, *atomic)
+        (*kind, *nullable, *preserves_unknown, *embedded, *atomic, schema.applies_unknown)
     };
     own(a) == own(b)
         && (&a.list, &a.default, &a.limits) == (&b.list, &b.default, &b.limits)

@@ -16,6 +16,9 @@ pub struct Schema {
     pub preserves_unknown: bool,
     /// The object is a whole resource, with apiVersion, kind and metadata.
     pub embedded: bool,
+    pub is_root: bool,
+    /// Here or further up unknown fields are kept: as upstream, an apply may then name any.
+    pub applies_unknown: bool,
     /// Server-side apply owns the map or object as a whole.
     pub atomic: bool,
     pub list: ListType,

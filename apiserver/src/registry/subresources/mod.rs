@@ -6,4 +6,4 @@ mod scale;
 
 pub use binding::bind;
 pub use eviction::eviction_options;
-pub use scale::{copy_preconditions, scale_fault, scale_of, scale_with, set_replicas};
+pub use scale::scale_fault;

@@ -1,13 +1,55 @@
 //! `/scale`: an autoscaling/v1 Scale of spec.replicas and status.replicas.
 
 use api::Status;
+use api::custom_resource::definition::Scale;
 use api::custom_resource::scale::Scaled;
 use api::resource::fields::{at, number, text};
 use api::validation::FieldError;
 use serde_json::{Map, Value, json};
 
+use crate::registry::Kind;
+
+impl Kind {
+    /// Where a custom object has its replicas; `None` for built-in kinds.
+    pub fn scale_paths(&self) -> Option<&Scale> {
+        self.row.custom.as_ref()?.version().scale.as_ref()
+    }
+
+    pub fn scale_of(&self, object: &Value) -> Value {
+        match self.scale_paths() {
+            Some(paths) => scale_with(object, &paths.read(object)),
+            None => scale_of(object),
+        }
+    }
+
+    /// The object with the replicas of a Scale.
+    pub fn scaled(&self, object: &Value, scale: &Value) -> Result<Value, Status> {
+        let mut object = object.clone();
+        let Some(paths) = self.scale_paths() else {
+            set_replicas(&mut object, scale)?;
+            return Ok(object);
+        };
+        let replicas = at(scale, "spec.replicas").and_then(Value::as_i64);
+        let is_missing = replicas.is_none() && paths.read(&object).replicas.is_none();
+        if is_missing {
+            let path = &paths.spec_replicas_path;
+            let message = format!("the spec replicas field \"{path}\" cannot be empty");
+            return Err(Status::bad_request(message));
+        }
+        copy_preconditions(&mut object, scale);
+        paths.set(&mut object, replicas.unwrap_or_default());
+        Ok(object)
+    }
+
+    /// Path of the wanted number of replicas.
+    pub fn replicas_path(&self) -> Vec<&str> {
+        let path = self.scale_paths().map_or(".spec.replicas", |paths| &paths.spec_replicas_path);
+        path.split('.').skip(1).collect()
+    }
+}
+
 /// The Scale of an object that has its resourceVersion set.
-pub fn scale_of(object: &Value) -> Value {
+fn scale_of(object: &Value) -> Value {
     let scaled = Scaled {
         replicas: Some(number(object, "spec.replicas")),
         current_replicas: number(object, "status.replicas"),
@@ -17,7 +59,7 @@ pub fn scale_of(object: &Value) -> Value {
 }
 
 /// The same for a custom object, whose fields are elsewhere.
-pub fn scale_with(object: &Value, scaled: &Scaled) -> Value {
+fn scale_with(object: &Value, scaled: &Scaled) -> Value {
     let mut metadata = Map::new();
     for field in ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"] {
         if let Some(value) = object["metadata"].get(field) {
@@ -60,7 +102,7 @@ pub fn scale_fault(scale: &Value) -> Option<String> {
 
 /// Sets the replicas of a Scale in the object. The Scale's resourceVersion and uid, if present, are
 /// also copied, so that the update checks them.
-pub fn set_replicas(object: &mut Value, scale: &Value) -> Result<(), Status> {
+fn set_replicas(object: &mut Value, scale: &Value) -> Result<(), Status> {
     let replicas = number(scale, "spec.replicas");
     let name = text(object, "metadata.name").to_owned();
     if replicas < 0 {
@@ -77,7 +119,7 @@ pub fn set_replicas(object: &mut Value, scale: &Value) -> Result<(), Status> {
 }
 
 /// Takes resourceVersion and uid from a Scale that has them.
-pub fn copy_preconditions(object: &mut Value, scale: &Value) {
+fn copy_preconditions(object: &mut Value, scale: &Value) {
     for field in ["resourceVersion", "uid"] {
         let path = format!("metadata.{field}");
         if !text(scale, &path).is_empty() {

@@ -93,11 +93,16 @@ pub async fn current(call: &Call, kind: &Kind) -> Result<Value, Status> {
         .get(&key)
         .await?
         .ok_or_else(|| Status::not_found(kind.target(&call.path.name)))?;
-    with_version(kind, &Written { value: kv.value, revision: kv.mod_revision, created: false })
+    with_version(
+        call,
+        kind,
+        &Written { value: kv.value, revision: kv.mod_revision, created: false },
+    )
+    .await
 }
 
-pub fn with_version(kind: &Kind, written: &Written) -> Result<Value, Status> {
-    let mut object = kind.decode(&written.value)?;
+pub async fn with_version(call: &Call, kind: &Kind, written: &Written) -> Result<Value, Status> {
+    let (mut object, _) = call.state.registry.decode(kind, &written.value).await?;
     object["metadata"]["resourceVersion"] = written.revision.to_string().into();
     Ok(object)
 }

@@ -35,7 +35,7 @@ async fn get(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
     if call.path.name != STORE {
         return Err(Status::not_found(kind.target(&call.path.name)));
     }
-    object_response(call, kind, 200, &store(call).await, form)
+    object_response(call, kind, 200, &store(call).await, form).await
 }
 
 async fn list(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {

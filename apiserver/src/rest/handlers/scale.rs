@@ -1,20 +1,17 @@
 //! `/scale`: reads and sets the replicas of a workload.
 
 use api::Status;
-use api::custom_resource::definition::Scale;
-use api::resource::fields::{at, ensure, text};
+use api::resource::fields::{ensure, text};
 use api::resource::{Verb, scale as scale_row};
 use api::validation::FieldError;
 use axum::body::Body;
 use http::Response;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::body::{current, envelope, with_version};
 use super::{ANY, Route};
 use crate::negotiation::{Form, PatchType};
-use crate::registry::subresources::{
-    copy_preconditions, scale_fault, scale_of, scale_with, set_replicas,
-};
+use crate::registry::subresources::scale_fault;
 use crate::registry::{Configuration, Endpoint, Kind, Patch, WriteOptions};
 use crate::rest::Call;
 use crate::rest::list::table_options;
@@ -34,11 +31,11 @@ pub const ROUTES: &[Route] = &[
 async fn get_scale(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
     let form = call.accept().form(true)?;
     let object = current(call, kind).await?;
-    if let Some(path) = custom_paths(kind).filter(|paths| paths.read(&object).replicas.is_none()) {
+    if let Some(path) = kind.scale_paths().filter(|paths| paths.read(&object).replicas.is_none()) {
         let path = &path.spec_replicas_path;
         return Err(Status::internal(format!("the spec replicas field \"{path}\" does not exist")));
     }
-    let scale = shown(kind, &object);
+    let scale = kind.scale_of(&object);
     Ok(match form {
         Form::Objects => value_response(200, &scale),
         Form::Metadata { version } => {
@@ -82,40 +79,9 @@ async fn put_scale(
     let written = call
         .state
         .registry
-        .modify(&scope, Endpoint::Main, warnings, &mut |object, _| scaled(kind, object, &scale))
+        .modify(&scope, Endpoint::Main, warnings, &mut |object, _| kind.scaled(object, &scale))
         .await?;
-    Ok(value_response(200, &shown(kind, &with_version(kind, &written)?)))
-}
-
-/// Where a custom object has its replicas; `None` for built-in kinds.
-fn custom_paths(kind: &Kind) -> Option<&Scale> {
-    kind.row.custom.as_ref()?.version().scale.as_ref()
-}
-
-fn shown(kind: &Kind, object: &Value) -> Value {
-    match custom_paths(kind) {
-        Some(paths) => scale_with(object, &paths.read(object)),
-        None => scale_of(object),
-    }
-}
-
-/// The object with the replicas of a Scale.
-fn scaled(kind: &Kind, object: &Value, scale: &Value) -> Result<Value, Status> {
-    let mut object = object.clone();
-    let Some(paths) = custom_paths(kind) else {
-        set_replicas(&mut object, scale)?;
-        return Ok(object);
-    };
-    let replicas = at(scale, "spec.replicas").and_then(Value::as_i64);
-    let is_missing = replicas.is_none() && paths.read(&object).replicas.is_none();
-    if is_missing {
-        let path = &paths.spec_replicas_path;
-        let message = format!("the spec replicas field \"{path}\" cannot be empty");
-        return Err(Status::bad_request(message));
-    }
-    copy_preconditions(&mut object, scale);
-    paths.set(&mut object, replicas.unwrap_or_default());
-    Ok(object)
+    Ok(value_response(200, &kind.scale_of(&with_version(call, kind, &written).await?)))
 }
 
 async fn patch_scale(
@@ -126,16 +92,10 @@ async fn patch_scale(
     let patch_type = PatchType::parse(call.content_type())?;
     let options = WriteOptions::of_patch(&call.query, patch_type == PatchType::Apply)?;
     let scope = call.scope(kind, &options);
-    if patch_type == PatchType::Apply && custom_paths(kind).is_some() {
-        return Err(Status::unsupported_media_type(&[
-            "application/json-patch+json",
-            "application/merge-patch+json",
-        ]));
-    }
     if patch_type == PatchType::Apply {
         let config = Configuration::read(&call.body)?;
         let written = call.state.registry.apply_scale(&scope, &config, warnings).await?;
-        return Ok(value_response(200, &scale_of(&with_version(kind, &written)?)));
+        return Ok(value_response(200, &kind.scale_of(&with_version(call, kind, &written).await?)));
     }
     let patch = Patch::read(patch_type, &call.body)?;
     let schema = api::schema::lookup("autoscaling", "v1", "Scale");
@@ -143,13 +103,13 @@ async fn patch_scale(
         .state
         .registry
         .modify(&scope, Endpoint::Main, warnings, &mut |object, _| {
-            let scale = patch.apply(schema, &shown(kind, object))?;
+            let scale = patch.apply(schema, &kind.scale_of(object))?;
             if let Some(fault) = scale_fault(&scale) {
                 let error = FieldError::invalid("patch", scale.to_string(), fault);
                 return Err(Status::invalid("", "", "", &[error]));
             }
-            scaled(kind, object, &scale)
+            kind.scaled(object, &scale)
         })
         .await?;
-    Ok(value_response(200, &shown(kind, &with_version(kind, &written)?)))
+    Ok(value_response(200, &kind.scale_of(&with_version(call, kind, &written).await?)))
 }

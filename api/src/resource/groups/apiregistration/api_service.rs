@@ -18,9 +18,6 @@ const MANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 const MAX_GROUP_PRIORITY: i64 = 20_000;
 const MAX_VERSION_PRIORITY: i64 = 1000;
 
-const NOT_PROXIED: &str =
-    "the object is stored, but this server does not pass requests on to other API servers yet";
-
 /// Priorities of the built-in groups and of their versions, as upstream.
 const PRIORITIES: [(&str, i64, i64); 23] = [
     ("", 18_000, 1),
@@ -110,21 +107,6 @@ pub fn is_managed(api: &Value) -> bool {
     entry(api, "metadata.labels", MANAGED).is_some() && !has(api, "spec.service")
 }
 
-/// Status, reason and message of the condition `Available`. `service_exists` is for an API of another
-/// server, which is behind that Service.
-pub fn verdict(api: &Value, service_exists: bool) -> (&'static str, &'static str, String) {
-    let Some(service) = at(api, "spec.service") else {
-        return ("True", "Local", "Local APIServices are always available".to_owned());
-    };
-    if service_exists {
-        let message = "this server does not pass requests on to other API servers yet";
-        return ("False", "FailedDiscoveryCheck", message.to_owned());
-    }
-    let (namespace, name) = (text(service, "namespace"), text(service, "name"));
-    let message = format!("service/{name} in \"{namespace}\" is not present");
-    ("False", "ServiceNotFound", message)
-}
-
 struct ApiServiceStrategy;
 
 impl Strategy for ApiServiceStrategy {
@@ -154,14 +136,6 @@ impl Strategy for ApiServiceStrategy {
         }
         errors.extend(validate_server(api));
         errors
-    }
-
-    fn warnings(&self, api: &Value) -> Vec<String> {
-        has(api, "spec.service").then(|| NOT_PROXIED.to_owned()).into_iter().collect()
-    }
-
-    fn update_warnings(&self, api: &Value, _old: &Value) -> Vec<String> {
-        self.warnings(api)
     }
 }
 
@@ -275,21 +249,21 @@ mod tests {
              spec.service.port: Invalid value: 0: port is not valid: must be between 1 and 65535, \
              inclusive]"
         );
-        assert_eq!(ApiServiceStrategy.warnings(&api()), [NOT_PROXIED]);
     }
 
     #[test]
     fn availability_is_told_with_its_reason() {
-        let shown = |api: &Value, exists| {
-            let (status, reason, _) = verdict(api, exists);
+        let shown = |api: &Value, status: &str, reason: &str| {
             let condition = json!({"type": "Available", "status": status, "reason": reason});
             let mut api = api.clone();
             api["status"] = json!({"conditions": [condition]});
             row().cells(&api, 0)[1..3].to_vec()
         };
-        assert_eq!(shown(&local("apps", "v1"), false), ["Local", "True"]);
-        assert_eq!(shown(&api(), false), ["default/metrics", "False (ServiceNotFound)"]);
-        assert_eq!(shown(&api(), true), ["default/metrics", "False (FailedDiscoveryCheck)"]);
+        assert_eq!(shown(&local("apps", "v1"), "True", "Local"), ["Local", "True"]);
+        assert_eq!(
+            shown(&api(), "False", "ServiceNotFound"),
+            ["default/metrics", "False (ServiceNotFound)"]
+        );
         assert_eq!(availability(&api()), "Unknown");
     }
 }

@@ -2,7 +2,6 @@
 
 use serde_json::{Map, Value};
 
-use crate::custom_resource::rules;
 use crate::resource::fields::{at, flag, items, map, text};
 use crate::validation::FieldError;
 
@@ -63,7 +62,6 @@ fn check_at(schema: &Value, path: &str, place: Place<'_>, errors: &mut Vec<Field
     }
     errors.extend(check_merge_types(schema, path));
     errors.extend(check_list_map(schema, path));
-    errors.extend(rules::check(schema, path));
 }
 
 fn check_supported(schema: &Value, path: &str, place: Place<'_>) -> Vec<FieldError> {

@@ -1,0 +1,19 @@
+//! Aggregation: APIs of other servers, registered by APIServices.
+//!
+//! ```text
+//! APIService ─► follow ─► probe ─► Remote, in the served set ─┬► discovery, OpenAPI
+//!                  └► condition Available                     └► proxy
+//! ```
+//!
+//! Each APIService with a Service has a loop of its own, so a slow server delays no other. Without such
+//! APIServices nothing runs.
+
+mod follow;
+mod openapi;
+mod probe;
+mod proxy;
+mod remote;
+
+pub use follow::Aggregator;
+pub use proxy::{proxy, route};
+pub use remote::{Remote, Remotes, proxy_client};

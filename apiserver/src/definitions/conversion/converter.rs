@@ -1,0 +1,198 @@
+//! Client of a definition's webhook, for one served version.
+
+use std::collections::HashMap;
+use std::fmt::Display;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::time::Duration;
+
+use api::Status;
+use api::custom_resource::CustomKind;
+use api::object::{decode, encode_with};
+use api::resource::Resource;
+use api::resource::fields::text;
+use api::status::Reason;
+use bytes::Bytes;
+use serde_json::Value;
+use store::KeyValue;
+
+use super::review;
+use crate::cache::{Change, Entry};
+use crate::outbound::{self, Webhook};
+use crate::registry::Registry;
+
+/// Time limit of one call, as upstream.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// Objects in one review.
+const BATCH: usize = 100;
+
+/// Converted entries by the address of the cached one, which the weak reference keeps from being reused.
+type Converted = HashMap<usize, (Weak<Entry>, Arc<Entry>)>;
+
+pub struct Converter {
+    row: Arc<Resource>,
+    custom: CustomKind,
+    /// `spec.conversion.webhook`
+    config: Value,
+    client: OnceLock<Result<Webhook, outbound::Error>>,
+    converted: Mutex<Converted>,
+}
+
+impl Converter {
+    /// `None` unless a webhook converts the resource.
+    pub fn of(row: &Arc<Resource>) -> Option<Self> {
+        let custom = row.custom.clone()?;
+        let config = custom.definition.webhook.clone()?;
+        let (client, converted) = Default::default();
+        Some(Self { row: row.clone(), custom, config, client, converted })
+    }
+
+    /// An object in another version of the resource.
+    pub async fn object(
+        &self,
+        registry: &Registry,
+        object: Value,
+        api_version: &str,
+    ) -> Result<Value, Status> {
+        if object["apiVersion"] == api_version {
+            return Ok(object);
+        }
+        Ok(self.call(registry, vec![object], api_version).await?.remove(0))
+    }
+
+    /// The bytes to store for an object.
+    pub async fn encode(
+        &self,
+        registry: &Registry,
+        object: &Value,
+        managed: &str,
+    ) -> Result<Bytes, Status> {
+        let definition = &self.custom.definition;
+        let storage = definition.api_version(definition.storage());
+        Ok(encode_with(&self.object(registry, object.clone(), &storage).await?, managed).into())
+    }
+
+    /// Stored bytes in the served version.
+    pub async fn value(&self, registry: &Registry, value: &Bytes) -> Result<Bytes, Status> {
+        let (object, managed) = decode(value).map_err(|error| self.unreadable(&error))?;
+        let object = self.custom.read_stored(object);
+        let object = self.object(registry, object, &self.row.api_version()).await?;
+        Ok(encode_with(&object, managed).into())
+    }
+
+    /// Replaces cached objects by those of the served version. Results are kept for as long as the cache
+    /// has the original.
+    pub async fn entries(
+        &self,
+        registry: &Registry,
+        entries: Vec<&mut Arc<Entry>>,
+    ) -> Result<(), Status> {
+        let api_version = self.row.api_version();
+        // Cached values are in the canonical form, which begins like this.
+        let head = format!("{{\"apiVersion\":\"{api_version}\"");
+        let mut missing = entries;
+        missing
+            .retain_mut(|entry| !entry.value.starts_with(head.as_bytes()) && !self.recall(entry));
+        for batch in missing.chunks_mut(BATCH) {
+            let (mut objects, mut owners) = (Vec::new(), Vec::new());
+            for entry in batch.iter() {
+                let (object, managed) =
+                    decode(&entry.value).map_err(|error| self.unreadable(&error))?;
+                objects.push(object);
+                owners.push(managed.to_owned());
+            }
+            let objects = self.call(registry, objects, &api_version).await?;
+            for ((entry, object), managed) in batch.iter_mut().zip(objects).zip(owners) {
+                self.replace(entry, encode_with(&object, &managed).into())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Changes with both of their states in the served version.
+    pub async fn changes(
+        &self,
+        registry: &Registry,
+        changes: &[Arc<Change>],
+    ) -> Result<Vec<Arc<Change>>, Status> {
+        let copy = |of: &Arc<Change>| {
+            Change::new(of.revision, of.key.clone(), of.current.clone(), of.previous.clone())
+        };
+        let mut changes: Vec<Change> = changes.iter().map(copy).collect();
+        let mut states = Vec::new();
+        for change in &mut changes {
+            states.extend(change.current.iter_mut().chain(&mut change.previous));
+        }
+        self.entries(registry, states).await?;
+        Ok(changes.into_iter().map(Arc::new).collect())
+    }
+
+    fn converted(&self) -> MutexGuard<'_, Converted> {
+        self.converted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Replaces an entry that was converted before; false if it was not.
+    fn recall(&self, entry: &mut Arc<Entry>) -> bool {
+        let converted = self.converted();
+        let Some((_, known)) = converted.get(&Arc::as_ptr(entry).addr()) else { return false };
+        *entry = known.clone();
+        true
+    }
+
+    fn replace(&self, entry: &mut Arc<Entry>, value: Bytes) -> Result<(), Status> {
+        let kv = KeyValue { value, mod_revision: entry.mod_revision, ..KeyValue::default() };
+        let new = Arc::new(Entry::read(&self.row, &kv).map_err(|error| self.unreadable(&error))?);
+        let mut converted = self.converted();
+        if converted.len() == converted.capacity() {
+            converted.retain(|_, (original, _)| original.strong_count() > 0);
+            // Room for as many again, so that sweeps take constant time per entry.
+            let live = converted.len();
+            converted.reserve(live);
+        }
+        converted.insert(Arc::as_ptr(entry).addr(), (Arc::downgrade(entry), new.clone()));
+        *entry = new;
+        Ok(())
+    }
+
+    /// Returns as many objects as it gets.
+    async fn call(
+        &self,
+        registry: &Registry,
+        objects: Vec<Value>,
+        api_version: &str,
+    ) -> Result<Vec<Value>, Status> {
+        let refuse = |message: String| Status::new(500, Reason::Unknown, message);
+        let position = |direction: &str, name: &str| {
+            self.custom.definition.find(name).ok_or_else(|| {
+                refuse(format!(
+                    "request to convert CR {direction} an invalid group/version: {name}"
+                ))
+            })
+        };
+        let version = position("to", api_version)?;
+        for object in &objects {
+            position("from", text(object, "apiVersion"))?;
+        }
+        let kind = objects.first().map(review::kind_of).unwrap_or_default();
+        let request = review::request(&self.config, &registry.sources.uid(), api_version, objects);
+        let mut objects = Box::pin(self.post(registry, &request))
+            .await
+            .map_err(|fault| format!("failed: {fault}"))
+            .and_then(|answer| review::converted(&request, answer))
+            .map_err(|fault| refuse(format!("conversion webhook for {kind} {fault}")))?;
+        objects.iter_mut().for_each(|object| self.custom.coerce(version, object));
+        Ok(objects)
+    }
+
+    async fn post(&self, registry: &Registry, request: &Value) -> Result<Value, String> {
+        let client =
+            self.client.get_or_init(|| Webhook::from_client_config(&self.config["clientConfig"]));
+        let client = client.as_ref().map_err(ToString::to_string)?;
+        let answer = client.post(Some(registry), request.to_string().into(), TIMEOUT).await;
+        serde_json::from_slice(&answer.map_err(|error| error.to_string())?)
+            .map_err(|error| format!("the response is no JSON: {error}"))
+    }
+
+    fn unreadable(&self, error: &dyn Display) -> Status {
+        Status::internal(format!("a stored object of {} cannot be read: {error}", self.row.plural))
+    }
+}
