@@ -167,8 +167,9 @@ proptest! {
     #[test]
     fn an_evaluation_costs_no_more_than_estimated(choices in choices(), object in object()) {
         let expression = Writer { choices: choices.iter(), depth: 0 }.truth();
-        let environment = Environment::new().variable("self", schema());
-        let program = environment.compile(&expression);
+        // Items of computed lists are taken to be as large as the first variable.
+        let environment = Environment::new().variable("first", Schema::string_up_to(u64::MAX));
+        let program = environment.variable("self", schema()).compile(&expression);
         let program = program.map_err(|error| TestCaseError::fail(format!("{expression}\n{error}")))?;
         let estimate = program.estimate_cost();
         prop_assert!(estimate.min <= estimate.max);

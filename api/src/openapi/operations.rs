@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::parameters::query;
+use crate::resource::Resource;
 
 const OBJECT_TYPES: [&str; 4] = [
     "application/json",
@@ -31,6 +32,7 @@ pub(super) struct Kind<'a> {
 
 pub(super) struct Operation {
     members: Map<String, Value>,
+    is_custom: bool,
 }
 
 impl Operation {
@@ -45,7 +47,19 @@ impl Operation {
             "x-kubernetes-group-version-kind".into(),
             json!({"group": kind.group, "version": kind.version, "kind": kind.kind}),
         );
-        Operation { members }
+        Operation { members, is_custom: false }
+    }
+
+    pub(super) fn on(self, resource: &Resource) -> Self {
+        Self { is_custom: resource.custom.is_some(), ..self }
+    }
+
+    /// kubectl's apply sends a strategic merge patch wherever the document offers one.
+    fn offered(&self, mut content: Map<String, Value>) -> Map<String, Value> {
+        let is_built_in =
+            |name: &str| ["strategic", "protobuf", "cbor"].iter().any(|part| name.contains(part));
+        content.retain(|name, _| !self.is_custom || !is_built_in(name));
+        content
     }
 
     pub(super) fn parameters(mut self, parameters: &[(&str, &str)]) -> Self {
@@ -62,7 +76,8 @@ impl Operation {
     }
 
     pub(super) fn takes_patch(mut self, schema: &Value) -> Self {
-        let body = json!({"content": content(&PATCH_TYPES, schema), "required": true});
+        let content = self.offered(content(&PATCH_TYPES, schema));
+        let body = json!({"content": content, "required": true});
         self.members.insert("requestBody".into(), body);
         self
     }
@@ -90,6 +105,7 @@ impl Operation {
     }
 
     fn answers_content(mut self, codes: &[u16], content: Map<String, Value>) -> Self {
+        let content = self.offered(content);
         let mut responses = Map::new();
         for code in codes {
             let description = match code {

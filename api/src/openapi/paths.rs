@@ -107,7 +107,7 @@ impl<'a> Row<'a> {
     }
 
     fn operation(&self, action: &str, id: String) -> Operation {
-        Operation::new(action, id, &self.tag, &self.kind())
+        Operation::new(action, id, &self.tag, &self.kind()).on(self.resource)
     }
 
     fn list(&self, id: &str) -> Value {
@@ -189,7 +189,7 @@ impl<'a> Row<'a> {
         };
         let operation = |action: &str, verb: &str| {
             let id = format!("{}{}", self.id(verb), capitalised(&subresource.name));
-            Operation::new(action, id, &self.tag, &kind)
+            Operation::new(action, id, &self.tag, &kind).on(self.resource)
         };
         let mut operations = Vec::new();
         for verb in &subresource.verbs {
@@ -254,7 +254,7 @@ fn title(group: &str, version: &str) -> String {
 
 fn group_words(group: &str) -> impl Iterator<Item = &str> {
     let group = if group.is_empty() { "core" } else { group };
-    group.trim_end_matches(".k8s.io").split('.')
+    group.trim_end_matches(".k8s.io").split(['.', '-'])
 }
 
 fn capitalised(word: &str) -> String {

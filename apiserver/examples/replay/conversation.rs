@@ -50,7 +50,10 @@ impl Conversation {
             }
         }
         let path = step["path"].as_str().unwrap_or_default();
-        if path.starts_with(DEFINITIONS) && step["verb"] != "GET" && differences.is_empty() {
+        if path.starts_with(DEFINITIONS)
+            && step["verb"] != "GET"
+            && step["code"].as_u64() < Some(300)
+        {
             self.settle(router, step, path).await?;
         }
         Ok(differences)

@@ -7,6 +7,7 @@
 pub mod api_service;
 mod certificate_signing_request;
 mod cluster_trust_bundle;
+mod device_selector;
 mod device_taint_rule;
 mod limit_range;
 mod persistent_volume;
@@ -41,6 +42,9 @@ pub fn hooks(row: &Resource) -> &'static dyn Hooks {
         (csr::GROUP, csr::PLURAL) => &certificate_signing_request::RequestHooks,
         (csr::GROUP, "clustertrustbundles") => &cluster_trust_bundle::BundleHooks,
         (csr::GROUP, "podcertificaterequests") => &pod_certificate_request::PodRequestHooks,
+        ("resource.k8s.io", "deviceclasses" | "resourceclaims" | "resourceclaimtemplates") => {
+            &device_selector::SelectorHooks
+        }
         ("resource.k8s.io", "devicetaintrules") => &device_taint_rule::RuleHooks,
         _ => &NoHooks,
     }

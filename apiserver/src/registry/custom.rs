@@ -25,6 +25,12 @@ pub(super) fn check_envelope(row: &Resource, object: &Value, body: &[u8]) -> Res
             )));
         }
     }
+    let (sent, served) = (text(object, "apiVersion"), row.api_version());
+    if sent != served {
+        return Err(Status::bad_request(format!(
+            "the API version in the data ({sent}) does not match the expected API version ({served})"
+        )));
+    }
     let kind = text(object, "kind");
     if kind == *expected {
         return Ok(());

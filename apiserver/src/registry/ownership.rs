@@ -150,7 +150,7 @@ impl Registry {
         new: &Value,
         sent: Option<Value>,
     ) -> String {
-        if endpoint == Endpoint::Internal {
+        if endpoint == Endpoint::Internal && scope.subresource != "status" {
             return managed.to_owned();
         }
         let versions = self.versions(scope);

@@ -57,9 +57,14 @@ pub fn list_metadata(page: &Page) -> String {
 /// The list as a body.
 pub fn list_body(row: &Resource, page: Page, form: ItemForm) -> Body {
     let (version, kind) = form.list_kind(row);
+    let mut metadata = list_metadata(&page);
+    if form == ItemForm::Whole && page.next.is_none() {
+        // Untyped clients read this field of custom lists without asking whether it is there.
+        metadata.insert_str(1, "\"continue\":\"\",");
+    }
     let head = format!(
         "{{\"kind\":\"{kind}\",\"apiVersion\":\"{version}\",\"metadata\":{},\"items\":[",
-        list_metadata(&page)
+        metadata
     );
     let mut chunks = Chunks {
         head: Some(head),

@@ -251,6 +251,7 @@ async fn discovery_and_documents_have_custom_resources() {
     assert_eq!(last["versions"][0]["resources"][0]["responseKind"]["kind"], "Widget");
 
     let document = world.get("/openapi/v3/apis/example.com/v1").await.expect(200);
+    assert!(!document["paths"].to_string().contains("strategic-merge"));
     let spec = "/components/schemas/com.example.v1.Widget/properties/spec";
     let spec = document.pointer(spec).expect("the schema");
     assert_eq!(spec["properties"]["size"], json!({"type": "integer", "minimum": 1}));

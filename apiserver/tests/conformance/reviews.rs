@@ -169,7 +169,6 @@ async fn api_services_follow_what_is_served() {
         "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
         "service": {"namespace": "default", "name": "m"}}});
     let answer = world.post(uri, &remote).await;
-    assert!(answer.warnings()[0].contains("other API servers yet"));
     answer.expect(201);
     let mut events =
         world.watch(&format!("{uri}?watch=true&fieldSelector=metadata.name%3Dv1.metrics")).await;

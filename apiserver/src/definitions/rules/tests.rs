@@ -16,6 +16,7 @@ fn schema(pointer: &str, rule: &Value) -> Value {
     let mut schema = json!({"type": "object", "properties": {
         "n": {"type": "integer", "default": 1},
         "words": {"type": "array", "items": string},
+        "name": {"type": "string", "maxLength": 253},
         "labels": {"type": "object", "additionalProperties": string},
         "any": {"x-kubernetes-preserve-unknown-fields": true},
         "ports": {"type": "array", "maxItems": 8, "x-kubernetes-list-type": "map",
@@ -37,6 +38,8 @@ fn definitions_are_checked() {
     for (pointer, rule, wanted) in [
         (ROOT, json!("self.metadata.name != 'a'"), ""),
         (PORT, json!("self == oldSelf"), ""),
+        ("/properties/name", json!("self.split('/')[0].matches('a')"), ""),
+        ("/properties/name", json!("self.split('/').all(part, part.matches('a'))"), ""),
         (ROOT, json!(" "), "[0].rule: Required value"),
         (ROOT, json!("self.m > 1"), "undefined field 'm'"),
         (N, json!("self"), "must evaluate to a bool"),

@@ -1,8 +1,8 @@
 //! Estimates of calls for which Kubernetes has its own, and of those of the list and set extensions.
 
 use super::super::{CHARACTER, CHECK, LIST, PATTERN, Range, of_selector};
-use super::Estimator;
 use super::calls::Estimate;
+use super::{Estimator, Place};
 use crate::syntax::tree::{Call, Expr, Id, Literal};
 use crate::types::{Library, Type};
 
@@ -71,7 +71,11 @@ impl<'a> Estimator<'a> {
             Type::Map(key, _) => key.as_ref(),
             _ => return None,
         };
-        Some((self.place(list).items().size().unwrap_or(Range::UNKNOWN), kind))
+        let size = match self.place(list) {
+            Place::Computed(_) => None,
+            place => place.items().size(),
+        };
+        Some((size.unwrap_or(Range::UNKNOWN), kind))
     }
 
     /// Functions for which Kubernetes has estimates of its own.

@@ -16,10 +16,11 @@ use crate::types::Type;
 
 pub fn estimate(checked: &Checked, variables: &[Variable]) -> Range {
     let count = checked.tree.len();
+    let computed = variables.first().map_or(Place::Unknown, |first| Place::Computed(&first.schema));
     let mut estimator = Estimator {
         checked,
         variables,
-        places: vec![Place::Unknown; count],
+        places: vec![computed; count],
         sizes: vec![None; count],
         entries: vec![None; count],
         locals: Vec::new(),
@@ -32,6 +33,9 @@ pub fn estimate(checked: &Checked, variables: &[Variable]) -> Range {
 enum Place<'a> {
     Unknown,
     Schema(&'a Schema),
+    /// No variable. Upstream takes the first step of a path for a variable's name, so whatever is within
+    /// such a value has this schema, the first variable's. Published rules depend on that.
+    Computed(&'a Schema),
     /// Keys of a map. Upstream declares them without a length.
     Keys,
 }
@@ -63,7 +67,7 @@ struct Estimator<'a> {
 impl<'a> Place<'a> {
     fn size(self) -> Option<Range> {
         match self {
-            Place::Unknown => None,
+            Place::Unknown | Place::Computed(_) => None,
             Place::Schema(schema) => Some(Range::up_to(schema.max())),
             Place::Keys => Some(Range::exactly(0)),
         }
@@ -71,6 +75,7 @@ impl<'a> Place<'a> {
 
     fn items(self) -> Self {
         match self {
+            Place::Computed(first) => Place::Schema(first),
             Place::Schema(schema) => match schema.shape() {
                 Shape::List(items, _) | Shape::Map(items) => Place::Schema(items),
                 _ => Place::Unknown,
@@ -81,6 +86,7 @@ impl<'a> Place<'a> {
 
     fn field(self, name: &str) -> Self {
         match self {
+            Place::Computed(first) => Place::Schema(first),
             Place::Schema(schema) => schema.member(name).map_or(Place::Unknown, Place::Schema),
             _ => Place::Unknown,
         }
@@ -223,6 +229,7 @@ impl<'a> Estimator<'a> {
         };
         let (keys, values) = (entries.map(|of| of.keys), entries.map(|of| of.values));
         let key_place = match range {
+            Place::Computed(first) => Place::Schema(first),
             Place::Schema(schema) if matches!(schema.shape(), Shape::Map(_)) => Place::Keys,
             _ => Place::Unknown,
         };
