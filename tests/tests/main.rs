@@ -4,6 +4,7 @@ mod bad_input;
 mod certificates;
 mod clean;
 mod ctl;
+mod custom_resources;
 mod etcdctl;
 mod images;
 mod kubectl;
