@@ -12,6 +12,7 @@
 
 pub mod access;
 pub mod admission;
+mod aggregation;
 mod authn;
 mod authz;
 mod bootstrap;
@@ -45,6 +46,7 @@ mod version;
 mod watch;
 mod websocket;
 
+pub use aggregation::proxy_client;
 pub use bootstrap::BootstrapError;
 pub use cache::ReflectorError;
 pub use chain::{Attributes, Authorizer, Path, ResourcePath};

@@ -7,7 +7,7 @@ mod policy;
 mod run;
 mod write;
 
-pub use api_services::keep as keep_api_services;
+pub use api_services::{keep as keep_api_services, report_availability};
 #[cfg(test)]
 pub use policy::parse_rule;
 pub use policy::{DefaultRoles, default_rules, reconcile as reconcile_roles};

@@ -14,7 +14,6 @@ use tokio::time::Instant;
 use super::deadline::deadline;
 use super::request_info::{Path, verb};
 use super::{authorization, body, gate, warnings};
-use crate::connect;
 use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
 use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
@@ -22,6 +21,7 @@ use crate::nonresource;
 use crate::registry::Query;
 use crate::rest::{self, Call, status_response};
 use crate::state::State;
+use crate::{aggregation, connect};
 
 const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
@@ -133,6 +133,9 @@ async fn answer(
     }
     let mut warnings = Vec::new();
     let work = async {
+        if let Some(remote) = aggregation::route(&state.registry, &uri_path) {
+            return aggregation::proxy(state, &remote, &identity, request).await;
+        }
         let (mut parts, body) = request.into_parts();
         let body = match parts.method {
             Method::GET | Method::HEAD => bytes::Bytes::new(),
