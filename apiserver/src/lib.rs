@@ -48,5 +48,6 @@ pub use cache::ReflectorError;
 pub use chain::{Attributes, Authorizer, BuiltinAuthorizer, Path, ResourcePath, Rules};
 pub use clock::{SharedSources, Sources, SystemSources};
 pub use config::{CertificateEnds, Config, DEFAULT_NODE_PORTS};
+pub use outbound::set_dialer;
 pub use server::{ApiServer, Error};
 pub use version::GIT_VERSION;

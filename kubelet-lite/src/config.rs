@@ -34,6 +34,8 @@ pub struct KubeletConfig {
     pub cluster_dns: Option<ClusterDns>,
     /// The resolver that pods inherit. Without, the host's, or the one behind its local stub.
     pub resolv_conf: Option<PathBuf>,
+    /// Manifest, or directory of manifests, of static pods.
+    pub static_pod_path: Option<PathBuf>,
     pub clock: Clock,
 }
 
@@ -83,6 +85,7 @@ impl KubeletConfig {
             taints: Vec::new(),
             cluster_dns: None,
             resolv_conf: None,
+            static_pod_path: None,
             clock: system_clock(),
         }
     }

@@ -19,6 +19,7 @@ use futures::StreamExt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
+use tokio::sync::watch;
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -27,6 +28,7 @@ use crate::layout::Layout;
 use crate::node::machine::Capacity;
 use crate::node::registration::Registration;
 use crate::pod::handle::Handle;
+use crate::pod::image_gc;
 use crate::pod::pull_records::PullRecords;
 use crate::pod::references::ReferenceCache;
 use crate::pod::service_cache::ServiceCache;
@@ -34,6 +36,8 @@ use crate::pod::shared::Shared;
 use crate::pod::types::Pod;
 use crate::pod::worker::Worker;
 use crate::runtime::Runtime;
+use crate::static_pods::manifest::{self, Manifests};
+use crate::static_pods::mirror;
 
 /// Interval of the search for orphaned pods, a safety net.
 const RELIST_EVERY: Duration = Duration::from_secs(30);
@@ -47,7 +51,7 @@ impl Registry {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn get(&self, uid: &str) -> Option<Arc<Handle>> {
+    pub fn get(&self, uid: &str) -> Option<Arc<Handle>> {
         self.lock().get(uid).cloned()
     }
 
@@ -134,24 +138,44 @@ impl Kubelet {
             node_ip: config.node_ip.to_string(),
             allocatable: config.capacity.list(),
             pods: registry.clone(),
+            mirrors: watch::Sender::default(),
             resizing: tokio::sync::Mutex::default(),
             id_prefix,
             client,
             events,
             config,
         });
+        let manifests = watch::Sender::new(Manifests::new());
+        let (path, node) = (&shared.config.static_pod_path, &shared.config.node_name);
+        // Before the first search for orphans, which they would be taken for.
+        manifests.send_replace(
+            path.iter().flat_map(|path| manifest::read(path, node, &Manifests::new())).collect(),
+        );
         let pods = Pods {
-            shared,
+            shared: shared.clone(),
+            manifests: manifests.subscribe(),
             registry,
             workers: JoinSet::new(),
             owners: HashMap::new(),
             cancel: cancel.clone(),
         };
-        tokio::join!(registration.run(cancel, registered), pods.run());
+        let upkeep = cancel.run_until_cancelled(Box::pin(keep_up(&shared, manifests)));
+        tokio::join!(registration.run(cancel.clone(), registered), pods.run(), upkeep);
     }
 }
 
+/// Static pods' files and mirrors, and unused images.
+async fn keep_up(shared: &Shared, manifests: watch::Sender<Manifests>) {
+    let files = async {
+        if let Some(path) = &shared.config.static_pod_path {
+            manifest::follow(path, &shared.config.node_name, &manifests).await;
+        }
+    };
+    tokio::join!(files, mirror::run(shared, manifests.subscribe()), image_gc::run(shared));
+}
+
 struct Pods {
+    manifests: watch::Receiver<Manifests>,
     shared: Arc<Shared>,
     registry: Registry,
     workers: JoinSet<()>,
@@ -172,6 +196,7 @@ impl Pods {
         let cancel = self.cancel.clone();
         let mut listed: Option<HashSet<String>> = None;
         let mut synced = false;
+        self.sync_static();
         loop {
             tokio::select! {
                 () = cancel.cancelled() => break,
@@ -190,6 +215,7 @@ impl Pods {
                         handle.wake();
                     }
                 }
+                Ok(()) = self.manifests.changed() => self.sync_static(),
                 _ = relist.tick() => if synced {
                     self.end_orphans().await;
                 },
@@ -215,14 +241,20 @@ impl Pods {
             }
             Ok(watcher::Event::InitDone) => {
                 let listed = listed.take().unwrap_or_default();
-                let handles: Vec<_> = self.registry.lock().clone().into_iter().collect();
-                for (_, handle) in handles.into_iter().filter(|(uid, _)| !listed.contains(uid)) {
-                    handle.mark_gone();
+                for handle in self.registry.all() {
+                    let pod = handle.pod();
+                    if !pod.is_static && !listed.contains(pod.uid()) {
+                        handle.mark_gone();
+                    }
                 }
+                self.shared
+                    .mirrors
+                    .send_modify(|all| all.retain(|_, pod| listed.contains(pod.uid())));
                 return true;
             }
             Ok(watcher::Event::Apply(pod)) => self.upsert(pod),
             Ok(watcher::Event::Delete(pod)) => {
+                self.shared.mirrors.send_if_modified(|all| all.remove(&pod.key()).is_some());
                 if let Some(handle) = self.registry.get(pod.uid()) {
                     handle.mark_gone();
                 }
@@ -236,9 +268,31 @@ impl Pods {
 
     fn upsert(&mut self, pod: Pod) {
         let pod = Arc::new(pod);
+        if pod.annotation(mirror::ANNOTATION).is_some() {
+            return self.shared.mirrors.send_modify(|all| _ = all.insert(pod.key(), pod));
+        }
         match self.registry.get(pod.uid()) {
             Some(handle) => handle.update(pod),
             None => self.start(pod, false),
+        }
+    }
+
+    /// A changed static pod starts once the old one has ended: they may need the same ports and files.
+    fn sync_static(&mut self) {
+        if self.shared.config.static_pod_path.is_none() {
+            return;
+        }
+        let mut wanted = self.manifests.borrow().clone();
+        for handle in self.registry.all().iter().filter(|handle| handle.pod().is_static) {
+            let pod = handle.pod();
+            if wanted.remove(&pod.key()).is_none_or(|manifest| manifest.pod.uid() != pod.uid()) {
+                handle.mark_gone();
+            }
+        }
+        for manifest in wanted.into_values() {
+            if self.registry.get(manifest.pod.uid()).is_none() {
+                self.start(manifest.pod, false);
+            }
         }
     }
 
@@ -268,6 +322,7 @@ impl Pods {
             return;
         }
         self.registry.lock().remove(&uid);
+        self.sync_static();
     }
 
     /// Stops pods of the runtime that the API does not bind to this node, and removes directories of

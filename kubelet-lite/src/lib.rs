@@ -14,6 +14,7 @@ pub mod probe;
 pub mod rest;
 pub mod runtime;
 pub mod server;
+mod static_pods;
 mod streaming;
 mod user_namespace;
 pub mod volume;

@@ -25,6 +25,12 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
         if !text(pod, "spec.serviceAccountName").is_empty() {
             return Err(request.forbid("a mirror pod may not reference service accounts"));
         }
+        // Its node could read whatever it refers to.
+        if let Some(field) = reference_in(&pod["spec"]) {
+            return Err(
+                request.forbid(&format!("a mirror pod may not reference objects, as {field} does"))
+            );
+        }
         return Ok(());
     }
     let name = match text(pod, "spec.serviceAccountName") {
@@ -63,6 +69,21 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
         mount_token(&mut pod["spec"]);
     }
     Ok(())
+}
+
+/// The first field of a pod's spec that names another object.
+fn reference_in(value: &Value) -> Option<&'static str> {
+    const FIELDS: &str = "azureFile clusterTrustBundle configMap configMapKeyRef configMapRef csi ephemeral \
+        imagePullSecrets persistentVolumeClaim podCertificate resourceClaims secret secretKeyRef \
+        secretRef serviceAccountToken";
+    match value {
+        Value::Array(list) => list.iter().find_map(reference_in),
+        Value::Object(fields) => FIELDS
+            .split(' ')
+            .find(|name| value[name].is_object() || !items(value, name).is_empty())
+            .or_else(|| fields.values().find_map(reference_in)),
+        _ => None,
+    }
 }
 
 /// Idempotent. A container's own mount at the token's path wins.
@@ -162,9 +183,13 @@ mod tests {
     #[test]
     fn mirror_pods_have_none() {
         let world = World::default().namespace("default", "Active");
-        let mirror = json!({"metadata": {"name": "p",
+        let mut mirror = json!({"metadata": {"name": "p",
             "annotations": {"kubernetes.io/config.mirror": "x"}}, "spec": {}});
-        let admitted = Case::new("", "pods").object(mirror).run(&world).expect("admitted");
+        let admitted = Case::new("", "pods").object(mirror.clone()).run(&world).expect("admitted");
         assert_eq!(admitted["spec"].get("serviceAccountName"), None);
+        mirror["spec"] = json!({"containers": [{"envFrom": [{"secretRef": {"name": "s"}}]}]});
+        assert!(
+            Case::new("", "pods").object(mirror).outcome(&world).ends_with("as secretRef does")
+        );
     }
 }

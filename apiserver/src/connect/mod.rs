@@ -2,9 +2,11 @@
 //!
 //! The apiserver finds the destination and relays bytes. The kubelet speaks the streaming protocols.
 
+mod discovery;
 mod links;
 mod pod_streams;
 mod proxy;
 mod serve;
 
+pub use discovery::subresources;
 pub use serve::{is_connect, read, serve};

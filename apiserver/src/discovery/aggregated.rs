@@ -55,7 +55,7 @@ fn resource_discovery(resource: &Resource) -> Value {
         entry["categories"] = json!(resource.categories);
     }
     if !resource.subresources.is_empty() {
-        let mut sorted: Vec<&Subresource> = resource.subresources.iter().collect();
+        let mut sorted = crate::connect::subresources(resource);
         sorted.sort_by(|a, b| a.name.cmp(&b.name));
         entry["subresources"] =
             sorted.iter().map(|subresource| subresource_discovery(resource, subresource)).collect();

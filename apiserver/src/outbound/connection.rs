@@ -1,12 +1,13 @@
 //! HTTP/1.1 connections to other servers.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::{ServerTrust, client_config_trusting};
+use futures::future::BoxFuture;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
@@ -19,6 +20,16 @@ use super::Error;
 
 /// Time limit for the TCP and TLS handshakes together.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Opens a TCP connection to a host and a port.
+pub type Dialer = for<'a> fn(&'a str, u16) -> BoxFuture<'a, std::io::Result<TcpStream>>;
+
+static DIALER: OnceLock<Dialer> = OnceLock::new();
+
+/// For a process whose pods are in another network namespace than itself. The first call counts.
+pub fn set_dialer(dialer: Dialer) {
+    let _ = DIALER.set(dialer);
+}
 
 /// A server to connect to.
 #[derive(Clone, Debug)]
@@ -65,7 +76,11 @@ impl Destination {
 
     async fn open(&self) -> Result<SendRequest<Body>, Error> {
         let refused = |source| Error::Connect { address: self.authority(), source };
-        let stream = TcpStream::connect((self.host.as_str(), self.port)).await.map_err(refused)?;
+        let stream = match DIALER.get() {
+            Some(dial) => dial(&self.host, self.port).await,
+            None => TcpStream::connect((self.host.as_str(), self.port)).await,
+        };
+        let stream = stream.map_err(refused)?;
         stream.set_nodelay(true).map_err(refused)?;
         let stream = match &self.tls {
             None => Either::Left(stream),

@@ -57,6 +57,9 @@ pub struct Options {
     /// Resolver configuration that pods inherit [default: the host's]
     #[arg(long, value_name = "FILE", value_parser = existing)]
     pub resolv_conf: Option<PathBuf>,
+    /// Manifest, or directory of manifests, of static pods
+    #[arg(long, value_name = "PATH", value_parser = existing)]
+    pub pod_manifest_path: Option<PathBuf>,
     /// Labels to register the node with: a=b,c=d
     #[arg(long, value_name = "LABELS", value_delimiter = ',', value_parser = label)]
     pub node_labels: Vec<(String, String)>,

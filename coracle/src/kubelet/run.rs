@@ -124,6 +124,7 @@ impl Node<'_> {
             KubeletConfig::new(name, connector, plan.runtime, root, self.node_ip, port);
         config.pod_cidr = plan.pod_cidr;
         config.resolv_conf = self.options.resolv_conf.clone();
+        config.static_pod_path = self.options.pod_manifest_path.clone();
         config.labels = self.options.labels();
         config.taints = self.options.register_with_taints.clone();
         config.cluster_dns = self.options.dns();

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use crate::exit::Usage;
 
-const FLAGS: [&str; 63] = [
+const FLAGS: [&str; 62] = [
     "allowed-unsafe-sysctls",
     "anonymous-auth",
     "authentication-token-webhook",
@@ -52,7 +52,6 @@ const FLAGS: [&str; 63] = [
     "manifest-url",
     "memory-manager-policy",
     "node-status-update-frequency",
-    "pod-manifest-path",
     "pod-max-pids",
     "protect-kernel-defaults",
     "provider-id",

@@ -160,6 +160,7 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
     if rootless::is_entered() {
         node_netns::separate(&rootless::network_directory(&data_dir.runtime()))
             .context("cannot create the network of the pods")?;
+        apiserver::set_dialer(|host, port| Box::pin(node_netns::connect(host, port)));
     }
     match runtime_kind(requested)? {
         RuntimeKind::None => Ok(Vec::new()),

@@ -11,6 +11,7 @@ pub mod env;
 pub mod expand;
 pub mod field;
 pub mod handle;
+pub mod image_gc;
 pub mod plan;
 pub mod publish;
 pub mod pull_records;

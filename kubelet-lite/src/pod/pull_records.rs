@@ -115,6 +115,11 @@ impl PullRecords {
         Ok(Pulling { records: self, image: image.to_owned(), is_kept: false })
     }
 
+    /// Time since the last pull of an image; `None` for one that was imported or is built in.
+    pub(super) fn age(&self, id: &str) -> Option<std::time::Duration> {
+        fs::metadata(self.pulled(id)).ok()?.modified().ok()?.elapsed().ok()
+    }
+
     /// Forgets images other than those with these ids.
     pub(super) fn retain(&self, ids: &[String]) {
         let _guard = self.lock();

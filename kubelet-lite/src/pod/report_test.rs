@@ -107,7 +107,7 @@ fn a_running_pod_tells_all() {
         status["containerStatuses"],
         json!([{
             "name": "c", "image": "i", "imageID": "i@sha256:0", "containerID": "x://c0",
-            "ready": true, "started": true, "restartCount": 0, "lastState": {},
+            "ready": true, "started": true, "restartCount": 0, "resources": {}, "lastState": {},
             "state": {"running": {"startedAt": "1970-01-01T00:00:02Z"}}
         }])
     );

@@ -64,6 +64,14 @@ impl Worker {
         if !publish::differs(&pod.status, &want) {
             return true;
         }
+        if pod.is_static {
+            self.handle.set_reported(Arc::new(want.clone()));
+            let mut next = Pod { status: want, ..Pod::clone(pod) };
+            next.metadata.resource_version = Some((pod.resource_version() + 1).to_string());
+            self.handle.update(Arc::new(next));
+            self.shared.mirrors.send_modify(|_| ());
+            return true;
+        }
         // The API stored something else than was written: do not write it again.
         let published = self.last_write.as_ref().is_some_and(|(version, status)| {
             *version == pod.resource_version() && !publish::differs(status, &want)

@@ -11,6 +11,7 @@ use super::types::Pod;
 use crate::config::KubeletConfig;
 use crate::kubelet::Registry;
 use crate::layout::Layout;
+use crate::static_pods::mirror::Mirrors;
 
 pub struct Shared {
     pub config: KubeletConfig,
@@ -19,6 +20,8 @@ pub struct Shared {
     pub layout: Layout,
     /// All pods of the node.
     pub pods: Registry,
+    /// Also marked as changed when the status of a static pod does.
+    pub mirrors: tokio::sync::watch::Sender<Mirrors>,
     /// Held by a resize from its check to its end, so that two do not take the same room.
     pub resizing: tokio::sync::Mutex<()>,
     pub references: ReferenceCache,

@@ -305,12 +305,10 @@ impl Worker {
     ) -> Result<ContainerConfig, Refusal> {
         let refuse = |message: String| Refusal::new("CreateContainerConfigError", message);
         let references = self.references(pod).await.map_err(refuse)?;
-        let services = self
-            .shared
-            .services
-            .list(pod.namespace())
-            .await
-            .map_err(|error| refuse(error.to_string()))?;
+        let services = match self.shared.services.list(pod.namespace()).await {
+            Err(_) if pod.is_static => Vec::new(), // It may be the apiserver.
+            listed => listed.map_err(|error| refuse(error.to_string()))?,
+        };
         let shared = self.shared.clone();
         let (pod, sandbox, spec, image) =
             (pod.clone(), sandbox.clone(), spec.clone(), image.clone());

@@ -30,6 +30,8 @@ pub struct Pod {
     pub metadata: ObjectMeta,
     pub spec: PodSpec,
     pub status: PodStatus,
+    /// True for a pod from a file on the node.
+    pub is_static: bool,
 }
 
 impl<'de> Deserialize<'de> for Pod {
@@ -49,7 +51,12 @@ impl<'de> Deserialize<'de> for Pod {
         }
         drop_nulls(&mut value);
         let fields = Fields::deserialize(value).map_err(de::Error::custom)?;
-        Ok(Self { metadata: fields.metadata, spec: fields.spec, status: fields.status })
+        Ok(Self {
+            metadata: fields.metadata,
+            spec: fields.spec,
+            status: fields.status,
+            is_static: false,
+        })
     }
 }
 
@@ -93,6 +100,10 @@ impl Pod {
     /// `namespace/name`, for logs.
     pub fn key(&self) -> String {
         format!("{}/{}", self.namespace(), self.name())
+    }
+
+    pub fn annotation(&self, name: &str) -> Option<&str> {
+        self.metadata.annotations.as_ref()?.get(name).map(String::as_str)
     }
 
     pub fn is_deleted(&self) -> bool {

@@ -1,5 +1,6 @@
 //! A worker's care for its pod's volumes: setup, refresh and removal.
 
+use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -105,7 +106,11 @@ impl Worker {
         let work = move || {
             let context =
                 Context { pod: &pod, references: &references, allocatable: &shared.allocatable };
-            std::fs::create_dir_all(shared.layout.pod(pod.uid()))
+            // Tokens and Secrets are for the pod, not for other users of the host.
+            std::fs::DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(shared.layout.pod(pod.uid()))
                 .and_then(|()| std::fs::create_dir_all(shared.layout.pod_logs(&pod)))
                 .map_err(|error| error.to_string())?;
             setup::set_up(&shared.layout, &context, &stamp).map_err(|error| error.to_string())

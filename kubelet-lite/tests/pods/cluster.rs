@@ -82,9 +82,14 @@ impl Cluster {
     }
 
     pub async fn kubelet_at(&self, port: u16) -> Running {
+        self.kubelet_with(|config| config.kubelet_port = port).await
+    }
+
+    pub async fn kubelet_with(&self, change: impl FnOnce(&mut KubeletConfig)) -> Running {
         let ip = Ipv4Addr::new(127, 0, 0, 1).into();
         let (connector, runtime) = (self.connector.clone(), self.runtime.clone());
-        let config = KubeletConfig::new("n1", connector, runtime, self.files.path(), ip, port);
+        let mut config = KubeletConfig::new("n1", connector, runtime, self.files.path(), ip, 10250);
+        change(&mut config);
         let kubelet = Kubelet::new(config);
         let (node, mut registered) = (kubelet.handle(), kubelet.registered());
         let cancel = CancellationToken::new();

@@ -8,3 +8,5 @@ mod logs;
 mod node;
 mod real;
 mod recorder;
+mod static_pods;
+mod tokens;

@@ -1,0 +1,144 @@
+//! Manifests of static pods, read from files.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::decode::{Format, decode};
+use api::resource::fields::{text, text_or};
+use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
+use serde::Deserialize;
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+use tokio::io::AsyncReadExt;
+use tokio::sync::watch;
+
+use crate::pod::references::referenced_by;
+use crate::pod::types::Pod;
+use crate::runtime::Pipe;
+
+/// Interval of reads without a notification, as upstream: a directory may be replaced as a whole.
+const REREAD_INTERVAL: Duration = Duration::from_secs(20);
+/// Time for an editor to finish replacing a file.
+const SETTLE: Duration = Duration::from_millis(100);
+
+#[derive(Clone)]
+pub struct Manifest {
+    file: PathBuf,
+    /// Its uid is a hash of the content, so a changed file is another pod.
+    pub pod: Arc<Pod>,
+    pub object: Arc<Value>,
+}
+
+/// By `namespace/name`.
+pub type Manifests = BTreeMap<String, Manifest>;
+
+/// Keeps `manifests` up to date. Never returns.
+pub async fn follow(path: &Path, node: &str, manifests: &watch::Sender<Manifests>) {
+    loop {
+        let changes = notifications(path);
+        manifests.send_modify(|known| *known = read(path, node, known));
+        let changed = async {
+            match changes {
+                Ok(mut changes) => changes.read(&mut [0; 1024]).await,
+                Err(_) => std::future::pending().await,
+            }
+        };
+        let _ = tokio::time::timeout(REREAD_INTERVAL, changed).await;
+        tokio::time::sleep(SETTLE).await;
+    }
+}
+
+fn notifications(path: &Path) -> std::io::Result<Pipe> {
+    let fd = inotify::init(CreateFlags::CLOEXEC)?;
+    inotify::add_watch(
+        &fd,
+        path,
+        WatchFlags::CLOSE_WRITE | WatchFlags::MOVE | WatchFlags::CREATE | WatchFlags::DELETE,
+    )?;
+    Pipe::new(fd)
+}
+
+/// A file with a fault is logged, and its `known` pod goes on running.
+pub fn read(path: &Path, node: &str, known: &Manifests) -> Manifests {
+    let mut files: Vec<PathBuf> = match std::fs::read_dir(path) {
+        Ok(entries) => {
+            let visible = entries
+                .flatten()
+                .filter(|entry| !entry.file_name().to_string_lossy().starts_with('.'));
+            visible.map(|entry| entry.path()).collect()
+        }
+        Err(_) if path.is_dir() => return known.clone(),
+        Err(_) => vec![path.to_owned()],
+    };
+    files.sort();
+    let mut manifests = Manifests::new();
+    for file in files.iter().filter(|file| file.is_file()) {
+        let content = textfile::read(file).map_err(|error| error.to_string());
+        let parsed = content.and_then(|content| parse(file, &content, node));
+        let parsed = parsed.inspect_err(
+            |error| tracing::warn!(file = %file.display(), error, "invalid static pod"),
+        );
+        if let Some(manifest) =
+            parsed.ok().or_else(|| known.values().find(|old| old.file == *file).cloned())
+        {
+            manifests.entry(manifest.pod.key()).or_insert(manifest);
+        }
+    }
+    manifests
+}
+
+fn parse(file: &Path, content: &str, node: &str) -> Result<Manifest, String> {
+    let mut object =
+        decode(Format::Yaml, content.as_bytes()).map_err(|error| error.to_string())?.object;
+    if (text(&object, "apiVersion"), text(&object, "kind")) != ("v1", "Pod") {
+        return Err("expected apiVersion v1 and kind Pod".to_owned());
+    }
+    complete(&mut object, node)?;
+    let mut pod = Pod::deserialize(&object).map_err(|error| error.to_string())?;
+    if !referenced_by(&pod).is_empty()
+        || pod.spec.service_account_name.is_some()
+        || pod.spec.volumes.iter().any(|volume| volume.is_claimed())
+    {
+        return Err(
+            "static pods may not reference ConfigMaps, Secrets, claims or accounts".to_owned()
+        );
+    }
+    pod.is_static = true;
+    pod.metadata.uid = pod.annotation(HASH).map(str::to_owned);
+    Ok(Manifest { file: file.to_owned(), pod: Arc::new(pod), object: Arc::new(object) })
+}
+
+const HASH: &str = "kubernetes.io/config.hash";
+
+/// Names, defaults and validates the pod as the API would.
+fn complete(object: &mut Value, node: &str) -> Result<(), String> {
+    let schema = api::schema::lookup("", "v1", "Pod").expect("the table has pods");
+    let row = api::resource::builtin()
+        .into_iter()
+        .find(|row| row.kind == "Pod")
+        .expect("the table has pods");
+    schema.check_types(object).map_err(|error| error.to_string())?;
+    let hash = format!("{:.32x}", Sha256::digest(format!("{node} {object}")));
+    object["status"].take();
+    object["spec"]["nodeName"] = node.into();
+    object["metadata"] = serde_json::json!({
+        "name": format!("{}-{node}", text(object, "metadata.name")),
+        "namespace": text_or(object, "metadata.namespace", "default"),
+        "labels": object["metadata"]["labels"],
+        "annotations": object["metadata"]["annotations"],
+    });
+    object["metadata"]["annotations"][HASH] = hash.into();
+    object["metadata"]["annotations"]["kubernetes.io/config.source"] = "file".into();
+    api::object::drop_nulls(object);
+    schema.prune(object);
+    schema.default(object);
+    row.strategy.default(object);
+    let faults = api::validation::metadata::validate(object, true, row.name_check);
+    faults
+        .into_iter()
+        .chain(row.validate(object))
+        .next()
+        .map_or(Ok(()), |fault| Err(fault.to_string()))
+}

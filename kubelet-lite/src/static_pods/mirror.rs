@@ -1,0 +1,86 @@
+//! Mirror pods: the API's view of static pods. They are never run, and deleting one only renews it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::resource::fields::items;
+use serde_json::{Value, json};
+use tokio::sync::watch;
+
+use super::manifest::{Manifest, Manifests};
+use crate::pod::publish;
+use crate::pod::shared::Shared;
+use crate::pod::types::Pod;
+use crate::rest::{self, PatchKind};
+
+/// Its value is the uid of the static pod.
+pub const ANNOTATION: &str = "kubernetes.io/config.mirror";
+
+const RETRY: Duration = Duration::from_secs(2);
+
+/// The node's mirror pods in the API, by `namespace/name`.
+pub type Mirrors = BTreeMap<String, Arc<Pod>>;
+
+pub async fn run(shared: &Shared, mut manifests: watch::Receiver<Manifests>) {
+    let mut mirrors = shared.mirrors.subscribe();
+    loop {
+        let wanted = manifests.borrow_and_update().clone();
+        let present = mirrors.borrow_and_update().clone();
+        let mut results = Vec::new();
+        for (key, mirror) in &present {
+            results.push((key, update(shared, mirror, wanted.get(key)).await));
+        }
+        for (key, manifest) in wanted.iter().filter(|(key, _)| !present.contains_key(*key)) {
+            results.push((key, create(shared, manifest).await));
+        }
+        results.retain(|(_, result)| result.is_err());
+        for (pod, result) in &results {
+            // After a conflict the watch brings what is there.
+            if let Err(error) = result
+                && rest::code(error) != Some(409)
+            {
+                tracing::warn!(pod, %error, "mirror pod not written");
+            }
+        }
+        tokio::select! {
+            Ok(()) = manifests.changed() => {}
+            _ = mirrors.changed() => {}
+            () = tokio::time::sleep(RETRY), if !results.is_empty() => {}
+        }
+    }
+}
+
+async fn create(shared: &Shared, manifest: &Manifest) -> kube::Result<()> {
+    let name = &shared.config.node_name;
+    let node: Value = rest::get(&shared.client, &format!("/api/v1/nodes/{name}")).await?;
+    let mut mirror = Value::clone(&manifest.object);
+    mirror["metadata"]["annotations"][ANNOTATION] = manifest.pod.uid().into();
+    mirror["metadata"]["ownerReferences"] = json!([{"apiVersion": "v1", "kind": "Node",
+        "name": name, "uid": node["metadata"]["uid"], "controller": true}]);
+    // No taint evicts a static pod.
+    let always = [json!({"operator": "Exists", "effect": "NoExecute"})];
+    mirror["spec"]["tolerations"] = [items(&mirror, "spec.tolerations"), &always].concat().into();
+    let path = format!("/api/v1/namespaces/{}/pods", manifest.pod.namespace());
+    rest::create::<Value>(&shared.client, &path, &mirror).await.map(drop)
+}
+
+/// Copies the status, or deletes a mirror that is out of date.
+async fn update(shared: &Shared, mirror: &Pod, manifest: Option<&Manifest>) -> kube::Result<()> {
+    let path = format!("/api/v1/namespaces/{}/pods/{}", mirror.namespace(), mirror.name());
+    let uid = manifest.map(|manifest| manifest.pod.uid());
+    let Some(uid) = uid.filter(|_| uid == mirror.annotation(ANNOTATION) && !mirror.is_deleted())
+    else {
+        let options = json!({"apiVersion": "v1", "kind": "DeleteOptions",
+            "gracePeriodSeconds": 0, "preconditions": {"uid": mirror.uid()}});
+        return rest::delete(&shared.client, &path, &options).await;
+    };
+    let status = shared.pods.get(uid).and_then(|handle| handle.reported());
+    let Some(status) = status.filter(|status| publish::differs(&mirror.status, status)) else {
+        return Ok(());
+    };
+    let patch = publish::patch(mirror.uid(), &mirror.status, &status);
+    rest::patch::<Pod>(&shared.client, &format!("{path}/status"), PatchKind::Strategic, &patch)
+        .await
+        .map(drop)
+}
