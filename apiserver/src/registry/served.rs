@@ -17,6 +17,8 @@ use crate::{discovery, openapi};
 pub struct Served {
     /// By group, version and plural.
     kinds: HashMap<(String, String, String), Arc<Kind>>,
+    /// The kinds that are no views, by plural: admission looks up several for each write.
+    resources: OnceLock<HashMap<String, Vec<Arc<Kind>>>>,
     rows: Vec<Arc<Resource>>,
     remotes: Remotes,
     /// Address of the server in `/api`.
@@ -81,7 +83,14 @@ impl Served {
 
     /// A resource by group and plural, in its stored version.
     pub fn resource(&self, group: &str, plural: &str) -> Option<&Arc<Kind>> {
-        self.kinds.values().find(|kind| kind.is(group, plural) && kind.row.conversion.is_none())
+        let resources = self.resources.get_or_init(|| {
+            let mut resources = HashMap::<String, Vec<Arc<Kind>>>::new();
+            for kind in self.kinds.values().filter(|kind| kind.row.conversion.is_none()) {
+                resources.entry(kind.row.plural.to_string()).or_default().push(kind.clone());
+            }
+            resources
+        });
+        resources.get(plural)?.iter().find(|kind| kind.row.group == group)
     }
 
     pub fn kinds(&self) -> impl Iterator<Item = &Arc<Kind>> {

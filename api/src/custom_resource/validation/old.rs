@@ -1,5 +1,7 @@
 //! The stored values that belong to those being validated.
 
+use std::collections::HashMap;
+
 use serde_json::Value;
 
 use crate::custom_resource::schema::{ListType, Schema};
@@ -22,14 +24,18 @@ impl<'a> Old<'a> {
         Self(self.0.filter(|_| !schema.atomic).and_then(|old| old.get(name)))
     }
 
-    pub(super) fn element(self, schema: &Schema, element: &Value) -> Self {
-        let ListType::Map(keys) = &schema.list else { return Self(None) };
-        let key = |element: &Value, key: &str| match element.get(key) {
-            Some(value) => Some(value.clone()),
-            // A key with a default may be absent in what was stored before.
-            None => schema.items.as_ref()?.property(key)?.default.as_deref().cloned(),
+    /// The old value of each of `elements`.
+    pub(super) fn elements(self, schema: &Schema, elements: &[Value]) -> Vec<Self> {
+        let (ListType::Map(keys), Some(Value::Array(before))) = (&schema.list, self.0) else {
+            return vec![Self(None); elements.len()];
         };
-        let is_same = |old: &&Value| keys.iter().all(|name| key(old, name) == key(element, name));
-        Self(self.0.and_then(Value::as_array).and_then(|elements| elements.iter().find(is_same)))
+        // A key with a default may be absent in what was stored before.
+        let default = |key: &str| schema.items.as_ref()?.property(key)?.default.as_deref();
+        let identity = |element: &Value| -> Vec<Option<String>> {
+            let values = keys.iter().map(|key| element.get(&**key).or_else(|| default(key)));
+            values.map(|value| value.map(Value::to_string)).collect()
+        };
+        let before: HashMap<_, _> = before.iter().rev().map(|old| (identity(old), old)).collect();
+        elements.iter().map(|element| Self(before.get(&identity(element)).copied())).collect()
     }
 }

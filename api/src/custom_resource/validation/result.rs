@@ -4,6 +4,9 @@ use serde_json::Value;
 
 use crate::validation::{FieldError, FieldErrorReason};
 
+/// Errors reported of one object. Each new one is compared with those before it.
+const MAX_ERRORS: usize = 1000;
+
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
     pub(super) errors: Vec<FieldError>,
@@ -19,7 +22,7 @@ impl Outcome {
 
     /// Adds an error, unless there is an equal one.
     pub(super) fn add(&mut self, error: FieldError) {
-        if !self.errors.contains(&error) {
+        if self.errors.len() < MAX_ERRORS && !self.errors.contains(&error) {
             self.errors.push(error);
         }
     }

@@ -158,10 +158,11 @@ impl Validator<'_> {
         old: Old<'_>,
     ) -> Outcome {
         let mut outcome = Outcome { matches: 2, ..Outcome::default() };
+        let before = old.elements(schema, elements);
         for (index, element) in elements.iter().enumerate() {
             let Some(items) = &schema.items else { break };
             let length = self.path.enter(Step::Index(index));
-            outcome.merge(self.check(items, element, old.element(schema, element)));
+            outcome.merge(self.check(items, element, before[index]));
             self.path.leave(length);
         }
         let count = elements.len() as i64;
