@@ -25,4 +25,4 @@ pub use role::ClusterRole;
 pub use service::{Service, ServicePort};
 pub use storage::{AttributesClass, Claim, Volume};
 pub use template::Template;
-pub use workload::{Deployment, ReplicaSet, ReplicationController};
+pub use workload::{Deployment, ReplicaSet, ReplicationController, UpdateStrategy};
