@@ -11,6 +11,7 @@ use ipnet::Ipv4Net;
 use store::Store;
 
 use crate::access::Access;
+use crate::admission::Plugins;
 use crate::clock::{SharedSources, SystemSources};
 use crate::compaction;
 
@@ -44,6 +45,7 @@ pub struct Config {
     pub min_request_timeout: Duration,
     /// Interval at which the store's history is compacted; zero for never.
     pub compaction_interval: Duration,
+    pub plugins: Plugins,
     pub rows: Vec<Arc<Resource>>,
     pub sources: SharedSources,
 }
@@ -63,6 +65,7 @@ impl Config {
             certificate_ends: None,
             min_request_timeout: DEFAULT_MIN_REQUEST_TIMEOUT,
             compaction_interval: compaction::INTERVAL,
+            plugins: Plugins::default(),
             rows: api::resource::builtin(),
             sources: Arc::new(SystemSources),
         }

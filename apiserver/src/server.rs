@@ -58,6 +58,7 @@ impl ApiServer {
             config.sources.clone(),
             authorizer.clone(),
             config.advertise.to_string(),
+            config.plugins.clone(),
         ));
         authorizer.start(&config.access.authorizers, &registry);
         let token_keys = match config.token_keys {

@@ -16,6 +16,7 @@
 //! `syntax` makes a tree of a text, `check` gives it types, `plan` prepares it, `evaluate` runs it
 //! over JSON, which is never copied. `library` has the functions, `cost` the estimates and charges.
 
+pub mod admission;
 mod check;
 mod cost;
 mod environment;

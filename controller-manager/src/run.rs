@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Identity that fills the shared caches, as for upstream's informers.
-fn reader() -> Identity {
+pub(crate) fn reader() -> Identity {
     Identity::new("system:kube-controller-manager", &["system:authenticated"])
 }
 
@@ -57,6 +57,11 @@ pub async fn run(config: Config, cancel: CancellationToken) {
     start(Box::pin(garbage_collector::run(context.clone())));
     start(Box::pin(namespace::run(context.clone())));
     start(Box::pin(pod_gc::run(context.clone())));
+    start(Box::pin(crate::resource_quota::run(context.clone())));
+    start(Box::pin(crate::disruption::run(context.clone())));
+    start(Box::pin(crate::disruption::run_stale_conditions(context.clone())));
+    start(Box::pin(crate::policy_status::run(context.clone())));
+    start(Box::pin(crate::service_cidr::run(context.clone())));
     start(Box::pin(storage_protection::run(context.clone())));
     start(Box::pin(node_lifecycle::run_monitor(context.clone())));
     start(Box::pin(node_lifecycle::run_eviction(context.clone())));

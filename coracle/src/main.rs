@@ -3,6 +3,7 @@
 //! A pod's shim must fork before any thread exists, so `main` checks for it first, before an async runtime
 //! is created.
 
+mod admission_plugins;
 mod apiserver;
 mod broken_pipe;
 mod clean;

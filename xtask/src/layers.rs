@@ -26,7 +26,7 @@ const MAY_USE: [(&str, &[&str]); 25] = [
     ("client", &["api", "certs", "textfile"]),
     ("apiserver", &["api", "cel", "certs", "http-server", "store", "textfile"]),
     ("dns", &["certs", "client", "http-server", "textfile"]),
-    ("controller-manager", &["api", "certs", "client"]),
+    ("controller-manager", &["api", "cel", "certs", "client"]),
     ("scheduler", &["api", "client"]),
     ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
     ("ctl", &["certs", "store-proto", "textfile"]),

@@ -17,6 +17,7 @@ mod binding;
 mod builder;
 mod cell;
 pub mod certificate_signing_request;
+pub mod condition;
 mod config_map;
 mod conversion;
 mod deployment;

@@ -31,6 +31,31 @@ pub enum Reason {
 }
 
 impl Reason {
+    /// `Unknown` for a text that is no standard reason.
+    pub fn parse(text: &str) -> Self {
+        let known = [
+            Self::Unauthorized,
+            Self::Forbidden,
+            Self::NotFound,
+            Self::AlreadyExists,
+            Self::Conflict,
+            Self::Gone,
+            Self::Expired,
+            Self::Invalid,
+            Self::ServerTimeout,
+            Self::Timeout,
+            Self::TooManyRequests,
+            Self::BadRequest,
+            Self::MethodNotAllowed,
+            Self::NotAcceptable,
+            Self::RequestEntityTooLarge,
+            Self::UnsupportedMediaType,
+            Self::InternalError,
+            Self::ServiceUnavailable,
+        ];
+        known.into_iter().find(|reason| reason.as_str() == text).unwrap_or(Self::Unknown)
+    }
+
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Unknown => "",

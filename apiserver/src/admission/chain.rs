@@ -1,40 +1,160 @@
-//! Order of the admission plug-ins.
+//! Names and order of the admission plug-ins, and the choice among them.
+
+use std::collections::BTreeSet;
 
 use api::Status;
 
 use super::{
-    Lister, Request, certificate_approval, certificate_signing, certificate_subject,
-    default_toleration_seconds, device_admin_access, limit_ranger, namespace_lifecycle,
-    node_restriction, pod_security, priority, runtime_class, service_account, storage,
-    taint_nodes_by_condition,
+    Lister, Operation, Request, always_pull_images, certificate_approval, certificate_signing,
+    certificate_subject, default_ingress_class, default_toleration_seconds, deny_external_ips,
+    device_admin_access, limit_ranger, namespace_lifecycle, node_restriction, pod_resize,
+    pod_security, pod_topology_labels, priority, runtime_class, service_account, storage,
+    taint_nodes_by_condition, trust_bundle_attest,
 };
 
 type Plugin = fn(&mut Request<'_>, &dyn Lister) -> Result<(), Status>;
 
-const CHAIN: [Plugin; 14] = [
-    namespace_lifecycle::admit,
-    limit_ranger::admit,
-    service_account::admit,
-    node_restriction::admit,
-    taint_nodes_by_condition::admit,
-    priority::admit,
-    default_toleration_seconds::admit,
-    device_admin_access::admit,
-    storage::admit,
-    runtime_class::admit,
-    pod_security::admit,
-    certificate_approval::admit,
-    certificate_signing::admit,
-    certificate_subject::admit,
+/// These run again after a webhook or policy has changed the object, so they are idempotent.
+const MUTATING: &[(&str, Plugin)] = &[
+    ("NamespaceLifecycle", namespace_lifecycle::admit),
+    ("LimitRanger", limit_ranger::admit),
+    ("ServiceAccount", service_account::admit),
+    ("NodeRestriction", node_restriction::admit),
+    ("TaintNodesByCondition", taint_nodes_by_condition::admit),
+    ("AlwaysPullImages", always_pull_images::admit),
+    ("Priority", priority::admit),
+    ("DefaultTolerationSeconds", default_toleration_seconds::admit),
+    ("DefaultStorageClass", storage::default_class::admit),
+    ("StorageObjectInUseProtection", storage::protection::admit),
+    ("RuntimeClass", runtime_class::admit),
+    ("DefaultIngressClass", default_ingress_class::admit),
+    ("PodTopologyLabels", pod_topology_labels::admit),
 ];
 
-/// Runs the plug-ins: they change the object in place. Returns warnings for the client, or the
-/// first refusal.
-pub fn run(request: &mut Request<'_>, lister: &dyn Lister) -> Result<Vec<String>, Status> {
-    for plugin in CHAIN {
-        plugin(request, lister)?;
+const VALIDATING: &[(&str, Plugin)] = &[
+    ("LimitRanger", limit_ranger::validate),
+    ("LimitRanger", storage::limits::admit),
+    ("AlwaysPullImages", always_pull_images::validate),
+    ("PodSecurity", pod_security::admit),
+    ("PersistentVolumeClaimResize", storage::expansion::admit),
+    ("CertificateApproval", certificate_approval::admit),
+    ("CertificateSigning", certificate_signing::admit),
+    ("ClusterTrustBundleAttest", trust_bundle_attest::admit),
+    ("CertificateSubjectRestriction", certificate_subject::admit),
+    ("DenyServiceExternalIPs", deny_external_ips::admit),
+    ("PodResizeValidator", pod_resize::admit),
+];
+
+/// Plug-ins that the registry runs, because they wait for others.
+const ASYNCHRONOUS: [&str; 5] = [
+    "MutatingAdmissionPolicy",
+    "MutatingAdmissionWebhook",
+    "ValidatingAdmissionPolicy",
+    "ValidatingAdmissionWebhook",
+    "ResourceQuota",
+];
+
+const OFF_BY_DEFAULT: [&str; 2] = ["AlwaysPullImages", "DenyServiceExternalIPs"];
+
+/// Upstream's other plug-ins, which can only be disabled.
+const MISSING: [&str; 13] = [
+    "AlwaysAdmit",
+    "AlwaysDeny",
+    "EventRateLimit",
+    "ExtendedResourceToleration",
+    "ImagePolicyWebhook",
+    "LimitPodHardAntiAffinityTopology",
+    "NamespaceAutoProvision",
+    "NamespaceExists",
+    "NodeDeclaredFeatureValidator",
+    "OwnerReferencesPermissionEnforcement",
+    "PodGroupProtection",
+    "PodNodeSelector",
+    "PodTolerationRestriction",
+];
+
+/// Before or after the validation of the object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    Mutating,
+    Validating,
+}
+
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ChoiceError {
+    #[error("--{flag}-admission-plugins: {name:?} is not one of {}", Vec::from_iter(names()).join(", "))]
+    Unknown { flag: &'static str, name: String },
+    #[error("--enable-admission-plugins: {0} is not implemented; leave it out")]
+    Missing(String),
+    #[error("{0} is in --enable-admission-plugins and --disable-admission-plugins; remove one")]
+    Both(String),
+}
+
+fn names() -> BTreeSet<&'static str> {
+    MUTATING.iter().chain(VALIDATING).map(|(name, _)| *name).chain(ASYNCHRONOUS).collect()
+}
+
+/// The enabled plug-ins.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Plugins {
+    disabled: Vec<&'static str>,
+}
+
+impl Default for Plugins {
+    fn default() -> Self {
+        Self { disabled: OFF_BY_DEFAULT.to_vec() }
     }
-    Ok(std::mem::take(&mut request.warnings))
+}
+
+impl Plugins {
+    /// The default ones with `enable` and without `disable`.
+    pub fn choose(enable: &[String], disable: &[String]) -> Result<Self, ChoiceError> {
+        let (mut plugins, known) = (Self::default(), names());
+        for (flag, listed) in [("enable", enable), ("disable", disable)] {
+            let is_valid =
+                |name: &str| name.is_empty() || known.contains(name) || MISSING.contains(&name);
+            if let Some(name) = listed.iter().find(|name| !is_valid(name)) {
+                return Err(ChoiceError::Unknown { flag, name: name.clone() });
+            }
+        }
+        for name in enable.iter().filter(|name| !name.is_empty()) {
+            if disable.contains(name) {
+                return Err(ChoiceError::Both(name.clone()));
+            }
+            if MISSING.contains(&name.as_str()) {
+                return Err(ChoiceError::Missing(name.clone()));
+            }
+            plugins.disabled.retain(|disabled| disabled != name);
+        }
+        plugins.disabled.extend(disable.iter().filter_map(|name| known.get(name.as_str())));
+        Ok(plugins)
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        !self.disabled.contains(&name)
+    }
+
+    /// Runs the built-in plug-ins of a phase, up to the first refusal.
+    pub fn run(
+        &self,
+        phase: Phase,
+        request: &mut Request<'_>,
+        lister: &dyn Lister,
+    ) -> Result<(), Status> {
+        let plugins = match phase {
+            _ if request.operation == Operation::Connect => return Ok(()),
+            Phase::Mutating => MUTATING,
+            Phase::Validating => {
+                // Upstream has this in the kind's validation, where it cannot be disabled.
+                device_admin_access::admit(request, lister)?;
+                VALIDATING
+            }
+        };
+        plugins
+            .iter()
+            .filter(|(name, _)| self.has(name))
+            .try_for_each(|(_, plugin)| plugin(request, lister))
+    }
 }
 
 #[cfg(test)]
@@ -42,8 +162,8 @@ mod tests {
     use api::resource::fields::{items, text};
     use serde_json::json;
 
-    use super::super::Operation;
     use super::super::testing::{Case, World};
+    use super::*;
 
     #[test]
     fn a_pod_gets_all_it_needs() {
@@ -66,6 +186,25 @@ mod tests {
             (refusal.code, refusal.message.as_str()),
             (404, "namespaces \"default\" not found")
         );
+    }
+
+    #[test]
+    fn plugins_are_chosen_by_name() {
+        let choose = |enable: &str, disable: &str| {
+            Plugins::choose(&[enable.to_owned()], &[disable.to_owned()])
+        };
+        let world = World::default().namespace("default", "Active");
+        let pod = Case::new("", "pods").object(json!({"spec": {"containers": [{"image": "i"}]}}));
+        let pod = pod.plugins(choose("AlwaysPullImages", "ServiceAccount").unwrap()).run(&world);
+        assert_eq!(pod.unwrap()["spec"]["containers"][0]["imagePullPolicy"], "Always");
+        for (enable, is_admitted) in [("", true), ("DenyServiceExternalIPs", false)] {
+            let case = Case::new("", "services").plugins(choose(enable, "AlwaysDeny").unwrap());
+            let case = case.object(json!({"spec": {"externalIPs": ["192.0.2.1"]}}));
+            assert_eq!(case.run(&world).is_ok(), is_admitted);
+        }
+        assert!(matches!(choose("", "Typo"), Err(ChoiceError::Unknown { flag: "disable", .. })));
+        assert!(matches!(choose("EventRateLimit", ""), Err(ChoiceError::Missing(_))));
+        assert!(matches!(choose("Priority", "Priority"), Err(ChoiceError::Both(_))));
     }
 
     #[test]

@@ -20,15 +20,20 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     if !request.is("", "pods") || request.operation != Operation::Create {
         return Ok(());
     }
-    let namespace = request.namespace;
-    let mut ranges = lister.list("", "limitranges");
-    ranges.retain(|range| text(range, "metadata.namespace") == namespace);
-    ranges.sort_by_cached_key(|range| text(range, "metadata.name").to_owned());
     let Some(pod) = request.object.as_deref_mut() else { return Ok(()) };
-    for range in &ranges {
-        set_defaults(pod, range);
-    }
-    let faults = ranges.iter().map(|range| faults(pod, range)).find(|faults| !faults.is_empty());
+    lister.list_in("limitranges", request.namespace).for_each(|range| set_defaults(pod, &range));
+    Ok(())
+}
+
+pub fn validate(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
+    let is_sizing = request.is_any("", "pods")
+        && matches!(
+            (request.operation, request.subresource),
+            (Operation::Create, "") | (Operation::Update, "resize")
+        );
+    let Some(pod) = request.object.as_deref().filter(|_| is_sizing) else { return Ok(()) };
+    let ranges = lister.list_in("limitranges", request.namespace);
+    let faults = ranges.map(|range| faults(pod, &range)).find(|faults| !faults.is_empty());
     match faults.as_deref() {
         None => Ok(()),
         Some([one]) => Err(request.forbid(one)),

@@ -6,20 +6,27 @@
 //! to any client must be in them.
 //!
 //! The order is upstream's (namespace lifecycle first, so that a missing namespace is the first
-//! error). Mutating and validating plug-ins are not separate: each does both in one call, and none
-//! undoes what an earlier one has checked.
+//! error). Mutating plug-ins run before the validation of the object, validating ones after it. In each
+//! phase, the policies and webhooks of `dynamic` follow them.
 
+mod always_pull_images;
+mod annotations;
 mod certificate_approval;
 mod certificate_signing;
 mod certificate_subject;
 mod chain;
+mod default_ingress_class;
 mod default_toleration_seconds;
+mod deny_external_ips;
 mod device_admin_access;
+pub(crate) mod dynamic;
 mod limit_ranger;
 mod namespace_lifecycle;
 mod node_restriction;
 mod node_tokens;
+mod pod_resize;
 mod pod_security;
+mod pod_topology_labels;
 mod priority;
 mod request;
 mod runtime_class;
@@ -28,6 +35,9 @@ mod storage;
 mod taint_nodes_by_condition;
 #[cfg(test)]
 mod testing;
+mod trust_bundle_attest;
 
-pub use chain::run;
+pub(crate) use annotations::annotate;
+pub use annotations::with_annotations;
+pub use chain::{ChoiceError, Phase, Plugins};
 pub use request::{Lister, Operation, Request};

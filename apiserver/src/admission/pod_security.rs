@@ -1,12 +1,18 @@
 //! PodSecurity: refuses pods that violate the standard of their namespace, and warns of them and of
 //! templates for them.
 
+use std::collections::BTreeMap;
+
 use api::Status;
 use api::resource::fields::{at, items, text};
-use api::resource::pod_security::{Policy, show, violations};
+use api::resource::pod_security::{Level, Policy, show, violations};
 use serde_json::Value;
 
 use super::{Lister, Operation, Request};
+use crate::admission::annotate;
+
+/// Pods that are checked when a namespace gets another level, as upstream.
+const MAX_EXISTING_PODS: usize = 3000;
 
 /// Where kinds have the template of their pods.
 const TEMPLATES: [(&str, &str, &str); 8] = [
@@ -21,7 +27,12 @@ const TEMPLATES: [(&str, &str, &str); 8] = [
 ];
 
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
-    let is_pod = request.is("", "pods");
+    if request.is("", "namespaces") {
+        let warnings = existing_violations(request, lister);
+        request.warnings.extend(warnings);
+    }
+    let is_pod =
+        request.is_any("", "pods") && matches!(request.subresource, "" | "ephemeralcontainers");
     let template = TEMPLATES.iter().find(|(group, plural, _)| request.is(group, plural));
     let path = match template {
         _ if is_pod => "",
@@ -37,7 +48,13 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     };
     let Some(pod) = at(object, path) else { return Ok(()) };
     let policy = Policy::of(&namespace);
+    let found = violations(policy.audit, pod);
+    if !found.is_empty() {
+        let note = format!("would violate PodSecurity \"{}\": {}", policy.audit, show(&found));
+        annotate("pod-security.kubernetes.io/audit-violations", &note);
+    }
     if is_pod {
+        annotate("pod-security.kubernetes.io/enforce-policy", &policy.enforce.to_string());
         let found = violations(policy.enforce, pod);
         if !found.is_empty() {
             let standard = policy.enforce.to_string();
@@ -52,6 +69,50 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
         request.warnings.push(warning);
     }
     Ok(())
+}
+
+/// Warnings about the pods of a namespace that a new level would have refused.
+fn existing_violations(request: &Request<'_>, lister: &dyn Lister) -> Vec<String> {
+    let (Some(new), Some(old)) = (request.object.as_deref(), request.old) else {
+        return Vec::new();
+    };
+    let (new, old) = (Policy::of(new).enforce, Policy::of(old).enforce);
+    let is_relaxed = new.level == Level::Privileged
+        || old.level == Level::Restricted && new.version == old.version;
+    if new == old || is_relaxed {
+        return Vec::new();
+    }
+    let mut pods = lister.list_in("pods", request.name);
+    let mut by_reasons = BTreeMap::<String, Vec<String>>::new();
+    for pod in pods.by_ref().take(MAX_EXISTING_PODS) {
+        let reasons: Vec<String> =
+            violations(new, &pod).into_iter().map(|found| found.reason).collect();
+        by_reasons
+            .entry(reasons.join(", "))
+            .or_default()
+            .push(text(&pod, "metadata.name").to_owned());
+    }
+    by_reasons.remove("");
+    let lines = by_reasons.iter().map(|(reasons, names)| match names.len() - 1 {
+        0 => format!("{}: {reasons}", names[0]),
+        1 => format!("{} (and 1 other pod): {reasons}", names[0]),
+        others => format!("{} (and {others} other pods): {reasons}", names[0]),
+    });
+    let mut warnings: Vec<String> = lines.collect();
+    warnings.sort_unstable();
+    let level = "new PodSecurity enforce level";
+    if !warnings.is_empty() {
+        let name = request.name;
+        warnings.insert(
+            0,
+            format!("existing pods in namespace {name:?} violate the {level} \"{new}\""),
+        );
+    }
+    if pods.next().is_some() {
+        warnings
+            .insert(0, format!("{level} only checked against the first {MAX_EXISTING_PODS} pods"));
+    }
+    warnings
 }
 
 /// Of what a changed pod can have, only images matter here.

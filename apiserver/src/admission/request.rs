@@ -14,6 +14,19 @@ pub enum Operation {
     Create,
     Update,
     Delete,
+    /// exec, attach, portforward and proxy, which only policies and webhooks see.
+    Connect,
+}
+
+impl Operation {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Create => "CREATE",
+            Self::Update => "UPDATE",
+            Self::Delete => "DELETE",
+            Self::Connect => "CONNECT",
+        }
+    }
 }
 
 /// One write. `object` is the object to be stored (for a subresource of another kind, its body),
@@ -90,4 +103,10 @@ pub trait Lister {
 
     /// All objects of a resource: only for those of which clusters have few.
     fn list(&self, group: &str, plural: &str) -> Vec<Value>;
+
+    /// The objects of a core resource in one namespace, by name.
+    fn list_in(&self, plural: &str, namespace: &str) -> Box<dyn Iterator<Item = Value>>;
+
+    /// One label, without the cost of reading the whole node.
+    fn node_label(&self, node: &str, key: &str) -> Option<String>;
 }

@@ -7,7 +7,7 @@ use api::resource::{Resource, builtin};
 use api::{Identity, Status};
 use serde_json::{Value, json};
 
-use super::{Lister, Operation, Request, chain};
+use super::{Lister, Operation, Phase, Plugins, Request};
 use crate::authz::testing::FixedRoles;
 
 /// Existing objects by plural, namespace and name.
@@ -31,6 +31,16 @@ impl World {
 }
 
 impl Lister for World {
+    fn list_in(&self, plural: &str, namespace: &str) -> Box<dyn Iterator<Item = Value>> {
+        let mut objects = self.list("", plural);
+        objects.retain(|object| object["metadata"]["namespace"] == namespace);
+        Box::new(objects.into_iter())
+    }
+
+    fn node_label(&self, node: &str, key: &str) -> Option<String> {
+        self.get("", "nodes", "", node)?["metadata"]["labels"][key].as_str().map(str::to_owned)
+    }
+
     fn get(&self, _group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
         self.0.get(&(plural.into(), namespace.into(), name.into())).cloned()
     }
@@ -42,6 +52,7 @@ impl Lister for World {
 }
 
 pub struct Case {
+    plugins: Plugins,
     resource: Arc<Resource>,
     operation: Operation,
     subresource: &'static str,
@@ -68,7 +79,13 @@ impl Case {
             identity: Identity::new("admin", &["system:masters"]),
             object: None,
             old: None,
+            plugins: Plugins::default(),
         }
+    }
+
+    pub fn plugins(mut self, plugins: Plugins) -> Self {
+        self.plugins = plugins;
+        self
     }
 
     pub fn operation(mut self, operation: Operation) -> Self {
@@ -130,7 +147,9 @@ impl Case {
             old: self.old.as_ref(),
             warnings: Vec::new(),
         };
-        let warnings = chain::run(&mut request, world)?;
+        self.plugins.run(Phase::Mutating, &mut request, world)?;
+        self.plugins.run(Phase::Validating, &mut request, world)?;
+        let warnings = request.warnings;
         Ok((self.object.unwrap_or(Value::Null), warnings))
     }
 

@@ -16,3 +16,4 @@ mod warnings;
 pub use crate::authz::{Attributes, Authorizer, refusal};
 pub use handle::handle;
 pub use request_info::{Path, ResourcePath};
+pub use warnings::add as add_warnings;

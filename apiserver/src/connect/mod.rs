@@ -2,6 +2,7 @@
 //!
 //! The apiserver finds the destination and relays bytes. The kubelet speaks the streaming protocols.
 
+mod admission;
 mod discovery;
 mod links;
 mod pod_streams;

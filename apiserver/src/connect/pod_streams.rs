@@ -8,6 +8,7 @@ use http::{HeaderMap, Method, Request, Response, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 
+use super::admission::admit;
 use super::serve::{read, relay};
 use crate::chain::{Attributes, Path, ResourcePath};
 use crate::logs::{choose_container, kubelet_refusal};
@@ -23,6 +24,7 @@ pub async fn serve(
     path: &ResourcePath,
     identity: &Identity,
     request: Request<Body>,
+    warnings: &mut Vec<String>,
 ) -> Result<Response<Body>, Status> {
     match *request.method() {
         Method::POST => {}
@@ -30,6 +32,7 @@ pub async fn serve(
         _ => return Err(Status::method_not_allowed()),
     }
     let options = options(&path.subresource, &Query::parse(request.uri().query()))?;
+    let options = admit(state, path, identity, options, warnings).await?;
     let pod = read(state, "pods", &path.namespace, &path.name).await?;
     let target = kubelet_target(path, &pod, &options)?;
     let node = match text(&pod, "spec.nodeName") {

@@ -5,8 +5,9 @@ use axum::body::Body;
 use http::{HeaderMap, Request, Response};
 use serde_json::Value;
 
+use super::admission::admit_proxy;
 use super::{pod_streams, proxy};
-use crate::chain::ResourcePath;
+use crate::chain::{ResourcePath, add_warnings};
 use crate::outbound::{self, Destination};
 use crate::registry::parse;
 use crate::state::State;
@@ -31,10 +32,17 @@ pub async fn serve(
     identity: &Identity,
     request: Request<Body>,
 ) -> Result<Response<Body>, Status> {
-    match path.subresource.as_str() {
-        "proxy" => Box::pin(proxy::serve(state, path, request)).await,
-        _ => Box::pin(pod_streams::serve(state, path, identity, request)).await,
-    }
+    let mut warnings = Vec::new();
+    let relayed = Box::pin(async {
+        if path.subresource != "proxy" {
+            return pod_streams::serve(state, path, identity, request, &mut warnings).await;
+        }
+        admit_proxy(state, path, identity, &mut warnings).await?;
+        proxy::serve(state, path, request).await
+    });
+    let mut response = relayed.await?;
+    add_warnings(response.headers_mut(), &warnings);
+    Ok(response)
 }
 
 /// An object of the core group, from the store.

@@ -4,6 +4,7 @@
 //! Plain rules are in the resource table of the `api` crate; a kind without a file here has no
 //! others. The registry knows no kind by name: it calls the [`Hooks`] that [`hooks`] finds.
 
+mod admission_registration;
 pub mod api_service;
 mod certificate_signing_request;
 mod cluster_trust_bundle;
@@ -26,6 +27,7 @@ use serde_json::Value;
 
 use crate::cache::ResourceCache;
 use crate::clock::Sources;
+use crate::registry::Registry;
 use service::ServiceNetwork;
 
 pub use certificate_signing_request::parse as certificate_request;
@@ -38,6 +40,7 @@ pub fn hooks(row: &Resource) -> &'static dyn Hooks {
         ("", "pods") => &pod::PodHooks,
         ("", "secrets") => &secret::SecretHooks,
         ("", "services") => &service::ServiceHooks,
+        (crate::admission::dynamic::GROUP, _) => &admission_registration::ExpressionHooks,
         (apiregistration::GROUP, _) => &api_service::ApiServiceHooks,
         (csr::GROUP, csr::PLURAL) => &certificate_signing_request::RequestHooks,
         (csr::GROUP, "clustertrustbundles") => &cluster_trust_bundle::BundleHooks,
@@ -98,6 +101,7 @@ pub trait Hooks: Send + Sync {
 
 /// What an allocation chooses from.
 pub struct Pool<'a> {
+    pub registry: &'a Registry,
     pub row: &'a Resource,
     /// The other objects of the kind. The transaction decides; the cache only avoids choosing what
     /// is surely taken.

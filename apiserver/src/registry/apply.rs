@@ -168,7 +168,8 @@ impl Registry {
         self.allow_create(scope)?;
         match_url(scope, &mut wanted.object)?;
         metadata_mut(&mut wanted.object).remove("resourceVersion");
-        let prepared = self.complete_new(scope, wanted, &mut notes).await?;
+        let prepared = self.complete_new(scope, wanted, &mut notes).await;
+        let prepared = prepared.inspect_err(|_| warnings.append(&mut notes))?;
         let created = self.store_new(scope, &prepared).await?;
         if created.is_some() {
             warnings.append(&mut notes);

@@ -175,7 +175,7 @@ pub fn set_envelope(row: &Resource, object: &mut Value) {
 }
 
 /// Prunes and type-checks the object; returns the problems that are only warnings.
-fn fit_schema(
+pub fn fit_schema(
     kind: &Kind,
     object: &mut Value,
     duplicates: Vec<String>,

@@ -10,8 +10,10 @@ use store::Store;
 use tokio::sync::{Mutex, Notify};
 
 use super::event_lease::EventLeases;
+use super::plugins::Admission;
 use super::storage::Storage;
 use super::{Kind, Served};
+use crate::admission::Plugins;
 use crate::aggregation::Remote;
 use crate::cache::{Caches, Reflector, ReflectorError, ResourceCache};
 use crate::chain::Authorizer;
@@ -32,7 +34,8 @@ pub struct Registry {
     pub reflector: Arc<Reflector>,
     pub sources: SharedSources,
     /// For permissions that admission plug-ins check beyond those of the chain.
-    pub(super) authorizer: Arc<dyn Authorizer>,
+    pub authorizer: Arc<dyn Authorizer>,
+    pub(super) admission: Admission,
     pub(super) network: ServiceNetwork,
     pub(super) event_leases: EventLeases,
 }
@@ -52,10 +55,12 @@ impl Registry {
         sources: SharedSources,
         authorizer: Arc<dyn Authorizer>,
         address: String,
+        plugins: Plugins,
     ) -> Self {
         let caches = caches_of(rows, &Caches::new());
         let served = Served::at(address).with_rows(rows.to_vec(), &caches);
         Self {
+            admission: Admission::new(plugins, &served),
             served: ArcSwap::from_pointee(served),
             rows: Mutex::new(Rows { built_in: rows.to_vec(), custom: Vec::new() }),
             rows_changed: Notify::new(),

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::core::Registry;
 use super::deletion::{DeleteOptions, DeletePlan, plan};
 use super::metadata::{mark_deleting, metadata_mut};
-use super::plugins::Operation;
+use super::plugins::{Operation, Write};
 use super::scope::{Scope, Written};
 use super::storage::{Action, Commit, Committed};
 use super::write::MAX_ATTEMPTS;
@@ -55,7 +55,17 @@ impl Registry {
             let resource = ResourceName { group: &row.group, plural: &row.kind };
             let target = Target { resource, name: scope.name };
             options.preconditions.check(target, &old, &kv.mod_revision.to_string())?;
-            self.admit(scope, Operation::Delete, None, Some(&old), warnings).await?;
+            // An eviction has been admitted as the create of its subresource.
+            if scope.subresource.is_empty() {
+                let write = Write {
+                    old: Some(&old),
+                    revision: kv.mod_revision,
+                    managed: ("", &managed),
+                    delete: Some(options),
+                    ..Write::new(scope, Operation::Delete)
+                };
+                self.admit(write, None, warnings).await?;
+            }
             let now = self.sources.now();
             let (action, value) = match plan(&scope.kind.row, &old, options, now) {
                 DeletePlan::Wait => {

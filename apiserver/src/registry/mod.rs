@@ -3,9 +3,9 @@
 //! A write goes through stages ([adr/0017](../../../docs/adr/0017-kinds-are-data.md)):
 //!
 //! ```text
-//! decode ─► prepare ─► own ─► admit ─► finish ─► commit ─► done
-//!             ▲              (waits)              │ the object has changed meanwhile
-//!             └───────────────────────────────────┘
+//! decode ─► prepare ─► own ─► mutate ─► finish ─► validate ─► commit ─► done
+//!             ▲               (waits)             (waits)       │ the object has changed
+//!             └─────────────────────────────────────────────────┘
 //! ```
 //!
 //! Preparing (defaults, what the endpoint may not change), owning (`managedFields`) and finishing (server-owned fields,
@@ -23,6 +23,7 @@ mod custom;
 mod delete;
 mod deletion;
 mod event_lease;
+mod evict;
 mod generate_name;
 mod kind;
 mod metadata;
@@ -31,6 +32,7 @@ mod ownership;
 mod patch;
 mod plugins;
 mod prepare;
+mod quota;
 mod scope;
 mod served;
 mod storage;
@@ -38,14 +40,15 @@ pub mod subresources;
 mod write;
 
 pub use apply::Configuration;
-pub use body::{check_envelope, read, read_object};
+pub use body::{check_envelope, fit_schema, read, read_object};
 pub use core::Registry;
 pub use delete::{Deleted, details};
-pub use deletion::DeleteOptions;
+pub use deletion::{DeleteOptions, Propagation};
 pub use kind::Kind;
 pub use options::{FieldValidation, MAX_FIELD_MANAGER_BYTES, Query, WriteOptions, delete_options};
 pub use patch::Patch;
-pub use prepare::{Endpoint, parse};
+pub use plugins::Write;
+pub use prepare::{Endpoint, parse, set_defaults};
 pub use scope::{Scope, Written};
 pub use served::Served;
 pub use storage::refused;

@@ -1,9 +1,9 @@
 //! Stages of a write between decoding and commit: prepare, own and finish, which are pure, with
-//! admission before the last, which may wait for others. After a conflict all run again on the newer
+//! admission around the last, which may wait for others. After a conflict all run again on the newer
 //! object.
 //!
-//! Order, as upstream: defaults → ownership → mutating and validating admission → server-owned fields
-//! → strategy → validation.
+//! Order, as upstream: defaults → ownership → mutating admission → server-owned fields → strategy →
+//! validation → validating admission.
 
 use api::Status;
 use api::object::decode;
@@ -15,12 +15,13 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use super::core::Registry;
+use super::generate_name::generate;
 use super::metadata::{
     carry_over, count_generation, deletion_is_due, keep_all_but_status, keep_metadata,
     metadata_mut, stamp_new,
 };
 use super::ownership::take_sent;
-use super::plugins::{self, Operation};
+use super::plugins::{Operation, Write};
 use super::scope::Scope;
 use crate::authz::rbac::check_grant;
 use crate::definitions::rules;
@@ -74,7 +75,7 @@ pub struct Prepared {
 }
 
 impl Registry {
-    /// Completes and validates a new object. `object` matches the schema, and its name is final.
+    /// Completes and validates a new object. `object` matches the schema.
     pub(super) async fn complete_new(
         &self,
         scope: &Scope<'_>,
@@ -84,8 +85,15 @@ impl Registry {
         take_sent(&mut object);
         set_defaults(scope, &mut object);
         let managed = managed.unwrap_or_else(|| self.own_new(scope, &object));
-        self.admit(scope, Operation::Create, Some(&mut object), None, warnings).await?;
-        let object = self.finish_new(scope, object, warnings)?;
+        let write = Write { managed: (&managed, ""), ..Write::new(scope, Operation::Create) };
+        if self.admit_mutating(write, Some(&mut object), warnings).await? {
+            match_url(scope, &mut object)?;
+        }
+        if let Some(prefix) = name_prefix(&object) {
+            object["metadata"]["name"] = generate(prefix, &*self.sources).into();
+        }
+        let mut object = self.finish_new(scope, object, warnings)?;
+        self.admit_validating(write, Some(&mut object), warnings).await?;
         Ok(Prepared { object, managed, remove: false })
     }
 
@@ -95,6 +103,7 @@ impl Registry {
         scope: &Scope<'_>,
         endpoint: Endpoint,
         stored: Stored<'_>,
+        revision: i64,
         Edited { mut object, managed }: Edited,
         warnings: &mut Vec<String>,
     ) -> Result<Prepared, Status> {
@@ -105,24 +114,23 @@ impl Registry {
             Some(managed) => managed,
             None => self.own_changed(scope, endpoint, stored, &object, sent).await,
         };
-        if endpoint != Endpoint::Internal {
-            self.admit(scope, Operation::Update, Some(&mut object), Some(old), warnings).await?;
+        let write = Write {
+            old: Some(old),
+            revision,
+            managed: (&managed, stored.managed),
+            ..Write::new(scope, Operation::Update)
+        };
+        let needs_admission = endpoint != Endpoint::Internal;
+        if needs_admission && self.admit_mutating(write, Some(&mut object), warnings).await? {
+            // A webhook may change no more than the client.
+            prepare_changed(scope, endpoint, old, &mut object);
         }
-        let object = self.finish_changed(scope, endpoint, old, object, warnings)?;
+        let mut object = self.finish_changed(scope, endpoint, old, object, warnings)?;
+        if needs_admission {
+            self.admit_validating(write, Some(&mut object), warnings).await?;
+        }
         let remove = deletion_is_due(&object);
         Ok(Prepared { object, managed, remove })
-    }
-
-    /// Admission: the only stage that may wait, for webhooks say.
-    pub async fn admit(
-        &self,
-        scope: &Scope<'_>,
-        operation: Operation,
-        object: Option<&mut Value>,
-        old: Option<&Value>,
-        warnings: &mut Vec<String>,
-    ) -> Result<(), Status> {
-        plugins::run(self, scope, operation, object, old, warnings)
     }
 
     fn finish_new(
@@ -210,6 +218,12 @@ impl Registry {
     }
 }
 
+/// The `generateName` of an object that has no name yet.
+pub fn name_prefix(object: &Value) -> Option<&str> {
+    let prefix = text(object, "metadata.generateName");
+    (text(object, "metadata.name").is_empty() && !prefix.is_empty()).then_some(prefix)
+}
+
 /// Restores what this endpoint may not change, and sets defaults.
 fn prepare_changed(scope: &Scope<'_>, endpoint: Endpoint, old: &Value, object: &mut Value) {
     carry_over(object, old);
@@ -226,7 +240,7 @@ fn prepare_changed(scope: &Scope<'_>, endpoint: Endpoint, old: &Value, object: &
 }
 
 /// Sets the schema's defaults, then those that depend on other fields.
-fn set_defaults(scope: &Scope<'_>, object: &mut Value) {
+pub fn set_defaults(scope: &Scope<'_>, object: &mut Value) {
     if let Some(schema) = scope.kind.schema {
         schema.default(object);
     }

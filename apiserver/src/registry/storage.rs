@@ -33,6 +33,14 @@ pub struct Commit {
     pub releases: Vec<Bytes>,
 }
 
+/// Another object that changes in the same transaction: a quota, a disruption budget.
+pub struct Companion {
+    pub key: Bytes,
+    /// The mod_revision that the change is based on.
+    pub expected: i64,
+    pub value: Bytes,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Committed {
     /// Committed at this revision.
@@ -88,8 +96,17 @@ impl Storage {
     }
 
     pub async fn commit(&self, commit: Commit) -> Result<Committed, store::Error> {
+        self.commit_with(commit, Vec::new()).await
+    }
+
+    /// If a companion has changed, the outcome is `Moved` with the unchanged object.
+    pub async fn commit_with(
+        &self,
+        commit: Commit,
+        companions: Vec<Companion>,
+    ) -> Result<Committed, store::Error> {
         let claims: Vec<Bytes> = commit.claims.iter().map(|(key, _)| key.clone()).collect();
-        let answer = self.store.txn(transaction(commit)).await?;
+        let answer = self.store.txn(transaction(commit, companions)).await?;
         if answer.succeeded {
             return Ok(Committed::At(answer.header.revision));
         }
@@ -105,7 +122,7 @@ impl Storage {
     }
 }
 
-fn transaction(commit: Commit) -> Txn {
+fn transaction(commit: Commit, companions: Vec<Companion>) -> Txn {
     let equals = |key: Bytes, target| Compare {
         range: KeyRange::single(key),
         result: CompareResult::Equal,
@@ -128,6 +145,10 @@ fn transaction(commit: Commit) -> Txn {
     for (key, value) in commit.claims {
         txn.compare.push(equals(key.clone(), CompareTarget::CreateRevision(0)));
         txn.failure.push(read(key.clone()));
+        txn.success.push(RequestOp::Put(PutRequest { key, value, ..PutRequest::default() }));
+    }
+    for Companion { key, expected, value } in companions {
+        txn.compare.push(equals(key.clone(), CompareTarget::ModRevision(expected)));
         txn.success.push(RequestOp::Put(PutRequest { key, value, ..PutRequest::default() }));
     }
     txn.success.extend(commit.releases.into_iter().map(delete));

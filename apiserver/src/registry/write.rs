@@ -9,9 +9,11 @@ use serde_json::Value;
 use store::KeyValue;
 
 use super::core::Registry;
-use super::generate_name::{ATTEMPTS, generate};
+use super::generate_name::ATTEMPTS;
 use super::metadata::metadata_mut;
-use super::prepare::{Edited, Endpoint, Prepared, Stored, check_uid, check_version, match_url};
+use super::prepare::{
+    Edited, Endpoint, Prepared, Stored, check_uid, check_version, match_url, name_prefix,
+};
 use super::scope::{Scope, Written};
 use super::storage::{Action, Commit, Committed, refused};
 use crate::kinds::{Allocation, Pool};
@@ -42,18 +44,13 @@ impl Registry {
         match_url(scope, &mut object)?;
         self.catch_up().await?;
         let has_version = !text(&object, "metadata.resourceVersion").is_empty();
-        let base = text(&object, "metadata.generateName").to_owned();
-        let generated = text(&object, "metadata.name").is_empty() && !base.is_empty();
+        let generated = name_prefix(&object).is_some();
         let attempts = if generated { ATTEMPTS } else { 1 };
         let mut last = String::new();
         for _ in 0..attempts {
-            let mut candidate = object.clone();
-            if generated {
-                last = generate(&base, &*self.sources);
-                metadata_mut(&mut candidate).insert("name".into(), last.clone().into());
-            }
             let mut notes = Vec::new();
-            let mut prepared = self.complete_new(scope, candidate.into(), &mut notes).await?;
+            let prepared = self.complete_new(scope, object.clone().into(), &mut notes).await;
+            let mut prepared = prepared.inspect_err(|_| warnings.append(&mut notes))?;
             // As upstream, only the store refuses this, which a dry run does not reach.
             if has_version && !scope.options.dry_run {
                 let message = "resourceVersion should not be set on objects to be created";
@@ -69,11 +66,12 @@ impl Registry {
                 warnings.append(&mut notes);
                 return Ok(written);
             }
+            last = text(&prepared.object, "metadata.name").to_owned();
         }
         Err(if generated {
             Status::generate_name_exhausted(scope.kind.target(&last))
         } else {
-            Status::already_exists(scope.kind.target(text(&object, "metadata.name")))
+            Status::already_exists(scope.kind.target(&last))
         })
     }
 
@@ -90,11 +88,12 @@ impl Registry {
             let allocation = self.allocate(scope, &taken, None, Some(&mut object))?;
             let value = self.encode(scope.kind, &object, &prepared.managed).await?;
             if scope.options.dry_run {
+                self.charges(scope, &object, None)?;
                 let exists = self.storage.get(&key).await?.is_some();
                 return Ok((!exists).then_some(Written { value, revision: 0, created: true }));
             }
             let commit = self.commit_of(scope, &key, 0, Some(&value), allocation).await?;
-            match self.commit(commit).await? {
+            match self.commit_charged(scope, commit, &object, None).await? {
                 Committed::At(revision) => {
                     return Ok(Some(Written { value, revision, created: true }));
                 }
@@ -160,8 +159,10 @@ impl Registry {
             metadata_mut(&mut old).remove("resourceVersion");
             check_version(scope, &wanted.object, kv.mod_revision)?;
             let stored = Stored { object: &old, managed };
-            let prepared =
-                self.complete_changed(scope, endpoint, stored, wanted, &mut notes).await?;
+            let prepared = self
+                .complete_changed(scope, endpoint, stored, kv.mod_revision, wanted, &mut notes)
+                .await;
+            let prepared = prepared.inspect_err(|_| warnings.append(&mut notes))?;
             match self.store_update(scope, &key, &kv, stored, prepared, &taken).await? {
                 Outcome::Done(written) => {
                     warnings.append(&mut notes);
@@ -198,12 +199,13 @@ impl Registry {
         let value = self.encode(scope.kind, &object, &managed).await?;
         let unchanged = value == kv.value && !remove;
         if unchanged || scope.options.dry_run {
+            self.charges(scope, &object, Some(old))?;
             let written = Written { value, revision: kv.mod_revision, created: false };
             return Ok(Outcome::Done(written));
         }
         let stored = (!remove).then_some(&value);
         let commit = self.commit_of(scope, key, kv.mod_revision, stored, allocation).await?;
-        Ok(match self.commit(commit).await? {
+        Ok(match self.commit_charged(scope, commit, &object, Some(old)).await? {
             Committed::At(revision) => {
                 // As upstream, a removed object is answered as it was found.
                 let revision = if remove { kv.mod_revision } else { revision };
@@ -281,6 +283,7 @@ impl Registry {
         new: Option<&mut Value>,
     ) -> Result<Allocation, Status> {
         let pool = Pool {
+            registry: self,
             row: &scope.kind.row,
             cache: &scope.kind.cache,
             taken,

@@ -19,14 +19,14 @@ use tokio_util::sync::CancellationToken;
 use crate::harness::{PODS, World, pod};
 use crate::websockets::{Connection, UPGRADE};
 
-struct Tls {
-    pki: certs::ClusterPki,
+pub struct Tls {
+    pub pki: certs::ClusterPki,
     host: certs::HostNames,
     directory: tempfile::TempDir,
 }
 
 impl Tls {
-    fn new() -> Self {
+    pub fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let host = certs::HostNames {
             node_name: "localhost".into(),
@@ -37,7 +37,7 @@ impl Tls {
         Self { pki, host, directory }
     }
 
-    fn server(&self) -> Arc<rustls::ServerConfig> {
+    pub fn server(&self) -> Arc<rustls::ServerConfig> {
         let ca = self.pki.ca.certificate_pem();
         certs::server_config(&self.pki.apiserver, ca, certs::ClientAuth::Optional, &[]).unwrap()
     }

@@ -2,6 +2,7 @@
 
 mod harness;
 
+mod admission;
 mod answers;
 mod authorization;
 mod certificates;

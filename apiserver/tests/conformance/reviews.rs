@@ -144,13 +144,8 @@ async fn reviews_answer_for_the_authorizer() {
 }
 
 #[tokio::test]
-async fn what_has_no_effect_yet_says_so() {
+async fn an_ephemeral_container_is_a_new_generation() {
     let world = World::new().await;
-    let group = "/apis/admissionregistration.k8s.io/v1";
-    let binding = json!({"metadata": {"name": "a"}, "spec": {"policyName": "a"}});
-    let answer = world.post(&format!("{group}/mutatingadmissionpolicybindings"), &binding).await;
-    answer.expect(201);
-    assert!(answer.warnings()[0].contains("does not evaluate admission policies yet"));
     world.service_account().await;
     world.post(PODS, &pod("p")).await.expect(201);
     let debug = json!({"spec": {"ephemeralContainers": [{"name": "d", "image": "i"}]}});

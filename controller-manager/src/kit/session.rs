@@ -25,7 +25,7 @@ pub struct Session {
     pub client: Client,
     pub context: Context,
     recorder: EventRecorder,
-    queue: Queue,
+    pub queue: Queue,
 }
 
 impl Session {

@@ -12,6 +12,7 @@
 mod kind;
 mod lease;
 mod pod;
+mod policy;
 mod role;
 mod service;
 mod storage;
@@ -21,6 +22,7 @@ mod workload;
 pub use kind::Light;
 pub use lease::Lease;
 pub use pod::{Phase, PodExt};
+pub use policy::{Budget, Quota, ServiceCidr, ValidatingPolicy};
 pub use role::ClusterRole;
 pub use service::{Service, ServicePort};
 pub use storage::{AttributesClass, Claim, Volume};

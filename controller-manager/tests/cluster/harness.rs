@@ -92,9 +92,11 @@ impl Cluster {
             plural: plural.to_owned(),
         };
         match plural {
-            "certificatesigningrequests" | "nodes" | "namespaces" => {
-                Api::all_with(self.client.clone(), &described)
-            }
+            "certificatesigningrequests"
+            | "nodes"
+            | "servicecidrs"
+            | "validatingadmissionpolicies"
+            | "namespaces" => Api::all_with(self.client.clone(), &described),
             _ => Api::namespaced_with(self.client.clone(), namespace, &described),
         }
     }
@@ -240,7 +242,7 @@ pub fn template(app: &str, image: &str) -> Value {
     })
 }
 
-const KINDS: [(&str, &str); 16] = [
+const KINDS: &[(&str, &str)] = &[
     ("CertificateSigningRequest", "certificatesigningrequests"),
     ("ConfigMap", "configmaps"),
     ("Deployment", "deployments"),
@@ -257,6 +259,10 @@ const KINDS: [(&str, &str); 16] = [
     ("Secret", "secrets"),
     ("Service", "services"),
     ("ServiceAccount", "serviceaccounts"),
+    ("PodDisruptionBudget", "poddisruptionbudgets"),
+    ("ResourceQuota", "resourcequotas"),
+    ("ServiceCIDR", "servicecidrs"),
+    ("ValidatingAdmissionPolicy", "validatingadmissionpolicies"),
 ];
 
 fn plural_of(kind: &str) -> &'static str {

@@ -1,6 +1,7 @@
 //! Tests of every controller against the real API server over an in-memory store, in one process. A
 //! stand-in for the kubelet marks Pods running and removes terminating ones.
 
+mod admission;
 mod certificates;
 mod deployment;
 mod endpoints;

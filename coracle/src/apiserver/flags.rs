@@ -23,11 +23,6 @@ const FIXED: &[Fixed] = &[
     ),
     ("contention-profiling", &["false"], "there are no profiles"),
     ("disable-http2-serving", &["false"], "HTTP/2 is always served"),
-    (
-        "enable-admission-plugins",
-        &["NodeRestriction"],
-        "the admission plug-ins cannot be chosen yet",
-    ),
     ("enable-bootstrap-token-auth", &["true"], "bootstrap tokens are always accepted"),
     ("enable-aggregator-routing", &["true"], "a Service is always called at its endpoints"),
     ("enable-garbage-collector", &["true"], "it belongs to the controller manager here"),
@@ -54,7 +49,7 @@ const USERS: &str = "users are known by client certificates and bootstrap tokens
 const RULES: &str = "authorization has fixed rules yet";
 const AUDIT: &str = "requests are not audited yet";
 const AGGREGATION: &str = "APIs of other servers are not served yet";
-const ADMISSION: &str = "the admission plug-ins cannot be chosen yet";
+const ADMISSION: &str = "the admission plug-ins cannot be configured yet";
 const ACCOUNTS: &str = "it cannot be chosen yet for service-account tokens";
 const ENCRYPTION: &str = "objects are not encrypted yet";
 const LOAD: &str = "the number of requests cannot be limited yet";
@@ -78,7 +73,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("default-unreachable-toleration-seconds", NOTHING),
     ("default-watch-cache-size", NOTHING),
     ("delete-collection-workers", NOTHING),
-    ("disable-admission-plugins", ADMISSION),
     ("disabled-metrics", METRICS),
     ("egress-selector-config-file", NOTHING),
     ("emulated-version", NOTHING),

@@ -8,6 +8,7 @@ use std::time::Duration;
 use certs::PairFiles;
 use ipnet::Ipv4Net;
 
+use crate::admission_plugins::AdmissionPlugins;
 use crate::etcd::EtcdOptions;
 use crate::exit::Usage;
 use crate::insecure_port::InsecurePort;
@@ -31,6 +32,8 @@ pub struct Options {
     pub secure_port: u16,
     #[command(flatten)]
     pub insecure: InsecurePort,
+    #[command(flatten)]
+    pub admission: AdmissionPlugins,
     /// Address at which nodes and pods reach this server [default: --bind-address, or that of the
     /// default route]
     #[arg(long, value_name = "IP")]
@@ -82,6 +85,7 @@ pub struct Options {
 impl Options {
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
+        self.admission.chosen()?;
         if !self.etcd.is_external() {
             return Err(Usage(
                 "--etcd-servers is needed, as in --etcd-servers=https://127.0.0.1:2379; `coracle up` \

@@ -87,6 +87,7 @@ async fn start(
     let store = options.etcd.connect().await?;
     let config = apiserver::Config {
         node_ports: options.service_node_port_range.clone(),
+        plugins: options.admission.chosen()?,
         kubelet_client_tls: kubelets,
         proxy_client_tls,
         token_keys,

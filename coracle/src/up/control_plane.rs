@@ -68,6 +68,7 @@ impl ControlPlane {
         let Sockets { node_address, apiserver: listener, insecure, etcd } = sockets;
         let port = listener.local_addr()?.port();
         let config = apiserver::Config {
+            plugins: options.admission.chosen()?,
             kubelet_client_tls: Some(tls.kubelet_client.clone()),
             proxy_client_tls: Some(tls.proxy_client.clone()),
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use certs::x509::KeyAlgorithm;
 use kubelet_lite::RuntimeKind;
 
+use crate::admission_plugins::AdmissionPlugins;
 use crate::etcd::EtcdOptions;
 use crate::exit::Usage;
 use crate::insecure_port::InsecurePort;
@@ -51,6 +52,8 @@ pub struct Options {
     pub etcd: EtcdOptions,
     #[command(flatten)]
     pub insecure: InsecurePort,
+    #[command(flatten)]
+    pub admission: AdmissionPlugins,
     /// Algorithm of new keys: RSA-2048, RSA-3072, RSA-4096, ECDSA-P256 or ECDSA-P384
     ///
     /// As kubeadm's encryptionAlgorithm. Existing keys are kept until their certificates are renewed.
@@ -76,6 +79,7 @@ pub struct Options {
 impl Options {
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
+        self.admission.chosen()?;
         if self.nodes > 1 && self.runtime == RuntimeKind::Containers {
             return Err(Usage(format!(
                 "--nodes {} needs --runtime hollow: one host runs real containers as one node",

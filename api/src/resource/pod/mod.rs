@@ -13,4 +13,5 @@ mod subresource;
 mod update;
 mod validate;
 
+pub(crate) use qos::class as qos_class;
 pub(super) use strategy::row;

@@ -52,6 +52,8 @@ pub struct Policy {
     pub enforce: Standard,
     /// The client is warned.
     pub warn: Standard,
+    /// The audit event is annotated.
+    pub audit: Standard,
 }
 
 impl Policy {
@@ -84,7 +86,11 @@ impl Policy {
                 warn.version = enforce.version;
             }
         }
-        Self { enforce, warn }
+        let audit = Standard {
+            level: level("audit", Level::Privileged).unwrap_or(Level::Privileged),
+            version: version("audit"),
+        };
+        Self { enforce, warn, audit }
     }
 }
 

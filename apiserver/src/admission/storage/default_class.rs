@@ -1,5 +1,6 @@
 //! The default StorageClass of claims that name none.
 
+use api::Status;
 use api::resource::fields::{entry, has, text};
 use serde_json::Value;
 
@@ -12,19 +13,20 @@ const MARKS: [&str; 2] = [
 ];
 
 /// An empty class means a volume without one, so only an absent class is set.
-pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) {
+pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
     if request.operation != Operation::Create || !request.is(CLAIMS.0, CLAIMS.1) {
-        return;
+        return Ok(());
     }
-    let Some(claim) = request.object.as_deref_mut() else { return };
+    let Some(claim) = request.object.as_deref_mut() else { return Ok(()) };
     let named = entry(claim, "metadata.annotations", "volume.beta.kubernetes.io/storage-class");
     if has(claim, "spec.storageClassName") || named.is_some() {
-        return;
+        return Ok(());
     }
     let classes = lister.list(CLASSES.0, CLASSES.1);
     if let Some(class) = default_class(&classes) {
         claim["spec"]["storageClassName"] = class.into();
     }
+    Ok(())
 }
 
 /// The name of the newest default class; of equally old ones, the first by name.

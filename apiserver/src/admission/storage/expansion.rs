@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{CLAIMS, CLASSES};
 use crate::admission::{Lister, Operation, Request};
 
-pub fn admit(request: &Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
+pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
     let (Some(claim), Some(old)) = (request.object.as_deref(), request.old) else {
         return Ok(());
     };

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::CLAIMS;
 use crate::admission::{Lister, Operation, Request};
 
-pub fn admit(request: &Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
+pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
     let is_write = matches!(request.operation, Operation::Create | Operation::Update);
     let Some(claim) = request.object.as_deref() else { return Ok(()) };
     if !is_write || !request.is(CLAIMS.0, CLAIMS.1) {

@@ -1,9 +1,10 @@
 //! Finalizers that keep claims, volumes and their attribute classes while they are in use. The
 //! controllers remove them.
 
+use api::Status;
 use api::resource::fields::{ensure, items};
 
-use crate::admission::{Operation, Request};
+use crate::admission::{Lister, Operation, Request};
 
 const PROTECTED: [(&str, &str, &str); 3] = [
     ("", "persistentvolumeclaims", "kubernetes.io/pvc-protection"),
@@ -11,13 +12,13 @@ const PROTECTED: [(&str, &str, &str); 3] = [
     ("storage.k8s.io", "volumeattributesclasses", "kubernetes.io/vac-protection"),
 ];
 
-pub fn admit(request: &mut Request<'_>) {
+pub fn admit(request: &mut Request<'_>, _lister: &dyn Lister) -> Result<(), Status> {
     let is_here = |(group, plural, _): &&(&str, &str, &str)| request.is(group, plural);
-    let Some((_, _, finalizer)) = PROTECTED.iter().find(is_here) else { return };
+    let Some((_, _, finalizer)) = PROTECTED.iter().find(is_here) else { return Ok(()) };
     if request.operation != Operation::Create {
-        return;
+        return Ok(());
     }
-    let Some(object) = request.object.as_deref_mut() else { return };
+    let Some(object) = request.object.as_deref_mut() else { return Ok(()) };
     let mut finalizers = items(object, "metadata.finalizers").to_vec();
     if !finalizers.iter().any(|present| present == finalizer)
         && let Some(metadata) = ensure(object, "metadata")
@@ -25,6 +26,7 @@ pub fn admit(request: &mut Request<'_>) {
         finalizers.push((*finalizer).into());
         metadata.insert("finalizers".to_owned(), finalizers.into());
     }
+    Ok(())
 }
 
 #[cfg(test)]

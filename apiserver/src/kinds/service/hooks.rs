@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::address::ip_address;
 use super::allocate::{ADDRESS_PREFIX, InUse, plan};
+use super::ranges::network_for;
 use crate::kinds::{Allocation, Hooks, Pool};
 
 /// Keys that claimed addresses before IPAddresses did. They are released with the address.
@@ -23,7 +24,8 @@ impl Hooks for ServiceHooks {
         mut new: Option<&mut Value>,
     ) -> Result<Allocation, Status> {
         let in_use = if new.is_some() { in_use(pool) } else { InUse::default() };
-        let keys = plan(pool.network, pool.sources, &in_use, old, new.as_deref_mut())?;
+        let network = network_for(pool, &in_use, new.as_deref().unwrap_or(&Value::Null));
+        let keys = plan(&network, pool.sources, &in_use, old, new.as_deref_mut())?;
         let service = new.as_deref().unwrap_or(&Value::Null);
         let claims = keys.claims.into_iter().map(|key| {
             let value = match address_of(&key) {

@@ -9,6 +9,7 @@ mod address;
 mod allocate;
 mod hooks;
 mod network;
+mod ranges;
 
 pub use address::{NETWORKING, ip_address};
 pub use hooks::ServiceHooks;

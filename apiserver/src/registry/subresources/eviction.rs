@@ -1,7 +1,4 @@
 //! `pods/eviction`: the delete that kubectl drain and the node controller use.
-//!
-//! Every eviction is allowed: PodDisruptionBudgets are stored, but no controller counts their pods
-//! yet.
 
 use api::Status;
 use api::resource::fields::{at, text};

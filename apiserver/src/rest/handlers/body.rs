@@ -6,7 +6,8 @@ use axum::body::Body;
 use http::Response;
 use serde_json::{Value, json};
 
-use crate::registry::{FieldValidation, Kind, WriteOptions, Written, check_envelope};
+use crate::admission::Operation;
+use crate::registry::{FieldValidation, Kind, Scope, Write, WriteOptions, Written, check_envelope};
 use crate::rest::Call;
 use crate::rest::respond::value_response;
 
@@ -49,6 +50,30 @@ pub fn typed(
     schema.prune(&mut object);
     schema.default(&mut object);
     Ok(object)
+}
+
+/// Admits the create of a body that is not stored: a Binding, an Eviction, a TokenRequest.
+pub async fn admit(
+    call: &Call,
+    scope: &Scope<'_>,
+    (group, kind): (&str, &str),
+    body: &mut Value,
+    warnings: &mut Vec<String>,
+) -> Result<(), Status> {
+    if let Some(Err(fault)) =
+        api::schema::lookup(group, "v1", kind).map(|schema| schema.check_types(body))
+    {
+        return Err(Status::bad_request(format!(
+            "{kind} in version \"v1\" cannot be handled as a {kind}: {fault}"
+        )));
+    }
+    body["apiVersion"] = format!("{group}/v1").trim_start_matches('/').into();
+    body["kind"] = kind.into();
+    match_namespace(body, scope.namespace)?;
+    if text(body, "metadata.name").is_empty() {
+        body["metadata"]["name"] = scope.name.into();
+    }
+    call.state.registry.admit(Write::new(scope, Operation::Create), Some(body), warnings).await
 }
 
 /// The body of a review: an object that is answered and not stored.

@@ -5,9 +5,10 @@ use api::resource::Verb;
 use api::resource::fields::text;
 use axum::body::Body;
 use http::Response;
-use serde_json::Value;
+use serde_json::json;
 
 use super::Route;
+use super::body::admit;
 use crate::registry::subresources::eviction_options;
 use crate::registry::{Kind, WriteOptions, check_envelope};
 use crate::rest::Call;
@@ -23,7 +24,7 @@ async fn post_eviction(
     pods: &Kind,
     warnings: &mut Vec<String>,
 ) -> Result<Response<Body>, Status> {
-    let eviction = call.any_object("Eviction")?.unwrap_or(Value::Null);
+    let mut eviction = call.any_object("Eviction")?.unwrap_or_else(|| json!({}));
     let version = match text(&eviction, "apiVersion") {
         "policy/v1beta1" => "v1beta1",
         _ => "v1",
@@ -33,6 +34,9 @@ async fn post_eviction(
     let delete = eviction_options(&eviction, &call.path.name, &options)?;
     let options = WriteOptions { dry_run: delete.dry_run, ..options };
     let scope = call.scope(pods, &options);
-    call.state.registry.delete(&scope, &delete, warnings).await?;
+    admit(call, &scope, ("policy", "Eviction"), &mut eviction, warnings).await?;
+    // Admission may have changed the options.
+    let delete = eviction_options(&eviction, &call.path.name, &options)?;
+    call.state.registry.evict(&scope, &delete, warnings).await?;
     Ok(value_response(201, &Status::success(201, None)))
 }

@@ -12,8 +12,7 @@ use jiff::SignedDuration;
 use serde_json::{Value, json};
 
 use super::Route;
-use super::body::{current, match_namespace, typed};
-use crate::admission::Operation;
+use super::body::{admit, current, match_namespace, typed};
 use crate::clock::time_text;
 use crate::registry::{Kind, Registry, WriteOptions, parse};
 use crate::rest::Call;
@@ -42,7 +41,7 @@ async fn create_token(
     check_name(&request, &call.path.name)?;
     registry.catch_up().await?;
     let scope = call.scope(accounts, &options);
-    registry.admit(&scope, Operation::Create, Some(&mut request), None, warnings).await?;
+    admit(call, &scope, (GROUP, KIND), &mut request, warnings).await?;
     check_lifetime(&request)?;
 
     let mut holder = Holder {

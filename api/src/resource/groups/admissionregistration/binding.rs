@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{NO_POLICIES, match_resources, row, rule};
+use super::{match_resources, row, rule};
 use crate::resource::fields::{at, has, text};
 use crate::resource::{Column, Resource, Strategy};
 use crate::selector::validate_label_selector;
@@ -60,14 +60,6 @@ impl Strategy for BindingStrategy {
             errors.extend(validate_actions(binding));
         }
         errors
-    }
-
-    fn warnings(&self, _binding: &Value) -> Vec<String> {
-        vec![NO_POLICIES.to_owned()]
-    }
-
-    fn update_warnings(&self, binding: &Value, _old: &Value) -> Vec<String> {
-        self.warnings(binding)
     }
 }
 

@@ -1,7 +1,6 @@
 //! Expressions in CEL, and what has them in webhooks and policies alike.
 //!
-//! That an expression is there is checked; whether it compiles is not, because nothing evaluates it
-//! yet.
+//! Only their presence is checked here; the API server compiles them.
 
 use std::collections::BTreeSet;
 

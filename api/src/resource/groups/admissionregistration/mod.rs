@@ -14,12 +14,6 @@ use crate::resource::{Column, Resource, Strategy};
 
 const GROUP: &str = "admissionregistration.k8s.io";
 
-/// Warnings about objects that have no effect yet.
-const NO_WEBHOOKS: &str =
-    "the configuration is stored, but this server does not call admission webhooks yet";
-const NO_POLICIES: &str =
-    "the object is stored, but this server does not evaluate admission policies yet";
-
 pub fn rows() -> Vec<Resource> {
     vec![
         mutating_policy::row(),

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::validating_policy::{param_kind, validate_shared};
-use super::{NO_POLICIES, expression, rule};
+use super::{expression, rule};
 use crate::resource::fields::{at, has, items, text};
 use crate::resource::{Column, Resource, Strategy};
 use crate::validation::FieldError;
@@ -44,14 +44,6 @@ impl Strategy for PolicyStrategy {
         let known = ["IfNeeded", "Never"];
         errors.extend(FieldError::one_of("spec.reinvocationPolicy", policy, &known));
         errors
-    }
-
-    fn warnings(&self, _policy: &Value) -> Vec<String> {
-        vec![NO_POLICIES.to_owned()]
-    }
-
-    fn update_warnings(&self, policy: &Value, _old: &Value) -> Vec<String> {
-        self.warnings(policy)
     }
 }
 

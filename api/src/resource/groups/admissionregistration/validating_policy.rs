@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{NO_POLICIES, expression, match_resources};
+use super::{expression, match_resources};
 use crate::resource::fields::{at, items, text};
 use crate::resource::{Column, Resource, Strategy};
 use crate::validation::{FieldError, names, validate_conditions, values};
@@ -58,14 +58,6 @@ impl Strategy for PolicyStrategy {
 
     fn validate_status_update(&self, policy: &Value, _old: &Value) -> Vec<FieldError> {
         validate_conditions(items(policy, "status.conditions"), "status.conditions")
-    }
-
-    fn warnings(&self, _policy: &Value) -> Vec<String> {
-        vec![NO_POLICIES.to_owned()]
-    }
-
-    fn update_warnings(&self, policy: &Value, _old: &Value) -> Vec<String> {
-        self.warnings(policy)
     }
 }
 

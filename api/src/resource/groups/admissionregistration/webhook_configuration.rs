@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{NO_WEBHOOKS, row, webhook};
+use super::{row, webhook};
 use crate::resource::fields::{items, text};
 use crate::resource::{Column, Resource, Strategy};
 use crate::validation::FieldError;
@@ -39,14 +39,6 @@ impl Strategy for WebhookStrategy {
             }
         }
         errors
-    }
-
-    fn warnings(&self, _configuration: &Value) -> Vec<String> {
-        vec![NO_WEBHOOKS.to_owned()]
-    }
-
-    fn update_warnings(&self, configuration: &Value, _old: &Value) -> Vec<String> {
-        self.warnings(configuration)
     }
 }
 

@@ -1,0 +1,94 @@
+//! Webhook configurations, policies and bindings, compiled once for each change.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use imbl::OrdMap;
+use serde_json::Value;
+
+use super::policy::{Binding, Policy};
+use super::webhook::Webhooks;
+use crate::admission::Plugins;
+use crate::cache::{Entry, Index, Indexed, ResourceCache};
+use crate::registry::Served;
+
+pub const GROUP: &str = "admissionregistration.k8s.io";
+
+pub(super) trait Compile {
+    fn compile(object: &Value) -> Self;
+}
+
+struct ByName<T>(OrdMap<Bytes, Arc<T>>);
+
+impl<T> Default for ByName<T> {
+    fn default() -> Self {
+        Self(OrdMap::new())
+    }
+}
+
+impl<T: Compile> Indexed for ByName<T> {
+    fn insert(&mut self, _: &ResourceCache, key: &Bytes, entry: &Arc<Entry>) {
+        if let Some(object) = entry.object() {
+            self.0.insert(key.clone(), Arc::new(T::compile(&object)));
+        }
+    }
+
+    fn remove(&mut self, _: &ResourceCache, key: &Bytes, _: &Entry) {
+        self.0.remove(key);
+    }
+}
+
+/// The objects of one resource; none if its plug-in is disabled.
+pub(super) struct Compiled<T>(Option<Index<ByName<T>>>);
+
+impl<T: Compile> Compiled<T> {
+    fn is_empty(&self) -> bool {
+        self.0.as_ref().is_none_or(|index| index.with(|all| all.0.is_empty()))
+    }
+
+    /// In the order of their names.
+    pub fn all(&self) -> Vec<Arc<T>> {
+        let all = self.0.as_ref().map(|index| index.with(|all| all.0.values().cloned().collect()));
+        all.unwrap_or_default()
+    }
+
+    fn get(&self, name: &str) -> Option<Arc<T>> {
+        self.0.as_ref()?.with(|all| all.0.get(name.as_bytes()).cloned())
+    }
+}
+
+/// The webhooks and policies of one phase.
+pub struct Configuration {
+    pub(super) webhooks: Compiled<Webhooks>,
+    policies: Compiled<Policy>,
+    bindings: Compiled<Binding>,
+}
+
+impl Configuration {
+    /// `phase` is the first word of its plug-ins and kinds: `Mutating` or `Validating`.
+    pub fn new(phase: &str, served: &Served, plugins: &Plugins) -> Self {
+        let cache = |plugin: &str, plural: &str| {
+            let kind = served.resource(GROUP, &format!("{}{plural}", phase.to_lowercase()))?;
+            plugins.has(&format!("{phase}Admission{plugin}")).then(|| kind.cache.clone())
+        };
+        Self {
+            webhooks: Compiled(cache("Webhook", "webhookconfigurations").map(Index::new)),
+            policies: Compiled(cache("Policy", "admissionpolicies").map(Index::new)),
+            bindings: Compiled(cache("Policy", "admissionpolicybindings").map(Index::new)),
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.webhooks.is_empty() && self.bindings.is_empty()
+    }
+
+    /// Each binding with its policy, by the names of policy and binding.
+    pub(super) fn bound_policies(&self) -> Vec<(Arc<Policy>, Arc<Binding>)> {
+        let mut bindings = self.bindings.all();
+        bindings.sort_by(|a, b| a.policy.cmp(&b.policy));
+        bindings
+            .into_iter()
+            .filter_map(|binding| Some((self.policies.get(&binding.policy)?, binding)))
+            .collect()
+    }
+}

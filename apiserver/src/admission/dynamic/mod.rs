@@ -1,0 +1,22 @@
+//! Dynamic admission: the webhooks and policies that API objects configure.
+//!
+//! An [`Attempt`] is matched against their rules (`matching`), and shown to each in the version that it
+//! asks for (`view`). Nothing is copied or converted before something matches.
+
+mod attempt;
+mod authorizer;
+mod configuration;
+mod matching;
+mod mutating_policy;
+mod parameters;
+mod policy;
+mod reinvocation;
+mod response;
+mod validating_policy;
+mod view;
+mod webhook;
+
+pub use attempt::{Attempt, Write};
+pub use configuration::{Configuration, GROUP};
+pub use parameters::check_access;
+pub use reinvocation::Reinvocation;

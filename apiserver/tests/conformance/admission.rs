@@ -1,0 +1,226 @@
+//! Admission webhooks, against a server on loopback, and admission policies.
+
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use http::{Request, Response};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper_util::rt::TokioIo;
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio_rustls::TlsAcceptor;
+
+use crate::harness::{CONFIG_MAPS, PODS, World, pod};
+use crate::listener::Tls;
+
+const API: &str = "/apis/admissionregistration.k8s.io/v1";
+
+fn rules(resources: &[&str]) -> Value {
+    json!([{"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": resources}])
+}
+
+/// A webhook that always gives one response, and keeps the requests.
+struct Webhook {
+    config: Value,
+    requests: Arc<Mutex<Vec<Value>>>,
+}
+
+impl Webhook {
+    async fn answering(response: Value, resources: &[&str]) -> Self {
+        let (tls, listener) = (Tls::new(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let config = json!({"name": "w.example.com", "rules": rules(resources),
+            "sideEffects": "None", "admissionReviewVersions": ["v1"], "timeoutSeconds": 30,
+            "clientConfig": {"url": format!("https://{}", listener.local_addr().unwrap()),
+                "caBundle": BASE64.encode(tls.pki.ca.certificate_pem())}});
+        let requests = Arc::<Mutex<Vec<Value>>>::default();
+        let (acceptor, seen) = (TlsAcceptor::from(tls.server()), requests.clone());
+        let service = hyper::service::service_fn(move |request: Request<Incoming>| {
+            let (seen, response) = (seen.clone(), response.clone());
+            async move {
+                let body = request.into_body().collect().await.unwrap().to_bytes();
+                let mut review: Value = serde_json::from_slice(&body).unwrap();
+                review["response"] = response;
+                review["response"]["uid"] = review["request"]["uid"].clone();
+                seen.lock().unwrap().push(review["request"].take());
+                Ok::<_, Infallible>(Response::new(review.to_string()))
+            }
+        });
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let Ok(stream) = acceptor.accept(stream).await else { continue };
+                tokio::spawn(
+                    http1::Builder::new().serve_connection(TokioIo::new(stream), service.clone()),
+                );
+            }
+        });
+        Self { config, requests }
+    }
+
+    async fn adding(path: &str, value: Value, resources: &[&str]) -> Self {
+        let patch = BASE64.encode(json!([{"op": "add", "path": path, "value": value}]).to_string());
+        Self::answering(
+            json!({"allowed": true, "patchType": "JSONPatch", "patch": patch}),
+            resources,
+        )
+        .await
+    }
+
+    async fn register(&self, world: &World, phase: &str, name: &str) {
+        let configuration = json!({"metadata": {"name": name}, "webhooks": [self.config]});
+        let path = format!("{API}/{phase}webhookconfigurations");
+        world.post(&path, &configuration).await.expect(201);
+        // A list waits for the cache, which updates and deletes do not.
+        world.get(&path).await.expect(200);
+    }
+
+    fn take(&self) -> Vec<Value> {
+        std::mem::take(&mut self.requests.lock().unwrap())
+    }
+}
+
+#[tokio::test]
+async fn a_mutation_is_defaulted_shown_again_and_validated() {
+    let world = World::new().await;
+    world.service_account().await;
+    let mut first = Webhook::answering(json!({"allowed": true}), &["pods"]).await;
+    first.config["reinvocationPolicy"] = "IfNeeded".into();
+    first.register(&world, "mutating", "a").await;
+    let sidecar = json!({"name": "side", "image": "side", "securityContext": {"privileged": true}});
+    Webhook::adding("/spec/containers/-", sidecar, &["pods"])
+        .await
+        .register(&world, "mutating", "b")
+        .await;
+    let created = world.post(PODS, &pod("p")).await.expect(201);
+    assert_eq!(created["spec"]["containers"][1]["imagePullPolicy"], "Always");
+    let seen = first.take();
+    assert_eq!(seen.len(), 2);
+    assert_eq!(seen[1]["object"]["spec"]["containers"], created["spec"]["containers"]);
+    let label = json!({"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "baseline"}}});
+    let warnings = world.patch("/api/v1/namespaces/default", "merge", &label).await.warnings();
+    assert!(warnings[1].contains("p: privileged"), "{warnings:?}");
+    assert!(world.post(PODS, &pod("q")).await.refusal(403).1.contains("violates PodSecurity"));
+}
+
+#[tokio::test]
+async fn every_operation_and_subresource_can_be_denied() {
+    let world = World::new().await;
+    world.service_account().await;
+    world.post(PODS, &pod("p")).await.expect(201);
+    let denial = json!({"allowed": false, "status": {"code": 418}, "warnings": ["tea"]});
+    let webhook = Webhook::answering(denial, &["*/*"]).await;
+    webhook.register(&world, "validating", "all").await;
+    let (at, empty) = (|subresource: &str| format!("{PODS}/p{subresource}"), json!({}));
+    let token = "/api/v1/namespaces/default/serviceaccounts/default/token";
+    let cases = [
+        (world.post(PODS, &pod("q")).await, "CREATE", "Pod"),
+        (world.patch(&at("/status"), "merge", &empty).await, "UPDATE", "Pod"),
+        (world.delete(&at("")).await, "DELETE", "Pod"),
+        (world.post(&at("/binding"), &json!({"target": {"name": "n"}})).await, "CREATE", "Binding"),
+        (world.post(&at("/eviction"), &empty).await, "CREATE", "Eviction"),
+        (world.post(token, &empty).await, "CREATE", "TokenRequest"),
+        (world.post(&at("/exec?command=ls"), &empty).await, "CONNECT", "PodExecOptions"),
+        (world.get(&at("/proxy/a")).await, "CONNECT", "PodProxyOptions"),
+    ];
+    assert_eq!(cases[0].0.warnings(), ["299 - \"tea\""]);
+    let seen = webhook.take();
+    assert_eq!(seen.len(), cases.len());
+    for ((answer, operation, kind), request) in cases.iter().zip(seen) {
+        answer.refusal(418);
+        assert_eq!(
+            (&request["operation"], &request["kind"]["kind"]),
+            (&json!(operation), &json!(kind))
+        );
+    }
+    // Neither a restart nor the webhook's removal needs its consent.
+    let restarted = World::over(world.store.clone()).await;
+    restarted.delete(&format!("{API}/validatingwebhookconfigurations/all")).await.expect(200);
+}
+
+#[tokio::test]
+async fn a_webhook_changes_a_scale() {
+    let world = World::new().await;
+    let path = "/api/v1/namespaces/default/replicationcontrollers";
+    let controller = json!({"metadata": {"name": "r"},
+        "spec": {"template": {"metadata": {"labels": {"a": "b"}}, "spec": pod("p")["spec"]}}});
+    world.post(path, &controller).await.expect(201);
+    let webhook = Webhook::adding("/spec/replicas", json!(3), &["*/scale"]).await;
+    webhook.register(&world, "mutating", "cap").await;
+    let many = json!({"spec": {"replicas": 50}});
+    let scale = world.patch(&format!("{path}/r/scale"), "merge", &many).await.expect(200);
+    assert_eq!(scale["spec"]["replicas"], 3);
+    assert_eq!(webhook.take()[0]["oldObject"]["kind"], "Scale");
+}
+
+#[tokio::test]
+async fn an_untrusted_webhook_is_left_to_its_failure_policy() {
+    let world = World::new().await;
+    let mut webhook = Webhook::answering(json!({"allowed": true}), &["configmaps"]).await;
+    webhook.config["clientConfig"]["caBundle"] =
+        BASE64.encode(Tls::new().pki.ca.certificate_pem()).into();
+    for (name, policy, code) in [("a", "Ignore", 201), ("b", "Fail", 500)] {
+        webhook.config["failurePolicy"] = policy.into();
+        webhook.register(&world, "validating", name).await;
+        world.post(CONFIG_MAPS, &json!({"metadata": {"name": name}})).await.expect(code);
+    }
+    assert!(webhook.take().is_empty());
+}
+
+async fn bind(world: &World, phase: &str, mut policy: Value, mut binding: Value) {
+    policy["matchConstraints"] = json!({"resourceRules": rules(&["configmaps"])});
+    binding["policyName"] = "p".into();
+    for (plural, spec) in [("policies", policy), ("policybindings", binding)] {
+        let object = json!({"metadata": {"name": "p"}, "spec": spec});
+        world.post(&format!("{API}/{phase}admission{plural}"), &object).await.expect(201);
+    }
+}
+
+#[tokio::test]
+async fn policies_mutate_then_validate_with_parameters() {
+    let world = World::new().await;
+    world.config_map("limits", json!({"most": "2"})).await;
+    let mutating = json!({"reinvocationPolicy": "Never", "mutations": [{
+        "patchType": "ApplyConfiguration",
+        "applyConfiguration": {"expression": "Object{data: {'by': request.userInfo.username}}"}}]});
+    bind(&world, "mutating", mutating, json!({})).await;
+    let validating = json!({"paramKind": {"apiVersion": "v1", "kind": "ConfigMap"},
+        "variables": [{"name": "size", "expression": "size(object.data)"}],
+        "validations": [{"expression": "authorizer.requestResource.check('get').allowed()"},
+            {"expression": "variables.size <= int(params.metadata.labels.most)",
+             "messageExpression": "string(variables.size) + ' in ' + request.namespace"}]});
+    let binding = json!({"validationActions": ["Deny"],
+        "paramRef": {"name": "limits", "parameterNotFoundAction": "Deny"}});
+    bind(&world, "validating", validating, binding).await;
+    let small = world.config_map("small", json!({})).await;
+    assert_eq!(small["data"], json!({"key": "value", "by": "admin"}));
+    let large = json!({"metadata": {"name": "large"}, "data": {"a": "", "b": ""}});
+    let (_, message) = world.post(CONFIG_MAPS, &large).await.refusal(422);
+    assert!(message.ends_with("with binding 'p' denied request: 3 in default"), "{message}");
+    let broken = json!({"spec": {"validations": [{"expression": "1"}]}});
+    let answer =
+        world.patch(&format!("{API}/validatingadmissionpolicies/p"), "merge", &broken).await;
+    assert!(answer.refusal(422).1.ends_with("must evaluate to bool but got int"));
+}
+
+#[tokio::test]
+async fn two_servers_share_one_quota() {
+    let one = World::new().await;
+    let other = World::over(one.store.clone()).await;
+    let quotas = "/api/v1/namespaces/default/resourcequotas";
+    one.post(quotas, &json!({"metadata": {"name": "q"}})).await.expect(201);
+    let status = json!({"status": {"hard": {"configmaps": "6"}, "used": {"configmaps": "0"}}});
+    one.patch(&format!("{quotas}/q/status"), "merge", &status).await.expect(200);
+    one.config_map("a", json!({})).await;
+    one.post(CONFIG_MAPS, &json!({"metadata": {"name": "a"}})).await.refusal(409);
+    let (object, dry_run) =
+        (json!({"metadata": {"generateName": "c-"}}), format!("{CONFIG_MAPS}?dryRun=All"));
+    one.post(&dry_run, &object).await.expect(201);
+    let creates =
+        [&one, &other].repeat(10).into_iter().map(|world| world.post(CONFIG_MAPS, &object));
+    let answers = futures::future::join_all(creates).await;
+    assert_eq!(answers.iter().filter(|answer| answer.code == 201).count(), 5);
+    assert!(one.post(&dry_run, &object).await.refusal(403).1.contains("used: configmaps=6"));
+}

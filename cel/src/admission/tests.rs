@@ -1,0 +1,49 @@
+use serde_json::{Value as Json, json};
+
+use super::Expressions;
+use crate::{Environment, Variables};
+
+/// The value of `expression` with variables `v0`, `v1`, ….
+fn validate(variables: &[String], expression: &str) -> Result<Option<bool>, String> {
+    let variables = variables.iter().enumerate();
+    let variables: Json =
+        variables.map(|(at, text)| json!({"name": format!("v{at}"), "expression": text})).collect();
+    let spec = json!({"variables": variables, "validations": [{"expression": expression}]});
+    let all = Expressions::compile(&spec, Environment::new());
+    all.evaluate(Variables::new().json("object", &json!({"n": 1})), |evaluation| {
+        evaluation.value(&all.validations[0].expression).map(|value| value.as_bool())
+    })
+}
+
+fn tripling(length: usize) -> Vec<String> {
+    let later =
+        (0..length).map(|at| format!("variables.v{at} + variables.v{at} + variables.v{at}"));
+    std::iter::once("object.n".to_owned()).chain(later).collect()
+}
+
+#[test]
+fn variables_are_computed_once_and_only_if_used() {
+    assert_eq!(validate(&tripling(20), "variables.v20 == 3486784401"), Ok(Some(true)));
+    let variables = ["object.none".to_owned(), "object.n > 0".to_owned()];
+    assert_eq!(validate(&variables, "variables.v1"), Ok(Some(true)));
+    let error = validate(&variables, "variables.v0 == 1").unwrap_err();
+    assert!(error.ends_with("\"v0\" fails to evaluate: no such key: none"), "{error}");
+}
+
+#[test]
+fn number_and_nesting_of_variables_are_bounded() {
+    assert!(validate(&tripling(300), "variables.v255 > 0").unwrap_err().contains("24 deep"));
+    assert!(validate(&tripling(300), "variables.v256 > 0").unwrap_err().contains("at most 256"));
+}
+
+#[test]
+fn a_false_condition_outweighs_an_error() {
+    let matches = |second: &str| {
+        let spec = json!({"matchConditions": [
+            {"expression": "object.none == 1"}, {"expression": second}]});
+        let all = Expressions::compile(&spec, Environment::new());
+        all.matches(Variables::new().json("object", &json!({})))
+    };
+    assert_eq!(matches("false"), Ok(false));
+    assert!(matches("true").is_err());
+}

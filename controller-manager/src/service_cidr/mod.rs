@@ -1,0 +1,6 @@
+//! The ServiceCIDR controller: marks ranges as ready, and keeps a deleted one while Services have
+//! addresses that only it covers.
+
+mod controller;
+
+pub use controller::run;
