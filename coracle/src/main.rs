@@ -3,15 +3,18 @@
 //! A pod's shim must fork before any thread exists, so `main` checks for it first, before an async runtime
 //! is created.
 
+mod admission_plugins;
 mod apiserver;
 mod broken_pipe;
 mod clean;
 mod cli;
 mod completion;
 mod component;
+mod coredns;
 mod etcd;
 mod exit;
 mod explain;
+mod go_flags;
 mod image;
 mod insecure_port;
 mod kubelet;

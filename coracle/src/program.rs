@@ -16,6 +16,7 @@ use crate::{
 /// `kubelet`, `cfssl` or `cfssljson` by those names, else `coracle` itself.
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let name = arguments.first().map(called_name).unwrap_or_default();
+    let arguments = crate::go_flags::translate(&name, arguments);
     if let Some(name) = ctl::NAMES.into_iter().find(|known| *known == name) {
         return match ctl::parse(name, arguments) {
             Ok(arguments) => run_ctl(arguments),
@@ -95,6 +96,7 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::Explain(arguments) => crate::explain::run(&arguments),
         Command::Kubelet(options) => kubelet::run(&options),
         Command::Token(arguments) => token::run(&arguments),
+        Command::Dns(options) => crate::coredns::run(&options),
         Command::Image(arguments) => image::run(arguments),
         Command::Clean(arguments) => clean::run(arguments),
         Command::Completion(arguments) => completion::run(&arguments),

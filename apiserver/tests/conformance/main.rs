@@ -2,13 +2,16 @@
 
 mod harness;
 
+mod admission;
 mod answers;
+mod authorization;
 mod certificates;
 mod chain;
 mod custom_resources;
 mod deletion;
 mod dry_run;
 mod encodings;
+mod extensions;
 mod jobs;
 mod listener;
 mod lists;

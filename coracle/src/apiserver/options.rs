@@ -8,6 +8,7 @@ use std::time::Duration;
 use certs::PairFiles;
 use ipnet::Ipv4Net;
 
+use crate::admission_plugins::AdmissionPlugins;
 use crate::etcd::EtcdOptions;
 use crate::exit::Usage;
 use crate::insecure_port::InsecurePort;
@@ -31,6 +32,8 @@ pub struct Options {
     pub secure_port: u16,
     #[command(flatten)]
     pub insecure: InsecurePort,
+    #[command(flatten)]
+    pub admission: AdmissionPlugins,
     /// Address at which nodes and pods reach this server [default: --bind-address, or that of the
     /// default route]
     #[arg(long, value_name = "IP")]
@@ -65,6 +68,12 @@ pub struct Options {
     /// Key of --kubelet-client-certificate
     #[arg(long, value_name = "FILE", requires = "kubelet_client_certificate")]
     pub kubelet_client_key: Option<PathBuf>,
+    /// Client certificate for aggregated APIs, which believe the user in its requests' headers
+    #[arg(long, value_name = "FILE", requires = "proxy_client_key_file")]
+    pub proxy_client_cert_file: Option<PathBuf>,
+    /// Key of --proxy-client-cert-file
+    #[arg(long, value_name = "FILE", requires = "proxy_client_cert_file")]
+    pub proxy_client_key_file: Option<PathBuf>,
     /// Authorities of the kubelets' certificates [default: any certificate is accepted]
     #[arg(long, value_name = "FILE")]
     pub kubelet_certificate_authority: Option<PathBuf>,
@@ -76,6 +85,7 @@ pub struct Options {
 impl Options {
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
+        self.admission.chosen()?;
         if !self.etcd.is_external() {
             return Err(Usage(
                 "--etcd-servers is needed, as in --etcd-servers=https://127.0.0.1:2379; `coracle up` \
@@ -99,6 +109,10 @@ impl Options {
     /// Certificate and key given by flags.
     pub fn serving_pair(&self) -> Option<PairFiles> {
         pair(&self.tls_cert_file, &self.tls_private_key_file)
+    }
+
+    pub fn proxy_client_pair(&self) -> Option<PairFiles> {
+        pair(&self.proxy_client_cert_file, &self.proxy_client_key_file)
     }
 
     pub fn kubelet_client_pair(&self) -> Option<PairFiles> {

@@ -83,6 +83,7 @@ impl Nodes {
                 port,
             );
             config.pod_cidr = plan.pod_cidr.clone();
+            config.cluster_dns = super::cluster_dns::start(&kubelets, cluster, plan);
             let kubelet = Kubelet::new(config);
             let handle = kubelet.handle();
             layouts.push(handle.layout.clone());
@@ -163,6 +164,7 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
     if rootless::is_entered() {
         node_netns::separate(&rootless::network_directory(&data_dir.runtime()))
             .context("cannot create the network of the pods")?;
+        apiserver::set_dialer(|host, port| Box::pin(node_netns::connect(host, port)));
     }
     match runtime_kind(requested)? {
         RuntimeKind::None => Ok(Vec::new()),

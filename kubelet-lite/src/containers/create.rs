@@ -9,7 +9,7 @@ use super::device;
 use super::directory::{ContainerDirectory, ContainerRecord, SandboxDirectory, SandboxRecord};
 use super::host_namespaces::HostNamespaces;
 use super::pod::{Pod, PodContainer};
-use super::protocol::{Phase, Reply, Request, SHIM_VERSION, StartContainer, Status};
+use super::protocol::{CONFINING_SHIM, Phase, Reply, Request, StartContainer, Status};
 use super::rootfs::{self, MountError};
 use super::rootless::Rootless;
 use super::spec::{ContainerSpec, PodNamespaces, command_line, environment};
@@ -49,7 +49,7 @@ impl Containers {
         config: ContainerConfig,
     ) -> Result<String, Error> {
         let pod = self.find_pod(sandbox_id)?;
-        if pod.state().record.shim_version < SHIM_VERSION {
+        if pod.state().record.shim_version < CONFINING_SHIM {
             // It would run the container with more privileges than configured.
             self.stop_sandbox(sandbox_id).await?;
             return Err(failed(CREATE)(
@@ -77,6 +77,8 @@ impl Containers {
                 log_path: config.log_path.clone(),
                 tty: config.tty,
                 stdin: config.stdin,
+                pid_target: pid_target(&pod, &config.pid_target)?,
+                stdin_once: config.stdin_once,
                 oom_score_adj: config.resources.oom_score_adj,
                 stop_signal: nix::libc::SIGTERM,
                 cgroup: format!("{}/{}", pod_record.cgroup, &id[..16]),
@@ -225,6 +227,16 @@ fn remove_files(directory: &ContainerDirectory, store: &Store, id: &str) -> Resu
     store.release(id).map_err(failed(REMOVE))
 }
 
+fn pid_target(pod: &Pod, name: &str) -> Result<Option<i32>, Error> {
+    let state = pod.state();
+    match state.containers.values().find(|entry| entry.is_running() && entry.record.name == name) {
+        None if !name.is_empty() => {
+            Err(failed(CREATE)(format!("target container {name} is not running")))
+        }
+        target => Ok(target.map(|entry| entry.status.pid)),
+    }
+}
+
 fn start_request(pod: &Pod, sandbox: &SandboxRecord, record: &ContainerRecord) -> StartContainer {
     StartContainer {
         container: record.id.clone(),
@@ -234,7 +246,7 @@ fn start_request(pod: &Pod, sandbox: &SandboxRecord, record: &ContainerRecord) -
         stdin: record.stdin,
         oom_score_adj: record.oom_score_adj,
         cgroup: record.cgroup.clone(),
-        shares_pids: sandbox.shares_pids || sandbox.host_pid,
+        shares_pids: sandbox.shares_pids || sandbox.host_pid || record.pid_target.is_some(),
     }
 }
 
@@ -344,6 +356,7 @@ impl Creation {
                 host_ipc: self.pod.host_ipc,
                 host_pid: self.pod.host_pid,
                 shares_pids: self.pod.shares_pids,
+                pid_target: self.record.pid_target,
             },
             shm: match self.pod.host_ipc {
                 true => Path::new("/dev/shm"),
