@@ -162,6 +162,8 @@ impl Graph {
             }
         }
         for owner in new {
+            // An owner that is gone has no further event that would bring up a late dependent.
+            let is_doubtful = self.nodes.get(&owner.uid).is_some_and(|node| !node.observed);
             let node = self.nodes.entry(owner.uid.clone()).or_insert_with(|| {
                 // The owner was never observed: a worker must check if it exists.
                 work.push(Work::AttemptToDelete(owner.uid.clone()));
@@ -174,7 +176,8 @@ impl Graph {
                 }
             });
             let is_new = node.dependents.insert(uid.clone());
-            if is_new && (!same_object(&node.identity, &owner.identity) || node.state.foreground) {
+            let is_misnamed = !same_object(&node.identity, &owner.identity);
+            if is_new && (is_doubtful || is_misnamed || node.state.foreground) {
                 work.push(Work::AttemptToDelete(uid.clone()));
             }
         }
