@@ -10,14 +10,18 @@
 //! cluster's own components call it without a socket, with their `api::Identity` as a request
 //! extension.
 
+pub mod access;
 pub mod admission;
+mod aggregation;
 mod authn;
+mod authz;
 mod bootstrap;
 mod cache;
 mod chain;
 mod clock;
 mod compaction;
 mod config;
+mod connect;
 mod definitions;
 pub mod discovery;
 mod encoding;
@@ -42,10 +46,12 @@ mod version;
 mod watch;
 mod websocket;
 
+pub use aggregation::proxy_client;
 pub use bootstrap::BootstrapError;
 pub use cache::ReflectorError;
-pub use chain::{Attributes, Authorizer, BuiltinAuthorizer, Path, ResourcePath, Rules};
+pub use chain::{Attributes, Authorizer, Path, ResourcePath};
 pub use clock::{SharedSources, Sources, SystemSources};
 pub use config::{CertificateEnds, Config, DEFAULT_NODE_PORTS};
+pub use outbound::set_dialer;
 pub use server::{ApiServer, Error};
 pub use version::GIT_VERSION;

@@ -20,6 +20,8 @@ pub struct Config {
     /// Range from which Nodes get their `spec.podCIDR`, as soon as it is `Some` (`--cluster-cidr`).
     pub cluster_cidr: watch::Sender<Option<ipnet::Ipv4Net>>,
     pub timings: Timings,
+    /// The built-in provisioner. `None` leaves all provisioning to others.
+    pub local_volumes: Option<crate::LocalVolumes>,
     pub clock: Arc<dyn Clock>,
 }
 
@@ -31,6 +33,7 @@ impl Config {
             signing: None,
             cluster_cidr: watch::Sender::default(),
             timings: Timings::default(),
+            local_volumes: None,
             clock: Arc::new(SystemClock::default()),
         }
     }
@@ -59,6 +62,8 @@ pub struct Timings {
     pub terminated_pod_threshold: usize,
     /// Interval between discoveries of new resource kinds for the garbage collector.
     pub discovery_interval: Duration,
+    /// Interval between two rounds of an autoscaler (`--horizontal-pod-autoscaler-sync-period`).
+    pub autoscaler_period: Duration,
 }
 
 impl Default for Timings {
@@ -73,6 +78,7 @@ impl Default for Timings {
             orphaned_pod_quarantine: Duration::from_secs(40),
             terminated_pod_threshold: 12_500,
             discovery_interval: Duration::from_secs(30),
+            autoscaler_period: Duration::from_secs(15),
         }
     }
 }

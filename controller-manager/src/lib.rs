@@ -8,12 +8,16 @@
 //! Ownership: `run` starts one cache per kind for all controllers and one task per controller; each
 //! controller has its own queue and its own API identity.
 
+mod autoscaler;
 mod bootstrap_token;
 mod certificates;
 mod clock;
 mod config;
 mod context;
+mod cron_job;
+mod daemon_set;
 mod deployment;
+mod disruption;
 mod dynamic;
 mod endpoints;
 mod error;
@@ -21,6 +25,10 @@ mod expectations;
 #[cfg(test)]
 mod fixtures;
 mod garbage_collector;
+mod hash;
+mod job;
+mod kit;
+mod listing;
 mod namespace;
 mod node_ipam;
 mod node_lifecycle;
@@ -28,11 +36,18 @@ mod objects;
 mod orphans;
 mod owner;
 mod pod_gc;
+mod policy_status;
 mod replicaset;
+mod resource_quota;
+mod revision;
+mod role_aggregation;
 mod root_ca;
 mod run;
 mod service_account;
+mod service_cidr;
+mod stateful_set;
 mod storage_protection;
+mod volume;
 mod write;
 
 pub use certificates::{Authority, Signing};
@@ -40,3 +55,4 @@ pub use clock::{Clock, SystemClock};
 pub use config::{Config, Timings};
 pub use node_ipam::{CLUSTER_CIDR_ANNOTATION, NODE_PREFIX_LEN};
 pub use run::run;
+pub use volume::LocalVolumes;

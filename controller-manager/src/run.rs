@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Identity that fills the shared caches, as for upstream's informers.
-fn reader() -> Identity {
+pub(crate) fn reader() -> Identity {
     Identity::new("system:kube-controller-manager", &["system:authenticated"])
 }
 
@@ -50,17 +50,35 @@ pub async fn run(config: Config, cancel: CancellationToken) {
         start(Box::pin(certificates::run_signer(context.clone(), signing)));
     }
     start(Box::pin(certificates::run_cleaner(context.clone())));
+    start(Box::pin(crate::role_aggregation::run(context.clone())));
     start(Box::pin(bootstrap_token::run(context.clone())));
     start(Box::pin(endpoints::run_subsets(context.clone())));
     start(Box::pin(endpoints::run_slices(context.clone())));
     start(Box::pin(garbage_collector::run(context.clone())));
     start(Box::pin(namespace::run(context.clone())));
     start(Box::pin(pod_gc::run(context.clone())));
+    start(Box::pin(crate::resource_quota::run(context.clone())));
+    start(Box::pin(crate::disruption::run(context.clone())));
+    start(Box::pin(crate::disruption::run_stale_conditions(context.clone())));
+    start(Box::pin(crate::policy_status::run(context.clone())));
+    start(Box::pin(crate::service_cidr::run(context.clone())));
     start(Box::pin(storage_protection::run(context.clone())));
     start(Box::pin(crate::node_ipam::run(context.clone(), config.cluster_cidr.subscribe())));
     start(Box::pin(node_lifecycle::run_monitor(context.clone())));
     start(Box::pin(node_lifecycle::run_eviction(context.clone())));
     start(Box::pin(deployment::run(context.clone())));
+    start(Box::pin(crate::job::run(context.clone())));
+    start(Box::pin(crate::job::run_ttl(context.clone())));
+    start(Box::pin(crate::cron_job::run(context.clone())));
+    start(Box::pin(crate::stateful_set::run(context.clone())));
+    start(Box::pin(crate::daemon_set::run(context.clone())));
+    start(Box::pin(crate::autoscaler::run(context.clone())));
+    start(Box::pin(endpoints::run_mirror(context.clone())));
+    start(Box::pin(crate::volume::run_binder(context.clone())));
+    start(Box::pin(crate::volume::run_ephemeral(context.clone())));
+    if let Some(local) = config.local_volumes {
+        start(Box::pin(crate::volume::run_local(context.clone(), local)));
+    }
     start(Box::pin(replicaset::run(context.clone(), caches.replica_sets.clone())));
     start(Box::pin(replicaset::run(context.clone(), caches.replication_controllers.clone())));
     while let Some(ended) = tasks.join_next().await {

@@ -48,7 +48,9 @@ struct Pump {
 impl Relay {
     pub async fn start(Tun { file, index }: Tun, endpoint: Endpoint) -> io::Result<Self> {
         let (peers, socket) = (watch::Sender::default(), UdpSocket::bind(endpoint.address).await?);
-        let pump = Pump { tun: AsyncFd::new(file)?, socket, endpoint, peers: peers.subscribe() };
+        // SAFETY: a `File` owns its descriptor, and nothing replaces this one.
+        let tun = unsafe { AsyncFd::register(file) }?;
+        let pump = Pump { tun, socket, endpoint, peers: peers.subscribe() };
         let task =
             tokio::spawn(async move { tokio::try_join!(pump.send(), pump.receive()).map(drop) });
         Ok(Self { index, endpoint, peers, task })

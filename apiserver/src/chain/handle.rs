@@ -4,19 +4,16 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use api::{Identity, Status};
+use api::Status;
 use axum::body::Body;
 use futures::FutureExt;
 use http::header::ACCEPT;
 use http::{HeaderName, HeaderValue, Method, Request, Response};
 use tokio::time::Instant;
 
-use super::authz::{self, Attributes};
 use super::deadline::deadline;
-use super::impersonation::acting;
 use super::request_info::{Path, verb};
-use super::{body, warnings};
-use crate::authn::authenticate;
+use super::{authorization, body, gate, warnings};
 use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
 use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
@@ -24,6 +21,7 @@ use crate::nonresource;
 use crate::registry::Query;
 use crate::rest::{self, Call, status_response};
 use crate::state::State;
+use crate::{aggregation, connect};
 
 const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
@@ -49,11 +47,12 @@ pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body>
         status_response(&Status::internal("this request caused apiserver to panic"))
     });
     let failed = response.status().is_client_error() || response.status().is_server_error();
-    if failed {
+    let is_verbatim = matches!(&path, Path::Resource(path) if connect::is_connect(path));
+    if failed && !is_verbatim {
         let accept = accept.as_ref().and_then(|value| value.to_str().ok());
         response = encode_as(Accept::parse(accept).error_type(), response).await;
     }
-    if failed || !is_long_running(verb, &path) {
+    if !is_verbatim && (failed || !is_long_running(verb, &path)) {
         response = if pretty { indent(response) } else { response };
         response = if gzip { compress(response).await } else { response };
     }
@@ -116,24 +115,27 @@ async fn answer(
         state.metrics.observe_client_certificate(end.left(SystemTime::now()));
     }
     let uri_path = request.uri().path().to_owned();
-    let known = request.extensions().get::<Identity>().cloned();
-    let identity = authenticate(state, request.headers(), known).await;
-    let acting_as =
-        identity.and_then(|identity| acting(identity, request.headers(), &*state.authorizer));
-    let identity = match acting_as {
+    let target = authorization::target(path, verb, &query);
+    let head = (request.headers(), request.extensions());
+    let identity = match gate::pass(state, head, verb, &target, &uri_path).await {
         Ok(identity) => identity,
         Err(status) => return status_response(&status),
     };
-    let attributes = Attributes { identity: &identity, verb, path, uri_path: &uri_path };
-    if !state.authorizer.allows(&attributes) {
-        return status_response(&authz::refusal(&attributes));
-    }
     let deadline = match deadline(query.get("timeout")) {
         Ok(deadline) => deadline,
         Err(status) => return status_response(&status),
     };
+    if let Path::Resource(path) = path
+        && connect::is_connect(path)
+    {
+        let relayed = connect::serve(state, path, &identity, request).await;
+        return relayed.unwrap_or_else(|status| status_response(&status));
+    }
     let mut warnings = Vec::new();
     let work = async {
+        if let Some(remote) = aggregation::route(&state.registry, &uri_path) {
+            return aggregation::proxy(state, &remote, &identity, request).await;
+        }
         let (mut parts, body) = request.into_parts();
         let body = match parts.method {
             Method::GET | Method::HEAD => bytes::Bytes::new(),

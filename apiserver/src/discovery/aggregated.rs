@@ -8,8 +8,8 @@ use super::legacy::verb_names;
 
 /// The list of groups. `groups` are names with their versions in order of preference, each with its
 /// resources; the core group's name is empty.
-pub(super) fn group_discovery_list(version: &str, groups: &[(&str, Versions<'_>)]) -> Value {
-    let items: Vec<Value> = groups
+pub(super) fn groups(groups: &[(&str, Versions<'_>)]) -> Vec<Value> {
+    groups
         .iter()
         .map(|(name, versions)| {
             let mut metadata = Map::new();
@@ -22,7 +22,10 @@ pub(super) fn group_discovery_list(version: &str, groups: &[(&str, Versions<'_>)
                 .collect();
             json!({"metadata": metadata, "versions": versions})
         })
-        .collect();
+        .collect()
+}
+
+pub(super) fn group_discovery_list(version: &str, items: &[Value]) -> Value {
     json!({
         "kind": "APIGroupDiscoveryList",
         "apiVersion": format!("apidiscovery.k8s.io/{version}"),
@@ -55,7 +58,7 @@ fn resource_discovery(resource: &Resource) -> Value {
         entry["categories"] = json!(resource.categories);
     }
     if !resource.subresources.is_empty() {
-        let mut sorted: Vec<&Subresource> = resource.subresources.iter().collect();
+        let mut sorted = crate::connect::subresources(resource);
         sorted.sort_by(|a, b| a.name.cmp(&b.name));
         entry["subresources"] =
             sorted.iter().map(|subresource| subresource_discovery(resource, subresource)).collect();

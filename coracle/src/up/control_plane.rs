@@ -70,7 +70,9 @@ impl ControlPlane {
         let Sockets { node_address, apiserver: listener, insecure, etcd } = sockets;
         let port = listener.local_addr()?.port();
         let config = apiserver::Config {
+            plugins: options.admission.chosen()?,
             kubelet_client_tls: Some(tls.kubelet_client.clone()),
+            proxy_client_tls: Some(tls.proxy_client.clone()),
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
             certificate_ends: Some(certificate_ends(pki.endings)),
             ..apiserver::Config::new(
@@ -90,9 +92,14 @@ impl ControlPlane {
             authority: Arc::new(FilesAuthority::new(&data_dir.pki())),
             duration: options.cluster_signing_duration,
         });
-        components.spawn(controller_manager::run(controllers, components.token()));
-        let scheduler = scheduler::Config::new(connector.clone());
-        components.spawn(scheduler::run(scheduler, components.token()));
+        controllers.local_volumes = options.workloads.local_volumes(data_dir);
+        if !options.workloads.no_controller_manager {
+            components.spawn(controller_manager::run(controllers, components.token()));
+        }
+        if !options.workloads.no_scheduler {
+            let scheduler = scheduler::Config::new(connector.clone());
+            components.spawn(scheduler::run(scheduler, components.token()));
+        }
 
         let listeners = Group::default();
         if let (Some(etcd), ClusterStore::Member(store)) = (etcd, &store) {

@@ -115,10 +115,13 @@ impl Nodes {
         is_automatic && self.runtimes.iter().any(|runtime| runtime.pretends())
     }
 
+    pub fn run_containers(&self) -> bool {
+        self.runtimes.iter().any(|runtime| !runtime.pretends())
+    }
+
     /// Remark about real containers that differ from root's.
     pub fn note(&self) -> Option<String> {
-        let runs = self.runtimes.iter().any(|runtime| !runtime.pretends());
-        (runs && rootless::is_entered()).then(announce::rootless_note)
+        (self.run_containers() && rootless::is_entered()).then(announce::rootless_note)
     }
 
     /// Stops kubelets first, so that none restarts what its runtime ends; unmounts volumes last.
@@ -162,6 +165,7 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
     if rootless::is_entered() {
         node_netns::separate(&rootless::network_directory(&data_dir.runtime()))
             .context("cannot create the network of the pods")?;
+        apiserver::set_dialer(|host, port| Box::pin(node_netns::connect(host, port)));
     }
     match runtime_kind(requested)? {
         RuntimeKind::None => Ok(Vec::new()),

@@ -47,7 +47,7 @@ impl Worker {
         start_time: Time,
     ) -> bool {
         let back_off_seconds = |name: &str| self.crashes.delay_seconds(name);
-        let want = report::report(report::Input {
+        let mut want = report::report(report::Input {
             pod,
             actual,
             plan,
@@ -60,7 +60,16 @@ impl Worker {
             back_off_seconds: &back_off_seconds,
             now: Time::from_nanos(self.shared.now()),
         });
+        want.conditions.extend(self.resize.condition.as_deref().cloned());
         if !publish::differs(&pod.status, &want) {
+            return true;
+        }
+        if pod.is_static {
+            self.handle.set_reported(Arc::new(want.clone()));
+            let mut next = Pod { status: want, ..Pod::clone(pod) };
+            next.metadata.resource_version = Some((pod.resource_version() + 1).to_string());
+            self.handle.update(Arc::new(next));
+            self.shared.mirrors.send_modify(|_| ());
             return true;
         }
         // The API stored something else than was written: do not write it again.

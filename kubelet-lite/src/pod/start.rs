@@ -15,6 +15,7 @@ use super::types::{Container as Spec, Pod, PullPolicy};
 use super::worker::Worker;
 use crate::layout::Layout;
 use crate::lifecycle;
+use crate::logs::rotation;
 use crate::runtime::{ContainerConfig, ContainerState, Error, Image, Sandbox};
 
 /// Retry interval after a configuration error: about that of upstream's pod worker.
@@ -23,8 +24,8 @@ const RETRY_SECONDS: i64 = 10;
 const PULL_ERROR_SHOWN_SECONDS: i64 = 2;
 
 /// A failed attempt to start a container.
-struct Refusal {
-    waiting_reason: WaitingReason,
+pub(super) struct Refusal {
+    pub(super) waiting_reason: WaitingReason,
     /// Event reason and message; `None` if the event has been sent already.
     event: Option<(&'static str, String)>,
     retry_seconds: i64,
@@ -166,7 +167,7 @@ impl Worker {
     }
 
     /// Makes the image present, by the container's pull policy.
-    async fn image(&mut self, pod: &Arc<Pod>, spec: &Spec) -> Result<Image, Refusal> {
+    pub(super) async fn image(&mut self, pod: &Arc<Pod>, spec: &Spec) -> Result<Image, Refusal> {
         let runtime = self.shared.config.runtime.clone();
         let policy = spec.pull_policy();
         let present = runtime
@@ -304,8 +305,10 @@ impl Worker {
     ) -> Result<ContainerConfig, Refusal> {
         let refuse = |message: String| Refusal::new("CreateContainerConfigError", message);
         let references = self.references(pod).await.map_err(refuse)?;
-        let services =
-            self.shared.services.list().await.map_err(|error| refuse(error.to_string()))?;
+        let services = match self.shared.services.list(pod.namespace()).await {
+            Err(_) if pod.is_static => Vec::new(), // It may be the apiserver.
+            listed => listed.map_err(|error| refuse(error.to_string()))?,
+        };
         let shared = self.shared.clone();
         let (pod, sandbox, spec, image) =
             (pod.clone(), sandbox.clone(), spec.clone(), image.clone());
@@ -337,7 +340,7 @@ impl Worker {
         let log: PathBuf =
             self.shared.layout.pod_logs(pod).join(Layout::log(&old.name, old.attempt));
         let said = self.shared.layout.termination_log(pod.uid(), &old.name, old.attempt);
-        for file in [log, said] {
+        for file in rotation::generations(&log).into_iter().chain([said]) {
             match tokio::fs::remove_file(&file).await {
                 Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                     tracing::warn!(pod = pod.key(), file = %file.display(), %error, "file not removed");

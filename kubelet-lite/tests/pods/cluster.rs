@@ -67,8 +67,8 @@ impl Cluster {
         let admin = connector(Identity::new("admin", &["system:masters"]));
         let files = tempfile::tempdir().expect("a directory");
         let cluster = Self { admin, runtime, connector, files, _server: server };
-        let account =
-            json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default"}});
+        let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default"},
+            "automountServiceAccountToken": false});
         cluster.create("/api/v1/namespaces/default/serviceaccounts", &account).await;
         cluster
     }
@@ -82,9 +82,14 @@ impl Cluster {
     }
 
     pub async fn kubelet_at(&self, port: u16) -> Running {
+        self.kubelet_with(|config| config.kubelet_port = port).await
+    }
+
+    pub async fn kubelet_with(&self, change: impl FnOnce(&mut KubeletConfig)) -> Running {
         let ip = Ipv4Addr::new(127, 0, 0, 1).into();
         let (connector, runtime) = (self.connector.clone(), self.runtime.clone());
-        let config = KubeletConfig::new("n1", connector, runtime, self.files.path(), ip, port);
+        let mut config = KubeletConfig::new("n1", connector, runtime, self.files.path(), ip, 10250);
+        change(&mut config);
         let kubelet = Kubelet::new(config);
         let (node, mut registered) = (kubelet.handle(), kubelet.registered());
         let cancel = CancellationToken::new();

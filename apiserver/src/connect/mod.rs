@@ -1,0 +1,13 @@
+//! Subresources that connect a client to a pod, a Service or a node: exec, attach, portforward, proxy.
+//!
+//! The apiserver finds the destination and relays bytes. The kubelet speaks the streaming protocols.
+
+mod admission;
+mod discovery;
+mod links;
+mod pod_streams;
+mod proxy;
+mod serve;
+
+pub use discovery::subresources;
+pub use serve::{is_connect, read, serve};
