@@ -12,6 +12,7 @@
 
 pub mod access;
 pub mod admission;
+mod audit;
 mod authn;
 mod authz;
 mod bootstrap;
@@ -23,6 +24,8 @@ mod config;
 mod definitions;
 pub mod discovery;
 mod encoding;
+mod encryption;
+mod flow_control;
 mod health;
 mod kinds;
 mod listener;

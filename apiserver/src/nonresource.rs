@@ -59,7 +59,11 @@ pub async fn serve(
         "/metrics" => metrics(state),
         CONFIGURATION_PATH => {
             let address = state.registry.served().address().to_owned();
-            let document = tokens::configuration(&state.token_keys.current(), &address);
+            let document = tokens::configuration(
+                &state.token_keys.current(),
+                &state.gate.authentication.issuer,
+                &address,
+            );
             Ok(issuer_document(&document, "application/json"))
         }
         tokens::KEY_SET_PATH => {
@@ -100,7 +104,8 @@ fn metrics(state: &State) -> Result<Response<Body>, Status> {
         .metrics
         .render(&state.registry)
         .map_err(|error| Status::internal(format!("metrics cannot be written: {error}")))?;
-    let mut response = Response::new(Body::from(text));
+    let flows = state.gate.flow_control.as_ref().map(|control| control.metrics());
+    let mut response = Response::new(Body::from(text + &flows.unwrap_or_default()));
     let kind = HeaderValue::from_static(METRICS_CONTENT_TYPE);
     response.headers_mut().insert(CONTENT_TYPE, kind);
     Ok(response)

@@ -14,9 +14,11 @@ use tokio_util::task::TaskTracker;
 use crate::authz::Authorizers;
 use crate::bootstrap::{self, BootstrapError};
 use crate::cache::ReflectorError;
-use crate::chain::handle;
+use crate::chain::{Gate, handle};
 use crate::config::Config;
 use crate::definitions::Definitions;
+use crate::encryption::{Encrypted, find_undecryptable};
+use crate::flow_control::FlowControl;
 use crate::kinds::service::ServiceNetwork;
 use crate::logs::KubeletClient;
 use crate::metrics::Metrics;
@@ -34,6 +36,11 @@ pub enum Error {
     TokenKey(#[from] certs::x509::Error),
     #[error("plain HTTP is served on loopback addresses only")]
     NotLoopback,
+    #[error(
+        "{key} was written by the encryption provider {provider}, whose key is missing; restore the file \
+         of --encryption-provider-config, or pki/encryption.yaml of `coracle up --encrypt-secrets`"
+    )]
+    Undecryptable { key: String, provider: String },
 }
 
 /// A running apiserver: its caches are filled and updated, and the bootstrap objects exist.
@@ -46,7 +53,12 @@ pub struct ApiServer {
 }
 
 impl ApiServer {
-    pub async fn new(config: Config) -> Result<Self, Error> {
+    pub async fn new(mut config: Config) -> Result<Self, Error> {
+        let encrypted =
+            config.access.encryption.map(|keys| Encrypted::new(config.store.clone(), keys));
+        if let Some(encrypted) = &encrypted {
+            config.store = Arc::new(encrypted.clone());
+        }
         let network =
             ServiceNetwork { cidr: config.service_cidr, node_ports: config.node_ports.clone() };
         let authorizer = Arc::new(Authorizers::default());
@@ -69,7 +81,16 @@ impl ApiServer {
         tasks.spawn(registry.reflector.clone().run(watcher, stopping.clone()));
         let compaction = config.compaction_interval;
         tasks.spawn(compaction::run(config.store.clone(), compaction, stopping.clone()));
+        let gate = Gate {
+            authentication: Arc::new(config.access.authentication),
+            audit: config.access.audit.map(Arc::new),
+            flow_control: config
+                .access
+                .seats
+                .and_then(|all| FlowControl::new(&registry.served(), all)),
+        };
         let state = Arc::new(State {
+            gate,
             registry,
             authorizer,
             metrics: Metrics::new(config.certificate_ends),
@@ -89,10 +110,27 @@ impl ApiServer {
         server.tasks.spawn(keep);
         let mut definitions = Definitions::new(registry.clone());
         definitions.serve().await?;
+        server.start_security(encrypted).await?;
         // Only now is it known which APIServices are for nothing.
         server.tasks.spawn(bootstrap::keep_api_services(registry.clone(), stopping));
         server.tasks.spawn(definitions.run(server.state.stopping.clone()));
         Ok(server)
+    }
+
+    /// Checks that all objects can be decrypted, and starts the tasks that the security settings need.
+    async fn start_security(&self, encrypted: Option<Encrypted>) -> Result<(), Error> {
+        if let Some((key, provider)) = find_undecryptable(&self.state.registry).await {
+            return Err(Error::Undecryptable { key, provider });
+        }
+        let stopping = &self.state.stopping;
+        if let Some(encrypted) = encrypted {
+            self.tasks.spawn(stopping.clone().run_until_cancelled_owned(encrypted.keep_current()));
+        }
+        if let Some(audit) = &self.state.gate.audit {
+            self.tasks.spawn(audit.clone().run(stopping.clone()));
+        }
+        self.tasks.spawn(bootstrap::publish_authentication(self.state.clone()));
+        Ok(())
     }
 
     /// The whole API as a service. The client is the `api::Identity` in the request's extensions;
@@ -115,7 +153,9 @@ impl ApiServer {
         tls: impl Into<LiveServer>,
         cancel: CancellationToken,
     ) {
-        let serving = listener::serve(listener, tls.into(), self.router(), cancel.clone());
+        let settings = self.state.gate.authentication.clone();
+        let serving =
+            listener::serve(listener, tls.into(), self.router(), settings, cancel.clone());
         self.serve_until(serving, cancel).await;
     }
 

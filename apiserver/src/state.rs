@@ -7,13 +7,14 @@ use certs::LiveTokenKeys;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::chain::Authorizer;
+use crate::chain::{Authorizer, Gate};
 use crate::logs::KubeletClient;
 use crate::metrics::Metrics;
 use crate::registry::Registry;
 
 pub struct State {
     pub registry: Arc<Registry>,
+    pub gate: Gate,
     pub authorizer: Arc<dyn Authorizer>,
     pub metrics: Metrics,
     pub kubelets: KubeletClient,

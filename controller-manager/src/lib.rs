@@ -33,6 +33,7 @@ mod root_ca;
 mod run;
 mod service_account;
 mod storage_protection;
+mod token_secret;
 mod write;
 
 pub use certificates::{Authority, Signing};

@@ -42,6 +42,7 @@ pub async fn run(config: Config, cancel: CancellationToken) {
     };
     let caches = &context.caches;
     start(Box::pin(service_account::run(context.clone())));
+    start(Box::pin(crate::token_secret::run(context.clone(), reader(), config.root_ca.clone())));
     if let Some(pem) = config.root_ca {
         start(Box::pin(root_ca::run(context.clone(), pem)));
     }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::Holder;
+use super::{Holder, token_secret};
 use crate::state::State;
 use crate::tokens::{self, Bound, Claims, TokenError};
 
@@ -12,11 +12,12 @@ pub async fn authenticate(
     token: &str,
     wanted: &[String],
 ) -> Result<Option<Holder>, String> {
-    let claims = match tokens::read(&state.token_keys.current(), token) {
-        Ok(claims) => claims,
-        Err(TokenError::Foreign) => return Ok(None),
-        Err(error @ TokenError::Signature) => return Err(error.to_string()),
-    };
+    let claims =
+        match tokens::read(&state.token_keys.current(), &state.gate.authentication.issuer, token) {
+            Ok(claims) => claims,
+            Err(TokenError::Foreign) => return Ok(None),
+            Err(error @ TokenError::Signature) => return Err(error.to_string()),
+        };
     let audiences = common(&claims, wanted)?;
     let registry = &state.registry;
     // An account whose creation was acknowledged is in the caches, one whose deletion was is not.
@@ -27,6 +28,7 @@ pub async fn authenticate(
         serde_json::from_slice(&entry.value).ok()
     };
     tokens::check(&claims, registry.sources.now(), find)?;
+    token_secret::check_current(registry, &claims, token)?;
     Ok(Some(Holder { identity: claims.identity(), audiences }))
 }
 

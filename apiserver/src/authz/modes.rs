@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 
 use super::node::NodeAuthorizer;
 use super::rbac::{Rbac, Rule};
-use super::{Attributes, Authorizer, Decision, MASTERS, Rules};
+use super::{Attributes, AuthorizationWebhook, Authorizer, Decision, MASTERS, Rules};
 use crate::registry::Registry;
 
 /// A value of `--authorization-mode`.
@@ -17,6 +17,24 @@ pub enum Mode {
     AlwaysDeny,
     Node,
     Rbac,
+    Webhook(Arc<AuthorizationWebhook>),
+}
+
+impl std::str::FromStr for Mode {
+    type Err = String;
+
+    /// The modes that need no settings.
+    fn from_str(name: &str) -> Result<Self, String> {
+        match name {
+            "AlwaysAllow" => Ok(Self::AlwaysAllow),
+            "AlwaysDeny" => Ok(Self::AlwaysDeny),
+            "Node" => Ok(Self::Node),
+            "RBAC" => Ok(Self::Rbac),
+            _ => {
+                Err(format!("{name:?} is none of Node, RBAC, Webhook, AlwaysAllow and AlwaysDeny"))
+            }
+        }
+    }
 }
 
 /// The authorizers with their names. They read the registry, which asks them in turn, so they are made
@@ -33,6 +51,7 @@ impl Authorizers {
                 Mode::AlwaysDeny => {
                     Arc::new(Always(Decision::NoOpinion("Everything is forbidden.".to_owned())))
                 }
+                Mode::Webhook(webhook) => webhook.clone(),
                 Mode::Node => Arc::new(NodeAuthorizer::new(registry.served())?),
                 Mode::Rbac => Arc::new(Rbac::new(&registry.served())?),
             };

@@ -3,7 +3,7 @@
 //! A requirement that cannot be expressed is left out. That only widens the question.
 
 use api::resource::fields::{items, text};
-use api::selector::{FieldSelector, LabelSelector, escape_field_value as escape};
+use api::selector::{FieldSelector, LabelSelector, Operator, escape_field_value as escape};
 use serde_json::{Value, json};
 
 use super::rbac::texts;
@@ -30,4 +30,33 @@ pub fn read_labels(selector: &Value) -> Option<String> {
         list => LabelSelector::from_object(Some(&json!({"matchExpressions": list}))),
     };
     parsed.ok().map(|selector| selector.to_string())
+}
+
+/// The requirements of a request's `fieldSelector`, for a webhook.
+pub fn write_fields(text: &str) -> Option<Value> {
+    let selector = FieldSelector::parse(text).ok()?;
+    listed(selector.requirements().iter().map(|term| {
+        let operator = if term.equal { "In" } else { "NotIn" };
+        json!({"key": term.field, "operator": operator, "values": [term.value]})
+    }))
+}
+
+/// The same for its `labelSelector`.
+pub fn write_labels(text: &str) -> Option<Value> {
+    let selector = LabelSelector::parse(text).ok()?;
+    listed(selector.requirements().iter().filter_map(|term| {
+        let operator = match term.operator() {
+            Operator::In | Operator::Equals | Operator::DoubleEquals => "In",
+            Operator::NotIn | Operator::NotEquals => "NotIn",
+            Operator::Exists => "Exists",
+            Operator::DoesNotExist => "DoesNotExist",
+            Operator::Gt | Operator::Lt => return None,
+        };
+        Some(json!({"key": term.key(), "operator": operator, "values": term.values()}))
+    }))
+}
+
+fn listed(requirements: impl Iterator<Item = Value>) -> Option<Value> {
+    let requirements: Vec<Value> = requirements.collect();
+    (!requirements.is_empty()).then(|| json!({"requirements": requirements}))
 }

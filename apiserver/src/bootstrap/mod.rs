@@ -2,12 +2,14 @@
 
 mod addresses;
 mod api_services;
+mod authentication;
 mod objects;
 mod policy;
 mod run;
 mod write;
 
 pub use api_services::keep as keep_api_services;
+pub use authentication::publish as publish_authentication;
 #[cfg(test)]
 pub use policy::parse_rule;
 pub use policy::{DefaultRoles, default_rules, reconcile as reconcile_roles};

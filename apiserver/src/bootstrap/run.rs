@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::write::{Existing, ensure};
 use super::{addresses, api_services, objects};
+use crate::flow_control::suggested;
 use crate::kinds::service::ServiceNetwork;
 use crate::registry::Registry;
 
@@ -65,7 +66,7 @@ async fn ensure_objects(
         .map(|name| ensure(registry, "", "namespaces", objects::namespace(name), Existing::Keep));
     let classes = priority_class::system_classes();
     let classes = classes.map(|class| (priority_class::GROUP, priority_class::PLURAL, class));
-    let flow_control = flowcontrol::mandatory().into_iter();
+    let flow_control = flowcontrol::mandatory().into_iter().chain(suggested());
     let flow_control = flow_control.map(|(plural, object)| (flowcontrol::GROUP, plural, object));
     let fixed = classes.chain(flow_control);
     let fixed = fixed

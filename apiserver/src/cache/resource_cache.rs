@@ -146,6 +146,11 @@ impl ResourceCache {
         self.unreadable.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The whole keys of the values that cannot be read.
+    pub fn unreadable(&self) -> Vec<Bytes> {
+        self.unreadable_keys().iter().map(|key| [&self.prefix[..], key].concat().into()).collect()
+    }
+
     /// True if the key, after the prefix, has a value that cannot be read.
     pub fn is_unreadable(&self, key: &[u8]) -> bool {
         self.unreadable_keys().contains(key)

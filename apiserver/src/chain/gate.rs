@@ -1,33 +1,132 @@
 //! The steps of the chain that decide whether a request is served, and as whom.
 
+use std::sync::Arc;
+
 use api::{Identity, Status};
-use http::{Extensions, HeaderMap};
+use axum::body::Body;
+use http::{Extensions, HeaderMap, HeaderValue, Response, Uri};
 
 use super::impersonation::acting;
 use super::{Attributes, Path, authorization};
-use crate::authn::authenticate;
-use crate::listener::ClientCertificateExpiry;
+use crate::audit::{Audit, Record};
+use crate::authn::{Authentication, authenticate};
+use crate::authz::forbidden;
+use crate::flow_control::{Flow, FlowControl};
+use crate::listener::ClientAddress;
 use crate::state::State;
 
-pub async fn pass(
-    state: &State,
-    (headers, extensions): (&HeaderMap, &Extensions),
-    verb: &str,
-    path: &Path,
-    uri_path: &str,
-) -> Result<Identity, Status> {
-    let known = extensions.get::<Identity>().cloned();
-    let is_component = known.is_some() && extensions.get::<ClientCertificateExpiry>().is_none();
-    let client = authenticate(state, headers, known).await?;
-    let other =
-        acting(state, &Attributes { identity: &client, verb, path, uri_path }, headers).await?;
-    let is_component = is_component && other.is_none();
-    let identity = other.unwrap_or(client);
-    let attributes = Attributes { identity: &identity, verb, path, uri_path };
-    authorization::require(state, &attributes).await.inspect_err(|refusal| {
-        if is_component {
-            tracing::warn!("a component of this cluster was refused: {}", refusal.message);
+pub struct Gate {
+    pub authentication: Arc<Authentication>,
+    pub audit: Option<Arc<Audit>>,
+    pub flow_control: Option<FlowControl>,
+}
+
+/// A request without its body.
+pub struct Head<'a> {
+    pub verb: &'a str,
+    /// The path as authorizers see it.
+    pub path: &'a Path,
+    pub uri: &'a Uri,
+    pub headers: &'a HeaderMap,
+    pub extensions: &'a Extensions,
+    pub is_long_running: bool,
+}
+
+impl Head<'_> {
+    pub fn by<'a>(&'a self, identity: &'a Identity) -> Attributes<'a> {
+        Attributes { identity, verb: self.verb, path: self.path, uri_path: self.uri.path() }
+    }
+}
+
+/// The state of one request between the gate and its response.
+pub struct Passage {
+    audit_id: Option<HeaderValue>,
+    record: Option<Box<Record>>,
+    flow: Option<Flow>,
+}
+
+impl Passage {
+    pub fn new(audit_id: Option<HeaderValue>) -> Self {
+        Self { audit_id, record: None, flow: None }
+    }
+
+    /// Returns the user that the request is served as.
+    pub async fn enter(&mut self, state: &State, head: &Head<'_>) -> Result<Identity, Status> {
+        let known = head.extensions.get::<Identity>();
+        let client = match known {
+            Some(identity) => Ok(identity.clone()),
+            None => authenticate(state, head.headers, head.uri.path()).await,
+        };
+        if let Some(audit) = &state.gate.audit {
+            let id = self.audit_id.as_ref().and_then(|id| id.to_str().ok()).unwrap_or_default();
+            self.record =
+                Record::begin(audit, &state.registry.sources, id, head, client.as_ref().ok());
         }
-    })?;
-    Ok(identity)
+        let client = client?;
+        let other = acting(state, &head.by(&client), head.headers).await?;
+        if let (Some(record), Some(other)) = (&mut self.record, &other) {
+            record.impersonates(other);
+        }
+        let is_component =
+            known.is_some() && other.is_none() && head.extensions.get::<ClientAddress>().is_none();
+        let identity = other.unwrap_or(client);
+        // Components in this process are bounded by their workers.
+        if !is_component {
+            self.queue(state, head, &identity).await?;
+        }
+        self.authorize(state, &head.by(&identity)).await.inspect_err(|refusal| {
+            if is_component {
+                tracing::warn!("a component of this cluster was refused: {}", refusal.message);
+            }
+        })?;
+        Ok(identity)
+    }
+
+    /// A watch has a seat until it has begun; other long requests need none.
+    async fn queue(
+        &mut self,
+        state: &State,
+        head: &Head<'_>,
+        user: &Identity,
+    ) -> Result<(), Status> {
+        let Some(control) = &state.gate.flow_control else { return Ok(()) };
+        if head.is_long_running && head.verb != "watch" {
+            return Ok(());
+        }
+        self.flow = control.classify(&head.by(user));
+        match &mut self.flow {
+            Some(flow) => flow.wait().await,
+            None => Ok(()),
+        }
+    }
+
+    async fn authorize(
+        &mut self,
+        state: &State,
+        attributes: &Attributes<'_>,
+    ) -> Result<(), Status> {
+        let decision = authorization::decide(state, attributes).await;
+        if let Some(record) = &mut self.record {
+            record.decided(&decision);
+        }
+        if decision.is_allowed() { Ok(()) } else { Err(forbidden(attributes, decision.reason())) }
+    }
+
+    /// Notes the request's body for the audit.
+    pub fn received(&mut self, headers: &HeaderMap, body: &[u8]) {
+        if let Some(record) = &mut self.record {
+            record.received(headers, body);
+        }
+    }
+
+    /// Frees the request's seat, and audits the response.
+    pub fn leave(self, mut response: Response<Body>) -> Response<Body> {
+        if let Some(flow) = self.flow {
+            flow.add_headers(response.headers_mut());
+        }
+        match self.record {
+            Some(record) => record.responds(response),
+            None => response,
+        }
+    }
 }

@@ -12,8 +12,9 @@ use http::{HeaderName, HeaderValue, Method, Request, Response};
 use tokio::time::Instant;
 
 use super::deadline::deadline;
+use super::gate::{Head, Passage};
 use super::request_info::{Path, verb};
-use super::{authorization, body, gate, warnings};
+use super::{authorization, body, warnings};
 use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
 use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
@@ -40,11 +41,13 @@ pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body>
     let pretty = wants_pretty(query.get("pretty"), request.headers());
     let gzip = accepts_gzip(request.headers());
     let labels = labels(&state, verb, &path);
-    let answer = AssertUnwindSafe(answer(&state, request, &path, query, verb));
-    let mut response = answer.catch_unwind().await.unwrap_or_else(|_| {
+    let mut passage = Passage::new(audit_id.clone());
+    let answer = AssertUnwindSafe(answer(&state, request, &path, query, verb, &mut passage));
+    let response = answer.catch_unwind().await.unwrap_or_else(|_| {
         tracing::error!(?path, verb, "a handler panicked");
         status_response(&Status::internal("this request caused apiserver to panic"))
     });
+    let mut response = passage.leave(response);
     let failed = response.status().is_client_error() || response.status().is_server_error();
     if failed {
         let accept = accept.as_ref().and_then(|value| value.to_str().ok());
@@ -108,14 +111,22 @@ async fn answer(
     path: &Path,
     query: Query,
     verb: &str,
+    passage: &mut Passage,
 ) -> Response<Body> {
     if let Some(end) = request.extensions().get::<ClientCertificateExpiry>() {
         state.metrics.observe_client_certificate(end.left(SystemTime::now()));
     }
     let uri_path = request.uri().path().to_owned();
     let target = authorization::target(path, verb, &query);
-    let head = (request.headers(), request.extensions());
-    let identity = match gate::pass(state, head, verb, &target, &uri_path).await {
+    let head = Head {
+        verb,
+        path: &target,
+        uri: request.uri(),
+        headers: request.headers(),
+        extensions: request.extensions(),
+        is_long_running: is_long_running(verb, path),
+    };
+    let identity = match passage.enter(state, &head).await {
         Ok(identity) => identity,
         Err(status) => return status_response(&status),
     };
@@ -130,6 +141,7 @@ async fn answer(
             Method::GET | Method::HEAD => bytes::Bytes::new(),
             _ => body::read(body).await?,
         };
+        passage.received(&parts.headers, &body);
         match path {
             Path::Other => nonresource::serve(state, &parts, &uri_path, &query).await,
             Path::Resource(path) => {

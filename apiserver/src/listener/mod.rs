@@ -2,8 +2,9 @@
 
 mod identity;
 mod insecure;
+mod proxies;
 mod serve;
 
 pub use identity::ClientCertificateExpiry;
 pub use insecure::serve_insecure;
-pub use serve::serve;
+pub use serve::{ClientAddress, serve};

@@ -1,6 +1,8 @@
-//! Serving the API over TLS: who asks is in the client's certificate.
+//! Serving the API over TLS: who asks is in the client's certificate, or in a front proxy's headers.
 
 use std::convert::Infallible;
+use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use api::{Identity, Status};
@@ -15,7 +17,35 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 use super::identity::{ClientCertificateExpiry, expiry_of, identity_of};
+use super::proxies::accepting_proxies;
+use crate::authn::Authentication;
 use crate::rest::status_response;
+
+/// The client's address, in the extensions of a request that came over TLS.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientAddress(pub IpAddr);
+
+/// The other end of a connection.
+#[derive(Clone)]
+struct Peer {
+    address: Option<ClientAddress>,
+    identity: Option<Identity>,
+    is_proxy: bool,
+    end: Option<ClientCertificateExpiry>,
+}
+
+impl Peer {
+    fn of(client: &Client, settings: &Authentication) -> Self {
+        let chain = client.certificates.as_ref().map_or(&[][..], |chain| &chain.0);
+        let is_user = !settings.accepts_proxies || settings.is_user(chain);
+        Self {
+            address: client.address.map(|address| ClientAddress(address.ip())),
+            identity: chain.first().filter(|_| is_user).and_then(identity_of),
+            is_proxy: settings.is_proxy(chain),
+            end: chain.first().and_then(expiry_of),
+        }
+    }
+}
 
 /// Serves until `cancel`: then no connection is accepted, and running requests finish. A connection
 /// ends at once, with its watches, if its client certificate is revoked.
@@ -23,13 +53,16 @@ pub async fn serve(
     listener: TcpListener,
     tls: LiveServer,
     router: Router,
+    settings: Arc<Authentication>,
     cancel: CancellationToken,
 ) {
+    let tls = if settings.accepts_proxies { accepting_proxies(tls, settings.clone()) } else { tls };
     let service = move |client: &Client| {
-        let identity = client.certificate().and_then(identity_of);
-        let end = client.certificate().and_then(expiry_of);
-        let router = router.clone();
-        tower::service_fn(move |request| answer(router.clone(), request, identity.clone(), end))
+        let peer = Peer::of(client, &settings);
+        let (router, settings) = (router.clone(), settings.clone());
+        tower::service_fn(move |request| {
+            answer(router.clone(), settings.clone(), request, peer.clone())
+        })
     };
     http_server::serve(listener, tls, Limits::DEFAULT, service, cancel).await;
 }
@@ -37,19 +70,24 @@ pub async fn serve(
 /// Checks the certificate's expiry at each request, as upstream: a connection may last longer.
 async fn answer(
     router: Router,
+    settings: Arc<Authentication>,
     request: Request<Incoming>,
-    identity: Option<Identity>,
-    end: Option<ClientCertificateExpiry>,
+    peer: Peer,
 ) -> Result<Response<Body>, Infallible> {
-    if end.is_some_and(|end| end.has_passed(SystemTime::now())) {
+    if peer.end.is_some_and(|end| end.has_passed(SystemTime::now())) {
         return Ok(status_response(&Status::unauthorized()));
     }
     let mut request = request.map(Body::new);
-    if let Some(identity) = identity {
+    let proxy = settings.front_proxy.as_ref();
+    let named = proxy.and_then(|proxy| proxy.take_user(request.headers_mut()));
+    if let Some(identity) = named.filter(|_| peer.is_proxy).or(peer.identity) {
         request.extensions_mut().insert(identity);
     }
-    if let Some(end) = end {
+    if let Some(end) = peer.end {
         request.extensions_mut().insert(end);
+    }
+    if let Some(address) = peer.address {
+        request.extensions_mut().insert(address);
     }
     router.oneshot(request).await
 }

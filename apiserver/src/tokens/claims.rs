@@ -5,7 +5,7 @@ use api::identity::CREDENTIAL_ID;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::ISSUER;
+use super::Issuer;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -65,6 +65,7 @@ pub struct Lifetime(pub i64);
 
 impl Claims {
     pub fn new(
+        issuer: &Issuer,
         mut holder: Holder,
         audiences: Vec<String>,
         Lifetime(mut seconds): Lifetime,
@@ -72,7 +73,7 @@ impl Claims {
         id: String,
     ) -> Self {
         let now = now.as_second();
-        if seconds == EXTENDED_SECONDS && holder.pod.is_some() && audiences == [ISSUER] {
+        if seconds == EXTENDED_SECONDS && holder.pod.is_some() && audiences == issuer.audiences {
             holder.warn_after = Some(now + seconds);
             seconds = YEAR_SECONDS;
         }
@@ -81,7 +82,7 @@ impl Claims {
             audiences,
             expires: now + seconds,
             issued: now,
-            issuer: ISSUER.to_owned(),
+            issuer: issuer.name.clone(),
             id,
             holder,
             not_before: now,
@@ -115,6 +116,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::tokens::ISSUER;
 
     fn holder() -> Holder {
         let reference = |name: &str, uid: &str| Reference { name: name.into(), uid: uid.into() };
@@ -129,7 +131,14 @@ mod tests {
 
     fn claims(audience: &str, seconds: i64) -> Claims {
         let now = "2026-01-01T00:00:00Z".parse().unwrap();
-        Claims::new(holder(), vec![audience.to_owned()], Lifetime(seconds), now, "id".to_owned())
+        Claims::new(
+            &Issuer::default(),
+            holder(),
+            vec![audience.to_owned()],
+            Lifetime(seconds),
+            now,
+            "id".to_owned(),
+        )
     }
 
     #[test]

@@ -3,18 +3,19 @@
 use certs::{TokenKey, TokenKeys};
 use serde_json::{Map, Value, json};
 
-use super::ISSUER;
+use super::Issuer;
 
 pub const KEY_SET_PATH: &str = "/openid/v1/jwks";
 
 /// `address` is the `host:port` at which the key set can be read.
-pub fn configuration(keys: &TokenKeys, address: &str) -> Value {
+pub fn configuration(keys: &TokenKeys, issuer: &Issuer, address: &str) -> Value {
     let mut algorithms: Vec<&str> = keys.all().iter().map(TokenKey::algorithm).collect();
     algorithms.sort_unstable();
     algorithms.dedup();
+    let own = format!("https://{address}{KEY_SET_PATH}");
     json!({
-        "issuer": ISSUER,
-        "jwks_uri": format!("https://{address}{KEY_SET_PATH}"),
+        "issuer": issuer.name,
+        "jwks_uri": issuer.key_set_url.as_ref().unwrap_or(&own),
         "response_types_supported": ["id_token"],
         "subject_types_supported": ["public"],
         "id_token_signing_alg_values_supported": algorithms,
@@ -40,7 +41,7 @@ mod tests {
     #[test]
     fn a_verifier_finds_issuer_and_keys() {
         let keys = TokenKeys::generate().unwrap();
-        let configuration = configuration(&keys, "192.0.2.1:6443");
+        let configuration = configuration(&keys, &Issuer::default(), "192.0.2.1:6443");
         assert_eq!(configuration["jwks_uri"], "https://192.0.2.1:6443/openid/v1/jwks");
         assert_eq!(configuration["id_token_signing_alg_values_supported"], json!(["ES256"]));
         let key = &key_set(&keys)["keys"][0];

@@ -4,15 +4,16 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use certs::TokenKeys;
 use certs::x509;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::{Claims, ISSUER};
+use super::{Claims, Issuer};
 
 #[derive(Serialize, Deserialize)]
-struct Header {
-    alg: String,
+pub struct Header {
+    pub alg: String,
     #[serde(default)]
-    kid: String,
+    pub kid: String,
 }
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,27 +39,43 @@ fn encode(part: &impl Serialize) -> String {
 
 /// The claims of a token that this cluster has signed. Whether they still hold is for
 /// [`check`](super::check).
-pub fn read(keys: &TokenKeys, token: &str) -> Result<Claims, TokenError> {
-    let (content, signature) = token.rsplit_once('.').ok_or(TokenError::Foreign)?;
-    let (header, claims) = content.split_once('.').ok_or(TokenError::Foreign)?;
-    let header: Header = decode(header)?;
-    let claims: Claims = decode(claims)?;
-    if claims.issuer != ISSUER {
+pub fn read(keys: &TokenKeys, issuer: &Issuer, token: &str) -> Result<Claims, TokenError> {
+    let token = Jws::<Claims>::parse(token).ok_or(TokenError::Foreign)?;
+    if token.claims.issuer != issuer.name && !issuer.former_names.contains(&token.claims.issuer) {
         return Err(TokenError::Foreign);
     }
-    let signature = URL_SAFE_NO_PAD.decode(signature).map_err(|_| TokenError::Signature)?;
-    let verifies = keys.all().iter().any(|key| {
-        // The key decides the algorithm, never the token.
-        key.algorithm() == header.alg
-            && (header.kid.is_empty() || header.kid == key.id())
-            && key.verifies(content.as_bytes(), &signature)
-    });
-    if verifies { Ok(claims) } else { Err(TokenError::Signature) }
+    if token.is_signed_by(keys) { Ok(token.claims) } else { Err(TokenError::Signature) }
 }
 
-fn decode<T: for<'de> Deserialize<'de>>(part: &str) -> Result<T, TokenError> {
-    let json = URL_SAFE_NO_PAD.decode(part).map_err(|_| TokenError::Foreign)?;
-    serde_json::from_slice(&json).map_err(|_| TokenError::Foreign)
+/// A token whose signature is not verified yet.
+pub struct Jws<'a, C> {
+    pub header: Header,
+    pub claims: C,
+    /// The text that is signed.
+    pub content: &'a str,
+    pub signature: Vec<u8>,
+}
+
+impl<'a, C: DeserializeOwned> Jws<'a, C> {
+    pub fn parse(token: &'a str) -> Option<Self> {
+        let (content, signature) = token.rsplit_once('.')?;
+        let (header, claims) = content.split_once('.')?;
+        let signature = URL_SAFE_NO_PAD.decode(signature).unwrap_or_default();
+        Some(Self { header: decode(header)?, claims: decode(claims)?, content, signature })
+    }
+
+    pub fn is_signed_by(&self, keys: &TokenKeys) -> bool {
+        keys.all().iter().any(|key| {
+            // The key decides the algorithm, never the token.
+            key.algorithm() == self.header.alg
+                && (self.header.kid.is_empty() || self.header.kid == key.id())
+                && key.verifies(self.content.as_bytes(), &self.signature)
+        })
+    }
+}
+
+fn decode<T: DeserializeOwned>(part: &str) -> Option<T> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
 }
 
 #[cfg(test)]
@@ -66,6 +83,11 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::tokens::ISSUER;
+
+    fn read(keys: &TokenKeys, token: &str) -> Result<Claims, TokenError> {
+        super::read(keys, &Issuer::default(), token)
+    }
 
     #[test]
     fn only_tokens_of_this_cluster_are_read() {

@@ -6,12 +6,14 @@
 mod check;
 mod claims;
 mod discovery;
+mod issuer;
 mod jwt;
 
 pub use check::{Bound, check};
 pub use claims::{Claims, Holder, Lifetime, Reference};
 pub use discovery::{KEY_SET_PATH, configuration, key_set};
-pub use jwt::{TokenError, read, sign};
+pub use issuer::Issuer;
+pub use jwt::{Jws, TokenError, read, sign};
 
-/// Issuer of the tokens, and the audience of those that are for this API.
+/// Default issuer of the tokens, and the audience of those that are for this API.
 pub const ISSUER: &str = "https://kubernetes.default.svc";

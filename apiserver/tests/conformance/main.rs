@@ -17,6 +17,7 @@ mod metrics;
 mod protobuf;
 mod resources;
 mod reviews;
+mod security;
 mod services;
 mod stored_by_others;
 mod subresources;

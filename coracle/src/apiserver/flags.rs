@@ -11,11 +11,12 @@ type Fixed = (&'static str, &'static [&'static str], &'static str);
 /// Flags that are accepted with these values alone.
 const FIXED: &[Fixed] = &[
     ("allow-privileged", &["true"], "privileged pods are always allowed"),
-    (
-        "anonymous-auth",
-        &["true"],
-        "requests without credentials are always let in, as system:anonymous",
-    ),
+    ("audit-log-compress", &["false"], "rotated audit logs are not compressed"),
+    ("audit-log-format", &["json"], "audit events are JSON"),
+    ("audit-log-mode", &["blocking"], AUDIT),
+    ("audit-log-version", &["audit.k8s.io/v1"], "audit events have this one version"),
+    ("audit-webhook-mode", &["batch"], AUDIT),
+    ("audit-webhook-version", &["audit.k8s.io/v1"], "audit events have this one version"),
     ("contention-profiling", &["false"], "there are no profiles"),
     ("disable-http2-serving", &["false"], "HTTP/2 is always served"),
     (
@@ -25,7 +26,6 @@ const FIXED: &[Fixed] = &[
     ),
     ("enable-bootstrap-token-auth", &["true"], "bootstrap tokens are always accepted"),
     ("enable-garbage-collector", &["true"], "it belongs to the controller manager here"),
-    ("enable-priority-and-fairness", &["false"], "requests are not put in order of priority yet"),
     ("event-ttl", &["1h", "60m", "1h0m0s"], "events are kept for an hour"),
     (
         "kubelet-preferred-address-types",
@@ -34,24 +34,16 @@ const FIXED: &[Fixed] = &[
     ),
     ("profiling", &["false"], "there are no profiles"),
     ("request-timeout", &["1m", "60s", "1m0s"], "a request has a minute"),
-    (
-        "service-account-issuer",
-        &["https://kubernetes.default.svc"],
-        "the issuer of service-account tokens is https://kubernetes.default.svc",
-    ),
+    ("service-account-lookup", &["true"], "a token always ends with its account"),
     ("storage-backend", &["etcd3"], "the store is etcd3"),
     ("storage-media-type", &["application/json"], "objects are stored as JSON"),
     ("watch-cache", &["true"], "lists and watches always come from a cache"),
 ];
 
-const USERS: &str = "users are known by client certificates and bootstrap tokens alone yet";
-const RULES: &str = "authorization has fixed rules yet";
-const AUDIT: &str = "requests are not audited yet";
+const AUDIT: &str = "the delivery of audit events cannot be tuned";
 const AGGREGATION: &str = "APIs of other servers are not served yet";
 const ADMISSION: &str = "the admission plug-ins cannot be chosen yet";
 const ACCOUNTS: &str = "it cannot be chosen yet for service-account tokens";
-const ENCRYPTION: &str = "objects are not encrypted yet";
-const LOAD: &str = "the number of requests cannot be limited yet";
 const TRACING: &str = "there are no traces yet";
 const METRICS: &str = "the metrics cannot be chosen";
 const NOTHING: &str = "there is nothing that it could change yet";
@@ -62,10 +54,12 @@ const REFUSED: &[(&str, &str)] = &[
     ("aggregator-", AGGREGATION),
     ("allow-metric-labels", METRICS),
     ("allow-metric-labels-manifest", METRICS),
-    ("api-audiences", ACCOUNTS),
-    ("audit-", AUDIT),
-    ("authentication-", USERS),
-    ("authorization-", RULES),
+    ("audit-log-batch-", AUDIT),
+    ("audit-log-truncate-", AUDIT),
+    ("audit-webhook-batch-", AUDIT),
+    ("audit-webhook-initial-backoff", AUDIT),
+    ("audit-webhook-truncate-", AUDIT),
+    ("authorization-policy-file", "there is no ABAC, but RBAC"),
     ("coordinated-leadership-", NOTHING),
     ("cors-allowed-origins", NOTHING),
     ("debug-socket-path", NOTHING),
@@ -80,8 +74,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("emulation-forward-compatible", NOTHING),
     ("enable-aggregator-routing", AGGREGATION),
     ("enable-logs-handler", NOTHING),
-    ("encryption-provider-config", ENCRYPTION),
-    ("encryption-provider-config-automatic-reload", ENCRYPTION),
     ("endpoint-reconciler-type", NOTHING),
     ("etcd-count-metric-poll-period", METRICS),
     ("etcd-db-metric-poll-interval", METRICS),
@@ -99,18 +91,14 @@ const REFUSED: &[(&str, &str)] = &[
     ("lease-reuse-duration-seconds", NOTHING),
     ("livez-grace-period", NOTHING),
     ("log-", "logs have --log-level and --log-format alone"),
-    ("max-", LOAD),
+    ("max-connection-bytes-per-sec", NOTHING),
     ("min-compatibility-version", NOTHING),
-    ("oidc-", USERS),
     ("peer-", AGGREGATION),
     ("permit-", NOTHING),
     ("proxy-client-", AGGREGATION),
-    ("requestheader-", AGGREGATION),
     ("runtime-config", "the served versions cannot be chosen"),
     ("runtime-config-emulation-forward-compatible", NOTHING),
     ("service-account-extend-token-expiration", ACCOUNTS),
-    ("service-account-jwks-uri", ACCOUNTS),
-    ("service-account-lookup", ACCOUNTS),
     ("service-account-max-token-expiration", ACCOUNTS),
     ("service-account-signing-endpoint", ACCOUNTS),
     ("show-hidden-metrics-for-version", METRICS),
@@ -121,7 +109,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("tls-curve-preferences", NOTHING),
     ("tls-min-version", NOTHING),
     ("tls-sni-cert-key", "there is one serving certificate"),
-    ("token-auth-file", USERS),
     ("tracing-config-file", TRACING),
     ("watch-cache-sizes", NOTHING),
 ];
@@ -238,8 +225,7 @@ mod tests {
         for (argument, part) in [
             ("--allow-privileged=false", "privileged pods are always allowed"),
             ("--profiling", "--profiling=true"),
-            ("--audit-log-path=-", AUDIT),
-            ("--max-requests-inflight", LOAD),
+            ("--audit-log-batch-max-size=1", AUDIT),
             ("--log-file=a", "--log-level"),
             ("--v=many", "number"),
         ] {

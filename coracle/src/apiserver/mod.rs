@@ -1,5 +1,6 @@
 //! `coracle apiserver`, also under the name `kube-apiserver`: the API alone, on an external etcd.
 
+mod access;
 mod flags;
 mod options;
 mod run;
@@ -8,6 +9,7 @@ use clap::Parser;
 
 use crate::logging::LogOptions;
 
+pub use self::access::AccessOptions;
 pub use self::flags::translate;
 pub use self::options::Options;
 pub use self::run::run;

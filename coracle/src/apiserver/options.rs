@@ -8,6 +8,7 @@ use std::time::Duration;
 use certs::PairFiles;
 use ipnet::Ipv4Net;
 
+use super::access::{AccessOptions, FrontProxyOptions};
 use crate::etcd::EtcdOptions;
 use crate::exit::Usage;
 use crate::insecure_port::InsecurePort;
@@ -44,7 +45,7 @@ pub struct Options {
     /// Directory of the self-signed certificate
     #[arg(long, value_name = "DIR", default_value = "/var/run/kubernetes")]
     pub cert_dir: PathBuf,
-    /// Authorities of client certificates; without them only bootstrap tokens are known
+    /// Authorities of client certificates; without them only tokens are known
     #[arg(long, value_name = "FILE")]
     pub client_ca_file: Option<PathBuf>,
     /// Key that signs service-account tokens [default: one that ends with the process]
@@ -71,6 +72,10 @@ pub struct Options {
     /// Seconds that a watch without `timeoutSeconds` lasts at least
     #[arg(long, value_name = "SECONDS", default_value_t = 1800, value_parser = clap::value_parser!(u32).range(1..))]
     pub min_request_timeout: u32,
+    #[command(flatten)]
+    pub access: AccessOptions,
+    #[command(flatten)]
+    pub front_proxy: FrontProxyOptions,
 }
 
 impl Options {
@@ -111,7 +116,7 @@ fn pair(certificate: &Option<PathBuf>, key: &Option<PathBuf>) -> Option<PairFile
 }
 
 /// A duration in Go's syntax, which may be zero.
-fn duration(text: &str) -> Result<Duration, String> {
+pub fn duration(text: &str) -> Result<Duration, String> {
     store::maintenance::go_duration(text)
         .ok_or_else(|| "a duration such as 5m or 90s is expected".to_owned())
 }

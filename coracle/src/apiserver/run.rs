@@ -4,11 +4,14 @@
 
 use std::io::Write;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use apiserver::ApiServer;
+use apiserver::access::{Access, AuthorityFile, DefaultRoles};
+use certs::x509::{Certificate, PrivateKey};
 use certs::{
     Authorities, ClientAuth, ClientConfigFiles, ClientFiles, LiveClient, LiveServer, LiveTokenKeys,
     PairFiles, Protocol, ServerFiles, Trust,
@@ -79,11 +82,16 @@ async fn start(
     kubelets: Option<LiveClient>,
 ) -> anyhow::Result<ApiServer> {
     let signing = options.service_account_signing_key_file.clone();
-    let others = options.service_account_key_file.clone();
+    let mut others = options.service_account_key_file.clone();
+    others.retain(|other| {
+        signing.as_ref().and_then(|key| is_certificate_of(other, key)) != Some(true)
+    });
+    let access = access(options)?;
     let token_keys = signing.map(|signing| LiveTokenKeys::of_files(signing, others)).transpose();
     let token_keys = token_keys.context("cannot use the keys of service-account tokens")?;
     let store = options.etcd.connect().await?;
     let config = apiserver::Config {
+        access,
         node_ports: options.service_node_port_range.clone(),
         kubelet_client_tls: kubelets,
         token_keys,
@@ -92,6 +100,28 @@ async fn start(
         ..apiserver::Config::new(store, options.service_cluster_ip_range, advertised)
     };
     ApiServer::new(config).await.context("cannot start the API")
+}
+
+/// Envtest names the public half of the signing key by a certificate, which adds no key.
+fn is_certificate_of(certificate: &Path, key: &Path) -> Option<bool> {
+    let certificates = Certificate::all_from_pem(&textfile::read(certificate).ok()?).ok()?;
+    let key = PrivateKey::from_pem(&textfile::read(key).ok()?).ok()?;
+    Some(matches!(&certificates[..], [only] if key.fits(only)))
+}
+
+fn access(options: &Options) -> anyhow::Result<Access> {
+    let mut access = options.access.open(&options.etcd.etcd_prefix)?;
+    // An installer that chooses the authorizers also binds its own components.
+    if options.access.authorization.is_given() {
+        access.default_roles = DefaultRoles::Upstream;
+    }
+    let settings = &mut access.authentication;
+    let clients = options.client_ca_file.clone().map(Authorities::All);
+    settings.clients =
+        clients.as_ref().map(AuthorityFile::open).transpose().context("--client-ca-file")?;
+    settings.front_proxy = options.front_proxy.open()?;
+    settings.accepts_proxies = settings.front_proxy.is_some();
+    Ok(access)
 }
 
 /// Without a certificate the server makes one, as upstream.

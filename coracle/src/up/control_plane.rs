@@ -65,7 +65,9 @@ impl ControlPlane {
     ) -> anyhow::Result<Self> {
         let Sockets { node_address, apiserver: listener, insecure, etcd } = sockets;
         let port = listener.local_addr()?.port();
+        let prefix = &options.etcd.etcd_prefix;
         let config = apiserver::Config {
+            access: options.access.open_in(&data_dir.pki(), prefix, options.encrypt_secrets)?,
             kubelet_client_tls: Some(tls.kubelet_client.clone()),
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
             certificate_ends: Some(certificate_ends(pki.endings)),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use certs::x509::KeyAlgorithm;
 use kubelet_lite::RuntimeKind;
 
+use crate::apiserver::AccessOptions;
 use crate::etcd::EtcdOptions;
 use crate::exit::Usage;
 use crate::insecure_port::InsecurePort;
@@ -71,6 +72,11 @@ pub struct Options {
     /// Keep the store in memory only: all data is lost when the process ends
     #[arg(long)]
     pub memory: bool,
+    #[command(flatten)]
+    pub access: AccessOptions,
+    /// Encrypt Secrets in the store from now on, with a key in <data-dir>/pki/encryption.yaml
+    #[arg(long, conflicts_with = "encryption_provider_config")]
+    pub encrypt_secrets: bool,
 }
 
 impl Options {

@@ -9,6 +9,6 @@ mod rule;
 pub use authorizer::{Rbac, joined};
 pub use coverage::uncovered;
 pub use escalation::check_grant;
-pub use rule::{Rule, texts};
+pub use rule::{Rule, path_matches, texts};
 
 pub const GROUP: &str = "rbac.authorization.k8s.io";

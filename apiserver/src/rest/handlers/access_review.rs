@@ -2,7 +2,7 @@
 
 use api::resource::Verb;
 use api::resource::authorization::{GROUP, validate_access_review};
-use api::resource::fields::{at, map, text};
+use api::resource::fields::{at, text};
 use api::{Identity, Status};
 use axum::body::Body;
 use http::Response;
@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 
 use super::body::{answered, match_namespace, question};
 use super::{Handler, Route};
-use crate::authz::rbac::{Rule, joined, texts};
+use crate::authn::read_user;
+use crate::authz::rbac::{Rule, joined};
 use crate::authz::{Decision, Rules, selectors};
 use crate::chain::{Attributes, Path, ResourcePath, authorization};
 use crate::registry::Kind;
@@ -44,21 +45,10 @@ async fn review_access(
     let spec = at(&review, "spec").unwrap_or(&Value::Null);
     let subject = match &*kind.row.kind {
         "SelfSubjectAccessReview" => call.identity.clone(),
-        _ => subject(spec),
+        _ => read_user(spec, "user"),
     };
     let status = status(call, &subject, spec).await;
     Ok(answered(review, status))
-}
-
-/// The user that a review asks about.
-fn subject(spec: &Value) -> Identity {
-    let extra = map(spec, "extra").into_iter().flatten();
-    Identity {
-        user: text(spec, "user").to_owned(),
-        uid: text(spec, "uid").to_owned(),
-        groups: texts(spec, "groups"),
-        extra: extra.map(|(key, values)| (key.clone(), texts(values, ""))).collect(),
-    }
 }
 
 async fn status(call: &Call, identity: &Identity, spec: &Value) -> Value {

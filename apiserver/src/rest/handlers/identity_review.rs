@@ -1,16 +1,16 @@
 //! `selfsubjectreviews` and `tokenreviews`: who the client is, and whose a token is.
 
+use api::Status;
 use api::resource::Verb;
 use api::resource::authentication::GROUP;
 use api::resource::fields::{items, text};
-use api::{Identity, Status};
 use axum::body::Body;
 use http::Response;
-use serde_json::{Map, Value, json};
+use serde_json::json;
 
 use super::Route;
 use super::body::{answered, question};
-use crate::authn::authenticate_token;
+use crate::authn::{authenticate_token, user_info};
 use crate::registry::Kind;
 use crate::rest::Call;
 
@@ -52,19 +52,4 @@ async fn review_token(
         Err(error) => json!({"user": {}, "error": error}),
     };
     Ok(answered(review, status))
-}
-
-fn user_info(identity: &Identity) -> Value {
-    let mut user = Map::new();
-    user.insert("username".to_owned(), json!(identity.user));
-    if !identity.uid.is_empty() {
-        user.insert("uid".to_owned(), json!(identity.uid));
-    }
-    if !identity.groups.is_empty() {
-        user.insert("groups".to_owned(), json!(identity.groups));
-    }
-    if !identity.extra.is_empty() {
-        user.insert("extra".to_owned(), json!(identity.extra));
-    }
-    Value::Object(user)
 }

@@ -18,7 +18,7 @@ use crate::clock::time_text;
 use crate::registry::{Kind, Registry, WriteOptions, parse};
 use crate::rest::Call;
 use crate::rest::respond::value_response;
-use crate::tokens::{Claims, Holder, ISSUER, Lifetime, Reference, sign};
+use crate::tokens::{Claims, Holder, Lifetime, Reference, sign};
 
 const KIND: &str = "TokenRequest";
 const MIN_SECONDS: i64 = 600;
@@ -53,14 +53,16 @@ async fn create_token(
     if let Some(bound) = at(&request, "spec.boundObjectRef") {
         bind(registry, &mut holder, bound).await?;
     }
+    let issuer = &call.state.gate.authentication.issuer;
     if items(&request, "spec.audiences").is_empty() {
-        request["spec"]["audiences"] = json!([ISSUER]);
+        request["spec"]["audiences"] = json!(issuer.audiences);
     }
     let audiences = items(&request, "spec.audiences").iter();
     let audiences = audiences.map(|audience| text(audience, "").to_owned()).collect();
     let seconds = number(&request, "spec.expirationSeconds");
     let now = registry.sources.now();
-    let claims = Claims::new(holder, audiences, Lifetime(seconds), now, registry.sources.uid());
+    let claims =
+        Claims::new(issuer, holder, audiences, Lifetime(seconds), now, registry.sources.uid());
     let token = sign(&call.state.token_keys.current(), &claims)
         .map_err(|error| Status::internal(format!("failed to generate token: {error}")))?;
     let expiration = now.saturating_add(SignedDuration::from_secs(seconds)).unwrap_or(now);

@@ -1,0 +1,74 @@
+//! Strict reading of configuration files: a misspelt field of a security setting must not pass.
+
+use std::path::{Path, PathBuf};
+
+use api::decode::{Format, decode};
+use api::resource::fields::text;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+/// Group of the apiserver's configuration kinds.
+pub const CONFIGURATION: &str = "apiserver.config.k8s.io";
+
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    #[error(transparent)]
+    Read(#[from] textfile::Error),
+    #[error("{path}: {reason}")]
+    Unusable { path: PathBuf, reason: String },
+}
+
+pub fn read<T>(path: &Path, parse: impl FnOnce(&str) -> Result<T, String>) -> Result<T, FileError> {
+    parse(&textfile::read(path)?)
+        .map_err(|reason| FileError::Unusable { path: path.into(), reason })
+}
+
+/// The first line of a parser's error. The others quote the file, which may hold keys.
+pub fn without_quotation(error: &str) -> String {
+    error.lines().next().unwrap_or_default().to_owned()
+}
+
+pub fn yaml(source: &str) -> Result<Value, String> {
+    let decoded = decode(Format::Yaml, source.as_bytes())
+        .map_err(|error| without_quotation(&error.to_string()))?;
+    match decoded.duplicate_fields.first() {
+        Some(field) => Err(format!("{field} is given twice")),
+        None => Ok(decoded.object),
+    }
+}
+
+/// The fields of a YAML or JSON document of this kind, beside its type and metadata.
+pub fn document(source: &str, group: &str, kind: &str) -> Result<Value, String> {
+    let mut object = yaml(source)?;
+    let version = text(&object, "apiVersion").strip_prefix(group);
+    if text(&object, "kind") != kind || !matches!(version, Some("/v1" | "/v1beta1" | "/v1alpha1")) {
+        return Err(format!("apiVersion: {group}/v1 and kind: {kind} are expected"));
+    }
+    api::object::drop_nulls(&mut object);
+    if let Some(fields) = object.as_object_mut() {
+        fields.retain(|name, _| !matches!(name.as_str(), "apiVersion" | "kind" | "metadata"));
+    }
+    Ok(object)
+}
+
+/// The error names the field.
+pub fn typed<T: DeserializeOwned>(fields: Value) -> Result<T, String> {
+    serde_path_to_error::deserialize(fields).map_err(|error| error.to_string())
+}
+
+pub fn require(holds: bool, otherwise: &str) -> Result<(), String> {
+    if holds { Ok(()) } else { Err(otherwise.to_owned()) }
+}
+
+/// Converts the items of a list; an error is prefixed with `field[index].`.
+pub fn each<T, U>(
+    field: &str,
+    items: Vec<T>,
+    mut convert: impl FnMut(T) -> Result<U, String>,
+) -> Result<Vec<U>, String> {
+    let mut converted = Vec::new();
+    for (at, item) in items.into_iter().enumerate() {
+        converted.push(convert(item).map_err(|error| format!("{field}[{at}].{error}"))?);
+    }
+    Ok(converted)
+}

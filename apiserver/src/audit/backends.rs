@@ -1,0 +1,46 @@
+//! The policy and the destinations of events.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use tokio_util::sync::CancellationToken;
+
+use super::LogFile;
+use super::policy::Policy;
+use super::webhook::Batches;
+use crate::access::{FileError, file, kubeconfig};
+
+pub struct Audit {
+    pub(super) policy: Policy,
+    log: Option<LogFile>,
+    webhook: Option<Batches>,
+}
+
+impl Audit {
+    /// `webhook` is a kubeconfig.
+    pub fn open(
+        policy: &Path,
+        log: Option<LogFile>,
+        webhook: Option<&Path>,
+    ) -> Result<Self, FileError> {
+        let webhook = webhook.map(kubeconfig::webhook).transpose()?.map(Batches::new);
+        Ok(Self { policy: file::read(policy, Policy::parse)?, log, webhook })
+    }
+
+    /// `event` is a line of JSON.
+    pub(super) fn emit(&self, event: String) {
+        if let Some(log) = &self.log {
+            log.append(&event);
+        }
+        if let Some(webhook) = &self.webhook {
+            webhook.push(event);
+        }
+    }
+
+    /// Sends events to the webhook until `stopping`.
+    pub(crate) async fn run(self: Arc<Self>, stopping: CancellationToken) {
+        if let Some(webhook) = &self.webhook {
+            webhook.run(stopping).await;
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! A file of authorities that sign client certificates.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use certs::Authorities;
+use certs::cluster::Bundle;
+use certs::x509::Certificate;
+use rustls::RootCertStore;
+use rustls::crypto::aws_lc_rs::default_provider;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::ClientCertVerifier;
+
+use crate::access::FileError;
+use crate::access::followed::Followed;
+
+pub struct AuthorityFile(Followed<Trusted>);
+
+struct Trusted {
+    pem: String,
+    verifier: Arc<dyn ClientCertVerifier>,
+}
+
+fn trusted(certificates: Vec<&Certificate>) -> Result<Trusted, String> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(certificates.iter().map(|one| one.der().into()));
+    let verifier =
+        WebPkiClientVerifier::builder_with_provider(roots.into(), default_provider().into());
+    Ok(Trusted {
+        pem: certificates.iter().map(|one| one.to_pem()).collect(),
+        verifier: verifier.build().map_err(|_| "it has no certificate in PEM")?,
+    })
+}
+
+impl AuthorityFile {
+    pub fn open(authorities: &Authorities) -> Result<Self, FileError> {
+        let open = |path: &Path, parse| Followed::open(path, parse).map(Self);
+        match authorities {
+            Authorities::Signers(path) => open(path, |pem| trusted(Bundle::parse(pem)?.signers())),
+            Authorities::All(path) => open(path, |pem| {
+                trusted(
+                    Certificate::all_from_pem(pem)
+                        .map_err(|error| error.to_string())?
+                        .iter()
+                        .collect(),
+                )
+            }),
+        }
+    }
+
+    /// The certificates alone, even if the file has a key too.
+    pub(crate) fn pem(&self) -> String {
+        self.0.current().pem.clone()
+    }
+
+    pub(crate) fn has_signed(&self, chain: &[CertificateDer<'_>]) -> bool {
+        chain.split_first().is_some_and(|(leaf, rest)| {
+            self.0.current().verifier.verify_client_cert(leaf, rest, UnixTime::now()).is_ok()
+        })
+    }
+}

@@ -1,0 +1,120 @@
+//! The keys of a provider. They are fetched for its first token, so a provider that is down, or runs in
+//! this cluster, does not hold up the start.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::resource::fields::{items, text};
+use arc_swap::ArcSwapOption;
+use axum::BoxError;
+use axum::body::{Body, to_bytes};
+use certs::{ServerTrust, client_config_trusting};
+use http::header::{ACCEPT, HOST, USER_AGENT};
+use http::{Request, Uri};
+use rustls::ClientConfig;
+use serde_json::Value;
+use tokio::sync::Mutex;
+use tokio::time::{Instant, timeout};
+
+use super::configuration::Issuer;
+use super::signature::verifies;
+use crate::access::file::require;
+use crate::outbound::{Destination, Tls};
+use crate::tokens::Jws;
+
+/// Least time between two fetches: anybody can send a token with an unknown key.
+const MIN_INTERVAL: Duration = Duration::from_secs(5);
+/// Age at which the keys are fetched again, so that withdrawn ones end.
+const MAX_AGE: Duration = Duration::from_secs(3600);
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_DOCUMENT_BYTES: usize = 1 << 20;
+
+pub struct KeySet {
+    pub issuer: String,
+    discovery: Uri,
+    tls: Arc<ClientConfig>,
+    /// The time of the last attempt, and the last document that arrived.
+    known: ArcSwapOption<(Instant, Value)>,
+    fetching: Mutex<()>,
+}
+
+fn https(field: &str, url: &str) -> Result<Uri, String> {
+    let parsed = url.parse::<Uri>().ok().filter(|url| url.scheme_str() == Some("https"));
+    parsed.ok_or_else(|| format!("{field}: {url:?} is no https URL"))
+}
+
+impl KeySet {
+    pub fn new(issuer: &Issuer) -> Result<Self, String> {
+        https("issuer.url", &issuer.url)?;
+        let usual =
+            format!("{}/.well-known/openid-configuration", issuer.url.trim_end_matches('/'));
+        let discovery =
+            if issuer.discovery_url.is_empty() { &usual } else { &issuer.discovery_url };
+        let trust = match &*issuer.certificate_authority {
+            "" => ServerTrust::System,
+            pem if pem.contains("BEGIN CERTIFICATE") => ServerTrust::Pem(pem),
+            _ => return Err("issuer.certificateAuthority: PEM is expected".to_owned()),
+        };
+        let tls = client_config_trusting(trust, None)
+            .map_err(|error| format!("issuer.certificateAuthority: {error}"))?;
+        Ok(Self {
+            issuer: issuer.url.clone(),
+            discovery: https("issuer.discoveryURL", discovery)?,
+            tls: Arc::new(tls),
+            known: ArcSwapOption::empty(),
+            fetching: Mutex::default(),
+        })
+    }
+
+    pub async fn has_signed(&self, token: &Jws<'_, Value>) -> bool {
+        let check = || {
+            let known = self.known.load_full().filter(|known| known.0.elapsed() < MAX_AGE);
+            known
+                .is_some_and(|known| items(&known.1, "keys").iter().any(|key| verifies(key, token)))
+        };
+        if check() {
+            return true;
+        }
+        self.refresh().await;
+        check()
+    }
+
+    /// After a failure the former keys stay in use.
+    async fn refresh(&self) {
+        let _alone = self.fetching.lock().await;
+        let known = self.known.load_full();
+        if known.as_ref().is_some_and(|known| known.0.elapsed() < MIN_INTERVAL) {
+            return;
+        }
+        let fetched =
+            timeout(FETCH_TIMEOUT, self.fetch()).await.unwrap_or_else(|late| Err(late.into()));
+        let keys = fetched.unwrap_or_else(|error| {
+            tracing::warn!(issuer = self.issuer, %error, "cannot fetch the keys of an OIDC provider");
+            known.map(|known| known.1.clone()).unwrap_or_default()
+        });
+        self.known.store(Some(Arc::new((Instant::now(), keys))));
+    }
+
+    async fn fetch(&self) -> Result<Value, BoxError> {
+        let discovery = self.get(&self.discovery).await?;
+        let issuer = text(&discovery, "issuer");
+        require(issuer == self.issuer, &format!("it calls itself {issuer:?}"))?;
+        self.get(&https("jwks_uri", text(&discovery, "jwks_uri"))?).await
+    }
+
+    async fn get(&self, url: &Uri) -> Result<Value, BoxError> {
+        let host = url.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
+        let tls = Some(Tls { config: self.tls.clone(), server_name: host.clone() });
+        let destination = Destination { host, port: url.port_u16().unwrap_or(443), tls };
+        let request = Request::get(url.path_and_query().map_or("/", |path| path.as_str()))
+            .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
+            .header(ACCEPT, "application/json, */*")
+            .header(USER_AGENT, "kube-apiserver")
+            .body(Body::empty())?;
+        let mut sender = destination.connect().await?;
+        let response = sender.send_request(request).await?;
+        require(response.status().is_success(), &format!("{url}: {}", response.status()))?;
+        let body = to_bytes(Body::new(response.into_body()), MAX_DOCUMENT_BYTES).await?;
+        Ok(serde_json::from_slice(&body)?)
+    }
+}

@@ -1,0 +1,13 @@
+//! Encryption at rest, in upstream's formats. It is a layer around the store: the registry and the
+//! caches see clear text; the log, snapshots, backups and etcd clients do not.
+
+mod cipher;
+mod configuration;
+mod keys;
+mod layer;
+mod rewrite;
+
+pub use configuration::generate_configuration;
+pub use keys::Encryption;
+pub use layer::Encrypted;
+pub use rewrite::find_undecryptable;

@@ -1,0 +1,170 @@
+//! Classification of requests, and their wait for a seat.
+
+use std::collections::HashMap;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use api::Status;
+use api::resource::flowcontrol::GROUP;
+use bytes::Bytes;
+use http::{HeaderMap, HeaderName, HeaderValue};
+
+use super::schema::{Schema, Schemas, uid_of};
+use super::seats::{Limits, Rejection, Seats, Ticket};
+use crate::cache::{Entry, Index, Indexed, ResourceCache};
+use crate::chain::Attributes;
+use crate::registry::Served;
+
+/// Longest wait in a queue: a quarter of a request's time, as upstream.
+const MAX_WAIT: Duration = Duration::from_secs(15);
+
+const SCHEMA_HEADER: HeaderName = HeaderName::from_static("x-kubernetes-pf-flowschema-uid");
+const LEVEL_HEADER: HeaderName = HeaderName::from_static("x-kubernetes-pf-prioritylevel-uid");
+
+#[derive(Default)]
+struct Levels {
+    by_name: HashMap<Arc<str>, (HeaderValue, Limits)>,
+    /// Set once the seats have these limits.
+    applied: OnceLock<()>,
+}
+
+impl Indexed for Levels {
+    fn insert(&mut self, _: &ResourceCache, _: &Bytes, entry: &Arc<Entry>) {
+        let limits = Limits::of(&entry.object().unwrap_or_default()["spec"]);
+        self.by_name.insert(entry.indexed.name.clone().into(), (uid_of(entry), limits));
+        self.applied.take();
+    }
+
+    fn remove(&mut self, _: &ResourceCache, _: &Bytes, entry: &Entry) {
+        self.by_name.remove(&*entry.indexed.name);
+        self.applied.take();
+    }
+}
+
+/// Lock order: levels, schemas, seats.
+pub struct FlowControl {
+    total: usize,
+    levels: Index<Levels>,
+    schemas: Index<Schemas>,
+    seats: Arc<Mutex<Seats>>,
+}
+
+fn lock(seats: &Mutex<Seats>) -> MutexGuard<'_, Seats> {
+    seats.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl FlowControl {
+    pub fn new(served: &Served, total: usize) -> Option<Self> {
+        let cache = |plural| served.resource(GROUP, plural).map(|kind| kind.cache.clone());
+        let levels = Index::new(cache("prioritylevelconfigurations")?);
+        Some(Self {
+            total,
+            levels,
+            schemas: Index::new(cache("flowschemas")?),
+            seats: Arc::default(),
+        })
+    }
+
+    /// Gives a request a seat or a place in a queue. A schema without a level is passed over.
+    pub fn classify(&self, request: &Attributes<'_>) -> Option<Flow> {
+        self.levels.with(|levels| {
+            levels.applied.get_or_init(|| {
+                let all: Vec<_> =
+                    levels.by_name.iter().map(|(name, level)| (name.clone(), level.1)).collect();
+                lock(&self.seats).configure(self.total, &all);
+            });
+            let (schema, level_uid) = self.schemas.with(|schemas| {
+                let mut matching = schemas.0.iter().filter(|schema| schema.matches(request));
+                matching.find_map(|schema| {
+                    Some((schema.clone(), levels.by_name.get(&schema.level)?.0.clone()))
+                })
+            })?;
+            let flow = schema.flow(request);
+            let place = lock(&self.seats).enter(&schema.level, flow);
+            Some(Flow { schema, level_uid, place, seats: self.seats.clone() })
+        })
+    }
+
+    /// Upstream's main metrics, in Prometheus' text format.
+    pub fn metrics(&self) -> String {
+        let [mut dispatched, mut rejected, mut nominal, mut executing, mut waiting] =
+            [const { Vec::new() }; 5];
+        for schema in self.schemas.with(|schemas| schemas.0.clone()) {
+            let labels =
+                label("flow_schema", &schema.name) + "," + &label("priority_level", &schema.level);
+            for (reason, count) in
+                ["concurrency-limit", "queue-full", "time-out"].iter().zip(&schema.rejected)
+            {
+                rejected
+                    .push((format!("{labels},{}", label("reason", reason)), count.load(Relaxed)));
+            }
+            dispatched.push((labels, schema.dispatched.load(Relaxed)));
+        }
+        for (name, level) in &lock(&self.seats).levels {
+            let sample = |value: usize| (label("priority_level", name), value as u64);
+            nominal.push(sample(level.nominal));
+            executing.push(sample(level.executing));
+            waiting.push(sample(level.waiting()));
+        }
+        family("dispatched_requests_total", "Requests that got a seat", &dispatched)
+            + &family("rejected_requests_total", "Requests that got no seat", &rejected)
+            + &family("nominal_limit_seats", "Seats of a priority level", &nominal)
+            + &family("current_executing_requests", "Requests with a seat", &executing)
+            + &family("current_inqueue_requests", "Requests in queues", &waiting)
+    }
+}
+
+fn label(name: &str, value: &str) -> String {
+    format!("{name}=\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
+}
+
+fn family(name: &str, help: &str, samples: &[(String, u64)]) -> String {
+    let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
+    let name = format!("apiserver_flowcontrol_{name}");
+    let head = format!("# HELP {name} {help}.\n# TYPE {name} {kind}\n");
+    samples
+        .iter()
+        .fold(head, |text, (labels, value)| text + &format!("{name}{{{labels}}} {value}\n"))
+}
+
+/// A classified request. Dropping it frees its seat or its place in a queue.
+pub struct Flow {
+    schema: Arc<Schema>,
+    level_uid: HeaderValue,
+    place: Result<Option<Ticket>, Rejection>,
+    seats: Arc<Mutex<Seats>>,
+}
+
+impl Flow {
+    /// 429 if the request gets no seat.
+    pub async fn wait(&mut self) -> Result<(), Status> {
+        let rejection = match &mut self.place {
+            Ok(None) => None,
+            Ok(Some(ticket)) => {
+                let waited = tokio::time::timeout(MAX_WAIT, &mut ticket.seated).await;
+                waited.is_err().then_some(Rejection::TimeOut)
+            }
+            Err(rejection) => Some(*rejection),
+        };
+        let Some(rejection) = rejection else {
+            self.schema.dispatched.fetch_add(1, Relaxed);
+            return Ok(());
+        };
+        self.schema.rejected[rejection as usize].fetch_add(1, Relaxed);
+        Err(Status::too_many_requests("Too many requests, please try again later.", 1))
+    }
+
+    pub fn add_headers(&self, headers: &mut HeaderMap) {
+        headers.insert(SCHEMA_HEADER, self.schema.uid.clone());
+        headers.insert(LEVEL_HEADER, self.level_uid.clone());
+    }
+}
+
+impl Drop for Flow {
+    fn drop(&mut self) {
+        if let Ok(ticket) = &self.place {
+            lock(&self.seats).leave(&self.schema.level, ticket.as_ref());
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Servers with security settings of their own.
+
+mod audit;
+mod authentication;
+mod encryption;
+mod flow_control;
+mod setup;
