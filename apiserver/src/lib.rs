@@ -12,6 +12,7 @@
 
 pub mod access;
 pub mod admission;
+mod aggregation;
 mod audit;
 mod authn;
 mod authz;
@@ -21,6 +22,7 @@ mod chain;
 mod clock;
 mod compaction;
 mod config;
+mod connect;
 mod definitions;
 pub mod discovery;
 mod encoding;
@@ -47,10 +49,12 @@ mod version;
 mod watch;
 mod websocket;
 
+pub use aggregation::proxy_client;
 pub use bootstrap::BootstrapError;
 pub use cache::ReflectorError;
 pub use chain::{Attributes, Authorizer, Path, ResourcePath};
 pub use clock::{SharedSources, Sources, SystemSources};
 pub use config::{CertificateEnds, Config, DEFAULT_NODE_PORTS};
+pub use outbound::set_dialer;
 pub use server::{ApiServer, Error};
 pub use version::GIT_VERSION;

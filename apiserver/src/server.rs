@@ -11,6 +11,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::aggregation::Aggregator;
 use crate::authz::Authorizers;
 use crate::bootstrap::{self, BootstrapError};
 use crate::cache::ReflectorError;
@@ -111,6 +112,10 @@ impl ApiServer {
         let mut definitions = Definitions::new(registry.clone());
         definitions.serve().await?;
         server.start_security(encrypted).await?;
+        if let Some(aggregator) = Aggregator::start(registry.clone(), config.proxy_client_tls).await
+        {
+            server.tasks.spawn(aggregator.run(stopping.clone()));
+        }
         // Only now is it known which APIServices are for nothing.
         server.tasks.spawn(bootstrap::keep_api_services(registry.clone(), stopping));
         server.tasks.spawn(definitions.run(server.state.stopping.clone()));

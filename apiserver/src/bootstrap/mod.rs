@@ -8,7 +8,7 @@ mod policy;
 mod run;
 mod write;
 
-pub use api_services::keep as keep_api_services;
+pub use api_services::{keep as keep_api_services, report_availability};
 pub use authentication::publish as publish_authentication;
 #[cfg(test)]
 pub use policy::parse_rule;

@@ -22,6 +22,7 @@ use crate::nonresource;
 use crate::registry::Query;
 use crate::rest::{self, Call, status_response};
 use crate::state::State;
+use crate::{aggregation, connect};
 
 const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
@@ -49,11 +50,12 @@ pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body>
     });
     let mut response = passage.leave(response);
     let failed = response.status().is_client_error() || response.status().is_server_error();
-    if failed {
+    let is_verbatim = matches!(&path, Path::Resource(path) if connect::is_connect(path));
+    if failed && !is_verbatim {
         let accept = accept.as_ref().and_then(|value| value.to_str().ok());
         response = encode_as(Accept::parse(accept).error_type(), response).await;
     }
-    if failed || !is_long_running(verb, &path) {
+    if !is_verbatim && (failed || !is_long_running(verb, &path)) {
         response = if pretty { indent(response) } else { response };
         response = if gzip { compress(response).await } else { response };
     }
@@ -124,7 +126,8 @@ async fn answer(
         uri: request.uri(),
         headers: request.headers(),
         extensions: request.extensions(),
-        is_long_running: is_long_running(verb, path),
+        is_long_running: is_long_running(verb, path)
+            || matches!(path, Path::Resource(path) if connect::is_connect(path)),
     };
     let identity = match passage.enter(state, &head).await {
         Ok(identity) => identity,
@@ -134,8 +137,17 @@ async fn answer(
         Ok(deadline) => deadline,
         Err(status) => return status_response(&status),
     };
+    if let Path::Resource(path) = path
+        && connect::is_connect(path)
+    {
+        let relayed = connect::serve(state, path, &identity, request).await;
+        return relayed.unwrap_or_else(|status| status_response(&status));
+    }
     let mut warnings = Vec::new();
     let work = async {
+        if let Some(remote) = aggregation::route(&state.registry, &uri_path) {
+            return aggregation::proxy(state, &remote, &identity, request).await;
+        }
         let (mut parts, body) = request.into_parts();
         let body = match parts.method {
             Method::GET | Method::HEAD => bytes::Bytes::new(),

@@ -4,9 +4,10 @@
 //! Plain rules are in the resource table of the `api` crate; a kind without a file here has no
 //! others. The registry knows no kind by name: it calls the [`Hooks`] that [`hooks`] finds.
 
-mod api_service;
+pub mod api_service;
 mod certificate_signing_request;
 mod cluster_trust_bundle;
+mod device_selector;
 mod device_taint_rule;
 mod limit_range;
 mod persistent_volume;
@@ -27,7 +28,6 @@ use crate::cache::ResourceCache;
 use crate::clock::Sources;
 use service::ServiceNetwork;
 
-pub use api_service::condition as api_service_condition;
 pub use certificate_signing_request::parse as certificate_request;
 
 /// The hooks of a resource, by group and plural.
@@ -42,6 +42,9 @@ pub fn hooks(row: &Resource) -> &'static dyn Hooks {
         (csr::GROUP, csr::PLURAL) => &certificate_signing_request::RequestHooks,
         (csr::GROUP, "clustertrustbundles") => &cluster_trust_bundle::BundleHooks,
         (csr::GROUP, "podcertificaterequests") => &pod_certificate_request::PodRequestHooks,
+        ("resource.k8s.io", "deviceclasses" | "resourceclaims" | "resourceclaimtemplates") => {
+            &device_selector::SelectorHooks
+        }
         ("resource.k8s.io", "devicetaintrules") => &device_taint_rule::RuleHooks,
         _ => &NoHooks,
     }

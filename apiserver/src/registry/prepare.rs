@@ -23,6 +23,7 @@ use super::ownership::take_sent;
 use super::plugins::{self, Operation};
 use super::scope::Scope;
 use crate::authz::rbac::check_grant;
+use crate::definitions::rules;
 use crate::kinds::Context;
 
 /// The endpoint of an update, which decides what it may change.
@@ -100,8 +101,10 @@ impl Registry {
         let old = stored.object;
         let sent = take_sent(&mut object);
         prepare_changed(scope, endpoint, old, &mut object);
-        let managed =
-            managed.unwrap_or_else(|| self.own_changed(scope, endpoint, stored, &object, sent));
+        let managed = match managed {
+            Some(managed) => managed,
+            None => self.own_changed(scope, endpoint, stored, &object, sent).await,
+        };
         if endpoint != Endpoint::Internal {
             self.admit(scope, Operation::Update, Some(&mut object), Some(old), warnings).await?;
         }
@@ -140,6 +143,7 @@ impl Registry {
         errors.extend(row.validate_finalizers(&object));
         errors.extend(row.validate(&object));
         errors.extend(hooks.validate(&object));
+        rules::validate(scope.kind, &object, None, &mut errors, warnings);
         if let Some(conversion) = &scope.asked.row.conversion {
             errors = errors.into_iter().map(conversion.error).collect();
             errors.extend((conversion.validate)(&object, None));
@@ -186,6 +190,7 @@ impl Registry {
             }
         });
         errors.extend(hooks.validate_update(&object, old));
+        rules::validate(scope.kind, &object, Some(old), &mut errors, warnings);
         if let Some(conversion) = &scope.asked.row.conversion {
             errors = errors.into_iter().map(conversion.error).collect();
             if endpoint == Endpoint::Main {

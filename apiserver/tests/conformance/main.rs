@@ -10,6 +10,7 @@ mod custom_resources;
 mod deletion;
 mod dry_run;
 mod encodings;
+mod extensions;
 mod jobs;
 mod listener;
 mod lists;

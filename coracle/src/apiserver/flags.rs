@@ -10,6 +10,11 @@ type Fixed = (&'static str, &'static [&'static str], &'static str);
 
 /// Flags that are accepted with these values alone.
 const FIXED: &[Fixed] = &[
+    (
+        "aggregator-reject-forwarding-redirect",
+        &["true"],
+        "redirects of aggregated APIs are refused",
+    ),
     ("allow-privileged", &["true"], "privileged pods are always allowed"),
     ("audit-log-compress", &["false"], "rotated audit logs are not compressed"),
     ("audit-log-format", &["json"], "audit events are JSON"),
@@ -24,6 +29,7 @@ const FIXED: &[Fixed] = &[
         &["NodeRestriction"],
         "the admission plug-ins cannot be chosen yet",
     ),
+    ("enable-aggregator-routing", &["true"], "a Service is always called at its endpoints"),
     ("enable-bootstrap-token-auth", &["true"], "bootstrap tokens are always accepted"),
     ("enable-garbage-collector", &["true"], "it belongs to the controller manager here"),
     ("event-ttl", &["1h", "60m", "1h0m0s"], "events are kept for an hour"),
@@ -41,7 +47,6 @@ const FIXED: &[Fixed] = &[
 ];
 
 const AUDIT: &str = "the delivery of audit events cannot be tuned";
-const AGGREGATION: &str = "APIs of other servers are not served yet";
 const ADMISSION: &str = "the admission plug-ins cannot be chosen yet";
 const ACCOUNTS: &str = "it cannot be chosen yet for service-account tokens";
 const TRACING: &str = "there are no traces yet";
@@ -51,7 +56,6 @@ const NOTHING: &str = "there is nothing that it could change yet";
 /// Flags that are refused, by name or, with a hyphen at the end, by prefix.
 const REFUSED: &[(&str, &str)] = &[
     ("admission-control-config-file", ADMISSION),
-    ("aggregator-", AGGREGATION),
     ("allow-metric-labels", METRICS),
     ("allow-metric-labels-manifest", METRICS),
     ("audit-log-batch-", AUDIT),
@@ -72,7 +76,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("egress-selector-config-file", NOTHING),
     ("emulated-version", NOTHING),
     ("emulation-forward-compatible", NOTHING),
-    ("enable-aggregator-routing", AGGREGATION),
     ("enable-logs-handler", NOTHING),
     ("endpoint-reconciler-type", NOTHING),
     ("etcd-count-metric-poll-period", METRICS),
@@ -93,9 +96,8 @@ const REFUSED: &[(&str, &str)] = &[
     ("log-", "logs have --log-level and --log-format alone"),
     ("max-connection-bytes-per-sec", NOTHING),
     ("min-compatibility-version", NOTHING),
-    ("peer-", AGGREGATION),
+    ("peer-", NOTHING),
     ("permit-", NOTHING),
-    ("proxy-client-", AGGREGATION),
     ("runtime-config", "the served versions cannot be chosen"),
     ("runtime-config-emulation-forward-compatible", NOTHING),
     ("service-account-extend-token-expiration", ACCOUNTS),

@@ -9,13 +9,21 @@ use super::references::ReferenceCache;
 use super::service_cache::ServiceCache;
 use super::types::Pod;
 use crate::config::KubeletConfig;
+use crate::kubelet::Registry;
 use crate::layout::Layout;
+use crate::static_pods::mirror::Mirrors;
 
 pub struct Shared {
     pub config: KubeletConfig,
     pub client: Client,
     pub events: EventRecorder,
     pub layout: Layout,
+    /// All pods of the node.
+    pub pods: Registry,
+    /// Also marked as changed when the status of a static pod does.
+    pub mirrors: tokio::sync::watch::Sender<Mirrors>,
+    /// Held by a resize from its check to its end, so that two do not take the same room.
+    pub resizing: tokio::sync::Mutex<()>,
     pub references: ReferenceCache,
     pub pull_records: PullRecords,
     pub services: ServiceCache,
@@ -44,8 +52,12 @@ impl Shared {
         reason: &str,
         message: impl Into<String>,
     ) {
-        let is_init = pod.spec.init_containers.iter().any(|init| init.name == container);
-        let list = if is_init { "initContainers" } else { "containers" };
+        let lists = [
+            ("initContainers", &pod.spec.init_containers),
+            ("ephemeralContainers", &pod.spec.ephemeral_containers),
+        ];
+        let list = lists.iter().find(|(_, specs)| specs.iter().any(|spec| spec.name == container));
+        let list = list.map_or("containers", |(name, _)| name);
         let regarding = ObjectReference {
             resource_version: pod.metadata.resource_version.clone(),
             field_path: Some(format!("spec.{list}{{{container}}}")),

@@ -4,19 +4,22 @@
 //! socket would fit the same trait. Times are nanoseconds since the epoch, as in CRI.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 
 pub mod detect;
 pub mod events;
 pub mod hollow;
 pub mod kind;
+mod process;
 
 pub use kind::RuntimeKind;
 pub use network::HostPort;
+pub use process::{Pipe, Process, Stdio};
 
 /// Configuration of a pod sandbox.
 #[derive(Clone, Debug, Default)]
@@ -140,6 +143,10 @@ pub struct ContainerConfig {
     pub tty: bool,
     /// Standard input stays open without data; otherwise it is empty.
     pub stdin: bool,
+    /// Standard input ends with that of the first client that attaches.
+    pub stdin_once: bool,
+    /// Name of a running container whose PID namespace it joins, unless empty.
+    pub pid_target: String,
     /// Replaces the image's stop signal when not empty.
     pub stop_signal: String,
     pub resources: Resources,
@@ -189,6 +196,15 @@ pub struct Image {
     pub username: Option<String>,
 }
 
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Usage {
+    /// Processor time since the start.
+    pub cpu_nanos: u64,
+    pub memory_bytes: u64,
+    /// Memory without the file cache that the kernel drops first.
+    pub working_set_bytes: u64,
+}
+
 /// Output and exit code of a command in a container.
 #[derive(Clone, Debug, Default)]
 pub struct ExecOutput {
@@ -224,6 +240,8 @@ pub enum Error {
     /// Becomes `CreateContainerError`, `RunContainerError` or `FailedCreatePodSandBox`.
     #[error("{operation}: {reason}")]
     Failed { operation: &'static str, reason: String },
+    #[error("the runtime of this node does not support {0}")]
+    Unsupported(&'static str),
 }
 
 /// Credentials for a registry.
@@ -294,6 +312,46 @@ pub trait Runtime: Send + Sync + 'static {
     ) -> Result<ExecOutput, Error> {
         let reason = format!("container {id}: {} cannot exec yet", self.version());
         Err(Error::Failed { operation: "exec", reason })
+    }
+
+    /// Starts a command in a running container.
+    async fn exec(
+        &self,
+        _id: &str,
+        _command: Vec<String>,
+        _stdio: Stdio,
+    ) -> Result<Process, Error> {
+        Err(Error::Unsupported("exec"))
+    }
+
+    /// The streams of a container's first process from now on. Its exit code is not reported.
+    async fn attach(&self, _id: &str, _stdio: Stdio) -> Result<Process, Error> {
+        Err(Error::Unsupported("attach"))
+    }
+
+    /// Connects to a port of `localhost` in a sandbox.
+    async fn connect(&self, _sandbox_id: &str, _port: u16) -> Result<TcpStream, Error> {
+        Err(Error::Unsupported("port forwarding"))
+    }
+
+    /// Changes the limits of a sandbox, and of its containers by name.
+    async fn resize(
+        &self,
+        _sandbox_id: &str,
+        _pod: Resources,
+        _containers: BTreeMap<String, Resources>,
+    ) -> Result<(), Error> {
+        Err(Error::Unsupported("resizing"))
+    }
+
+    /// Usage of a sandbox or a container, if it is measured. Blocking.
+    fn usage(&self, _id: &str) -> Option<Usage> {
+        None
+    }
+
+    /// Creates a directory with the files of an image that is present, completely or not at all.
+    async fn copy_image(&self, _image: &str, _target: &Path) -> Result<(), Error> {
+        Err(Error::Unsupported("image volumes"))
     }
 
     /// True if pods are only simulated: then no volume, environment or log file is created.

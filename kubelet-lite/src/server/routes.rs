@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
 
-use super::{logs, metrics, pods};
+use super::{Refusal, configz, logs, metrics, pods, stats, streams};
 use crate::kubelet::NodeHandle;
 use crate::pod::handle::Handle;
 
@@ -24,6 +24,13 @@ impl Nodes {
         self.0.iter()
     }
 
+    /// The node that the apiserver's proxy names, or else the first.
+    pub(super) fn addressed(&self, headers: &HeaderMap) -> Result<&NodeHandle, Refusal> {
+        let name = headers.get("x-coracle-node");
+        let node = self.iter().find(|node| name.is_none_or(|name| *name == node.name));
+        node.ok_or((StatusCode::NOT_FOUND, "this server has no such node".to_owned()))
+    }
+
     /// The pod of that name, and its node.
     pub fn find(&self, namespace: &str, name: &str) -> Option<(&NodeHandle, Arc<Handle>)> {
         self.iter().find_map(|node| Some((node, node.pods.find(namespace, name)?)))
@@ -31,17 +38,25 @@ impl Nodes {
 }
 
 pub fn router(nodes: Nodes) -> Router {
+    let command = get(streams::command).post(streams::command);
+    let port_forward = get(streams::port_forward).post(streams::port_forward);
     Router::new()
         .route("/healthz", get(|| async { "ok" }))
         .route("/healthz/{check}", get(|| async { "ok" }))
         .route("/pods", get(pods::list))
         .route("/pods/", get(pods::list))
         .route("/metrics", get(metrics::metrics))
+        .route("/metrics/resource", get(stats::resource_metrics))
+        .route("/stats/summary", get(stats::summary))
+        .route("/configz", get(configz::configz))
         .route("/containerLogs/{namespace}/{pod}/{container}", get(logs::logs))
-        .route("/exec/{*rest}", any(|| not_yet("exec")))
+        .route("/exec/{namespace}/{pod}/{container}", command.clone())
+        .route("/exec/{namespace}/{pod}/{uid}/{container}", command.clone())
+        .route("/attach/{namespace}/{pod}/{container}", command.clone())
+        .route("/attach/{namespace}/{pod}/{uid}/{container}", command)
+        .route("/portForward/{namespace}/{pod}", port_forward.clone())
+        .route("/portForward/{namespace}/{pod}/{uid}", port_forward)
         .route("/run/{*rest}", any(|| not_yet("run")))
-        .route("/attach/{*rest}", any(|| not_yet("attach")))
-        .route("/portForward/{*rest}", any(|| not_yet("port-forward")))
         .fallback(|| async { (StatusCode::NOT_FOUND, "404 page not found\n") })
         .with_state(nodes)
 }
