@@ -48,6 +48,7 @@ mod service_cidr;
 mod stateful_set;
 mod storage_protection;
 mod volume;
+mod token_secret;
 mod write;
 
 pub use certificates::{Authority, Signing};

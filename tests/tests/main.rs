@@ -16,5 +16,6 @@ mod pod_network;
 mod pods;
 mod readme;
 mod rootless;
+mod security;
 mod survival;
 mod workloads;
