@@ -47,6 +47,11 @@ pub enum Command {
     /// Also under the name `kubelet`. With a bootstrap token in the bootstrap kubeconfig it requests
     /// its certificates from the cluster, and renews them; a restart uses those that it has.
     Kubelet(Box<kubelet::Options>),
+    /// Run the service proxy alone
+    ///
+    /// Also under the name `kube-proxy`, with that program's flags and configuration file. Its rules stay
+    /// when it ends, until `--cleanup`.
+    Proxy(crate::kube_proxy::Options),
     /// Create, sign, inspect, revoke and serve certificates, as CFSSL does
     ///
     /// Also under the names `cfssl` and `cfssljson`, by a link to this binary. `coracle certs --help`

@@ -12,6 +12,7 @@ mod etcd;
 mod exit;
 mod image;
 mod insecure_port;
+mod kube_proxy;
 mod kubelet;
 mod logging;
 mod program;

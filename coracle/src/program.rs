@@ -46,6 +46,10 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if name == "kubelet" {
         return run_kubelet(arguments);
     }
+    if name == "kube-proxy" {
+        let command = ["coracle", "proxy"].map(OsString::from);
+        return run(command.into_iter().chain(arguments.into_iter().skip(1)).collect());
+    }
     if name == "kube-apiserver" {
         return run_apiserver(arguments);
     }
@@ -96,6 +100,7 @@ fn dispatch(cli: Cli) -> ExitCode {
         .into()),
         Command::Ctl(arguments) => return run_ctl(*arguments),
         Command::Apiserver(options) => apiserver::run(&options),
+        Command::Proxy(options) => crate::kube_proxy::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
         Command::Token(arguments) => token::run(&arguments),
         Command::Image(arguments) => image::run(arguments),

@@ -20,11 +20,12 @@ pub struct HostPort {
     pub container_port: u16,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// Discriminants are the numbers in IP headers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Protocol {
-    Tcp,
-    Udp,
-    Sctp,
+    Tcp = 6,
+    Udp = 17,
+    Sctp = 132,
 }
 
 /// The host ports of one pod.
@@ -98,7 +99,7 @@ impl HostPort {
 
 impl Protocol {
     /// The name in a rule.
-    fn keyword(self) -> &'static str {
+    pub fn keyword(self) -> &'static str {
         match self {
             Self::Tcp => "tcp",
             Self::Udp => "udp",

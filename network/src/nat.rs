@@ -209,7 +209,7 @@ fn run_nft(table: &str, rules: &str) -> Result<bool, Error> {
 
 /// The first executable of this name on `path`, else in a system directory. Relative entries of
 /// `path` are skipped, because the program runs as root.
-fn find_program(name: &str, path: Option<&OsStr>) -> Option<PathBuf> {
+pub fn find_program(name: &str, path: Option<&OsStr>) -> Option<PathBuf> {
     let on_path = path.into_iter().flat_map(std::env::split_paths).filter(|dir| dir.is_absolute());
     on_path
         .chain(SYSTEM_DIRECTORIES.iter().map(PathBuf::from))

@@ -70,7 +70,7 @@ pub(crate) fn has_pods(range: Ipv4Net) {
 }
 
 /// Runs `open` in the node's namespace. What it opens belongs there.
-pub(crate) fn open<T: Send + 'static>(
+pub fn open<T: Send + 'static>(
     open: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     match is_separate() {

@@ -13,4 +13,5 @@ mod own_authority;
 mod pods;
 mod readme;
 mod rootless;
+mod services;
 mod survival;

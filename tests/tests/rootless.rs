@@ -18,6 +18,7 @@ use tests::{
 };
 
 use super::clean::Ephemeral;
+use super::services;
 
 /// Address of the host in the test's network.
 const HOST: &str = "192.0.2.1";
@@ -116,6 +117,13 @@ fn pods_run_without_root() {
     let api = cluster.addresses()["apiserver"].as_str().expect("a URL").to_owned();
     let port = api.rsplit(':').next().expect("a port");
     assert_eq!(curl_in_a_pod(&cluster, &format!("https://{HOST}:{port}/livez")), "ok");
+
+    // Services answer in pods, and at their node port on the host.
+    cluster.kubectl(&["label", "pod", "web", "app=hello"]).ok();
+    let service = services::expose(&cluster);
+    services::answered_by(services::NODE_PORT, &["web"]);
+    services::in_pod(&cluster, &other, || services::answered_by(&service, &["web"]));
+    assert_eq!(curl_in_a_pod(&cluster, "https://10.96.0.1/livez"), "ok");
 
     // Pods outlive their cluster, and the next start adopts them.
     let id = cluster.field(&["pod", "web"], "{.status.containerStatuses[0].containerID}");

@@ -9,7 +9,7 @@ use anyhow::{Context, bail};
 use serde::Deserialize;
 
 /// Each crate with the workspace crates that it may use. `ARCHITECTURE.md` gives the reasons.
-const MAY_USE: [(&str, &[&str]); 24] = [
+const MAY_USE: [(&str, &[&str]); 25] = [
     ("textfile", &[]),
     ("api", &[]),
     ("cel", &["api"]),
@@ -28,6 +28,7 @@ const MAY_USE: [(&str, &[&str]); 24] = [
     ("controller-manager", &["api", "certs", "client"]),
     ("scheduler", &["api", "client"]),
     ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
+    ("proxy", &["api", "certs", "client", "http-server", "network"]),
     ("ctl", &["certs", "store-proto", "textfile"]),
     (
         "coracle",
@@ -41,6 +42,7 @@ const MAY_USE: [(&str, &[&str]); 24] = [
             "ctl",
             "kubelet-lite",
             "network",
+            "proxy",
             "scheduler",
             "store",
             "textfile",

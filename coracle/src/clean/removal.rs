@@ -78,6 +78,9 @@ pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow:
     if !rustix::process::geteuid().is_root() {
         bail!("the leftovers of cluster {} can be removed by root only", names.tag());
     }
+    if let Err(error) = proxy::remove_leftovers(names).await {
+        tracing::warn!(%error, "rules of Services stay on this host");
+    }
     if let (Some(network), Some(runtime_dir)) = (network, runtime_dir)
         && let Err(error) = stop_pods(&network, runtime_dir).await
     {

@@ -33,6 +33,9 @@ pub struct Options {
     /// Address of the node [default: --address, or that of the default route]
     #[arg(long, value_name = "IP")]
     pub node_ip: Option<IpAddr>,
+    /// Leave Services and network policies to other programs, such as a stock kube-proxy
+    #[arg(long)]
+    pub no_proxy: bool,
     /// Address to listen on
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
     pub address: IpAddr,

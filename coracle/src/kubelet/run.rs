@@ -90,6 +90,10 @@ impl Node<'_> {
         let client = joined.kubeconfig.client("kubelet")?;
         let plan = self.plan(&client).await?;
         let port = listener.local_addr()?.port();
+        if !plan.runtime.pretends() && !self.options.no_proxy {
+            let runtime = self.options.root_dir.join("runtime");
+            crate::up::services::start_on_joined_node(tasks, client.clone(), &self.name, &runtime);
+        }
         let kubelet = Kubelet::new(self.config(plan, client.clone(), port));
         let nodes = Nodes::new(vec![kubelet.handle()]);
         let mut registered = kubelet.registered();

@@ -72,8 +72,8 @@ pub fn simulation_note(is_root: bool) -> String {
 
 /// Note if containers run without root.
 pub fn rootless_note() -> String {
-    "without root, pods have a network of their own: a `hostPort` leads to them from this host, and they \
-     reach each other and the API only"
+    "without root, pods have a network of their own: a node port or `hostPort` leads to them from this \
+     host, and they reach each other and the API only"
         .to_owned()
 }
 

@@ -25,7 +25,7 @@ use super::tls::Tls;
 use crate::insecure_port;
 
 /// The range of Service addresses, kubeadm's default.
-const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 12);
+pub const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 12);
 
 /// The address of the Service `default/kubernetes`.
 pub fn first_service_address() -> Option<IpAddr> {

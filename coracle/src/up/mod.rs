@@ -15,6 +15,7 @@ mod pod_network;
 mod ready;
 mod rotation;
 mod run_file;
+pub mod services;
 mod signals;
 mod sudo_user;
 mod tls;
@@ -82,6 +83,7 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
     // Installed first: Ctrl-C during the start must also stop in order.
     let mut signals = signals::Signals::install()?;
     let listeners = Listeners::bind(options).await?;
+    let mut services = services::Services::bind(options).await?;
     let mut notes = listeners.notes.clone();
     let node_address = advertised_address(options.bind_address);
     let urls = Urls::of(&listeners)?;
@@ -114,6 +116,9 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
     let cluster =
         ControlPlane::start(options, data_dir, sockets, store.clone(), &tls, pki_status).await?;
     let nodes = Nodes::start(options, data_dir, &cluster, kubelet, &tls).await?;
+    if nodes.run_containers() {
+        services.attach(&data_dir.runtime(), &cluster, &tls).await;
+    }
     let maintenance = Group::default();
     let events = event_recorder(&cluster, &maintenance);
     if nodes.fall_back_to_simulation(options) {
@@ -141,6 +146,7 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
                 has_nodes: nodes.names().next().is_some(),
                 persistent: options.etcd.is_external() || !options.ephemeral && !options.memory,
             };
+            services.start(&cluster);
             announcement.print();
             tokio::select! {
                 signal = signals.next() => {
@@ -154,6 +160,7 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
     };
     let stop = async {
         maintenance.stop().await;
+        services.stop().await;
         nodes.stop().await;
         pod_network::forget(&data_dir.runtime()).await;
         cluster.stop().await;

@@ -115,8 +115,11 @@ impl Nodes {
 
     /// Remark about real containers that differ from root's.
     pub fn note(&self) -> Option<String> {
-        let runs = self.runtimes.iter().any(|runtime| !runtime.pretends());
-        (runs && rootless::is_entered()).then(announce::rootless_note)
+        (self.run_containers() && rootless::is_entered()).then(announce::rootless_note)
+    }
+
+    pub fn run_containers(&self) -> bool {
+        self.runtimes.iter().any(|runtime| !runtime.pretends())
     }
 
     /// Stops kubelets first, so that none restarts what its runtime ends; unmounts volumes last.

@@ -50,6 +50,8 @@ pub struct Options {
     #[command(flatten)]
     pub etcd: EtcdOptions,
     #[command(flatten)]
+    pub services: super::services::ServiceOptions,
+    #[command(flatten)]
     pub insecure: InsecurePort,
     /// Algorithm of new keys: RSA-2048, RSA-3072, RSA-4096, ECDSA-P256 or ECDSA-P384
     ///

@@ -174,6 +174,7 @@ pub async fn release(names: &Names) {
         && left.namespaces.is_empty()
         && left.links == [names.bridge()]
     {
+        let _ = proxy::remove_leftovers(names).await;
         let _ = network::delete_link(&names.bridge()).await;
         clean::remove_record(names.tag());
     }

@@ -1,0 +1,109 @@
+//! kube-proxy's flags, made from the proxy's table of fields.
+
+use std::path::PathBuf;
+
+use anyhow::Context;
+use clap::error::ErrorKind;
+use clap::{Arg, ArgMatches, Command};
+use proxy::config::{Config, FIELDS};
+
+/// Flags of kube-proxy that cannot be honoured, with the way out.
+const UNSUPPORTED: [(&[&str], &str); 6] = [
+    (&["master"], "put the server into --kubeconfig"),
+    (&["bind-address"], "use --nodeport-addresses"),
+    (
+        &["v", "vmodule", "logging-format", "log-flush-frequency"],
+        "use --log-level and --log-format",
+    ),
+    (&["pod-bridge-interface", "pod-interface-name-prefix"], "use --cluster-cidr"),
+    (
+        &["kube-api-burst", "kube-api-qps", "kube-api-content-type", "config-sync-period"],
+        "the proxy only watches, in JSON",
+    ),
+    (
+        &[
+            "bind-address-hard-fail",
+            "feature-gates",
+            "init-only",
+            "oom-score-adj",
+            "profiling",
+            "show-hidden-metrics-for-version",
+            "write-config-to",
+        ],
+        "leave it out",
+    ),
+];
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
+    /// File with a KubeProxyConfiguration; flags win over it, and edits take effect within seconds
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
+    /// Remove the rules of all modes and exit
+    #[arg(long)]
+    pub cleanup: bool,
+    #[command(flatten)]
+    fields: Fields,
+}
+
+/// The given flags: an index into [`FIELDS`], and a value that it accepts.
+#[derive(Clone, Debug)]
+struct Fields(Vec<(usize, String)>);
+
+impl Options {
+    pub fn load(&self) -> anyhow::Result<Config> {
+        let mut config = Config {
+            healthz: Some(([0, 0, 0, 0], 10256).into()),
+            metrics: Some(([127, 0, 0, 1], 10249).into()),
+            ..Config::default()
+        };
+        if let Some(path) = &self.config {
+            let text = textfile::read(path).context("--config")?;
+            config = config.with_document(&text).with_context(|| path.display().to_string())?;
+        }
+        for (at, value) in &self.fields.0 {
+            (FIELDS[*at].set)(&mut config, value).map_err(anyhow::Error::msg)?;
+        }
+        Ok(config)
+    }
+}
+
+impl clap::Args for Fields {
+    fn augment_args(command: Command) -> Command {
+        let honoured = FIELDS.iter().map(|field| {
+            let check = move |text: &str| {
+                (field.set)(&mut Config::default(), text).map(|()| text.to_owned())
+            };
+            let flag = Arg::new(field.path).long(field.flags[0]).visible_aliases(&field.flags[1..]);
+            let flag = flag.value_name(field.value).help(field.help).value_parser(check);
+            match field.value {
+                "BOOL" => flag.num_args(0..=1).require_equals(true).default_missing_value("true"),
+                _ => flag,
+            }
+        });
+        let refused = UNSUPPORTED.iter().flat_map(|(flags, _)| *flags);
+        let refused = refused.map(|flag| Arg::new(flag).long(flag).num_args(0..=1).hide(true));
+        command.args(honoured).args(refused).args_override_self(true)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl clap::FromArgMatches for Fields {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        for (flags, advice) in UNSUPPORTED {
+            if let Some(flag) = flags.iter().find(|flag| matches.contains_id(flag)) {
+                let message = format!("--{flag} is not supported: {advice}");
+                return Err(clap::Error::raw(ErrorKind::UnknownArgument, message));
+            }
+        }
+        let given = |at: usize| Some((at, matches.get_one::<String>(FIELDS[at].path)?.clone()));
+        Ok(Self((0..FIELDS.len()).filter_map(given).collect()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|fields| *self = fields)
+    }
+}

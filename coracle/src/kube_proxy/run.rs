@@ -1,0 +1,81 @@
+//! Runs the proxy until a signal comes.
+
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use client::https::Kubeconfig;
+use proxy::Notices;
+use proxy::config::{Config, Mode};
+use rustix::thread::{CapabilitySet, capabilities};
+use tokio::sync::watch;
+
+use super::Options;
+use crate::exit::Usage;
+use crate::up::{Group, Signals, host_name};
+
+/// Time between readings of `--config`. A mounted ConfigMap changes by a swap of links, which a watch of
+/// the file would miss.
+const RELOAD_PERIOD: Duration = Duration::from_secs(2);
+
+pub fn run(options: &Options) -> anyhow::Result<()> {
+    let config = options.load()?;
+    let is_privileged = capabilities(None)?.effective.contains(CapabilitySet::NET_ADMIN);
+    if !is_privileged && (options.cleanup || config.mode != Mode::Userspace) {
+        bail!(
+            "rules in the kernel need CAP_NET_ADMIN: run as root, or serve node ports alone with \
+             --proxy-mode userspace"
+        );
+    }
+    if options.cleanup {
+        return Ok(proxy::remove_all(config.ipvs.excluded)?);
+    }
+    let runtime = tokio::runtime::Runtime::new().context("cannot start the async runtime")?;
+    runtime.block_on(serve(options, config))
+}
+
+async fn serve(options: &Options, config: Config) -> anyhow::Result<()> {
+    let mut signals = Signals::install()?;
+    let Some(kubeconfig) = &config.kubeconfig else {
+        bail!(Usage("give --kubeconfig, or clientConnection.kubeconfig in --config".to_owned()));
+    };
+    let client = Kubeconfig::read(kubeconfig)?.client("kube-proxy")?;
+    let (node, tasks) = (config.node_name.clone().unwrap_or_else(host_name), Group::default());
+    tracing::info!(node, mode = %config.mode, "serving Services");
+    let notices = Notices::start(client.clone(), &node, tasks.token());
+    let (current, config) = watch::channel(config);
+    tasks.spawn(proxy::run(
+        proxy::Options { client, notices, config, embedding: None },
+        tasks.token(),
+    ));
+    tokio::select! {
+        signal = signals.next() => tracing::info!("received {signal}: stopping; the rules stay"),
+        () = reload(options, current), if options.config.is_some() => {}
+    }
+    tasks.stop().await;
+    Ok(())
+}
+
+/// Never returns.
+async fn reload(options: &Options, current: watch::Sender<Config>) {
+    let mut reported = None;
+    loop {
+        tokio::time::sleep(RELOAD_PERIOD).await;
+        let old = current.borrow().clone();
+        let fault = match options.load() {
+            Err(error) => Some(format!("{error:#}")),
+            Ok(new) if (&new.node_name, &new.kubeconfig) != (&old.node_name, &old.kubeconfig) => {
+                Some("another node name or kubeconfig needs a restart".to_owned())
+            }
+            Ok(new) => {
+                if new != old {
+                    current.send_replace(new);
+                }
+                None
+            }
+        };
+        if let Some(fault) = fault.as_ref().filter(|_| fault != reported) {
+            tracing::warn!("the former configuration stays in force: {fault}");
+        }
+        reported = fault;
+    }
+}

@@ -1,0 +1,84 @@
+//! The ConfigMap `kube-system/kube-proxy`, whose edits take effect while the proxy runs.
+
+use std::sync::Arc;
+
+use client::Cache;
+use serde_json::json;
+use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
+
+use super::{Config, Invalid};
+use crate::Notices;
+use crate::objects::{CONFIG_MAP, Object, parsed, text};
+
+const KEY: &str = "config.conf";
+const INITIAL: &str = "\
+apiVersion: kubeproxy.config.k8s.io/v1alpha1
+kind: KubeProxyConfiguration
+# nftables (if empty), iptables, ipvs or userspace. A change takes effect at once.
+mode: \"\"
+ipvs:
+  scheduler: \"\"
+  strictARP: false
+";
+
+pub struct ConfigMap {
+    cache: Cache<Object>,
+    changed: Arc<Notify>,
+    notices: Notices,
+    config: watch::Sender<Config>,
+}
+
+impl ConfigMap {
+    /// Creates the ConfigMap unless it exists.
+    pub async fn create(client: &kube::Client) {
+        let initial = json!({
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "metadata": {"namespace": "kube-system", "name": "kube-proxy"},
+            "data": {KEY: INITIAL},
+        });
+        if let Err(error) = CONFIG_MAP.ensure(client, &initial).await {
+            tracing::warn!(%error, "cannot create the ConfigMap kube-proxy");
+        }
+    }
+
+    /// Waits until the ConfigMap is read or known to be missing. Does not return after `stop`.
+    pub async fn open(client: &kube::Client, notices: Notices, stop: &CancellationToken) -> Self {
+        let own = "metadata.namespace=kube-system,metadata.name=kube-proxy";
+        let changed = Arc::default();
+        let cache = CONFIG_MAP.watch(client, client::cache::Config::fields(own), &changed, stop);
+        cache.synced().await;
+        let config = cache.list().pop().and_then(|object| read(&object).ok()).unwrap_or_default();
+        Self { cache, changed, notices, config: watch::Sender::new(config) }
+    }
+
+    pub fn subscribe(&self) -> watch::Receiver<Config> {
+        self.config.subscribe()
+    }
+
+    /// Never returns. A fault, or the ConfigMap's deletion, leaves the configuration as it is.
+    pub async fn follow(self) {
+        loop {
+            self.changed.notified().await;
+            let Some(object) = self.cache.list().pop() else { continue };
+            match read(&object) {
+                Ok(config) => _ = self.config.send_replace(config),
+                Err(error) => {
+                    let message = format!("{KEY} is not applied: {error}");
+                    self.notices.about(CONFIG_MAP, &object, "InvalidConfiguration", message);
+                }
+            }
+        }
+    }
+}
+
+fn read(object: &Object) -> Result<Config, Invalid> {
+    let config = Config::default().with_document(text(&parsed(&object.data)[KEY]))?;
+    // The process has its node and its way to the API already.
+    match (&config.node_name, &config.kubeconfig) {
+        (Some(_), _) => Err(Invalid::Unsupported("hostnameOverride".to_owned())),
+        (_, Some(_)) => Err(Invalid::Unsupported("clientConnection.kubeconfig".to_owned())),
+        (None, None) => Ok(config),
+    }
+}

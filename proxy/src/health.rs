@@ -1,0 +1,167 @@
+//! kube-proxy's HTTP endpoints: its own health, metrics, and the health check node ports of Services.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use axum::Json;
+use axum::response::IntoResponse;
+use client::ObjectKey;
+use http::StatusCode;
+use http_server::Security;
+use jiff::Timestamp;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::registry::Registry;
+use serde_json::json;
+use tokio::net::TcpListener;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use crate::config::Mode;
+use crate::http_listener::{self, Handler, Response};
+use crate::model::{Family, HealthCheck};
+use crate::{Notices, Settings};
+
+const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+#[derive(Default)]
+pub struct Health {
+    state: Arc<Mutex<State>>,
+    /// `None` for an address that could not be bound.
+    listeners: HashMap<SocketAddr, Option<DropGuard>>,
+}
+
+pub struct State {
+    pub checks: HashMap<ObjectKey, HealthCheck>,
+    /// False while the node is being deleted, so that load balancers drain it.
+    pub node_eligible: bool,
+    /// `None` unless the latest sync succeeded.
+    mode: Option<Mode>,
+    updated: Timestamp,
+    durations: Histogram,
+    failures: Counter,
+    sites: HashMap<SocketAddr, Site>,
+}
+
+enum Site {
+    Health,
+    Metrics,
+    Service(ObjectKey, usize),
+}
+
+impl Health {
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Opens and closes listeners to match the state.
+    pub async fn listen(&mut self, settings: &Settings, notices: &Notices) {
+        let mut former = std::mem::take(&mut self.listeners);
+        let addresses = self.state().plan_sites(settings);
+        for address in addresses {
+            let listener = match former.remove(&address) {
+                Some(Some(listener)) => Some(listener),
+                Some(None) => self.open(address).await.ok(),
+                None => {
+                    let report = |error| {
+                        let message =
+                            format!("cannot serve health or metrics on {address}: {error}");
+                        notices.about_node("FailedToListen", message);
+                    };
+                    self.open(address).await.map_err(report).ok()
+                }
+            };
+            self.listeners.insert(address, listener);
+        }
+    }
+
+    async fn open(&self, address: SocketAddr) -> std::io::Result<DropGuard> {
+        let (listener, state) = (TcpListener::bind(address).await?, self.state.clone());
+        let handler: Handler = Arc::new(move |request, _| {
+            let state = state.lock().unwrap_or_else(PoisonError::into_inner);
+            Box::pin(std::future::ready(state.answer(address, request.uri().path())))
+        });
+        let stop = CancellationToken::new();
+        tokio::spawn(http_listener::serve(listener, Security::Plain, handler, stop.clone()));
+        Ok(stop.drop_guard())
+    }
+}
+
+impl Default for State {
+    fn default() -> Self {
+        let durations = Histogram::new(exponential_buckets(0.001, 2.0, 15));
+        let (checks, updated, failures, sites) = Default::default();
+        Self { checks, node_eligible: true, mode: None, updated, durations, failures, sites }
+    }
+}
+
+impl State {
+    /// Records a sync; `mode` is `None` if it failed.
+    pub fn synced(&mut self, mode: Option<Mode>, took: Duration) {
+        self.mode = mode;
+        self.durations.observe(took.as_secs_f64());
+        match mode {
+            Some(_) => self.updated = Timestamp::now(),
+            None => _ = self.failures.inc(),
+        }
+    }
+
+    fn plan_sites(&mut self, settings: &Settings) -> Vec<SocketAddr> {
+        self.sites.clear();
+        for ip in settings.listen_addresses(Family::V4) {
+            for (service, check) in &self.checks {
+                let site = Site::Service(service.clone(), check.local_endpoints);
+                self.sites.insert((ip, check.port).into(), site);
+            }
+        }
+        self.sites.extend(settings.config.healthz.map(|address| (address, Site::Health)));
+        self.sites.extend(settings.config.metrics.map(|address| (address, Site::Metrics)));
+        self.sites.keys().copied().collect()
+    }
+
+    fn answer(&self, address: SocketAddr, path: &str) -> Response {
+        let healthy = self.mode.is_some();
+        let status =
+            |ok| if healthy && ok { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+        let mut health = json!({
+            "lastUpdated": self.updated.to_string(),
+            "currentTime": Timestamp::now().to_string(),
+            "healthy": healthy,
+        });
+        match (self.sites.get(&address), path) {
+            (Some(Site::Health), "/livez") => (status(true), Json(health)).into_response(),
+            (Some(Site::Health), "/healthz") => {
+                health["nodeEligible"] = self.node_eligible.into();
+                (status(self.node_eligible), Json(health)).into_response()
+            }
+            (Some(Site::Metrics), "/healthz") => "ok".into_response(),
+            (Some(Site::Metrics), "/proxyMode") => self.mode.map_or("", Mode::name).into_response(),
+            (Some(Site::Metrics), "/metrics") => {
+                ([("content-type", OPEN_METRICS)], self.metrics()).into_response()
+            }
+            (Some(Site::Service(service, endpoints)), _) => {
+                let body = json!({
+                    "service": {"namespace": service.namespace, "name": service.name},
+                    "localEndpoints": endpoints,
+                    "serviceProxyHealthy": healthy,
+                });
+                let weight = [("x-load-balancing-endpoint-weight", *endpoints)];
+                (status(*endpoints > 0), weight, Json(body)).into_response()
+            }
+            _ => StatusCode::NOT_FOUND.into_response(),
+        }
+    }
+
+    fn metrics(&self) -> String {
+        let mut registry = Registry::with_prefix("kubeproxy_sync_proxy_rules");
+        let updated = ConstGauge::new(self.updated.as_second());
+        registry.register("duration_seconds", "Time of a sync", self.durations.clone());
+        registry.register("last_timestamp_seconds", "End of the latest good sync", updated);
+        registry.register("failures", "Syncs that failed", self.failures.clone());
+        let mut text = String::new();
+        let _ = prometheus_client::encoding::text::encode(&mut text, &registry);
+        text
+    }
+}

@@ -1,0 +1,32 @@
+//! The one instance of the HTTP server in this crate: handlers are boxed, so it is compiled once.
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use http_server::{Client, Limits, Security};
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+
+pub type Request = http::Request<hyper::body::Incoming>;
+pub type Response = axum::response::Response;
+pub type Answer = Pin<Box<dyn Future<Output = Response> + Send>>;
+/// Gets a request and the client's address.
+pub type Handler = Arc<dyn Fn(Request, Option<SocketAddr>) -> Answer + Send + Sync>;
+
+pub async fn serve(
+    listener: TcpListener,
+    security: Security,
+    handler: Handler,
+    stop: CancellationToken,
+) {
+    let service = move |client: &Client| {
+        let (handler, address) = (handler.clone(), client.address);
+        tower::service_fn(move |request| {
+            let answer = handler(request, address);
+            async move { Ok::<_, Infallible>(answer.await) }
+        })
+    };
+    http_server::serve(listener, security, Limits::DEFAULT, service, stop).await;
+}

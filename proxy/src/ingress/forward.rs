@@ -1,0 +1,225 @@
+//! One request's way to an endpoint and back. Bodies are streamed; backends are spoken to in HTTP/1.1.
+
+use std::io;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use axum::response::IntoResponse;
+use http::header::{CONNECTION, COOKIE, HOST, UPGRADE};
+use http::uri::Authority;
+use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, Version};
+use http_server::Upgrade;
+use hyper::body::Incoming;
+use hyper::upgrade::OnUpgrade;
+use hyper_util::client::legacy::Client;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+
+use super::routes::{Routes, climbs};
+use crate::http_listener::{Handler, Request, Response};
+
+/// Time for sending a request and getting the head of its answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(300);
+/// Below the five seconds after which common servers close an idle connection.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
+const MAX_IDLE_PER_ENDPOINT: usize = 64;
+const HOP_BY_HOP: [&str; 7] = [
+    "connection",
+    "keep-alive",
+    "proxy-authorization",
+    "proxy-connection",
+    "te",
+    "transfer-encoding",
+    "upgrade",
+];
+
+#[derive(Default)]
+pub struct Backend {
+    pub endpoints: Vec<SocketAddr>,
+    pub turn: AtomicUsize,
+}
+
+struct Forwarder {
+    scheme: &'static str,
+    routes: watch::Receiver<Routes<Backend>>,
+    client: Client<Connector, Incoming>,
+}
+
+type Refusal = (StatusCode, &'static str);
+
+const BAD_REQUEST: Refusal = (StatusCode::BAD_REQUEST, "invalid method, host or path\n");
+const NO_RULE: Refusal = (StatusCode::NOT_FOUND, "no Ingress has this host and path\n");
+const NO_ENDPOINT: Refusal = (StatusCode::SERVICE_UNAVAILABLE, "the Service has no endpoints\n");
+const FAILED: Refusal = (StatusCode::BAD_GATEWAY, "the endpoint did not answer\n");
+const TIMED_OUT: Refusal = (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time\n");
+
+pub fn handler(scheme: &'static str, routes: watch::Receiver<Routes<Backend>>) -> Handler {
+    let client = Client::builder(TokioExecutor::new())
+        .pool_timer(TokioTimer::new())
+        .pool_idle_timeout(IDLE_TIMEOUT)
+        .pool_max_idle_per_host(MAX_IDLE_PER_ENDPOINT)
+        .build(Connector);
+    let forwarder = Arc::new(Forwarder { scheme, routes, client });
+    Arc::new(move |request, from| {
+        let forwarder = forwarder.clone();
+        Box::pin(async move { forwarder.forward(request, from).await.into_response() })
+    })
+}
+
+impl Forwarder {
+    async fn forward(
+        &self,
+        mut request: Request,
+        from: Option<SocketAddr>,
+    ) -> Result<Response, Refusal> {
+        let in_header = || Authority::try_from(request.headers().get(HOST)?.as_bytes()).ok();
+        let host = request.uri().authority().cloned().or_else(in_header).ok_or(BAD_REQUEST)?;
+        *request.uri_mut() = self.target(&request, &host)?;
+        *request.version_mut() = Version::HTTP_11;
+        // Other upgrades, h2c above all, would carry requests that no rule has seen.
+        let is_websocket = (request.headers().get(UPGRADE))
+            .is_some_and(|protocol| protocol.as_bytes().eq_ignore_ascii_case(b"websocket"));
+        let upgrade = request.extensions_mut().remove::<Upgrade>().filter(|_| is_websocket);
+        rewrite(request.headers_mut(), self.scheme, &host, from);
+        if upgrade.is_some() {
+            request.headers_mut().insert(CONNECTION, HeaderValue::from_static("upgrade"));
+            request.headers_mut().insert(UPGRADE, HeaderValue::from_static("websocket"));
+        }
+        let answer = tokio::time::timeout(ANSWER_TIMEOUT, self.client.request(request)).await;
+        let mut answer = answer.map_err(|_| TIMED_OUT)?.map_err(|_| FAILED)?;
+        *answer.version_mut() = Version::HTTP_11;
+        if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
+            tokio::spawn(tunnel(upgrade.ok_or(FAILED)?, hyper::upgrade::on(&mut answer)));
+        } else {
+            remove_hop_by_hop(answer.headers_mut());
+        }
+        Ok(answer.map(axum::body::Body::new))
+    }
+
+    fn target(&self, request: &Request, host: &Authority) -> Result<Uri, Refusal> {
+        let path = request.uri().path_and_query().ok_or(BAD_REQUEST)?;
+        if request.method() == Method::CONNECT || climbs(path.path()) || host.as_str().contains('@')
+        {
+            return Err(BAD_REQUEST);
+        }
+        let routes = self.routes.borrow();
+        let Backend { endpoints, turn } = routes.find(host.host(), path.path()).ok_or(NO_RULE)?;
+        let at = turn.fetch_add(1, Ordering::Relaxed).checked_rem(endpoints.len());
+        let uri =
+            Uri::builder().scheme("http").authority(endpoints[at.ok_or(NO_ENDPOINT)?].to_string());
+        uri.path_and_query(path.clone()).build().map_err(|_| BAD_REQUEST)
+    }
+}
+
+/// A client's claims about its own origin are replaced, not extended.
+fn rewrite(headers: &mut HeaderMap, scheme: &str, host: &Authority, from: Option<SocketAddr>) {
+    remove_hop_by_hop(headers);
+    // HTTP/2 may split the cookies, HTTP/1 may not.
+    let cookies: Vec<_> = headers.get_all(COOKIE).iter().map(HeaderValue::as_bytes).collect();
+    let cookies = cookies.join(&b"; "[..]);
+    let client = from.map(|from| from.ip().to_canonical().to_string()).unwrap_or_default();
+    for (name, value) in [
+        ("cookie", &cookies[..]),
+        ("forwarded", &[]),
+        ("host", host.as_str().as_bytes()),
+        ("x-forwarded-for", client.as_bytes()),
+        ("x-forwarded-host", host.as_str().as_bytes()),
+        ("x-forwarded-port", &[]),
+        ("x-forwarded-proto", scheme.as_bytes()),
+        ("x-real-ip", client.as_bytes()),
+    ] {
+        match HeaderValue::from_bytes(value) {
+            Ok(value) if !value.is_empty() => headers.insert(name, value),
+            _ => headers.remove(name),
+        };
+    }
+}
+
+fn remove_hop_by_hop(headers: &mut HeaderMap) {
+    let lists: Vec<_> = headers.get_all(CONNECTION).iter().cloned().collect();
+    let named = lists.iter().flat_map(|list| list.to_str().unwrap_or_default().split(','));
+    for name in named.chain(HOP_BY_HOP) {
+        headers.remove(name.trim());
+    }
+}
+
+async fn tunnel(mut upgrade: Upgrade, backend: OnUpgrade) -> hyper::Result<()> {
+    let (mut client, mut backend) = (upgrade.stream().await?, TokioIo::new(backend.await?));
+    tokio::select! {
+        _ = tokio::io::copy_bidirectional(&mut client, &mut backend) => {}
+        () = upgrade.ended() => {}
+    }
+    Ok(())
+}
+
+/// Connects from the pods' network, which without root is not the process's.
+#[derive(Clone)]
+struct Connector;
+
+impl tower::Service<Uri> for Connector {
+    type Response = TokioIo<TcpStream>;
+    type Error = io::Error;
+    type Future = Pin<Box<dyn Future<Output = io::Result<Self::Response>> + Send>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, uri: Uri) -> Self::Future {
+        Box::pin(async move {
+            let endpoint = uri.authority().map_or("", Authority::as_str).parse();
+            crate::userspace::connect(endpoint.map_err(io::Error::other)?).await.map(TokioIo::new)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    async fn head(stream: &mut TcpStream) -> String {
+        let mut head = String::new();
+        while !head.ends_with("\r\n\r\n") {
+            head.push(stream.read_u8().await.unwrap().into());
+        }
+        head
+    }
+
+    #[tokio::test]
+    async fn a_websocket_passes_with_the_true_origin_of_its_client() {
+        let bind = async || TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (front, back) = (bind().await, bind().await);
+        let mut routes = Routes::default();
+        routes.add(&serde_json::json!({"defaultBackend": {}}), |_| Backend {
+            endpoints: vec![back.local_addr().unwrap()],
+            ..Backend::default()
+        });
+        let mut client = TcpStream::connect(front.local_addr().unwrap()).await.unwrap();
+        let (handler, plain) =
+            (handler("http", watch::channel(routes).1), http_server::Security::Plain);
+        tokio::spawn(crate::http_listener::serve(front, plain, handler, Default::default()));
+
+        let upgrade = "connection: upgrade, hop\r\nupgrade: websocket\r\nhop: gone\r\n\r\n";
+        let request = format!("GET /a?b HTTP/1.1\r\nhost: h\r\nx-forwarded-for: gone\r\n{upgrade}");
+        client.write_all(request.as_bytes()).await.unwrap();
+        let mut server = back.accept().await.unwrap().0;
+        let seen = head(&mut server).await;
+        for part in
+            ["GET /a?b ", "\nhost: h\r", "x-forwarded-for: 127.0.0.1\r", "upgrade: websocket"]
+        {
+            assert!(seen.contains(part) && !seen.contains("gone"), "{part} in {seen}");
+        }
+        server.write_all(format!("HTTP/1.1 101 OK\r\n{upgrade}s").as_bytes()).await.unwrap();
+        assert!(head(&mut client).await.starts_with("HTTP/1.1 101"));
+        client.write_all(b"c").await.unwrap();
+        assert_eq!([client.read_u8().await.unwrap(), server.read_u8().await.unwrap()], *b"sc");
+    }
+}

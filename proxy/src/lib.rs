@@ -1,0 +1,41 @@
+//! The service proxy, in kube-proxy's place, and the other ways to pods that a node guards or opens.
+//!
+//! ```text
+//! Services,        model                      dataplane ─► nftables | iptables | ipvs, conntrack
+//! EndpointSlices ─► frontend → route ─► run ─► userspace ─► sockets that relay
+//!                                             health ───► health check node ports, metrics
+//! ```
+//!
+//! A frontend is an address, protocol and port that clients connect to; its route has the endpoints. Only
+//! changed frontends travel to the right, so a change costs the same beside any number of Services.
+
+pub mod config;
+mod dataplane;
+mod error;
+mod health;
+mod http_listener;
+pub mod ingress;
+mod iptables;
+mod ipvs;
+pub mod load_balancer;
+pub mod model;
+mod netlink;
+mod nftables;
+mod notices;
+mod objects;
+pub mod policy;
+mod program;
+mod run;
+mod settings;
+mod sources;
+mod traces;
+#[cfg(test)]
+mod traffic_test;
+mod userspace;
+
+pub use dataplane::Dataplane;
+pub use error::Error;
+pub use notices::Notices;
+pub use run::{Options, USER, run};
+pub use settings::{Embedding, Settings};
+pub use traces::{remove_all, remove_leftovers};

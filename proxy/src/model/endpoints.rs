@@ -1,0 +1,126 @@
+//! Choice of the endpoints that get new connections.
+
+use std::net::SocketAddr;
+
+use network::Protocol;
+use serde_json::Value;
+
+use super::{Policy, protocol};
+use crate::objects::{Object, items, parsed, port_number, text};
+
+/// This node's place in the topology.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Locality {
+    pub node: String,
+    pub zone: String,
+}
+
+/// One port of one endpoint of a slice.
+#[derive(Debug)]
+pub struct Endpoint {
+    pub address: SocketAddr,
+    pub port_name: String,
+    pub protocol: Protocol,
+    pub ready: bool,
+    pub local: bool,
+    /// Terminating, but still serving.
+    draining: bool,
+    /// For nodes, then for zones: `None` without such hints, else true if they name ours.
+    hints: [Option<bool>; 2],
+}
+
+impl Endpoint {
+    /// A ready TCP endpoint on this node.
+    pub fn on_node(port_name: &str, address: SocketAddr) -> Self {
+        let (port_name, protocol, hints) = (port_name.to_owned(), Protocol::Tcp, [None; 2]);
+        Self { address, port_name, protocol, ready: true, local: true, draining: false, hints }
+    }
+
+    pub fn of_slice(slice: &Object, here: &Locality) -> Vec<Self> {
+        let (ports, endpoints) = (parsed(&slice.ports), parsed(&slice.endpoints));
+        let mut all = vec![];
+        for port in items(&ports) {
+            all.extend(items(&endpoints).iter().filter_map(|one| Self::read(one, port, here)));
+        }
+        all
+    }
+
+    fn read(endpoint: &Value, port: &Value, here: &Locality) -> Option<Self> {
+        let conditions = &endpoint["conditions"];
+        let hint = |kind: &str, ours: &str| {
+            let hints = items(&endpoint["hints"][kind]);
+            (!hints.is_empty()).then(|| hints.iter().any(|hint| hint["name"] == ours))
+        };
+        let ip = text(&endpoint["addresses"][0]).parse().ok()?;
+        Some(Self {
+            address: SocketAddr::new(ip, port_number(&port["port"])?),
+            port_name: text(&port["name"]).to_owned(),
+            protocol: protocol(port),
+            ready: conditions["ready"] != false,
+            local: endpoint["nodeName"] == here.node,
+            draining: conditions["serving"] != false && conditions["terminating"] == true,
+            hints: [hint("forNodes", &here.node), hint("forZones", &here.zone)],
+        })
+    }
+
+    /// The ready ones, narrowed by hints; failing those, the ones that drain. Sorted.
+    pub fn choose(all: &[&Self], policy: Policy) -> Vec<SocketAddr> {
+        let allowed = || all.iter().filter(|one| policy == Policy::Cluster || one.local);
+        let mut chosen: Vec<_> = allowed().filter(|one| one.ready).collect();
+        let is_usable = |kind: &usize| {
+            chosen.iter().all(|one| one.hints[*kind].is_some())
+                && chosen.iter().any(|one| one.hints[*kind] == Some(true))
+        };
+        if let (Policy::Cluster, Some(kind)) = (policy, (0..2).find(is_usable)) {
+            chosen.retain(|one| one.hints[kind] == Some(true));
+        }
+        if chosen.is_empty() {
+            chosen.extend(allowed().filter(|one| one.draining));
+        }
+        let mut addresses: Vec<_> = chosen.iter().map(|one| one.address).collect();
+        addresses.sort_unstable();
+        addresses.dedup();
+        addresses
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn readiness_hints_and_policy_choose() {
+        let here = Locality { node: "n".into(), zone: "z".into() };
+        let zone = |name| json!({"hints": {"forZones": [{"name": name}]}});
+        let both = |n, z| json!({"hints": {"forNodes": [{"name": n}], "forZones": [{"name": z}]}});
+        let unready = json!({"conditions": {"ready": false}});
+        let draining = json!({"conditions": {"ready": false, "terminating": true}});
+        let ended = json!({"conditions": {"ready": false, "serving": false, "terminating": true}});
+        // Endpoint 1 is on this node, endpoint 2 is not.
+        for (mut first, mut second, cluster, local) in [
+            (json!({}), json!({}), &[1, 2][..], &[1][..]),
+            (unready.clone(), json!({}), &[2], &[]),
+            (draining.clone(), json!({}), &[2], &[1]),
+            (draining, unready.clone(), &[1], &[1]),
+            (ended, unready, &[], &[]),
+            (zone("y"), zone("z"), &[2], &[1]),
+            (zone("y"), zone("y"), &[1, 2], &[1]),
+            (zone("z"), json!({}), &[1, 2], &[1]),
+            (both("n", "y"), both("m", "z"), &[1], &[1]),
+            (both("m", "y"), both("m", "z"), &[2], &[1]),
+        ] {
+            first["nodeName"] = json!("n");
+            first["addresses"] = json!(["10.0.0.1"]);
+            second["addresses"] = json!(["10.0.0.2"]);
+            let read = |one, port| Endpoint::read(one, &json!({"port": port}), &here).unwrap();
+            let all = [&read(&first, 1), &read(&second, 2)];
+            for (policy, expected) in [(Policy::Cluster, cluster), (Policy::Local, local)] {
+                let chosen = Endpoint::choose(&all, policy);
+                let chosen: Vec<u16> = chosen.iter().map(SocketAddr::port).collect();
+                assert_eq!(chosen, expected, "{policy:?} {first} {second}");
+            }
+        }
+    }
+}

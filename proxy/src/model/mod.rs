@@ -1,0 +1,14 @@
+//! Services as the proxy sees them, in every mode. No IO.
+
+mod claims;
+mod counted;
+mod endpoints;
+mod route;
+mod service;
+
+pub(crate) use claims::Claims;
+pub(crate) use counted::Counted;
+pub(crate) use endpoints::{Endpoint, Locality};
+pub use route::{Change, Exposure, Family, Frontend, Policy, Route, ServicePort};
+pub(crate) use route::{digest, octets};
+pub(crate) use service::{HealthCheck, Plan, protocol};

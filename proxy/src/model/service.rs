@@ -1,0 +1,160 @@
+//! From a Service and its endpoints to frontends and routes.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use client::ObjectKey;
+use ipnet::IpNet;
+use network::Protocol;
+use serde_json::Value;
+
+use super::{Endpoint, Exposure, Family, Frontend, Policy, Route, ServicePort};
+use crate::objects::{Object, addresses, items, parsed, port_number, text};
+
+const DEFAULT_AFFINITY_SECONDS: u32 = 10_800;
+
+/// Everything that a node serves for one Service.
+#[derive(Debug, Default)]
+pub struct Plan {
+    pub routes: Vec<(Frontend, Route)>,
+    pub health_check: Option<HealthCheck>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HealthCheck {
+    pub port: u16,
+    pub local_endpoints: usize,
+}
+
+impl Plan {
+    /// Empty for headless and ExternalName Services, which exist in DNS only.
+    pub fn of(service: &Object, endpoints: &[Endpoint]) -> Self {
+        let (spec, key) = (parsed(&service.spec), ObjectKey::of(service));
+        let external = external_addresses(&spec, &parsed(&service.status));
+        let mut routes = vec![];
+        for cluster_ip in addresses::<IpAddr>(&spec["clusterIPs"]) {
+            let family = Family::of(cluster_ip);
+            for entry in items(&spec["ports"]) {
+                let port = Arc::new(service_port(&key, &spec, entry, family, endpoints));
+                let mut add = |exposure, address, field: &str| {
+                    let Some(number) = port_number(&entry[field]) else { return };
+                    let policy = policy(&spec, exposure);
+                    let route = Route { exposure, policy, port: port.clone() };
+                    routes.push((Frontend::new(address, number, protocol(entry)), route));
+                };
+                add(Exposure::ClusterIp, cluster_ip, "port");
+                add(Exposure::NodePort, family.unspecified(), "nodePort");
+                for (exposure, ip) in external.iter().filter(|(_, ip)| Family::of(*ip) == family) {
+                    add(*exposure, *ip, "port");
+                }
+            }
+        }
+        let health_check = port_number(&spec["healthCheckNodePort"])
+            .map(|port| HealthCheck { port, local_endpoints: local_pods(endpoints) });
+        Self { routes, health_check }
+    }
+}
+
+/// The protocol of a port of any kind of object.
+pub fn protocol(port: &Value) -> Protocol {
+    match text(&port["protocol"]) {
+        "UDP" => Protocol::Udp,
+        "SCTP" => Protocol::Sctp,
+        _ => Protocol::Tcp,
+    }
+}
+
+fn policy(spec: &Value, exposure: Exposure) -> Policy {
+    let is_internal = exposure == Exposure::ClusterIp;
+    let field = if is_internal { "internalTrafficPolicy" } else { "externalTrafficPolicy" };
+    if spec[field] == "Local" { Policy::Local } else { Policy::Cluster }
+}
+
+fn external_addresses(spec: &Value, status: &Value) -> Vec<(Exposure, IpAddr)> {
+    let balanced = items(&status["loadBalancer"]["ingress"])
+        .iter()
+        .filter(|ingress| ingress["ipMode"] != "Proxy")
+        .filter_map(|ingress| Some((Exposure::LoadBalancer, text(&ingress["ip"]).parse().ok()?)));
+    let external = addresses::<IpAddr>(&spec["externalIPs"]).into_iter();
+    let all = external.map(|ip| (Exposure::ExternalIp, ip)).chain(balanced);
+    // A status may hold any address, and the unspecified one would pass for a node port.
+    all.filter(|(_, ip)| !ip.is_unspecified() && !ip.is_loopback() && !ip.is_multicast()).collect()
+}
+
+fn service_port(
+    service: &ObjectKey,
+    spec: &Value,
+    port: &Value,
+    family: Family,
+    endpoints: &[Endpoint],
+) -> ServicePort {
+    let name = text(&port["name"]);
+    let endpoints: Vec<_> = endpoints
+        .iter()
+        .filter(|one| one.port_name == name && one.protocol == protocol(port))
+        .filter(|one| Family::of(one.address.ip()) == family)
+        .collect();
+    let timeout = spec["sessionAffinityConfig"]["clientIP"]["timeoutSeconds"].as_u64();
+    let timeout = timeout.and_then(|seconds| u32::try_from(seconds).ok());
+    let ranges: Vec<IpNet> = addresses(&spec["loadBalancerSourceRanges"]);
+    ServicePort {
+        name: if name.is_empty() { service.to_string() } else { format!("{service}:{name}") },
+        cluster: Endpoint::choose(&endpoints, Policy::Cluster),
+        local: Endpoint::choose(&endpoints, Policy::Local),
+        affinity: (spec["sessionAffinity"] == "ClientIP")
+            .then_some(timeout.unwrap_or(DEFAULT_AFFINITY_SECONDS)),
+        source_ranges: (!ranges.is_empty())
+            .then(|| IpNet::aggregate(&family.ranges(&ranges).collect())),
+    }
+}
+
+/// A pod counts once, whatever its ports and families.
+fn local_pods(endpoints: &[Endpoint]) -> usize {
+    let ready = endpoints.iter().filter(|one| one.local && one.ready).map(|one| one.address.ip());
+    let (v4, v6): (BTreeSet<_>, BTreeSet<_>) = ready.partition(IpAddr::is_ipv4);
+    v4.len().max(v6.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn every_address_of_every_family_is_a_frontend() {
+        let mut service = json!({
+            "metadata": {"namespace": "n", "name": "s"},
+            "spec": {
+                "clusterIPs": ["10.96.0.5", "fd00::5"],
+                "externalIPs": ["192.0.2.1"],
+                "externalTrafficPolicy": "Local",
+                "healthCheckNodePort": 32000,
+                "ports": [{"name": "http", "port": 80, "nodePort": 30080}],
+            },
+            "status": {"loadBalancer": {"ingress": [
+                {"ip": "192.0.2.2"}, {"ip": "192.0.2.3", "ipMode": "Proxy"}, {"ip": "0.0.0.0"},
+            ]}},
+        });
+        let endpoints = [("http", "10.0.0.1:1"), ("other", "10.0.0.1:2"), ("http", "[fd01::1]:1")]
+            .map(|(name, address)| Endpoint::on_node(name, address.parse().unwrap()));
+        let plan = Plan::of(&Object::of(service.clone()), &endpoints);
+        let line =
+            |(to, by): &(Frontend, Route)| format!("{to} {:?} {:?}", by.policy, by.port.local);
+        assert_eq!(
+            plan.routes.iter().map(line).collect::<Vec<_>>(),
+            [
+                "10.96.0.5:80/tcp Cluster [10.0.0.1:1]",
+                "node port 30080/tcp Local [10.0.0.1:1]",
+                "192.0.2.1:80/tcp Local [10.0.0.1:1]",
+                "192.0.2.2:80/tcp Local [10.0.0.1:1]",
+                "[fd00::5]:80/tcp Cluster [[fd01::1]:1]",
+                "node port 30080/tcp Local [[fd01::1]:1]",
+            ]
+        );
+        assert_eq!(plan.health_check, Some(HealthCheck { port: 32000, local_endpoints: 1 }));
+        service["spec"]["clusterIPs"] = json!(["None"]);
+        assert!(Plan::of(&Object::of(service), &endpoints).routes.is_empty());
+    }
+}

@@ -1,0 +1,141 @@
+//! Netlink's framing. The kernel answers within `send`, so nothing here waits.
+
+use std::io;
+use std::os::fd::{AsRawFd, OwnedFd};
+
+use nix::errno::Errno;
+use nix::sys::socket::{
+    AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, getsockopt, recv, send, setsockopt,
+    socket, sockopt,
+};
+
+const REQUEST: u16 = 1;
+pub const DUMP: u16 = 0x300;
+pub const CREATE: u16 = 0x400;
+pub const APPEND: u16 = 0x800;
+const NESTED: u16 = 0x8000;
+const TYPE_MASK: u16 = 0x3fff;
+const ERROR: u16 = 2;
+const DONE: u16 = 3;
+const HEADER: usize = 16;
+/// The largest part of a dump.
+const RECEIVE_BUFFER: usize = 32 << 10;
+
+pub struct Message(Vec<u8>);
+
+impl Message {
+    /// `header` is the fixed part that follows netlink's own.
+    pub fn new(kind: u16, flags: u16, header: &[u8]) -> Self {
+        let flags = (flags | REQUEST).to_ne_bytes();
+        Self([&[0; 4], &kind.to_ne_bytes()[..], &flags, &[0; 8], header].concat())
+    }
+
+    pub fn bytes(self, kind: u16, value: &[u8]) -> Self {
+        self.attribute(kind, |message| message.raw(value))
+    }
+
+    pub fn string(self, kind: u16, value: &str) -> Self {
+        self.attribute(kind, |message| message.raw(value.as_bytes()).raw(&[0]))
+    }
+
+    pub fn nested(self, kind: u16, fill: impl FnOnce(Self) -> Self) -> Self {
+        self.attribute(kind | NESTED, fill)
+    }
+
+    pub fn raw(mut self, bytes: &[u8]) -> Self {
+        self.0.extend_from_slice(bytes);
+        self
+    }
+
+    fn attribute(self, kind: u16, fill: impl FnOnce(Self) -> Self) -> Self {
+        let start = self.0.len();
+        let Self(mut bytes) = fill(self.raw(&[0; 2]).raw(&kind.to_ne_bytes()));
+        let length = u16::try_from(bytes.len() - start).expect("callers split long lists");
+        bytes[start..start + 2].copy_from_slice(&length.to_ne_bytes());
+        bytes.resize(bytes.len().next_multiple_of(4), 0);
+        Self(bytes)
+    }
+
+    pub fn finish(mut self) -> Vec<u8> {
+        let length = self.0.len() as u32;
+        self.0[..4].copy_from_slice(&length.to_ne_bytes());
+        self.0
+    }
+}
+
+pub struct Socket(OwnedFd);
+
+impl Socket {
+    /// In the calling thread's network namespace.
+    pub fn open(protocol: SockProtocol) -> io::Result<Self> {
+        Ok(Self(socket(AddressFamily::Netlink, SockType::Raw, SockFlag::SOCK_CLOEXEC, protocol)?))
+    }
+
+    /// Asks for room to send `size` bytes at once, and returns the room granted. Only the host's root gets
+    /// more than `net.core.wmem_max`.
+    pub fn reserve(&self, size: usize) -> io::Result<usize> {
+        if setsockopt(&self.0, sockopt::SndBufForce, &size).is_err() {
+            setsockopt(&self.0, sockopt::SndBuf, &size)?;
+        }
+        // The kernel doubles the value for its own overhead.
+        Ok(getsockopt(&self.0, sockopt::SndBuf)? / 2)
+    }
+
+    pub fn execute(&self, message: Message) -> io::Result<()> {
+        self.exchange(&message.finish(), &mut |_| {})
+    }
+
+    /// Sends messages and passes each answer, without netlink's header, to `each`. Returns the first error.
+    pub fn exchange(&self, messages: &[u8], each: &mut dyn FnMut(&[u8])) -> io::Result<()> {
+        send(self.0.as_raw_fd(), messages, MsgFlags::empty())?;
+        let (mut buffer, mut result) = (vec![0; RECEIVE_BUFFER], Ok(()));
+        loop {
+            match recv(self.0.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT) {
+                Ok(length) => result = result.and(read(&buffer[..length], each)),
+                Err(Errno::EAGAIN) => return result,
+                Err(errno) => return result.and(Err(errno.into())),
+            }
+        }
+    }
+}
+
+fn read(mut rest: &[u8], each: &mut dyn FnMut(&[u8])) -> io::Result<()> {
+    while let Some(&[a, b, c, d, low, high, ..]) = rest.first_chunk::<HEADER>() {
+        // An error quotes its request, and may be cut short.
+        let length = (u32::from_ne_bytes([a, b, c, d]) as usize).clamp(HEADER, rest.len());
+        let payload = &rest[HEADER..length];
+        let code = payload.first_chunk().map_or(0, |code| i32::from_ne_bytes(*code));
+        match u16::from_ne_bytes([low, high]) {
+            ERROR | DONE if code < 0 => return Err(io::Error::from_raw_os_error(-code)),
+            ERROR | DONE => {}
+            _ => each(payload),
+        }
+        rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
+    }
+    Ok(())
+}
+
+/// The value of the first attribute of a kind.
+pub fn attribute(mut attributes: &[u8], kind: u16) -> Option<&[u8]> {
+    loop {
+        let [a, b, c, d] = *attributes.first_chunk()?;
+        let length = usize::from(u16::from_ne_bytes([a, b]));
+        let value = attributes.get(4..length)?;
+        if u16::from_ne_bytes([c, d]) & TYPE_MASK == kind {
+            return Some(value);
+        }
+        attributes = attributes.get(length.next_multiple_of(4)..)?;
+    }
+}
+
+pub fn string(attributes: &[u8], kind: u16) -> Option<&str> {
+    Some(std::str::from_utf8(attribute(attributes, kind)?).ok()?.trim_end_matches('\0'))
+}
+
+/// Takes the errors for success that say that there was nothing to do.
+pub fn tolerate(errors: &[Errno], result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if errors.iter().any(|one| error.raw_os_error() == Some(*one as i32)) => Ok(()),
+        result => result,
+    }
+}

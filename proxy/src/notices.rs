@@ -1,0 +1,65 @@
+//! Warnings for operators, in the log and as events.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use client::{EventRecorder, EventType, ObjectKey};
+use k8s_openapi::api::core::v1::ObjectReference;
+use kube::Resource;
+use tokio_util::sync::CancellationToken;
+
+use crate::objects::{Kind, Object};
+
+/// A fault of an object, with its reason for an event.
+pub struct Fault {
+    pub object: Arc<Object>,
+    pub reason: &'static str,
+    pub message: String,
+}
+
+/// The faults of the latest pass over all objects of a kind, so that each is reported once.
+#[derive(Default)]
+pub struct Reported(HashSet<(Option<String>, String)>);
+
+impl Reported {
+    pub fn update(&mut self, notices: &Notices, kind: Kind, faults: Vec<Fault>) {
+        let known = std::mem::take(&mut self.0);
+        for Fault { object, reason, message } in faults {
+            let id = (object.metadata.uid.clone(), message.clone());
+            if self.0.insert(id.clone()) && !known.contains(&id) {
+                notices.about(kind, &object, reason, message);
+            }
+        }
+    }
+}
+
+#[derive(Clone)]
+pub struct Notices {
+    events: EventRecorder,
+    node: String,
+}
+
+impl Notices {
+    pub fn start(client: kube::Client, node: &str, stop: CancellationToken) -> Self {
+        let events = EventRecorder::start(client, "kube-proxy", node, stop);
+        Self { events, node: node.to_owned() }
+    }
+
+    pub(crate) fn node_name(&self) -> &str {
+        &self.node
+    }
+
+    pub(crate) fn about_node(&self, reason: &str, message: String) {
+        tracing::warn!("{message}");
+        let name = Some(self.node.clone());
+        let kind = Some("Node".to_owned());
+        // `kubectl describe node` looks for the name as uid.
+        let node = ObjectReference { kind, uid: name.clone(), name, ..Default::default() };
+        self.events.event_about(node, EventType::Warning, reason, message);
+    }
+
+    pub(crate) fn about(&self, kind: Kind, object: &Object, reason: &str, message: String) {
+        tracing::warn!("{} {}: {message}", kind.name, ObjectKey::of(object));
+        self.events.event_about(object.object_ref(&kind), EventType::Warning, reason, message);
+    }
+}

@@ -1,0 +1,42 @@
+//! A pod as policies see it.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use network::Protocol;
+
+use crate::model::protocol;
+use crate::objects::{Object, items, parsed, port_number, text};
+
+pub struct Pod {
+    pub object: Arc<Object>,
+    pub address: Option<Ipv4Addr>,
+    pub is_local: bool,
+    ports: Vec<(String, Protocol, u16)>,
+}
+
+impl Pod {
+    /// `None` for a pod on the host's network, and for one that has ended: its address may be another's.
+    pub fn of(object: &Arc<Object>, node: &str) -> Option<Self> {
+        let (spec, status) = (parsed(&object.spec), parsed(&object.status));
+        if spec["hostNetwork"] == true || matches!(text(&status["phase"]), "Succeeded" | "Failed") {
+            return None;
+        }
+        let containers = items(&spec["containers"]).iter().chain(items(&spec["initContainers"]));
+        let ports =
+            containers.flat_map(|container| items(&container["ports"])).filter_map(|port| {
+                let name = port["name"].as_str()?.to_owned();
+                Some((name, protocol(port), port_number(&port["containerPort"])?))
+            });
+        Some(Self {
+            object: object.clone(),
+            address: text(&status["podIP"]).parse().ok(),
+            is_local: spec["nodeName"] == node,
+            ports: ports.collect(),
+        })
+    }
+
+    pub fn port(&self, name: &str, protocol: Protocol) -> Option<u16> {
+        self.ports.iter().find(|port| port.0 == name && port.1 == protocol).map(|port| port.2)
+    }
+}

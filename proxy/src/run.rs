@@ -1,0 +1,247 @@
+//! The proxy's task. Changes that arrive during a sync go into the next one together.
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use client::backoff::{Backoff, Bounds};
+use client::cache::Config as Selectors;
+use client::{Cache, ObjectKey};
+use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::config::{Config, Mode};
+use crate::health::Health;
+use crate::model::{Claims, Endpoint, Frontend, Locality, Plan};
+use crate::objects::{NODE, Object, SERVICE, SERVICE_CIDR, addresses, items, parsed};
+use crate::sources::Sources;
+use crate::userspace::Listeners;
+use crate::{Dataplane, Embedding, Error, Notices, Settings, program};
+
+/// The user that the proxy acts as.
+pub const USER: &str = "system:kube-proxy";
+/// Leaves out the Services of other proxies, and the slices of headless ones.
+const PROXIED: &str = "!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless";
+const RETRY: Bounds = Bounds { base: Duration::from_millis(100), max: Duration::from_secs(30) };
+/// Time without the lists from the API after which the log says so.
+const SLOW_START: Duration = Duration::from_secs(30);
+
+pub struct Options {
+    pub client: kube::Client,
+    pub notices: Notices,
+    pub config: watch::Receiver<Config>,
+    pub embedding: Option<Embedding>,
+}
+
+struct Proxy {
+    options: Options,
+    sources: Sources,
+    node: Cache<Object>,
+    service_ranges: Cache<Object>,
+    settings: Settings,
+    here: Locality,
+    claims: Claims,
+    /// Frontends whose change has not been carried out.
+    pending: BTreeSet<Frontend>,
+    dataplane: Arc<Mutex<Dataplane>>,
+    listeners: Listeners,
+    health: Health,
+}
+
+/// Serves the cluster's Services on this node until `stop`. The rules stay, so that traffic flows
+/// during a restart.
+pub async fn run(options: Options, stop: CancellationToken) {
+    let (services_changed, node_changed) = (Arc::default(), Arc::default());
+    let mut proxy = Proxy::new(options, &services_changed, &node_changed, &stop);
+    if stop.run_until_cancelled(proxy.listed()).await.is_none() {
+        return;
+    }
+    proxy.read_settings().await;
+    let mut backoff = Backoff::new(RETRY);
+    let mut check_at = Instant::now() + proxy.settings.config.sync_period;
+    // A sync is never cancelled: its blocking part would go on, and write after the rules were removed.
+    while !stop.is_cancelled() {
+        match proxy.sync().await {
+            true => backoff.reset(),
+            false => check_at = Instant::now() + backoff.next(1.0),
+        }
+        let Config { min_sync_period, sync_period, .. } = proxy.settings.config;
+        check_at = check_at.min(Instant::now() + sync_period);
+        if !min_sync_period.is_zero() {
+            stop.run_until_cancelled(tokio::time::sleep(min_sync_period)).await;
+        }
+        tokio::select! {
+            () = stop.cancelled() => {}
+            () = services_changed.notified() => {}
+            () = node_changed.notified() => proxy.read_settings().await,
+            Ok(()) = proxy.options.config.changed() => proxy.read_settings().await,
+            () = tokio::time::sleep_until(check_at) => {
+                check_at = Instant::now() + sync_period;
+                proxy.check().await;
+            }
+        }
+    }
+    proxy.listeners.close_all().await;
+}
+
+impl Proxy {
+    fn new(
+        options: Options,
+        services_changed: &Arc<Notify>,
+        node_changed: &Arc<Notify>,
+        stop: &CancellationToken,
+    ) -> Self {
+        let client = &options.client;
+        let own = Selectors::fields(&format!("metadata.name={}", options.notices.node_name()));
+        Self {
+            sources: Sources::start(client, Selectors::labels(PROXIED), services_changed, stop),
+            node: NODE.watch(client, own, node_changed, stop),
+            service_ranges: match options.embedding {
+                Some(_) => Cache::default(),
+                None => SERVICE_CIDR.watch(client, Selectors::default(), node_changed, stop),
+            },
+            options,
+            settings: Settings::default(),
+            here: Locality::default(),
+            claims: Claims::default(),
+            pending: BTreeSet::new(),
+            dataplane: Arc::default(),
+            listeners: Listeners::default(),
+            health: Health::default(),
+        }
+    }
+
+    /// Rules from a partial list would cut off Services that an earlier run serves.
+    async fn listed(&self) {
+        let all = || async { tokio::join!(self.sources.synced(), self.node.synced()) };
+        while tokio::time::timeout(SLOW_START, all()).await.is_err() {
+            tracing::warn!(
+                "the proxy cannot list Services, EndpointSlices and Nodes: check that the API answers \
+                 and that its user has the role system:node-proxier"
+            );
+        }
+    }
+
+    async fn in_kernel<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut Dataplane) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let shared = self.dataplane.clone();
+        program::on_node(move || work(&mut shared.lock().unwrap_or_else(PoisonError::into_inner)))
+            .await
+    }
+
+    async fn read_settings(&mut self) {
+        let node = self.node.list().pop();
+        let node = node.as_deref();
+        self.health.state().node_eligible = !node.is_some_and(is_leaving);
+        let zone = node.and_then(|node| node.label("topology.kubernetes.io/zone")).unwrap_or("");
+        let here = Locality { node: self.options.notices.node_name().into(), zone: zone.into() };
+        let ranges = self.service_ranges.list();
+        let ranges = ranges.iter().flat_map(|one| addresses(&parsed(&one.spec)["cidrs"])).collect();
+        let config = self.options.config.borrow_and_update().clone();
+        let settings = Settings::new(config, self.options.embedding.clone(), node, ranges);
+        if (&settings, &here) != (&self.settings, &self.here) {
+            (self.settings, self.here) = (settings, here);
+            self.sources.mark_all_changed();
+            self.listeners.close_all().await;
+        }
+    }
+
+    /// Periodic repair of what no event tells of: removed rules, freed ports, new addresses of the node.
+    async fn check(&mut self) {
+        self.read_settings().await;
+        self.pending.extend(self.listeners.failed());
+        let maintain = |dataplane: &mut Dataplane| {
+            dataplane.maintain();
+            Ok(())
+        };
+        let _ = self.in_kernel(maintain).await; // The sync that follows fails alike, and reports.
+    }
+
+    /// False if it has to be repeated.
+    async fn sync(&mut self) -> bool {
+        let started = Instant::now();
+        for service in self.sources.take_changed() {
+            self.plan(service);
+        }
+        let result = self.carry_out().await;
+        if let Err(error) = &result {
+            self.options.notices.about_node("FailedSync", format!("Services are stale: {error}"));
+        }
+        self.health.state().synced(result.as_ref().ok().copied(), started.elapsed());
+        self.health.listen(&self.settings, &self.options.notices).await;
+        result.is_ok()
+    }
+
+    fn plan(&mut self, key: ObjectKey) {
+        let mut endpoints = self.sources.endpoints(&key, &self.here);
+        if let Some(api) = self.options.embedding.as_ref().and_then(|cluster| cluster.api)
+            && (&*key.namespace, &*key.name) == ("default", "kubernetes")
+        {
+            endpoints = vec![Endpoint::on_node("https", api)];
+        }
+        let service = self.sources.services.get(&key);
+        let plan = service.map(|service| Plan::of(&service, &endpoints)).unwrap_or_default();
+        self.pending.extend(self.claims.set(&key, plan.routes));
+        match plan.health_check {
+            Some(check) => self.health.state().checks.insert(key, check),
+            None => self.health.state().checks.remove(&key),
+        };
+    }
+
+    /// Node ports are bound before they get rules; other addresses can be bound only once they exist.
+    async fn carry_out(&mut self) -> Result<Mode, Error> {
+        let mut routes = vec![];
+        for frontend in self.pending.clone() {
+            let mut route = self.claims.route(&frontend).cloned();
+            if frontend.is_node_port() {
+                self.listen(frontend).await;
+                // On a shared host, a rule must not take over another program's port.
+                let is_shared = self.options.embedding.is_some();
+                route.take_if(|_| is_shared && self.listeners.is_taken(&frontend));
+            }
+            routes.push((frontend, route));
+        }
+        let settings = self.settings.clone();
+        let apply = move |dataplane: &mut Dataplane| {
+            dataplane.configure(settings);
+            Ok((dataplane.apply(routes)?, dataplane.take_warnings()))
+        };
+        let (mode, warnings) = self.in_kernel(apply).await?;
+        for warning in warnings {
+            self.options.notices.about_node("ProxyDegraded", warning);
+        }
+        for frontend in std::mem::take(&mut self.pending) {
+            match (frontend.is_node_port(), mode == Mode::Userspace) {
+                (true, _) => {}
+                (false, true) => self.listen(frontend).await,
+                (false, false) => _ = self.listeners.set(frontend, None, &self.settings).await,
+            }
+        }
+        Ok(mode)
+    }
+
+    async fn listen(&mut self, frontend: Frontend) {
+        let route = self.claims.route(&frontend);
+        let Err(error) = self.listeners.set(frontend, route, &self.settings).await else { return };
+        let advice = match error.kind() {
+            ErrorKind::AddrInUse => "; stop the program that has the port, or choose another",
+            ErrorKind::PermissionDenied | ErrorKind::AddrNotAvailable => "; that needs root",
+            _ => "",
+        };
+        let owner = self.claims.get(&frontend).and_then(|(key, _)| self.sources.services.get(key));
+        if let Some(service) = owner {
+            let message = format!("cannot listen on {frontend}: {error}{advice}");
+            self.options.notices.about(SERVICE, &service, "FailedToListen", message);
+        }
+    }
+}
+
+fn is_leaving(node: &Object) -> bool {
+    let spec = parsed(&node.spec);
+    node.metadata.deletion_timestamp.is_some()
+        || items(&spec["taints"]).iter().any(|one| one["key"] == "ToBeDeletedByClusterAutoscaler")
+}

@@ -1,0 +1,14 @@
+//! Sockets that relay to endpoints: all frontends in the mode `userspace`, and node ports in every mode.
+//!
+//! A node port's socket reserves the port, and gets the clients that the kernel's rules do not take: those
+//! on loopback, and without root all clients on the host.
+
+mod balancer;
+mod listeners;
+mod relay;
+
+pub use listeners::Listeners;
+pub use relay::connect;
+
+/// The link with the addresses of Services in this mode.
+pub const LINK: &str = "kube-proxy0";

@@ -1,0 +1,159 @@
+//! Copying between clients and endpoints.
+
+use std::collections::HashMap;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use network::node_netns;
+use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
+use tokio::sync::{Semaphore, mpsc};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::balancer::Balancer;
+use crate::model::Family;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Endpoints that are tried for one connection.
+const CONNECT_ATTEMPTS: usize = 3;
+/// Pause after a failed `accept`, which is for want of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// As conntrack's timeout for UDP.
+const FLOW_TIMEOUT: Duration = Duration::from_secs(30);
+/// UDP flows of one socket. Beyond, the least recently used ends: DNS clients take a port per query.
+const MAX_FLOWS: usize = 128;
+/// Datagrams that wait in one flow; more are dropped.
+const FLOW_QUEUE: usize = 64;
+const MAX_DATAGRAM: usize = 65_535;
+
+#[derive(Clone)]
+pub struct Relay {
+    balancer: Arc<Mutex<Balancer>>,
+    /// Connections and flows of all frontends.
+    room: Arc<Semaphore>,
+}
+
+struct Flow {
+    endpoint: SocketAddr,
+    datagrams: mpsc::Sender<Vec<u8>>,
+    used: Instant,
+}
+
+/// Connects to an endpoint from the network that has the pods.
+pub async fn connect(endpoint: SocketAddr) -> io::Result<TcpStream> {
+    let new = if endpoint.is_ipv4() { TcpSocket::new_v4 } else { TcpSocket::new_v6 };
+    let stream = timeout(CONNECT_TIMEOUT, node_netns::open(new)?.connect(endpoint)).await??;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
+impl Relay {
+    pub fn new(balancer: Balancer, room: Arc<Semaphore>) -> Self {
+        Self { balancer: Arc::new(Mutex::new(balancer)), room }
+    }
+
+    pub fn balancer(&self) -> MutexGuard<'_, Balancer> {
+        self.balancer.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub async fn serve_tcp(self, listener: TcpListener) {
+        let mut connections = JoinSet::new();
+        loop {
+            let Ok((client, from)) = listener.accept().await else {
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+                continue;
+            };
+            while connections.try_join_next().is_some() {}
+            let (permit, relay) = (self.room.clone().acquire_owned().await, self.clone());
+            connections.spawn(async move {
+                let _permit = permit;
+                relay.connection(client, from).await
+            });
+        }
+    }
+
+    async fn connection(&self, mut client: TcpStream, from: SocketAddr) -> io::Result<()> {
+        client.set_nodelay(true)?;
+        for _ in 0..CONNECT_ATTEMPTS {
+            let Some(endpoint) = self.balancer().choose(from.ip(), Instant::now()) else { break };
+            if let Ok(mut server) = connect(endpoint).await {
+                return tokio::io::copy_bidirectional(&mut client, &mut server).await.map(drop);
+            }
+            self.balancer().forget(from.ip());
+        }
+        Ok(())
+    }
+
+    /// One task owns the socket, so that the port is free as soon as that has ended.
+    pub async fn serve_udp(self, socket: UdpSocket) {
+        let (answers, mut answered) = mpsc::channel::<(Vec<u8>, SocketAddr)>(FLOW_QUEUE);
+        let (mut flows, mut buffer) = (HashMap::new(), vec![0; MAX_DATAGRAM]);
+        loop {
+            tokio::select! {
+                Some((answer, client)) = answered.recv() => {
+                    let _ = socket.send_to(&answer, client).await;
+                }
+                received = socket.recv_from(&mut buffer) => {
+                    let Ok((length, client)) = received else { continue };
+                    if let Some(flow) = self.take_flow(&mut flows, client, &answers) {
+                        let _ = flow.datagrams.try_send(buffer[..length].to_vec());
+                        flows.insert(client, flow);
+                    }
+                }
+            }
+        }
+    }
+
+    /// The client's flow if its endpoint still serves, else a new one. A flow's task ends with the value.
+    fn take_flow(
+        &self,
+        flows: &mut HashMap<SocketAddr, Flow>,
+        client: SocketAddr,
+        answers: &mpsc::Sender<(Vec<u8>, SocketAddr)>,
+    ) -> Option<Flow> {
+        let used = Instant::now();
+        if let Some(flow) = flows.remove(&client)
+            && !flow.datagrams.is_closed()
+            && self.balancer().route.port.has(flow.endpoint)
+        {
+            return Some(Flow { used, ..flow });
+        }
+        let endpoint = self.balancer().choose(client.ip(), used)?;
+        if flows.len() >= MAX_FLOWS || self.room.available_permits() == 0 {
+            let oldest = *flows.iter().min_by_key(|(_, flow)| flow.used)?.0;
+            flows.remove(&oldest);
+        }
+        let (datagrams, queue) = mpsc::channel(FLOW_QUEUE);
+        let (room, answers) = (self.room.clone(), answers.clone());
+        tokio::spawn(async move {
+            let _permit = timeout(CONNECT_TIMEOUT, room.acquire()).await?;
+            exchange(endpoint, queue, |answer| _ = answers.try_send((answer, client))).await
+        });
+        Some(Flow { endpoint, datagrams, used })
+    }
+}
+
+async fn exchange(
+    endpoint: SocketAddr,
+    mut datagrams: mpsc::Receiver<Vec<u8>>,
+    answer: impl Fn(Vec<u8>),
+) -> io::Result<()> {
+    let any = (Family::of(endpoint.ip()).unspecified(), 0);
+    let socket = node_netns::open(move || std::net::UdpSocket::bind(any))?;
+    socket.connect(endpoint)?;
+    socket.set_nonblocking(true)?;
+    let (socket, mut buffer) = (UdpSocket::from_std(socket)?, vec![0; MAX_DATAGRAM]);
+    loop {
+        tokio::select! {
+            datagram = datagrams.recv() => match datagram {
+                Some(datagram) => _ = socket.send(&datagram).await?,
+                None => return Ok(()),
+            },
+            length = timeout(FLOW_TIMEOUT, socket.recv(&mut buffer)) => {
+                answer(buffer[..length??].to_vec());
+            }
+        }
+    }
+}

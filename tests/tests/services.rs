@@ -1,0 +1,229 @@
+//! Services, network policies and Ingress of `coracle up`, with real pods. Each test has a network of its own.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::ErrorKind;
+use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::process::Command;
+use std::time::Duration;
+
+use nix::sched::{CloneFlags, setns};
+use serde_json::json;
+use tests::{Cluster, HOST_ADDRESS, Up, coracle, eventually, get, openssl, run, shims, until};
+
+pub const NODE_PORT: &str = "127.0.0.1:30080";
+/// Wait for a connection that may be dropped.
+const SILENCE: Duration = Duration::from_millis(300);
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+fn kubectl(cluster: &Cluster, line: &str) -> String {
+    cluster.kubectl(&words(line)).ok()
+}
+
+fn host(program: &str, line: &str) -> String {
+    run(Command::new(program).args(words(line)), "").stdout
+}
+
+/// Creates the Service of the examples and returns its cluster IP with the port.
+pub fn expose(cluster: &Cluster) -> String {
+    cluster.kubectl_with(&["apply", "-f", "-"], include_str!("../../examples/node-port.yaml")).ok();
+    cluster.field(&["service", "hello"], "{.spec.clusterIP}:80")
+}
+
+/// Starts a pod of that Service and returns its address.
+fn pod(cluster: &Cluster, name: &str) -> String {
+    kubectl(cluster, &format!("run {name} --image=coracle/hello:1 -l app=hello,name={name}"));
+    kubectl(cluster, &format!("wait --for=condition=Ready pod/{name} --timeout=80s"));
+    cluster.field(&["pod", name], "{.status.podIP}")
+}
+
+/// Runs `work` in the network of the pod with this address.
+pub fn in_pod(cluster: &Cluster, address: &str, work: impl FnOnce()) {
+    let enter = |network: File| setns(network, CloneFlags::CLONE_NEWNET).expect("run as root");
+    let own = File::open("/proc/thread-self/ns/net").expect("readable");
+    let found = shims(&cluster.data_dir).iter().any(|shim| {
+        let children = fs::read_to_string(format!("/proc/{shim}/task/{shim}/children")).unwrap();
+        enter(
+            File::open(format!("/proc/{}/ns/net", words(&children)[0])).expect("a pause process"),
+        );
+        UdpSocket::bind((address, 0)).is_ok()
+    });
+    assert!(found, "no pod has {address}");
+    work();
+    enter(own);
+}
+
+fn connect(address: &str) -> Result<(), ErrorKind> {
+    let stream = TcpStream::connect_timeout(&address.parse().expect("an address"), SILENCE);
+    stream.map(drop).map_err(|error| error.kind())
+}
+
+/// Waits until exactly these pods have answered.
+pub fn answered_by(address: &str, pods: &[&str]) {
+    let mut seen = BTreeSet::new();
+    until(&format!("{pods:?} at {address}"), || {
+        let answer = connect(address).ok().and_then(|()| get(address).ok());
+        seen.extend(answer.and_then(|it| Some(words(&it.body).get(2)?.to_string())));
+        seen.iter().eq(pods).then_some(()).ok_or(seen.clone())
+    });
+}
+
+fn set_mode(cluster: &Cluster, mode: &str) {
+    let head = "apiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration";
+    let text = format!("{head}\nmode: {mode}\nmetricsBindAddress: 127.0.0.1");
+    let patch = json!({"data": {"config.conf": text}}).to_string();
+    let command = ["-n", "kube-system", "patch", "configmap", "kube-proxy", "-p", &patch];
+    eventually("the ConfigMap", || cluster.kubectl(&command).succeeded());
+}
+
+fn curl_finds(text: &str, arguments: &str) {
+    until(&format!("{text:?} from curl {arguments}"), || {
+        let answer = host("curl", &format!("-si --noproxy * --max-time 5 {arguments}"));
+        answer.contains(text).then_some(()).ok_or(answer)
+    });
+}
+
+fn event(cluster: &Cluster, text: &str) {
+    eventually(text, || kubectl(cluster, "get events -A").contains(text));
+}
+
+fn assert_no_rules() {
+    let all = [("nft", "list tables"), ("iptables-save", "-c"), ("ip", "link"), ("ip", "route")];
+    let all = all.map(|(program, line)| host(program, line)).concat().to_lowercase();
+    assert!(all.contains("host0") && !all.contains("cora") && !all.contains("kube"), "{all}");
+}
+
+#[test]
+fn a_service_answers_in_every_mode_and_leaves_nothing() {
+    let mut cluster = Up::containers().start();
+    let service = expose(&cluster);
+    for nothing in [&service, "10.96.0.1:81", "10.96.0.2:80"] {
+        eventually("a refusal", || connect(nothing) == Err(ErrorKind::ConnectionRefused));
+    }
+    let [a, _] = ["a", "b"].map(|name| pod(&cluster, name));
+    for mode in ["nftables", "userspace", "iptables"] {
+        set_mode(&cluster, mode);
+        curl_finds(mode, "127.0.0.1:10249/proxyMode");
+        assert_eq!(host("nft", "list tables").contains("-services"), mode == "nftables");
+        for address in [&service, NODE_PORT, &format!("{HOST_ADDRESS}:30080")] {
+            answered_by(address, &["a", "b"]);
+        }
+        in_pod(&cluster, &a, || {
+            answered_by(&service, &["a", "b"]);
+            let authority = cluster.data_dir.join("pki/ca.crt");
+            curl_finds(
+                "\nok",
+                &format!("--cacert {} https://10.96.0.1/livez", authority.display()),
+            );
+        });
+    }
+    set_mode(&cluster, "ebpf");
+    event(&cluster, "mode: invalid value");
+    assert!(host("iptables", "-t nat -nL KUBE-SERVICES").contains("default/hello:http cluster IP"));
+    cluster.kill();
+    run(coracle().args(["clean", "--data-dir"]).arg(&cluster.data_dir), "").ok();
+    assert_no_rules();
+}
+
+#[test]
+fn two_clusters_share_a_host() {
+    let mut clusters = [Up::containers().start(), Up::containers().start()];
+    let mut pods = vec![];
+    for (cluster, name) in clusters.iter().zip(["first", "second"]) {
+        pods.push((pod(cluster, name), name));
+        kubectl(cluster, &format!("expose pod {name} --port=8080 --cluster-ip=10.96.0.80"));
+        expose(cluster);
+        answered_by(NODE_PORT, &["first"]);
+    }
+    event(&clusters[1], "cannot listen on node port 30080/tcp");
+    set_mode(&clusters[1], "iptables");
+    event(&clusters[1], "another cluster was started first");
+    for (cluster, (address, name)) in clusters.iter().zip(&pods) {
+        in_pod(cluster, address, || answered_by("10.96.0.80:8080", &[name]));
+    }
+    answered_by(&format!("{HOST_ADDRESS}:30080"), &["first"]);
+    for (cluster, (_, name)) in clusters.iter_mut().zip(&pods) {
+        answered_by("10.96.0.80:8080", &[name]);
+        cluster.stop();
+    }
+    assert_no_rules();
+}
+
+#[test]
+fn load_balancers_and_ingresses_lead_to_pods_and_policies_guard_them() {
+    let mut cluster =
+        Up::containers().arg("--ingress").arg("--load-balancer-pool=198.51.100.240").start();
+    let [a, b] = ["a", "b"].map(|name| pod(&cluster, name));
+    kubectl(&cluster, "expose pod a --port=81 --target-port=8080 --type=LoadBalancer");
+    let balancer = "198.51.100.240:81";
+    answered_by(balancer, &["a"]);
+    kubectl(&cluster, r#"patch service a -p {"spec":{"externalTrafficPolicy":"Local"}}"#);
+    let check = cluster.field(&["service", "a"], "127.0.0.1:{.spec.healthCheckNodePort}");
+    curl_finds(r#""localEndpoints":1"#, &check);
+
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let [crt, key] = ["crt", "key"].map(|name| directory.path().join(name).display().to_string());
+    let new = "req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=a.test";
+    run(&mut openssl(&words(&format!("{new} -out {crt} -keyout {key}"))), "").ok();
+    kubectl(&cluster, &format!("create secret tls a --cert={crt} --key={key}"));
+    kubectl(&cluster, "create ingress a --rule=a.test/*=a:81,tls=a --rule=b.test/*=none:80");
+    curl_finds("hello from a", "-H Host:a.test 127.0.0.1");
+    curl_finds(
+        "HTTP/2 200",
+        &format!("--cacert {crt} --resolve a.test:443:127.0.0.1 https://a.test"),
+    );
+    curl_finds("HTTP/1.1 503", "-H Host:b.test 127.0.0.1");
+    curl_finds("HTTP/1.1 404", "127.0.0.1");
+
+    let only = |name| json!({"matchLabels": {"name": name}});
+    let from_b = |port| json!([{"from": [{"podSelector": only("b")}], "ports": [{"port": port}]}]);
+    let not_a =
+        json!([{"to": [{"ipBlock": {"cidr": "0.0.0.0/0", "except": [format!("{a}/32")]}}]}]);
+    let direct = format!("{a}:8080");
+    for (spec, expected) in [
+        (json!({"podSelector": only("a"), "ingress": from_b(81)}), Err(ErrorKind::TimedOut)),
+        (json!({"podSelector": only("a"), "ingress": from_b(8080)}), Ok(())),
+        (
+            json!({"podSelector": {}, "policyTypes": ["Egress"], "egress": not_a}),
+            Err(ErrorKind::TimedOut),
+        ),
+    ] {
+        let policy = json!({
+            "apiVersion": "networking.k8s.io/v1",
+            "kind": "NetworkPolicy",
+            "metadata": {"name": "p"},
+            "spec": spec,
+        });
+        cluster.kubectl_with(&["apply", "-f", "-"], &policy.to_string()).ok();
+        for address in [&direct, balancer] {
+            in_pod(&cluster, &b, || eventually(&spec.to_string(), || connect(address) == expected));
+        }
+        answered_by(&direct, &["a"]);
+    }
+    cluster.stop();
+    assert_no_rules();
+}
+
+#[test]
+fn the_proxy_runs_alone() {
+    let cluster = Up::containers().arg("--no-proxy").start();
+    let _taken = TcpListener::bind("127.0.0.1:10249").expect("a network of our own");
+    let service = expose(&cluster);
+    pod(&cluster, "a");
+    let mut command = coracle();
+    command.args(["proxy", "--kubeconfig"]).arg(cluster.kubeconfig());
+    let proxy = tests::Follow::start(command);
+    answered_by(&service, &["a"]);
+    curl_finds(r#""healthy":true"#, "127.0.0.1:10256/healthz");
+    event(&cluster, "metrics on 127.0.0.1:10249");
+    drop(proxy);
+    answered_by(&service, &["a"]);
+    run(coracle().args(["proxy", "--cleanup"]), "").ok();
+    assert!(!host("nft", "list tables").contains("kube-proxy"));
+    for (flag, advice) in [("--proxy-mode=x", "use nftables"), ("--master=x", "is not supported")] {
+        assert!(run(coracle().args(["proxy", flag]), "").err().contains(advice), "{flag}");
+    }
+}
