@@ -47,8 +47,8 @@ mod service_account;
 mod service_cidr;
 mod stateful_set;
 mod storage_protection;
-mod volume;
 mod token_secret;
+mod volume;
 mod write;
 
 pub use certificates::{Authority, Signing};

@@ -17,5 +17,6 @@ mod pods;
 mod readme;
 mod rootless;
 mod security;
+mod services;
 mod survival;
 mod workloads;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use certs::PairFiles;
 use ipnet::Ipv4Net;
 
-use crate::admission_plugins::AdmissionPlugins;
 use super::access::{AccessOptions, FrontProxyOptions};
+use crate::admission_plugins::AdmissionPlugins;
 use crate::etcd::EtcdOptions;
 use crate::exit::Usage;
 use crate::insecure_port::InsecurePort;

@@ -91,11 +91,16 @@ impl Node<'_> {
         let client = joined.kubeconfig.client("kubelet")?;
         let plan = self.plan(&client).await?;
         let port = listener.local_addr()?.port();
+        let runs_containers = !plan.runtime.pretends();
         let mut config = self.config(plan, client.clone(), port);
-        config.cluster_dns = self.options.dns(match config.runtime.pretends() {
-            true => None,
-            false => self.join_network(tasks, &client).await?,
+        config.cluster_dns = self.options.dns(match runs_containers {
+            true => self.join_network(tasks, &client).await?,
+            false => None,
         });
+        if runs_containers && !self.options.no_proxy {
+            let runtime = self.options.root_dir.join("runtime");
+            crate::up::services::start_on_joined_node(tasks, client.clone(), &self.name, &runtime);
+        }
         let kubelet = Kubelet::new(config);
         let nodes = Nodes::new(vec![kubelet.handle()]);
         let mut registered = kubelet.registered();

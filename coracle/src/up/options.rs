@@ -59,6 +59,8 @@ pub struct Options {
     #[command(flatten)]
     pub workloads: super::workloads::Workloads,
     #[command(flatten)]
+    pub services: super::services::ServiceOptions,
+    #[command(flatten)]
     pub insecure: InsecurePort,
     #[command(flatten)]
     pub admission: AdmissionPlugins,
