@@ -25,7 +25,7 @@ pub enum Command {
     ///
     /// Prints `ready in …` and an `export KUBECONFIG=…` line once kubectl can use it. The data
     /// directory keeps everything: the same directory brings the same cluster back.
-    Up(up::Options),
+    Up(Box<up::Options>),
     /// Run one member of the store alone, with etcd's flags
     ///
     /// Also under the name `etcd`, by a link to this binary. `coracle store --help` lists every flag.

@@ -80,7 +80,7 @@ fn reorder_ctl_flags(mut arguments: Vec<OsString>) -> Vec<OsString> {
 fn dispatch(cli: Cli) -> ExitCode {
     logging::start(&cli.log);
     let result = match cli.command {
-        Command::Up(options) => up::run(options),
+        Command::Up(options) => up::run(*options),
         // Reached only if options precede the command, as in `coracle --log-level debug store`.
         Command::Store(_) => Err(exit::Usage(
             "put the options after `store`: it takes etcd's, which include --log-level and \
