@@ -35,6 +35,7 @@ mod node_lifecycle;
 mod objects;
 mod orphans;
 mod owner;
+mod pod_certificate;
 mod pod_gc;
 mod policy_status;
 mod replicaset;

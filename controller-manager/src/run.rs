@@ -51,6 +51,7 @@ pub async fn run(config: Config, cancel: CancellationToken) {
         start(Box::pin(certificates::run_signer(context.clone(), signing)));
     }
     start(Box::pin(certificates::run_cleaner(context.clone())));
+    start(Box::pin(crate::pod_certificate::run(context.clone())));
     start(Box::pin(crate::role_aggregation::run(context.clone())));
     start(Box::pin(bootstrap_token::run(context.clone())));
     start(Box::pin(endpoints::run_subsets(context.clone())));

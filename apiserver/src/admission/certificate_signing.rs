@@ -8,7 +8,7 @@ use api::resource::fields::{same_at, text};
 use super::{Lister, Operation, Request};
 
 pub fn admit(request: &mut Request<'_>, _lister: &dyn Lister) -> Result<(), Status> {
-    let signs = request.is_any(GROUP, PLURAL)
+    let signs = (request.is_any(GROUP, PLURAL) || request.is_any(GROUP, "podcertificaterequests"))
         && request.subresource == "status"
         && request.operation == Operation::Update;
     let (Some(new), Some(old)) = (request.object.as_deref(), request.old.filter(|_| signs)) else {

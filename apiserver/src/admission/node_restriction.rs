@@ -6,7 +6,7 @@ use api::Status;
 use api::resource::fields::{at, entry, map, text};
 use serde_json::Value;
 
-use super::{Lister, Operation, Request, node_tokens};
+use super::{Lister, Operation, Request, node_objects, node_tokens};
 
 const USER_PREFIX: &str = "system:node:";
 const GROUP: &str = "system:nodes";
@@ -35,7 +35,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     } else if request.is_any("", "serviceaccounts") && request.subresource == "token" {
         node_tokens::admit(request, node, lister)
     } else {
-        Ok(())
+        node_objects::admit(request, node, lister)
     };
     verdict.map_err(|cause| request.forbid(&cause))
 }

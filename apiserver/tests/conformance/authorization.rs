@@ -187,3 +187,47 @@ async fn constrained_impersonation_is_for_one_user_and_one_action() {
         world.ask(Method::GET, uri, &headers, "").await.expect(code);
     }
 }
+
+#[tokio::test]
+async fn a_node_requests_certificates_for_its_own_pods_and_a_signer_answers() {
+    let mut world = World::new().await;
+    let uri = "/apis/certificates.k8s.io/v1/namespaces/default/podcertificaterequests";
+    let mut request: Value =
+        include_str!("samples/podcertificaterequests.certificates.k8s.io.json").parse().unwrap();
+    request["metadata"] = json!({"name": "r"});
+    let source = json!({"signerName": request["spec"]["signerName"], "keyType": "ED25519", "credentialBundlePath": "c"});
+    let mut placed = pod("p");
+    placed["spec"]["nodeName"] = json!("n");
+    placed["spec"]["volumes"] =
+        json!([{"name": "a", "projected": {"sources": [{"podCertificate": source}]}}]);
+    let (accounts, named) = (
+        "/api/v1/namespaces/default/serviceaccounts",
+        |name: &str| json!({"metadata": {"name": name}}),
+    );
+    let mut wrong = Vec::new();
+    for (field, collection, object) in [
+        ("serviceAccount", accounts, named("default")),
+        ("node", "/api/v1/nodes", named("n")),
+        ("pod", PODS, placed),
+        ("serviceAccount", accounts, named("other")),
+        ("pod", PODS, pod("other")),
+    ] {
+        let made = world.post(collection, &object).await.expect(201)["metadata"].take();
+        let mut changed = request.clone();
+        changed["spec"][format!("{field}Name")] = made["name"].clone();
+        changed["spec"][format!("{field}UID")] = made["uid"].clone();
+        if made["name"] == "other" { wrong.push(("n", changed)) } else { request = changed }
+    }
+    wrong.push(("m", request.clone()));
+    for (node, request) in wrong {
+        world.identify(Some(Identity::node(node)));
+        world.post(uri, &request).await.refusal(403);
+    }
+    world.identify(Some(Identity::node("n")));
+    world.post(uri, &request).await.expect(201);
+    grant(&mut world, role("r", &["patch"], &["podcertificaterequests/status"], &[])).await;
+    let denied =
+        json!({"status": {"conditions": [{"type": "Denied", "status": "True", "reason": "No"}]}});
+    let (_, message) = world.patch(&format!("{uri}/r/status"), "merge", &denied).await.refusal(403);
+    assert!(message.contains("not permitted to sign"), "{message}");
+}

@@ -9,6 +9,7 @@
 //! Rejected: metadata-only caches with a GET per reconcile (a rollout would read each Pod again for
 //! each of its status changes).
 
+mod certificate;
 mod kind;
 mod lease;
 mod pod;
@@ -19,6 +20,7 @@ mod storage;
 mod template;
 mod workload;
 
+pub use certificate::{PodCertificateRequest, TrustBundle};
 pub use kind::Light;
 pub use lease::Lease;
 pub use pod::{Phase, PodExt};

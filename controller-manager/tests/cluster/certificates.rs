@@ -163,3 +163,36 @@ async fn expired_tokens_are_removed() {
         })
         .await;
 }
+
+#[tokio::test]
+async fn a_pod_gets_a_certificate_of_the_published_authority() {
+    let (cluster, key) =
+        (Cluster::start().await, PrivateKey::generate(KeyAlgorithm::Ed25519).unwrap());
+    let stub =
+        Request::new(&key, &Subject::new("admin", &[]), &AlternativeNames::default(), &[]).unwrap();
+    let request = json!({"apiVersion": "certificates.k8s.io/v1", "kind": "PodCertificateRequest",
+        "metadata": {"name": "r"}, "spec": {"signerName": "coracle.dev/pod-identity",
+            "podName": "p", "podUID": "1", "nodeName": "n", "nodeUID": "2",
+            "serviceAccountName": "app", "serviceAccountUID": "3", "maxExpirationSeconds": 3600,
+            "stubPKCS10Request": ByteString(stub.der().to_vec())}});
+    let uri = "/apis/certificates.k8s.io/v1/namespaces/default/podcertificaterequests";
+    let post = http::Request::post(uri).header("content-type", "application/json");
+    cluster
+        .client
+        .request_text(post.body(request.to_string().into_bytes()).unwrap())
+        .await
+        .unwrap();
+    let first = async |uri: &str, pointer: &str| {
+        let get = http::Request::get(uri).body(Vec::new()).unwrap();
+        let list: Value = cluster.client.request(get).await.unwrap();
+        let pem = list["items"][0].pointer(pointer).map(text).unwrap_or_default();
+        Certificate::from_pem(&pem).map_err(|_| list)
+    };
+    let issued =
+        cluster.eventually("a certificate", || first(uri, "/status/certificateChain")).await;
+    let bundle = first("/apis/certificates.k8s.io/v1/clustertrustbundles", "/spec/trustBundle");
+    issued.verify_issued_by(&bundle.await.unwrap()).unwrap();
+    assert!(key.fits(&issued) && issued.subject().common_name().is_none());
+    assert_eq!(issued.alternative_names().uris, ["spiffe://cluster.local/ns/default/sa/app"]);
+    assert_eq!((issued.not_after() - issued.not_before()).whole_seconds(), 3600);
+}

@@ -1,6 +1,6 @@
 //! The default roles and bindings: upstream's in `upstream.txt`, Coracle's own in `coracle.txt`.
 //!
-//! They are some two hundred objects on the way to the first answer. So they bypass the write path:
+//! They are over 150 objects on the way to the first answer. So they bypass the write path:
 //! their stored form is written directly, in a few transactions, and a test holds it to what the
 //! write path would store.
 

@@ -1,6 +1,4 @@
-//! Reader of the tables of default roles. Their syntax is at the top of each.
-
-use std::borrow::Cow;
+//! Reader of the tables of default roles. Their syntax is at the top of `upstream.txt`.
 
 const UPSTREAM: &str = include_str!("upstream.txt");
 const CORACLE: &str = include_str!("coracle.txt");
@@ -13,8 +11,6 @@ pub enum DefaultRoles {
     All,
 }
 
-type Line = Cow<'static, str>;
-
 #[derive(Default)]
 pub struct Role {
     /// Empty for a ClusterRole.
@@ -22,9 +18,9 @@ pub struct Role {
     pub name: String,
     pub aggregates: Option<&'static str>,
     pub part_of: Option<&'static str>,
-    pub rules: Vec<Line>,
+    pub rules: Vec<&'static str>,
     /// Each a name and subjects.
-    pub bindings: Vec<Line>,
+    pub bindings: Vec<&'static str>,
 }
 
 pub fn read(which: DefaultRoles) -> Vec<Role> {
@@ -34,14 +30,10 @@ pub fn read(which: DefaultRoles) -> Vec<Role> {
         match line.split_once(' ') {
             None | Some(("#", _)) => {}
             Some(("role", name)) => current = open(&mut roles, name),
-            Some(("controller", name)) => {
-                current = roles.len();
-                roles.push(of_controller(&roles, name));
-            }
             Some(("+aggregates", name)) => roles[current].aggregates = Some(name),
             Some(("+part-of", name)) => roles[current].part_of = Some(name),
-            Some(("+bind", binding)) => roles[current].bindings.push(binding.into()),
-            Some(_) => roles[current].rules.push(line.into()),
+            Some(("+bind", binding)) => roles[current].bindings.push(binding),
+            Some(_) => roles[current].rules.push(line),
         }
     }
     roles
@@ -57,26 +49,11 @@ fn open(roles: &mut Vec<Role>, name: &'static str) -> usize {
     })
 }
 
-/// A role with which a controller may patch what upstream's role lets it update.
-fn of_controller(roles: &[Role], name: &str) -> Role {
-    let upstream = format!("system:controller:{name}");
-    let rules = roles.iter().filter(|role| role.name == upstream).flat_map(|role| &role.rules);
-    let updates = rules.filter_map(|rule| rule.split_once(' ')).filter(|(verbs, target)| {
-        verbs.contains("update") && !verbs.contains("patch") && !target.ends_with("/finalizers")
-    });
-    Role {
-        name: format!("coracle:controller:{name}"),
-        rules: updates.map(|(_, target)| format!("patch {target}").into()).collect(),
-        bindings: vec![format!("= account={name}").into()],
-        ..Role::default()
-    }
-}
-
 /// A role's rules. Those of an aggregate are as the controller would gather them, which so has nothing
 /// to write at the first start.
 pub fn rules_of<'a>(role: &'a Role, roles: &'a [Role]) -> Vec<&'a str> {
     if role.aggregates.is_none() {
-        return role.rules.iter().map(|rule| &**rule).collect();
+        return role.rules.clone();
     }
     let mut rules = Vec::new();
     let parts = roles.iter().filter(|part| part.part_of == role.aggregates);
