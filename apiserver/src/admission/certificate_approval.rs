@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     fn csr() -> Value {
-        json!({"metadata": {"name": "a"}, "spec": {"signerName": "example.com/s"}})
+        json!({"metadata": {"name": "a"}, "spec": {"signerName": "kubernetes.io/kubelet-serving"}})
     }
 
     fn approve(by: Identity) -> String {
@@ -50,7 +50,7 @@ mod tests {
             assert_eq!(
                 approve(refused),
                 "403 certificatesigningrequests.certificates.k8s.io \"a\" is forbidden: user not \
-                 permitted to approve requests with signerName \"example.com/s\""
+                 permitted to approve requests with signerName \"kubernetes.io/kubelet-serving\""
             );
         }
     }

@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     fn change(by: Identity, status: Value) -> String {
-        let old = json!({"metadata": {"name": "a"}, "spec": {"signerName": "example.com/s"}});
+        let old = json!({"metadata": {"name": "a"}, "spec": {"signerName": "kubernetes.io/kubelet-serving"}});
         let mut new = old.clone();
         new["status"] = status;
         Case::new(GROUP, PLURAL)
