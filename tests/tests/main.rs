@@ -1,5 +1,6 @@
 //! End-to-end tests of clusters: one test program, so that it is linked once and its tests run in parallel.
 
+mod admission;
 mod bad_input;
 mod certificates;
 mod clean;

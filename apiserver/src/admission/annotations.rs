@@ -11,8 +11,14 @@ tokio::task_local! {
     static ANNOTATIONS: RefCell<BTreeMap<String, String>>;
 }
 
-/// Runs the work of an audited request, and returns its annotations with its result.
-pub async fn with_annotations<T>(work: impl Future<Output = T>) -> (T, BTreeMap<String, String>) {
+/// Runs the work of a request, and returns its annotations with its result.
+pub async fn with_annotations<T>(
+    is_audited: bool,
+    work: impl Future<Output = T>,
+) -> (T, BTreeMap<String, String>) {
+    if !is_audited {
+        return (work.await, BTreeMap::new());
+    }
     ANNOTATIONS
         .scope(RefCell::default(), async { (work.await, ANNOTATIONS.with(RefCell::take)) })
         .await

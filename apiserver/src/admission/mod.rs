@@ -37,7 +37,6 @@ mod taint_nodes_by_condition;
 mod testing;
 mod trust_bundle_attest;
 
-pub(crate) use annotations::annotate;
-pub use annotations::with_annotations;
+pub(crate) use annotations::{annotate, with_annotations};
 pub use chain::{ChoiceError, Phase, Plugins};
 pub use request::{Lister, Operation, Request};

@@ -82,7 +82,7 @@ impl Record {
         self.annotate("authorization.k8s.io/reason", decision.reason());
     }
 
-    fn annotate(&mut self, key: &str, value: &str) {
+    pub fn annotate(&mut self, key: &str, value: &str) {
         self.event["annotations"][key] = value.into();
     }
 

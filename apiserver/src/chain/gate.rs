@@ -1,5 +1,6 @@
 //! The steps of the chain that decide whether a request is served, and as whom.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::{Identity, Status};
@@ -116,6 +117,16 @@ impl Passage {
     pub fn received(&mut self, headers: &HeaderMap, body: &[u8]) {
         if let Some(record) = &mut self.record {
             record.received(headers, body);
+        }
+    }
+
+    /// Adds admission's annotations to the audit. A webhook's name cannot make them pass for the gate's.
+    pub fn annotate(&mut self, annotations: &BTreeMap<String, String>) {
+        let Some(record) = &mut self.record else { return };
+        for (key, value) in annotations {
+            if !key.starts_with("authorization.k8s.io/") {
+                record.annotate(key, value);
+            }
         }
     }
 

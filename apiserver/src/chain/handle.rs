@@ -1,6 +1,7 @@
 //! Execution of the handler chain.
 
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -15,6 +16,7 @@ use super::deadline::deadline;
 use super::gate::{Head, Passage};
 use super::request_info::{Path, verb};
 use super::{authorization, body, warnings};
+use crate::admission::with_annotations;
 use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
 use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
@@ -44,7 +46,10 @@ pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body>
     let labels = labels(&state, verb, &path);
     let mut passage = Passage::new(audit_id.clone());
     let answer = AssertUnwindSafe(answer(&state, request, &path, query, verb, &mut passage));
-    let response = answer.catch_unwind().await.unwrap_or_else(|_| {
+    let (response, annotations) =
+        with_annotations(state.gate.audit.is_some(), pin!(answer.catch_unwind())).await;
+    passage.annotate(&annotations);
+    let response = response.unwrap_or_else(|_| {
         tracing::error!(?path, verb, "a handler panicked");
         status_response(&Status::internal("this request caused apiserver to panic"))
     });
