@@ -107,7 +107,7 @@ mod tests {
                 (format!("pod-security.kubernetes.io/{name}"), Value::from(*value))
             });
             let labels: serde_json::Map<String, Value> = labels.collect();
-            let Policy { enforce, warn } = Policy::of(&json!({"metadata": {"labels": labels}}));
+            let Policy { enforce, warn, .. } = Policy::of(&json!({"metadata": {"labels": labels}}));
             format!("{enforce} {warn}")
         };
         for (labels, wanted) in [
