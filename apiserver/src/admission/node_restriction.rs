@@ -3,15 +3,18 @@
 //! What a kubelet may read is decided by authorization.
 
 use api::Status;
-use api::resource::fields::{at, entry, map, text};
+use api::resource::fields::{at, entry, has, map, same_at, text};
 use serde_json::Value;
 
-use super::{Lister, Operation, Request, node_tokens};
+use super::{Lister, Operation, Request, node_objects, node_tokens};
 
 const USER_PREFIX: &str = "system:node:";
 const GROUP: &str = "system:nodes";
 const LEASE_NAMESPACE: &str = "kube-node-lease";
-const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
+pub(super) const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
+/// The Node authorizer lets a node read the claims that these name.
+const CLAIM_STATUSES: [&str; 2] =
+    ["status.resourceClaimStatuses", "status.extendedResourceClaimStatus"];
 /// Prefix of labels that only administrators may set on a node.
 const RESTRICTED_LABELS: &str = "node-restriction.kubernetes.io";
 
@@ -27,7 +30,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
         }
     };
     let verdict = if request.is_any("", "nodes") {
-        admit_node(request, node)
+        admit_node(request, node, lister)
     } else if request.is_any("", "pods") {
         admit_pod(request, node, lister)
     } else if request.is_any("coordination.k8s.io", "leases") {
@@ -35,19 +38,27 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     } else if request.is_any("", "serviceaccounts") && request.subresource == "token" {
         node_tokens::admit(request, node, lister)
     } else {
-        Ok(())
+        node_objects::admit(request, node, lister)
     };
     verdict.map_err(|cause| request.forbid(&cause))
 }
 
-fn admit_node(request: &Request<'_>, node: &str) -> Result<(), String> {
+fn admit_node(request: &Request<'_>, node: &str, lister: &dyn Lister) -> Result<(), String> {
     let name = request.object_name();
     if name != node {
         return Err(format!("node {node:?} is not allowed to modify node {name:?}"));
     }
-    let (Some(new), Some(old)) = (request.object.as_deref(), request.old) else { return Ok(()) };
-    if request.operation != Operation::Update {
-        return Ok(());
+    let Some(new) = request.object.as_deref() else { return Ok(()) };
+    if has(new, "spec.configSource")
+        && !request.old.is_some_and(|old| same_at(new, old, "spec.configSource"))
+    {
+        return Err(format!(
+            "node {node:?} is not allowed to update configSource to a new non-nil configSource"
+        ));
+    }
+    let Some(old) = request.old else { return admit_registration(new, node, lister) };
+    if !same_at(new, old, "metadata.ownerReferences") {
+        return Err(format!("node {node:?} is not allowed to modify ownerReferences"));
     }
     if at(new, "spec.taints") != at(old, "spec.taints") {
         return Err(format!("node {node:?} is not allowed to modify taints"));
@@ -60,6 +71,17 @@ fn admit_node(request: &Request<'_>, node: &str) -> Result<(), String> {
         ));
     }
     Ok(())
+}
+
+/// A kubelet registers at every start, and may then repeat the labels that its node has.
+fn admit_registration(new: &Value, node: &str, lister: &dyn Lister) -> Result<(), String> {
+    let known = lister.get("", "nodes", "", node).unwrap_or_default();
+    let mut added = restricted_changes(new, &known);
+    added.retain(|key| entry(new, "metadata.labels", key).is_some());
+    if added.is_empty() {
+        return Ok(());
+    }
+    Err(format!("node {node:?} is not allowed to set the following labels: {}", added.join(", ")))
 }
 
 /// Restricted labels that differ between `new` and `old`.
@@ -89,7 +111,8 @@ fn admit_pod(request: &Request<'_>, node: &str, lister: &dyn Lister) -> Result<(
                      create mirror pods"
                 ));
             }
-            own(pod, node, "create pods")
+            own(pod, node, "create pods")?;
+            node_objects::admit_mirror_owner(pod, node, lister)
         }
         ("", Operation::Delete) => {
             let Some(pod) = request.old else { return Ok(()) };
@@ -104,6 +127,9 @@ fn admit_pod(request: &Request<'_>, node: &str, lister: &dyn Lister) -> Result<(
             let new = request.object.as_deref();
             if new.is_some_and(|new| at(new, "metadata.labels") != at(old, "metadata.labels")) {
                 return Err(format!("node {node:?} cannot update labels through pod status"));
+            }
+            if new.is_some_and(|new| !CLAIM_STATUSES.iter().all(|path| same_at(new, old, path))) {
+                return Err(format!("node {node:?} cannot update resource claim statuses"));
             }
             Ok(())
         }
@@ -178,6 +204,10 @@ mod tests {
         assert_eq!(
             create("m").outcome(&world()),
             "403 nodes \"m\" is forbidden: node \"n\" is not allowed to modify node \"m\""
+        );
+        let marked = node("n", json!({"node-restriction.kubernetes.io/x": "y"}));
+        assert!(
+            create("n").object(marked).outcome(&world()).contains("to set the following labels")
         );
         let update = |new: Value| {
             case("", "nodes", Operation::Update)
