@@ -1,7 +1,6 @@
 //! Kinds that limit other objects. Their spec and status stay JSON, on which the rules that the API
 //! server shares with their controllers work.
 
-use client::light::light_metadata;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::{ClusterResourceScope, NamespaceResourceScope};
 use serde::Deserialize;
@@ -14,7 +13,7 @@ macro_rules! untyped {
         #[derive(Clone, Debug, Default, Deserialize)]
         #[serde(default)]
         pub struct $name {
-            #[serde(deserialize_with = "light_metadata")]
+            /// Whole, so that the object can be written back.
             pub metadata: ObjectMeta,
             pub spec: Value,
             pub status: Value,

@@ -17,8 +17,8 @@ use crate::context::Context;
 use crate::dynamic::{Item, Kind};
 use crate::error::{Result, failed};
 use crate::kit::{Controller, Reconciler, Requeue, Session};
-use crate::listing;
 use crate::objects::{Light, Quota};
+use crate::{listing, write};
 
 /// Interval of counts without a change, as upstream: a deleted pod stops counting by the clock.
 const RESYNC: Duration = Duration::from_secs(300);
@@ -73,7 +73,7 @@ impl Reconciler for Quotas {
             }
         }
         let pause = (begun.elapsed() * PAUSE_FACTOR).min(MAX_PAUSE);
-        let written = api.set_status(quota, &quota.status, &status(quota, used)).await;
+        let written = write_status(api, quota, status(quota, used)).await;
         tokio::time::sleep(pause).await;
         written.and(failure)?;
         Ok(Some(if is_complete { RESYNC } else { api.context.timings.discovery_interval }))
@@ -112,6 +112,18 @@ async fn count(api: &Session, quota: &Quota, kind: &Kind) -> Result<Amounts> {
             .for_each(|_| add(&Value::Null));
     }
     Ok(total)
+}
+
+/// Writes from the cached quota: upstream's role may not get one.
+async fn write_status(api: &Session, quota: &Quota, status: Value) -> Result<()> {
+    if status == quota.status {
+        return Ok(());
+    }
+    let object = json!({"metadata": quota.metadata, "spec": quota.spec, "status": status});
+    let (namespace, name) = (quota.namespace(), quota.name());
+    let written =
+        write::replace::<Quota>(&api.client, namespace, name, Some("status"), &object).await;
+    written.map(drop).map_err(failed(|| format!("update ResourceQuota {name}")))
 }
 
 /// Limits that could not be counted keep their last figure.
