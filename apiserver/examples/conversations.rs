@@ -13,6 +13,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use api::Identity;
+use apiserver::admission::Plugins;
 use apiserver::{ApiServer, Config};
 use axum::Router;
 use axum::body::Body;
@@ -42,7 +43,9 @@ async fn main() -> Result<(), Failure> {
     };
     let store = store::Embedded::open(store::Config::default()).await?;
     let config = Config::new(store, "10.96.0.0/16".parse()?, "192.0.2.1:6443".parse()?);
-    let server = ApiServer::new(config).await?;
+    // As on the recorded server.
+    let plugins = Plugins::choose(&[], &["ServiceAccount".to_owned()])?;
+    let server = ApiServer::new(Config { plugins, ..config }).await?;
     let router = server.router();
     let account = json!({
         "verb": "POST", "path": "/api/v1/namespaces/default/serviceaccounts",

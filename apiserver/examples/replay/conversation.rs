@@ -24,6 +24,8 @@ const TIME: &str = "2026-01-01T00:00:00Z";
 /// Attempts, and the pause between them, until an answer is as recorded.
 const ATTEMPTS: usize = 100;
 const PAUSE: Duration = Duration::from_millis(20);
+/// Pause after a change of a definition: no status tells when its new schema is in use.
+const SCHEMA_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub struct Conversation {
@@ -55,6 +57,9 @@ impl Conversation {
             && step["code"].as_u64() < Some(300)
         {
             self.settle(router, step, path).await?;
+            if step["verb"] == "PUT" || step["verb"] == "PATCH" {
+                tokio::time::sleep(SCHEMA_PAUSE).await;
+            }
         }
         Ok(differences)
     }
@@ -150,7 +155,7 @@ impl Conversation {
                 for (key, old) in old {
                     let Some(new) = new.get_mut(key) else { continue };
                     let path = format!("{path}.{key}");
-                    if key == "causes" {
+                    if key == "causes" || key == "managedFields" {
                         sort(old);
                         sort(new);
                     }

@@ -14,6 +14,7 @@ mod texts;
 
 use api::Identity;
 use api::identity::CREDENTIAL_ID;
+use apiserver::admission::Plugins;
 use apiserver::{ApiServer, Config};
 use axum::Router;
 use axum::body::Body;
@@ -43,7 +44,9 @@ async fn main() -> Result<(), Failure> {
     };
     let store = store::Embedded::open(store::Config::default()).await?;
     let config = Config::new(store, "10.96.0.0/16".parse()?, "192.0.2.1:6443".parse()?);
-    let server = ApiServer::new(config).await?;
+    // As on the recorded server.
+    let plugins = Plugins::choose(&[], &["ServiceAccount".to_owned()])?;
+    let server = ApiServer::new(Config { plugins, ..config }).await?;
     let router = server.router();
     let account = json!({"metadata": {"name": "default"}}).to_string();
     let accounts = "/api/v1/namespaces/default/serviceaccounts";
