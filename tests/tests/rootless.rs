@@ -109,6 +109,12 @@ fn pods_run_without_root() {
     assert_eq!(answer().expect("an answer"), hello);
     assert!(cluster.kubectl(&["logs", "web"]).ok().contains("GET / 200"));
 
+    assert_eq!(super::streams::sh(&cluster, "other", &format!("wget -qO- {web}:8080")).ok(), hello);
+    assert_eq!(
+        cluster.kubectl(&["get", "--raw", "/api/v1/namespaces/default/pods/web/proxy/"]).ok(),
+        hello
+    );
+
     // Pods reach each other and the API.
     assert_eq!(curl_in_a_pod(&cluster, &format!("http://{web}:8080")), hello);
     let greeting = curl_in_a_pod(&cluster, &format!("http://{other}:8080"));

@@ -1,0 +1,109 @@
+//! Tokens, claims, ephemeral containers and resizing, in real containers. Needs root.
+
+use serde_json::{Value, json};
+use tests::{Cluster, Up, eventually};
+
+use super::streams::sh;
+
+const IMAGE: &str = "coracle/hello:1";
+
+fn create(cluster: &Cluster, kind: &str, spec: &Value) {
+    let object = json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "p"}, "spec": spec});
+    cluster.kubectl_with(&["create", "-f", "-"], &object.to_string()).ok();
+}
+
+fn create_pod(cluster: &Cluster, spec: &Value) {
+    create(cluster, "Pod", spec);
+    cluster.kubectl(&["wait", "--for=condition=Ready", "pod/p", "--timeout=80s"]).ok();
+}
+
+#[test]
+fn a_pod_has_its_token_and_its_claim() {
+    let data = tempfile::tempdir().expect("a directory");
+    let cluster = Up::containers().start();
+    let (modes, size) = (["ReadWriteOnce"], json!({"storage": "1Mi"}));
+    create(
+        &cluster,
+        "PersistentVolume",
+        &json!({"accessModes": modes, "capacity": size, "hostPath": {"path": data.path()}}),
+    );
+    create(
+        &cluster,
+        "PersistentVolumeClaim",
+        &json!({"accessModes": modes, "storageClassName": "", "resources": {"requests": size}}),
+    );
+    let mounts =
+        ["data", "image"].map(|name| json!({"name": name, "mountPath": format!("/{name}")}));
+    let spec = json!({
+        "containers": [{"name": "c", "image": IMAGE, "volumeMounts": mounts}],
+        "volumes": [
+            {"name": "data", "persistentVolumeClaim": {"claimName": "p"}},
+            {"name": "image", "image": {"reference": IMAGE}},
+        ],
+    });
+    create_pod(&cluster, &spec);
+
+    let token = sh(&cluster, "p", "cat /var/run/secrets/kubernetes.io/serviceaccount/token").ok();
+    let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview",
+        "spec": {"token": token}});
+    let review =
+        cluster.kubectl_with(&["create", "-f", "-", "-o", "json"], &review.to_string()).json();
+    let user = &review["status"]["user"];
+    assert_eq!(user["username"], "system:serviceaccount:default:default");
+    assert_eq!(user["extra"]["authentication.kubernetes.io/pod-name"][0], "p");
+
+    sh(&cluster, "p", "ls /image/etc >/data/kept && ! touch /image/x").ok();
+    cluster.kubectl(&["delete", "pod", "p"]).ok();
+    assert_eq!(std::fs::read_to_string(data.path().join("kept")).expect("kept"), "group\npasswd\n");
+}
+
+#[test]
+fn a_running_pod_is_debugged_resized_and_measured() {
+    let cluster = Up::containers().start();
+    let sized =
+        |memory: &str| json!({"limits": {"memory": memory}, "requests": {"memory": memory}});
+    let restart = json!([{"resourceName": "memory", "restartPolicy": "RestartContainer"}]);
+    let spec = json!({"restartPolicy": "OnFailure", "containers": [
+        {"name": "a", "image": IMAGE, "resources": sized("64Mi")},
+        {"name": "b", "image": IMAGE, "resources": sized("64Mi"), "resizePolicy": restart,
+            "args": ["pause"]},
+    ]});
+    create_pod(&cluster, &spec);
+    let status = |path: &str| cluster.field(&["pod", "p"], &format!("{{.status.{path}}}"));
+
+    cluster.kubectl(&["debug", "p", "--image", IMAGE, "--target=b", "-c", "d", "--", "ps"]).ok();
+    eventually("it has run", || {
+        status("ephemeralContainerStatuses[0].state.terminated.exitCode") == "0"
+    });
+    assert!(cluster.kubectl(&["logs", "p", "-c", "d"]).ok().contains("1 /hello pause"));
+
+    let proxy = tests::Proxy::start(&cluster);
+    let resize = |memory| {
+        let containers = ["a", "b"].map(|name| json!({"name": name, "resources": sized(memory)}));
+        let patch = json!({"spec": {"containers": containers}}).to_string();
+        let (path, kind) =
+            ("/api/v1/namespaces/default/pods/p/resize", "application/strategic-merge-patch+json");
+        assert_eq!(proxy.send("PATCH", path, kind, patch.as_bytes()).code, 200);
+    };
+    resize("100Ti");
+    eventually("it is refused", || status("conditions[*].reason").contains("Infeasible"));
+    assert_eq!(status("containerStatuses[*].resources.limits.memory"), "64Mi 64Mi");
+    resize("96Mi");
+    eventually("it is resized", || {
+        status("containerStatuses[*].resources.limits.memory") == "96Mi 96Mi"
+    });
+    assert_eq!(status("containerStatuses[*].restartCount"), "0 1");
+    assert!(!status("conditions[*].type").contains("Resize"));
+    let limit =
+        sh(&cluster, "p", "cd /sys/fs/cgroup; cat memory.max || cat memory/memory.limit_in_bytes");
+    assert_eq!(limit.ok().trim(), (96 << 20).to_string());
+
+    let node = cluster.field(&["pod", "p"], "{.spec.nodeName}");
+    let summary = proxy
+        .send("GET", &format!("/api/v1/nodes/{node}/proxy/stats/summary"), "text/plain", b"")
+        .json();
+    assert!(
+        summary["pods"][0]["containers"][1]["memory"]["usageBytes"].as_u64() > Some(0),
+        "{summary}"
+    );
+}
