@@ -10,6 +10,8 @@ use certs::{LiveClient, LiveTokenKeys};
 use ipnet::Ipv4Net;
 use store::Store;
 
+use crate::access::Access;
+use crate::admission::Plugins;
 use crate::clock::{SharedSources, SystemSources};
 use crate::compaction;
 
@@ -24,6 +26,7 @@ pub type CertificateEnds = Arc<dyn Fn() -> Vec<(String, SystemTime)> + Send + Sy
 
 pub struct Config {
     pub store: Arc<dyn Store>,
+    pub access: Access,
     /// Range of the clusterIPs; its first address is that of the Service `kubernetes`.
     pub service_cidr: Ipv4Net,
     pub node_ports: RangeInclusive<u16>,
@@ -31,6 +34,8 @@ pub struct Config {
     pub advertise: SocketAddr,
     /// Client certificate for requests to kubelets; without it logs cannot be read.
     pub kubelet_client_tls: Option<LiveClient>,
+    /// Client certificate by which aggregated APIs know their front proxy. Each APIService says whom to trust.
+    pub proxy_client_tls: Option<LiveClient>,
     /// Keys of service-account tokens. Without them the apiserver makes one, whose tokens end with
     /// the process.
     pub token_keys: Option<LiveTokenKeys>,
@@ -40,6 +45,7 @@ pub struct Config {
     pub min_request_timeout: Duration,
     /// Interval at which the store's history is compacted; zero for never.
     pub compaction_interval: Duration,
+    pub plugins: Plugins,
     pub rows: Vec<Arc<Resource>>,
     pub sources: SharedSources,
 }
@@ -49,14 +55,17 @@ impl Config {
     pub fn new(store: Arc<dyn Store>, service_cidr: Ipv4Net, advertise: SocketAddr) -> Self {
         Self {
             store,
+            access: Access::default(),
             service_cidr,
             node_ports: DEFAULT_NODE_PORTS,
             advertise,
             kubelet_client_tls: None,
+            proxy_client_tls: None,
             token_keys: None,
             certificate_ends: None,
             min_request_timeout: DEFAULT_MIN_REQUEST_TIMEOUT,
             compaction_interval: compaction::INTERVAL,
+            plugins: Plugins::default(),
             rows: api::resource::builtin(),
             sources: Arc::new(SystemSources),
         }

@@ -10,8 +10,12 @@
 //! cluster's own components call it without a socket, with their `api::Identity` as a request
 //! extension.
 
+pub mod access;
 pub mod admission;
+mod aggregation;
+mod audit;
 mod authn;
+mod authz;
 mod bootstrap;
 mod cache;
 mod chain;
@@ -22,6 +26,8 @@ mod connect;
 mod definitions;
 pub mod discovery;
 mod encoding;
+mod encryption;
+mod flow_control;
 mod health;
 mod kinds;
 mod listener;
@@ -43,9 +49,10 @@ mod version;
 mod watch;
 mod websocket;
 
+pub use aggregation::proxy_client;
 pub use bootstrap::BootstrapError;
 pub use cache::ReflectorError;
-pub use chain::{Attributes, Authorizer, BuiltinAuthorizer, Path, ResourcePath, Rules};
+pub use chain::{Attributes, Authorizer, Path, ResourcePath};
 pub use clock::{SharedSources, Sources, SystemSources};
 pub use config::{CertificateEnds, Config, DEFAULT_NODE_PORTS};
 pub use outbound::set_dialer;

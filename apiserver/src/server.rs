@@ -11,11 +11,15 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::aggregation::Aggregator;
+use crate::authz::Authorizers;
 use crate::bootstrap::{self, BootstrapError};
 use crate::cache::ReflectorError;
-use crate::chain::{Authorizer, BuiltinAuthorizer, handle};
+use crate::chain::{Gate, handle};
 use crate::config::Config;
 use crate::definitions::Definitions;
+use crate::encryption::{Encrypted, find_undecryptable};
+use crate::flow_control::FlowControl;
 use crate::kinds::service::ServiceNetwork;
 use crate::logs::KubeletClient;
 use crate::metrics::Metrics;
@@ -33,6 +37,11 @@ pub enum Error {
     TokenKey(#[from] certs::x509::Error),
     #[error("plain HTTP is served on loopback addresses only")]
     NotLoopback,
+    #[error(
+        "{key} was written by the encryption provider {provider}, whose key is missing; restore the file \
+         of --encryption-provider-config, or pki/encryption.yaml of `coracle up --encrypt-secrets`"
+    )]
+    Undecryptable { key: String, provider: String },
 }
 
 /// A running apiserver: its caches are filled and updated, and the bootstrap objects exist.
@@ -45,10 +54,15 @@ pub struct ApiServer {
 }
 
 impl ApiServer {
-    pub async fn new(config: Config) -> Result<Self, Error> {
+    pub async fn new(mut config: Config) -> Result<Self, Error> {
+        let encrypted =
+            config.access.encryption.map(|keys| Encrypted::new(config.store.clone(), keys));
+        if let Some(encrypted) = &encrypted {
+            config.store = Arc::new(encrypted.clone());
+        }
         let network =
             ServiceNetwork { cidr: config.service_cidr, node_ports: config.node_ports.clone() };
-        let authorizer: Arc<dyn Authorizer> = Arc::new(BuiltinAuthorizer);
+        let authorizer = Arc::new(Authorizers::default());
         let registry = Arc::new(Registry::new(
             &config.rows,
             config.store.clone(),
@@ -56,7 +70,9 @@ impl ApiServer {
             config.sources.clone(),
             authorizer.clone(),
             config.advertise.to_string(),
+            config.plugins.clone(),
         ));
+        authorizer.start(&config.access.authorizers, &registry);
         let token_keys = match config.token_keys {
             Some(keys) => keys,
             None => TokenKeys::generate()?.into(),
@@ -67,7 +83,16 @@ impl ApiServer {
         tasks.spawn(registry.reflector.clone().run(watcher, stopping.clone()));
         let compaction = config.compaction_interval;
         tasks.spawn(compaction::run(config.store.clone(), compaction, stopping.clone()));
+        let gate = Gate {
+            authentication: Arc::new(config.access.authentication),
+            audit: config.access.audit.map(Arc::new),
+            flow_control: config
+                .access
+                .seats
+                .and_then(|all| FlowControl::new(&registry.served(), all)),
+        };
         let state = Arc::new(State {
+            gate,
             registry,
             authorizer,
             metrics: Metrics::new(config.certificate_ends),
@@ -79,15 +104,39 @@ impl ApiServer {
         });
         let server = Self { state, tasks };
         let (registry, stopping) = (&server.state.registry, server.state.stopping.clone());
-        bootstrap::run(registry, config.advertise, &network).await?;
+        tokio::try_join!(
+            bootstrap::reconcile_roles(registry, &*config.store, config.access.default_roles),
+            bootstrap::run(registry, config.advertise, &network),
+        )?;
         let keep = bootstrap::keep(registry.clone(), config.advertise, network, stopping.clone());
         server.tasks.spawn(keep);
         let mut definitions = Definitions::new(registry.clone());
         definitions.serve().await?;
+        server.start_security(encrypted).await?;
+        if let Some(aggregator) = Aggregator::start(registry.clone(), config.proxy_client_tls).await
+        {
+            server.tasks.spawn(aggregator.run(stopping.clone()));
+        }
         // Only now is it known which APIServices are for nothing.
         server.tasks.spawn(bootstrap::keep_api_services(registry.clone(), stopping));
         server.tasks.spawn(definitions.run(server.state.stopping.clone()));
         Ok(server)
+    }
+
+    /// Checks that all objects can be decrypted, and starts the tasks that the security settings need.
+    async fn start_security(&self, encrypted: Option<Encrypted>) -> Result<(), Error> {
+        if let Some((key, provider)) = find_undecryptable(&self.state.registry).await {
+            return Err(Error::Undecryptable { key, provider });
+        }
+        let stopping = &self.state.stopping;
+        if let Some(encrypted) = encrypted {
+            self.tasks.spawn(stopping.clone().run_until_cancelled_owned(encrypted.keep_current()));
+        }
+        if let Some(audit) = &self.state.gate.audit {
+            self.tasks.spawn(audit.clone().run(stopping.clone()));
+        }
+        self.tasks.spawn(bootstrap::publish_authentication(self.state.clone()));
+        Ok(())
     }
 
     /// The whole API as a service. The client is the `api::Identity` in the request's extensions;
@@ -110,7 +159,9 @@ impl ApiServer {
         tls: impl Into<LiveServer>,
         cancel: CancellationToken,
     ) {
-        let serving = listener::serve(listener, tls.into(), self.router(), cancel.clone());
+        let settings = self.state.gate.authentication.clone();
+        let serving =
+            listener::serve(listener, tls.into(), self.router(), settings, cancel.clone());
         self.serve_until(serving, cancel).await;
     }
 

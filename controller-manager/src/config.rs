@@ -17,7 +17,11 @@ pub struct Config {
     pub root_ca: Option<watch::Receiver<String>>,
     /// Signing authority for approved certificate requests. `None` leaves them unsigned.
     pub signing: Option<Signing>,
+    /// Range from which Nodes get their `spec.podCIDR`, as soon as it is `Some` (`--cluster-cidr`).
+    pub cluster_cidr: watch::Sender<Option<ipnet::Ipv4Net>>,
     pub timings: Timings,
+    /// The built-in provisioner. `None` leaves all provisioning to others.
+    pub local_volumes: Option<crate::LocalVolumes>,
     pub clock: Arc<dyn Clock>,
 }
 
@@ -27,7 +31,9 @@ impl Config {
             connector,
             root_ca: None,
             signing: None,
+            cluster_cidr: watch::Sender::default(),
             timings: Timings::default(),
+            local_volumes: None,
             clock: Arc::new(SystemClock::default()),
         }
     }
@@ -56,6 +62,8 @@ pub struct Timings {
     pub terminated_pod_threshold: usize,
     /// Interval between discoveries of new resource kinds for the garbage collector.
     pub discovery_interval: Duration,
+    /// Interval between two rounds of an autoscaler (`--horizontal-pod-autoscaler-sync-period`).
+    pub autoscaler_period: Duration,
 }
 
 impl Default for Timings {
@@ -70,6 +78,7 @@ impl Default for Timings {
             orphaned_pod_quarantine: Duration::from_secs(40),
             terminated_pod_threshold: 12_500,
             discovery_interval: Duration::from_secs(30),
+            autoscaler_period: Duration::from_secs(15),
         }
     }
 }

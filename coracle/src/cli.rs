@@ -42,17 +42,40 @@ pub enum Command {
     /// Also under the name `kube-apiserver`, with that program's flags. One that is known there and cannot
     /// be honoured here is refused with the reason.
     Apiserver(Box<apiserver::Options>),
+    /// Run the controllers alone
+    ///
+    /// Also under the name `kube-controller-manager`. Replicas elect a leader, with upstream's too.
+    ControllerManager(Box<crate::component::ControllerOptions>),
+    /// Run the scheduler alone
+    ///
+    /// Also under the name `kube-scheduler`. Replicas elect a leader, with upstream's too.
+    Scheduler(Box<crate::component::SchedulerOptions>),
+    /// Tell for each node why it refuses a pod, or how it scores
+    Explain(crate::explain::Arguments),
     /// Run a node that joins an existing cluster
     ///
     /// Also under the name `kubelet`. With a bootstrap token in the bootstrap kubeconfig it requests
     /// its certificates from the cluster, and renews them; a restart uses those that it has.
     Kubelet(Box<kubelet::Options>),
+    /// Run the service proxy alone
+    ///
+    /// Also under the name `kube-proxy`, with that program's flags and configuration file. Its rules stay
+    /// when it ends, until `--cleanup`.
+    Proxy(crate::kube_proxy::Options),
     /// Create, sign, inspect, revoke and serve certificates, as CFSSL does
     ///
     /// Also under the names `cfssl` and `cfssljson`, by a link to this binary. `coracle certs --help`
     /// lists the commands, `coracle certs COMMAND --help` describes one.
     #[command(disable_help_flag = true)]
     Certs(CertsArguments),
+    /// Serve DNS alone, as a Corefile says
+    ///
+    /// Also under the name `coredns`, with that program's flags. SIGUSR1 reads the Corefile again.
+    Dns(crate::coredns::Options),
+    /// Run the pod network between hosts alone, for pods that CNI plug-ins attach
+    ///
+    /// Also under the name `flanneld`. `up` and `kubelet` have it built in.
+    Network(Box<crate::flanneld::Options>),
     /// Create, list and delete bootstrap tokens, with which nodes join
     Token(token::Arguments),
     /// Import, list and remove the container images of the node

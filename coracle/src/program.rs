@@ -12,13 +12,11 @@ use crate::{
     apiserver, clean, completion, exit, image, kubelet, logging, store, token, up, version,
 };
 
-/// Upstream programs that this binary does not replace yet.
-const NOT_YET: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
-
 /// Runs the program that `arguments[0]` names: `etcd`, `ctl`, `etcdctl`, `etcdutl`, `kube-apiserver`,
 /// `kubelet`, `cfssl` or `cfssljson` by those names, else `coracle` itself.
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let name = arguments.first().map(called_name).unwrap_or_default();
+    let arguments = crate::go_flags::translate(&name, arguments);
     if let Some(name) = ctl::NAMES.into_iter().find(|known| *known == name) {
         return match ctl::parse(name, arguments) {
             Ok(arguments) => run_ctl(arguments),
@@ -46,16 +44,17 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if name == "kubelet" {
         return run_kubelet(arguments);
     }
+    if name == "kube-proxy" {
+        let command = ["coracle", "proxy"].map(OsString::from);
+        return run(command.into_iter().chain(arguments.into_iter().skip(1)).collect());
+    }
     if name == "kube-apiserver" {
         return run_apiserver(arguments);
     }
-    if NOT_YET.contains(&name.as_str()) {
-        eprintln!(
-            "error: called as {name:?}, but this version does not replace {name} yet; \
-             `coracle up` runs the whole cluster in one process"
-        );
-        return exit::usage();
-    }
+    let arguments = match crate::component::translate(&name, arguments) {
+        Ok(arguments) => arguments,
+        Err(refusal) => return exit::of_result(Err(refusal.into())),
+    };
     let arguments = match arguments.get(1).and_then(|command| command.to_str()) {
         Some("ctl") => reorder_ctl_flags(arguments),
         Some("apiserver") => match apiserver::translate(arguments) {
@@ -96,8 +95,14 @@ fn dispatch(cli: Cli) -> ExitCode {
         .into()),
         Command::Ctl(arguments) => return run_ctl(*arguments),
         Command::Apiserver(options) => apiserver::run(&options),
+        Command::ControllerManager(options) => crate::component::run_controllers(*options),
+        Command::Scheduler(options) => crate::component::run_scheduler(*options),
+        Command::Explain(arguments) => crate::explain::run(&arguments),
+        Command::Proxy(options) => crate::kube_proxy::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
         Command::Token(arguments) => token::run(&arguments),
+        Command::Dns(options) => crate::coredns::run(&options),
+        Command::Network(options) => crate::flanneld::run(&options),
         Command::Image(arguments) => image::run(arguments),
         Command::Clean(arguments) => clean::run(arguments),
         Command::Completion(arguments) => completion::run(&arguments),

@@ -9,7 +9,7 @@ use anyhow::{Context, bail};
 use serde::Deserialize;
 
 /// Each crate with the workspace crates that it may use. `ARCHITECTURE.md` gives the reasons.
-const MAY_USE: [(&str, &[&str]); 24] = [
+const MAY_USE: &[(&str, &[&str])] = &[
     ("textfile", &[]),
     ("api", &[]),
     ("cel", &["api"]),
@@ -25,9 +25,12 @@ const MAY_USE: [(&str, &[&str]); 24] = [
     ("network", &[]),
     ("client", &["api", "certs", "textfile"]),
     ("apiserver", &["api", "cel", "certs", "http-server", "store", "textfile"]),
-    ("controller-manager", &["api", "certs", "client"]),
+    ("dns", &["certs", "client", "http-server", "textfile"]),
+    ("pod-network", &["certs", "client", "network", "store", "textfile"]),
+    ("controller-manager", &["api", "cel", "certs", "client"]),
     ("scheduler", &["api", "client"]),
     ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
+    ("proxy", &["api", "certs", "client", "http-server", "network"]),
     ("ctl", &["certs", "store-proto", "textfile"]),
     (
         "coracle",
@@ -39,8 +42,11 @@ const MAY_USE: [(&str, &[&str]); 24] = [
             "client",
             "controller-manager",
             "ctl",
+            "dns",
             "kubelet-lite",
             "network",
+            "pod-network",
+            "proxy",
             "scheduler",
             "store",
             "textfile",

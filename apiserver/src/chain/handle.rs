@@ -4,20 +4,17 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use api::{Identity, Status};
+use api::Status;
 use axum::body::Body;
 use futures::FutureExt;
 use http::header::ACCEPT;
 use http::{HeaderName, HeaderValue, Method, Request, Response};
 use tokio::time::Instant;
 
-use super::authz::{self, Attributes};
 use super::deadline::deadline;
-use super::impersonation::acting;
+use super::gate::{Head, Passage};
 use super::request_info::{Path, verb};
-use super::{body, warnings};
-use crate::authn::authenticate;
-use crate::connect;
+use super::{authorization, body, warnings};
 use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
 use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
@@ -25,6 +22,7 @@ use crate::nonresource;
 use crate::registry::Query;
 use crate::rest::{self, Call, status_response};
 use crate::state::State;
+use crate::{aggregation, connect};
 
 const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
@@ -44,11 +42,13 @@ pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body>
     let pretty = wants_pretty(query.get("pretty"), request.headers());
     let gzip = accepts_gzip(request.headers());
     let labels = labels(&state, verb, &path);
-    let answer = AssertUnwindSafe(answer(&state, request, &path, query, verb));
-    let mut response = answer.catch_unwind().await.unwrap_or_else(|_| {
+    let mut passage = Passage::new(audit_id.clone());
+    let answer = AssertUnwindSafe(answer(&state, request, &path, query, verb, &mut passage));
+    let response = answer.catch_unwind().await.unwrap_or_else(|_| {
         tracing::error!(?path, verb, "a handler panicked");
         status_response(&Status::internal("this request caused apiserver to panic"))
     });
+    let mut response = passage.leave(response);
     let failed = response.status().is_client_error() || response.status().is_server_error();
     let is_verbatim = matches!(&path, Path::Resource(path) if connect::is_connect(path));
     if failed && !is_verbatim {
@@ -113,23 +113,26 @@ async fn answer(
     path: &Path,
     query: Query,
     verb: &str,
+    passage: &mut Passage,
 ) -> Response<Body> {
     if let Some(end) = request.extensions().get::<ClientCertificateExpiry>() {
         state.metrics.observe_client_certificate(end.left(SystemTime::now()));
     }
     let uri_path = request.uri().path().to_owned();
-    let known = request.extensions().get::<Identity>().cloned();
-    let identity = authenticate(state, request.headers(), known).await;
-    let acting_as =
-        identity.and_then(|identity| acting(identity, request.headers(), &*state.authorizer));
-    let identity = match acting_as {
+    let target = authorization::target(path, verb, &query);
+    let head = Head {
+        verb,
+        path: &target,
+        uri: request.uri(),
+        headers: request.headers(),
+        extensions: request.extensions(),
+        is_long_running: is_long_running(verb, path)
+            || matches!(path, Path::Resource(path) if connect::is_connect(path)),
+    };
+    let identity = match passage.enter(state, &head).await {
         Ok(identity) => identity,
         Err(status) => return status_response(&status),
     };
-    let attributes = Attributes { identity: &identity, verb, path, uri_path: &uri_path };
-    if !state.authorizer.allows(&attributes) {
-        return status_response(&authz::refusal(&attributes));
-    }
     let deadline = match deadline(query.get("timeout")) {
         Ok(deadline) => deadline,
         Err(status) => return status_response(&status),
@@ -142,11 +145,15 @@ async fn answer(
     }
     let mut warnings = Vec::new();
     let work = async {
+        if let Some(remote) = aggregation::route(&state.registry, &uri_path) {
+            return aggregation::proxy(state, &remote, &identity, request).await;
+        }
         let (mut parts, body) = request.into_parts();
         let body = match parts.method {
             Method::GET | Method::HEAD => bytes::Bytes::new(),
             _ => body::read(body).await?,
         };
+        passage.received(&parts.headers, &body);
         match path {
             Path::Other => nonresource::serve(state, &parts, &uri_path, &query).await,
             Path::Resource(path) => {

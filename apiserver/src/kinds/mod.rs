@@ -4,9 +4,11 @@
 //! Plain rules are in the resource table of the `api` crate; a kind without a file here has no
 //! others. The registry knows no kind by name: it calls the [`Hooks`] that [`hooks`] finds.
 
-mod api_service;
+mod admission_registration;
+pub mod api_service;
 mod certificate_signing_request;
 mod cluster_trust_bundle;
+mod device_selector;
 mod device_taint_rule;
 mod limit_range;
 mod persistent_volume;
@@ -25,9 +27,9 @@ use serde_json::Value;
 
 use crate::cache::ResourceCache;
 use crate::clock::Sources;
+use crate::registry::Registry;
 use service::ServiceNetwork;
 
-pub use api_service::condition as api_service_condition;
 pub use certificate_signing_request::parse as certificate_request;
 
 /// The hooks of a resource, by group and plural.
@@ -38,10 +40,14 @@ pub fn hooks(row: &Resource) -> &'static dyn Hooks {
         ("", "pods") => &pod::PodHooks,
         ("", "secrets") => &secret::SecretHooks,
         ("", "services") => &service::ServiceHooks,
+        (crate::admission::dynamic::GROUP, _) => &admission_registration::ExpressionHooks,
         (apiregistration::GROUP, _) => &api_service::ApiServiceHooks,
         (csr::GROUP, csr::PLURAL) => &certificate_signing_request::RequestHooks,
         (csr::GROUP, "clustertrustbundles") => &cluster_trust_bundle::BundleHooks,
         (csr::GROUP, "podcertificaterequests") => &pod_certificate_request::PodRequestHooks,
+        ("resource.k8s.io", "deviceclasses" | "resourceclaims" | "resourceclaimtemplates") => {
+            &device_selector::SelectorHooks
+        }
         ("resource.k8s.io", "devicetaintrules") => &device_taint_rule::RuleHooks,
         _ => &NoHooks,
     }
@@ -95,6 +101,7 @@ pub trait Hooks: Send + Sync {
 
 /// What an allocation chooses from.
 pub struct Pool<'a> {
+    pub registry: &'a Registry,
     pub row: &'a Resource,
     /// The other objects of the kind. The transaction decides; the cache only avoids choosing what
     /// is surely taken.

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::core::Registry;
 use super::deletion::{DeleteOptions, DeletePlan, plan};
 use super::metadata::{mark_deleting, metadata_mut};
-use super::plugins::Operation;
+use super::plugins::{Operation, Write};
 use super::scope::{Scope, Written};
 use super::storage::{Action, Commit, Committed};
 use super::write::MAX_ATTEMPTS;
@@ -49,13 +49,23 @@ impl Registry {
         let mut current = self.storage.get(&key).await?;
         for _ in 0..MAX_ATTEMPTS {
             let Some(kv) = current.take() else { return Err(scope.not_found()) };
-            let (old, managed) = scope.kind.decode_owned(&kv.value)?;
+            let (old, managed) = self.decode(scope.kind, &kv.value).await?;
             // As upstream, this error names the kind.
             let row = &scope.kind.row;
             let resource = ResourceName { group: &row.group, plural: &row.kind };
             let target = Target { resource, name: scope.name };
             options.preconditions.check(target, &old, &kv.mod_revision.to_string())?;
-            self.admit(scope, Operation::Delete, None, Some(&old), warnings).await?;
+            // An eviction has been admitted as the create of its subresource.
+            if scope.subresource.is_empty() {
+                let write = Write {
+                    old: Some(&old),
+                    revision: kv.mod_revision,
+                    managed: ("", &managed),
+                    delete: Some(options),
+                    ..Write::new(scope, Operation::Delete)
+                };
+                self.admit(write, None, warnings).await?;
+            }
             let now = self.sources.now();
             let (action, value) = match plan(&scope.kind.row, &old, options, now) {
                 DeletePlan::Wait => {
@@ -67,7 +77,7 @@ impl Registry {
                 }
                 DeletePlan::Mark(mut object) => {
                     metadata_mut(&mut object).remove("resourceVersion");
-                    let value = scope.kind.encode(&object, &managed);
+                    let value = self.encode(scope.kind, &object, &managed).await?;
                     (Action::Put { value: value.clone(), lease: kv.lease }, value)
                 }
                 DeletePlan::Remove if scope.kind.row.strategy.has_grace_period() => {

@@ -2,13 +2,16 @@
 
 mod harness;
 
+mod admission;
 mod answers;
+mod authorization;
 mod certificates;
 mod chain;
 mod custom_resources;
 mod deletion;
 mod dry_run;
 mod encodings;
+mod extensions;
 mod jobs;
 mod listener;
 mod lists;
@@ -16,6 +19,7 @@ mod metrics;
 mod protobuf;
 mod resources;
 mod reviews;
+mod security;
 mod services;
 mod stored_by_others;
 mod subresources;

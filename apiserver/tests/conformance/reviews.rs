@@ -144,13 +144,8 @@ async fn reviews_answer_for_the_authorizer() {
 }
 
 #[tokio::test]
-async fn what_has_no_effect_yet_says_so() {
+async fn an_ephemeral_container_is_a_new_generation() {
     let world = World::new().await;
-    let group = "/apis/admissionregistration.k8s.io/v1";
-    let binding = json!({"metadata": {"name": "a"}, "spec": {"policyName": "a"}});
-    let answer = world.post(&format!("{group}/mutatingadmissionpolicybindings"), &binding).await;
-    answer.expect(201);
-    assert!(answer.warnings()[0].contains("does not evaluate admission policies yet"));
     world.service_account().await;
     world.post(PODS, &pod("p")).await.expect(201);
     let debug = json!({"spec": {"ephemeralContainers": [{"name": "d", "image": "i"}]}});
@@ -169,7 +164,6 @@ async fn api_services_follow_what_is_served() {
         "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
         "service": {"namespace": "default", "name": "m"}}});
     let answer = world.post(uri, &remote).await;
-    assert!(answer.warnings()[0].contains("other API servers yet"));
     answer.expect(201);
     let mut events =
         world.watch(&format!("{uri}?watch=true&fieldSelector=metadata.name%3Dv1.metrics")).await;

@@ -8,6 +8,8 @@ use std::time::Duration;
 use certs::PairFiles;
 use ipnet::Ipv4Net;
 
+use super::access::{AccessOptions, FrontProxyOptions};
+use crate::admission_plugins::AdmissionPlugins;
 use crate::etcd::EtcdOptions;
 use crate::exit::Usage;
 use crate::insecure_port::InsecurePort;
@@ -31,6 +33,8 @@ pub struct Options {
     pub secure_port: u16,
     #[command(flatten)]
     pub insecure: InsecurePort,
+    #[command(flatten)]
+    pub admission: AdmissionPlugins,
     /// Address at which nodes and pods reach this server [default: --bind-address, or that of the
     /// default route]
     #[arg(long, value_name = "IP")]
@@ -44,7 +48,7 @@ pub struct Options {
     /// Directory of the self-signed certificate
     #[arg(long, value_name = "DIR", default_value = "/var/run/kubernetes")]
     pub cert_dir: PathBuf,
-    /// Authorities of client certificates; without them only bootstrap tokens are known
+    /// Authorities of client certificates; without them only tokens are known
     #[arg(long, value_name = "FILE")]
     pub client_ca_file: Option<PathBuf>,
     /// Key that signs service-account tokens [default: one that ends with the process]
@@ -65,17 +69,28 @@ pub struct Options {
     /// Key of --kubelet-client-certificate
     #[arg(long, value_name = "FILE", requires = "kubelet_client_certificate")]
     pub kubelet_client_key: Option<PathBuf>,
+    /// Client certificate for aggregated APIs, which believe the user in its requests' headers
+    #[arg(long, value_name = "FILE", requires = "proxy_client_key_file")]
+    pub proxy_client_cert_file: Option<PathBuf>,
+    /// Key of --proxy-client-cert-file
+    #[arg(long, value_name = "FILE", requires = "proxy_client_cert_file")]
+    pub proxy_client_key_file: Option<PathBuf>,
     /// Authorities of the kubelets' certificates [default: any certificate is accepted]
     #[arg(long, value_name = "FILE")]
     pub kubelet_certificate_authority: Option<PathBuf>,
     /// Seconds that a watch without `timeoutSeconds` lasts at least
     #[arg(long, value_name = "SECONDS", default_value_t = 1800, value_parser = clap::value_parser!(u32).range(1..))]
     pub min_request_timeout: u32,
+    #[command(flatten)]
+    pub access: AccessOptions,
+    #[command(flatten)]
+    pub front_proxy: FrontProxyOptions,
 }
 
 impl Options {
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
+        self.admission.chosen()?;
         if !self.etcd.is_external() {
             return Err(Usage(
                 "--etcd-servers is needed, as in --etcd-servers=https://127.0.0.1:2379; `coracle up` \
@@ -101,6 +116,10 @@ impl Options {
         pair(&self.tls_cert_file, &self.tls_private_key_file)
     }
 
+    pub fn proxy_client_pair(&self) -> Option<PairFiles> {
+        pair(&self.proxy_client_cert_file, &self.proxy_client_key_file)
+    }
+
     pub fn kubelet_client_pair(&self) -> Option<PairFiles> {
         pair(&self.kubelet_client_certificate, &self.kubelet_client_key)
     }
@@ -111,7 +130,7 @@ fn pair(certificate: &Option<PathBuf>, key: &Option<PathBuf>) -> Option<PairFile
 }
 
 /// A duration in Go's syntax, which may be zero.
-fn duration(text: &str) -> Result<Duration, String> {
+pub fn duration(text: &str) -> Result<Duration, String> {
     store::maintenance::go_duration(text)
         .ok_or_else(|| "a duration such as 5m or 90s is expected".to_owned())
 }

@@ -78,6 +78,9 @@ pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow:
     if !rustix::process::geteuid().is_root() {
         bail!("the leftovers of cluster {} can be removed by root only", names.tag());
     }
+    if let Err(error) = proxy::remove_leftovers(names).await {
+        tracing::warn!(%error, "rules of Services stay on this host");
+    }
     if let (Some(network), Some(runtime_dir)) = (network, runtime_dir)
         && let Err(error) = stop_pods(&network, runtime_dir).await
     {
@@ -100,7 +103,7 @@ pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow:
 }
 
 /// Adopts the pods of a killed cluster and stops them, as its next start and orderly end would.
-async fn stop_pods(network: &PodNetwork, runtime_dir: &Path) -> anyhow::Result<()> {
+pub async fn stop_pods(network: &PodNetwork, runtime_dir: &Path) -> anyhow::Result<()> {
     let config = ContainersConfig::new(
         runtime_dir,
         network.cluster_id.clone(),

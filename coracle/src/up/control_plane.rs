@@ -25,7 +25,7 @@ use super::tls::Tls;
 use crate::insecure_port;
 
 /// The range of Service addresses, kubeadm's default.
-const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 12);
+pub const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 12);
 
 /// The address of the Service `default/kubernetes`.
 pub fn first_service_address() -> Option<IpAddr> {
@@ -47,6 +47,10 @@ pub struct ControlPlane {
     pub node_address: IpAddr,
     /// Port of the API on that address.
     pub port: u16,
+    /// Cancelled once the cluster is ready: the start of parts that readiness does not wait for.
+    pub ready: CancellationToken,
+    /// Range of all pods, for the controller manager.
+    pub cluster_cidr: watch::Sender<Option<Ipv4Net>>,
     apiserver: Arc<ApiServer>,
     store: ClusterStore,
     /// Controllers and scheduler, which stop before the listeners.
@@ -65,8 +69,12 @@ impl ControlPlane {
     ) -> anyhow::Result<Self> {
         let Sockets { node_address, apiserver: listener, insecure, etcd } = sockets;
         let port = listener.local_addr()?.port();
+        let prefix = &options.etcd.etcd_prefix;
         let config = apiserver::Config {
+            plugins: options.admission.chosen()?,
+            access: options.access.open_in(&data_dir.pki(), prefix, options.encrypt_secrets)?,
             kubelet_client_tls: Some(tls.kubelet_client.clone()),
+            proxy_client_tls: Some(tls.proxy_client.clone()),
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
             certificate_ends: Some(certificate_ends(pki.endings)),
             ..apiserver::Config::new(
@@ -80,14 +88,20 @@ impl ControlPlane {
 
         let components = Group::default();
         let mut controllers = controller_manager::Config::new(connector.clone());
+        let cluster_cidr = controllers.cluster_cidr.clone();
         controllers.root_ca = Some(pki.roots);
         controllers.signing = Some(controller_manager::Signing {
             authority: Arc::new(FilesAuthority::new(&data_dir.pki())),
             duration: options.cluster_signing_duration,
         });
-        components.spawn(controller_manager::run(controllers, components.token()));
-        let scheduler = scheduler::Config::new(connector.clone());
-        components.spawn(scheduler::run(scheduler, components.token()));
+        controllers.local_volumes = options.workloads.local_volumes(data_dir);
+        if !options.workloads.no_controller_manager {
+            components.spawn(controller_manager::run(controllers, components.token()));
+        }
+        if !options.workloads.no_scheduler {
+            let scheduler = scheduler::Config::new(connector.clone());
+            components.spawn(scheduler::run(scheduler, components.token()));
+        }
 
         let listeners = Group::default();
         if let (Some(etcd), ClusterStore::Member(store)) = (etcd, &store) {
@@ -97,8 +111,18 @@ impl ControlPlane {
             let serving = insecure_port::serve(apiserver.clone(), insecure, listeners.token());
             listeners.spawn(serving);
         }
-        let started =
-            Self { connector, node_address, port, apiserver, store, components, listeners };
+        let ready = CancellationToken::new();
+        let started = Self {
+            connector,
+            node_address,
+            port,
+            ready,
+            cluster_cidr,
+            apiserver,
+            store,
+            components,
+            listeners,
+        };
         started.serve_on(listener, tls);
         Ok(started)
     }

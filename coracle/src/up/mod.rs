@@ -5,19 +5,23 @@
 
 mod announce;
 mod authority;
+mod cluster_dns;
 mod cluster_store;
 mod control_plane;
 mod data_dir;
 mod listeners;
 mod node;
 mod options;
+mod overlay;
 mod pod_network;
 mod ready;
 mod rotation;
 mod run_file;
+pub mod services;
 mod signals;
 mod sudo_user;
 mod tls;
+mod workloads;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -40,6 +44,7 @@ use self::run_file::RunFile;
 use self::tls::Tls;
 use crate::rootless;
 
+pub use self::authority::FilesAuthority;
 pub use self::control_plane::Group;
 pub use self::data_dir::{
     DataDirLock, default_path as default_data_dir, images_path, is_data_dir, is_temporary,
@@ -48,6 +53,7 @@ pub use self::data_dir::{
 pub use self::listeners::{advertised_address, local_url};
 pub use self::node::{NodePlan, containers_node, host_name, runtime_kind};
 pub use self::options::{Options, duration};
+pub use self::overlay::{NetworkOptions, Overlay};
 pub use self::pod_network::{AssignedRanges, PodNetwork, has_pod_network, lock_host};
 pub use self::signals::{Signals, StopSignal};
 pub use self::sudo_user::KubeconfigCopy;
@@ -82,6 +88,7 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
     // Installed first: Ctrl-C during the start must also stop in order.
     let mut signals = signals::Signals::install()?;
     let listeners = Listeners::bind(options).await?;
+    let mut services = services::Services::bind(options).await?;
     let mut notes = listeners.notes.clone();
     let node_address = advertised_address(options.bind_address);
     let urls = Urls::of(&listeners)?;
@@ -114,6 +121,9 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
     let cluster =
         ControlPlane::start(options, data_dir, sockets, store.clone(), &tls, pki_status).await?;
     let nodes = Nodes::start(options, data_dir, &cluster, kubelet, &tls).await?;
+    if nodes.run_containers() {
+        services.attach(&data_dir.runtime(), &cluster, &tls).await;
+    }
     let maintenance = Group::default();
     let events = event_recorder(&cluster, &maintenance);
     if nodes.fall_back_to_simulation(options) {
@@ -123,9 +133,12 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
         notes.push(note);
     }
     notes.extend(nodes.note());
+    if nodes.run_containers() {
+        options.workloads.install_class(data_dir, &cluster, &maintenance);
+    }
     maintain_pki(&maintenance, rotation, &tls, events);
     let outcome = tokio::select! {
-        ready = ready::wait(&cluster, &nodes) => ready,
+        ready = ready::wait(options, &cluster, &nodes) => ready,
         signal = signals.next() => Err(anyhow::anyhow!("stopped by {signal} before it was ready")),
         failure = cluster.failed() => Err(failure),
     };
@@ -141,7 +154,9 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
                 has_nodes: nodes.names().next().is_some(),
                 persistent: options.etcd.is_external() || !options.ephemeral && !options.memory,
             };
+            services.start(&cluster);
             announcement.print();
+            cluster.ready.cancel();
             tokio::select! {
                 signal = signals.next() => {
                     tracing::info!("received {signal}: stopping; repeat it to stop at once");
@@ -154,6 +169,7 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
     };
     let stop = async {
         maintenance.stop().await;
+        services.stop().await;
         nodes.stop().await;
         pod_network::forget(&data_dir.runtime()).await;
         cluster.stop().await;

@@ -7,6 +7,8 @@ use std::time::Duration;
 use certs::x509::KeyAlgorithm;
 use kubelet_lite::RuntimeKind;
 
+use crate::admission_plugins::AdmissionPlugins;
+use crate::apiserver::AccessOptions;
 use crate::etcd::EtcdOptions;
 use crate::exit::Usage;
 use crate::insecure_port::InsecurePort;
@@ -31,6 +33,11 @@ pub struct Options {
     /// Container runtime; `hollow` simulates pods without running anything, `none` starts no node
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     pub runtime: RuntimeKind,
+    /// Addresses of all pods; each node gets a /24 [default: 10.244.0.0/16, or the next that is free here]
+    #[arg(long, alias = "pod-network-cidr", value_name = "CIDR", value_parser = super::overlay::cluster_cidr)]
+    pub cluster_cidr: Option<ipnet::Ipv4Net>,
+    #[command(flatten)]
+    pub network: super::NetworkOptions,
     /// Address to listen on
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
     pub bind_address: IpAddr,
@@ -50,7 +57,13 @@ pub struct Options {
     #[command(flatten)]
     pub etcd: EtcdOptions,
     #[command(flatten)]
+    pub workloads: super::workloads::Workloads,
+    #[command(flatten)]
+    pub services: super::services::ServiceOptions,
+    #[command(flatten)]
     pub insecure: InsecurePort,
+    #[command(flatten)]
+    pub admission: AdmissionPlugins,
     /// Algorithm of new keys: RSA-2048, RSA-3072, RSA-4096, ECDSA-P256 or ECDSA-P384
     ///
     /// As kubeadm's encryptionAlgorithm. Existing keys are kept until their certificates are renewed.
@@ -71,11 +84,17 @@ pub struct Options {
     /// Keep the store in memory only: all data is lost when the process ends
     #[arg(long)]
     pub memory: bool,
+    #[command(flatten)]
+    pub access: AccessOptions,
+    /// Encrypt Secrets in the store from now on, with a key in <data-dir>/pki/encryption.yaml
+    #[arg(long, conflicts_with = "encryption_provider_config")]
+    pub encrypt_secrets: bool,
 }
 
 impl Options {
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
+        self.admission.chosen()?;
         if self.nodes > 1 && self.runtime == RuntimeKind::Containers {
             return Err(Usage(format!(
                 "--nodes {} needs --runtime hollow: one host runs real containers as one node",
@@ -181,6 +200,8 @@ mod tests {
         assert_eq!(refusal(&["--secure-port", "0", "--client-port", "0"]), None);
         for (arguments, flag) in [
             (&["--nodes", "3", "--runtime", "containers"][..], "--runtime hollow"),
+            (&["--cluster-cidr", "10.1.0.0/25"], "each node gets a /24"),
+            (&["--cluster-cidr", "10.0.0.0/8"], "overlaps"),
             (&["--nodes", "0"], "--nodes"),
             (&["--runtime", "docker"], "docker"),
             (&["--key-algorithm", "RSA-1024"], "RSA-2048"),

@@ -6,7 +6,8 @@ use axum::body::Body;
 use http::Response;
 use serde_json::{Value, json};
 
-use crate::registry::{FieldValidation, Kind, WriteOptions, Written, check_envelope};
+use crate::admission::Operation;
+use crate::registry::{FieldValidation, Kind, Scope, Write, WriteOptions, Written, check_envelope};
 use crate::rest::Call;
 use crate::rest::respond::value_response;
 
@@ -51,6 +52,30 @@ pub fn typed(
     Ok(object)
 }
 
+/// Admits the create of a body that is not stored: a Binding, an Eviction, a TokenRequest.
+pub async fn admit(
+    call: &Call,
+    scope: &Scope<'_>,
+    (group, kind): (&str, &str),
+    body: &mut Value,
+    warnings: &mut Vec<String>,
+) -> Result<(), Status> {
+    if let Some(Err(fault)) =
+        api::schema::lookup(group, "v1", kind).map(|schema| schema.check_types(body))
+    {
+        return Err(Status::bad_request(format!(
+            "{kind} in version \"v1\" cannot be handled as a {kind}: {fault}"
+        )));
+    }
+    body["apiVersion"] = format!("{group}/v1").trim_start_matches('/').into();
+    body["kind"] = kind.into();
+    match_namespace(body, scope.namespace)?;
+    if text(body, "metadata.name").is_empty() {
+        body["metadata"]["name"] = scope.name.into();
+    }
+    call.state.registry.admit(Write::new(scope, Operation::Create), Some(body), warnings).await
+}
+
 /// The body of a review: an object that is answered and not stored.
 pub fn question(call: &Call, kind: &Kind, warnings: &mut Vec<String>) -> Result<Value, Status> {
     if kind.row.namespaced && call.path.namespace.is_empty() {
@@ -93,11 +118,16 @@ pub async fn current(call: &Call, kind: &Kind) -> Result<Value, Status> {
         .get(&key)
         .await?
         .ok_or_else(|| Status::not_found(kind.target(&call.path.name)))?;
-    with_version(kind, &Written { value: kv.value, revision: kv.mod_revision, created: false })
+    with_version(
+        call,
+        kind,
+        &Written { value: kv.value, revision: kv.mod_revision, created: false },
+    )
+    .await
 }
 
-pub fn with_version(kind: &Kind, written: &Written) -> Result<Value, Status> {
-    let mut object = kind.decode(&written.value)?;
+pub async fn with_version(call: &Call, kind: &Kind, written: &Written) -> Result<Value, Status> {
+    let (mut object, _) = call.state.registry.decode(kind, &written.value).await?;
     object["metadata"]["resourceVersion"] = written.revision.to_string().into();
     Ok(object)
 }
