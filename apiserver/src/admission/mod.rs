@@ -22,6 +22,7 @@ mod device_admin_access;
 pub(crate) mod dynamic;
 mod limit_ranger;
 mod namespace_lifecycle;
+mod node_certificates;
 mod node_restriction;
 mod node_tokens;
 mod pod_resize;

@@ -6,7 +6,7 @@ use api::Status;
 use api::resource::fields::{at, entry, map, text};
 use serde_json::Value;
 
-use super::{Lister, Operation, Request, node_tokens};
+use super::{Lister, Operation, Request, node_certificates, node_tokens};
 
 const USER_PREFIX: &str = "system:node:";
 const GROUP: &str = "system:nodes";
@@ -34,6 +34,8 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
         admit_lease(request, node)
     } else if request.is_any("", "serviceaccounts") && request.subresource == "token" {
         node_tokens::admit(request, node, lister)
+    } else if request.is("certificates.k8s.io", "podcertificaterequests") {
+        node_certificates::admit(request, node, lister)
     } else {
         Ok(())
     };
