@@ -45,6 +45,8 @@ pub struct Config {
     pub min_request_timeout: Duration,
     /// Interval at which the store's history is compacted; zero for never.
     pub compaction_interval: Duration,
+    /// Serve `metrics.k8s.io` from the summaries of kubelets.
+    pub resource_metrics: bool,
     pub plugins: Plugins,
     pub rows: Vec<Arc<Resource>>,
     pub sources: SharedSources,
@@ -65,6 +67,7 @@ impl Config {
             certificate_ends: None,
             min_request_timeout: DEFAULT_MIN_REQUEST_TIMEOUT,
             compaction_interval: compaction::INTERVAL,
+            resource_metrics: false,
             plugins: Plugins::default(),
             rows: api::resource::builtin(),
             sources: Arc::new(SystemSources),

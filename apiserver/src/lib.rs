@@ -39,6 +39,7 @@ mod openapi;
 #[allow(dead_code, unused_imports)]
 mod outbound;
 mod registry;
+mod resource_metrics;
 mod rest;
 mod server;
 mod state;

@@ -73,6 +73,9 @@ impl ApiServer {
             config.plugins.clone(),
         ));
         authorizer.start(&config.access.authorizers, &registry);
+        if config.resource_metrics {
+            registry.serve_own_metrics().await;
+        }
         let token_keys = match config.token_keys {
             Some(keys) => keys,
             None => TokenKeys::generate()?.into(),

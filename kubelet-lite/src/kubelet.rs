@@ -27,6 +27,7 @@ use crate::config::{ClusterDns, KubeletConfig};
 use crate::layout::Layout;
 use crate::node::machine::Capacity;
 use crate::node::registration::Registration;
+use crate::node::usage::History;
 use crate::pod::handle::Handle;
 use crate::pod::image_gc;
 use crate::pod::pull_records::PullRecords;
@@ -88,6 +89,7 @@ pub struct NodeHandle {
     pub client: Client,
     pub cluster_dns: Option<ClusterDns>,
     pub capacity: Capacity,
+    pub samples: Arc<History>,
 }
 
 pub struct Kubelet {
@@ -112,6 +114,7 @@ impl Kubelet {
             runtime: self.config.runtime.clone(),
             layout: Layout::new(&self.config.root_dir),
             client: self.client.clone(),
+            samples: Arc::default(),
             cluster_dns: self.config.cluster_dns.clone(),
             capacity: self.config.capacity.clone(),
         }

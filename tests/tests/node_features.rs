@@ -98,12 +98,7 @@ fn a_running_pod_is_debugged_resized_and_measured() {
         sh(&cluster, "p", "cd /sys/fs/cgroup; cat memory.max || cat memory/memory.limit_in_bytes");
     assert_eq!(limit.ok().trim(), (96 << 20).to_string());
 
-    let node = cluster.field(&["pod", "p"], "{.spec.nodeName}");
-    let summary = proxy
-        .send("GET", &format!("/api/v1/nodes/{node}/proxy/stats/summary"), "text/plain", b"")
-        .json();
-    assert!(
-        summary["pods"][0]["containers"][1]["memory"]["usageBytes"].as_u64() > Some(0),
-        "{summary}"
-    );
+    for what in ["pods", "nodes"] {
+        eventually("it is measured", || cluster.kubectl(&["top", what]).stdout.contains("Mi"));
+    }
 }

@@ -16,4 +16,4 @@ mod remote;
 
 pub use follow::Aggregator;
 pub use proxy::{proxy, route};
-pub use remote::{Remote, Remotes, proxy_client};
+pub use remote::{Offer, Remote, Remotes, proxy_client};

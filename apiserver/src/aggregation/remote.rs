@@ -57,7 +57,7 @@ pub fn is_remote(api: &Value) -> bool {
 }
 
 impl Remote {
-    pub(super) fn read(api: &Value, client: Option<LiveClient>) -> Self {
+    pub fn read(api: &Value, client: Option<LiveClient>) -> Self {
         let trust = if flag(api, "spec.insecureSkipTLSVerify") {
             client_config_trusting(ServerTrust::Anyone, None).map_err(|error| error.to_string())
         } else {

@@ -22,7 +22,7 @@ use crate::nonresource;
 use crate::registry::Query;
 use crate::rest::{self, Call, status_response};
 use crate::state::State;
-use crate::{aggregation, connect};
+use crate::{aggregation, connect, resource_metrics};
 
 const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
@@ -149,6 +149,9 @@ async fn answer(
             return aggregation::proxy(state, &remote, &identity, request).await;
         }
         let (mut parts, body) = request.into_parts();
+        if resource_metrics::serves(state, &uri_path) {
+            return Box::pin(resource_metrics::serve(state, parts.method, parts.uri)).await;
+        }
         let body = match parts.method {
             Method::GET | Method::HEAD => bytes::Bytes::new(),
             _ => body::read(body).await?,

@@ -10,4 +10,5 @@ mod proxy;
 mod serve;
 
 pub use discovery::subresources;
+pub use proxy::NODE_HEADER;
 pub use serve::{is_connect, read, serve};

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::admission::admit;
 use super::serve::{read, relay};
-use crate::chain::{Attributes, Path, ResourcePath};
+use crate::chain::{Attributes, Path, ResourcePath, authorization};
 use crate::logs::{choose_container, kubelet_refusal};
 use crate::registry::Query;
 use crate::state::State;
@@ -28,7 +28,7 @@ pub async fn serve(
 ) -> Result<Response<Body>, Status> {
     match *request.method() {
         Method::POST => {}
-        Method::GET => authorize_create(state, path, identity)?,
+        Method::GET => authorize_create(state, path, identity).await?,
         _ => return Err(Status::method_not_allowed()),
     }
     let options = options(&path.subresource, &Query::parse(request.uri().query()))?;
@@ -55,18 +55,14 @@ pub async fn serve(
 }
 
 /// A WebSocket begins with GET, yet the right to read must not open a shell.
-fn authorize_create(state: &State, path: &ResourcePath, identity: &Identity) -> Result<(), Status> {
+async fn authorize_create(
+    state: &State,
+    path: &ResourcePath,
+    identity: &Identity,
+) -> Result<(), Status> {
     let target = Path::Resource(path.clone());
     let attributes = Attributes { identity, verb: "create", path: &target, uri_path: "" };
-    if state.authorizer.allows(&attributes) {
-        return Ok(());
-    }
-    let pods = state.registry.kind("", "v1", "pods").ok_or_else(Status::no_such_resource)?;
-    let cause = format!(
-        "User {:?} cannot create resource \"pods/{}\" in API group \"\" in the namespace {:?}",
-        identity.user, path.subresource, path.namespace
-    );
-    Err(Status::forbidden(pods.target(&path.name), &cause))
+    authorization::require(state, &attributes).await
 }
 
 /// The query as an object. The kubelet's request is made from it alone, so that admission sees what runs.

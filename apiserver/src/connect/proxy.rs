@@ -21,7 +21,7 @@ use crate::outbound::{Destination, ServicePort, Tls};
 use crate::state::State;
 
 /// Names the node for a kubelet's server that has several.
-const NODE_HEADER: &str = "x-coracle-node";
+pub const NODE_HEADER: &str = "x-coracle-node";
 
 /// `[scheme:]name[:port]`, the name in the path.
 #[derive(Debug, PartialEq, Eq)]

@@ -88,6 +88,11 @@ impl Registry {
         self.change(&rows).await
     }
 
+    pub async fn serve_own_metrics(&self) {
+        let _rows = self.rows.lock().await;
+        self.served.store(Arc::new(self.served().with_own_metrics()));
+    }
+
     /// Sets or removes the aggregated API of an APIService.
     pub async fn serve_remote(&self, name: &str, remote: Option<Remote>) {
         let _rows = self.rows.lock().await;

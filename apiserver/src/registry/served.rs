@@ -21,6 +21,8 @@ pub struct Served {
     resources: OnceLock<HashMap<String, Vec<Arc<Kind>>>>,
     rows: Vec<Arc<Resource>>,
     remotes: Remotes,
+    /// True if the apiserver answers for `metrics.k8s.io` itself.
+    pub has_own_metrics: bool,
     /// Address of the server in `/api`.
     address: String,
     // Documents cost some milliseconds for all resources, which a start need not wait for.
@@ -57,7 +59,7 @@ impl Served {
             by_prefix.entry(prefix).or_insert_with(|| kind.clone());
             kinds.insert(key, kind);
         }
-        Self { kinds, rows, remotes: self.remotes.clone(), ..Self::at(self.address.clone()) }
+        Self { kinds, rows, remotes: self.remotes.clone(), ..self.emptied() }
     }
 
     /// The set with or without the aggregated API of an APIService.
@@ -68,7 +70,16 @@ impl Served {
             None => remotes.remove(name),
         };
         let (kinds, rows) = (self.kinds.clone(), self.rows.clone());
-        Self { kinds, rows, remotes, ..Self::at(self.address.clone()) }
+        Self { kinds, rows, remotes, ..self.emptied() }
+    }
+
+    pub fn with_own_metrics(&self) -> Self {
+        let (kinds, rows, remotes) = (self.kinds.clone(), self.rows.clone(), self.remotes.clone());
+        Self { kinds, rows, remotes, has_own_metrics: true, ..self.emptied() }
+    }
+
+    fn emptied(&self) -> Self {
+        Self { has_own_metrics: self.has_own_metrics, ..Self::at(self.address.clone()) }
     }
 
     pub fn remotes(&self) -> &Remotes {
@@ -99,7 +110,11 @@ impl Served {
 
     pub fn discovery(&self) -> &discovery::Documents {
         self.discovery.get_or_init(|| {
-            discovery::Documents::with_remotes(&self.rows, &self.remotes, &self.address)
+            let mut remotes = self.remotes.clone();
+            if self.has_own_metrics {
+                crate::resource_metrics::announce(&mut remotes);
+            }
+            discovery::Documents::with_remotes(&self.rows, &remotes, &self.address)
         })
     }
 

@@ -9,6 +9,7 @@ use certs::LiveTokenKeys;
 use certs::rotation::Expiry;
 use client::Connector;
 use ipnet::Ipv4Net;
+use kubelet_lite::RuntimeKind;
 use store::Embedded;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -75,6 +76,7 @@ impl ControlPlane {
             access: options.access.open_in(&data_dir.pki(), prefix, options.encrypt_secrets)?,
             kubelet_client_tls: Some(tls.kubelet_client.clone()),
             proxy_client_tls: Some(tls.proxy_client.clone()),
+            resource_metrics: !matches!(options.runtime, RuntimeKind::Hollow | RuntimeKind::None),
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
             certificate_ends: Some(certificate_ends(pki.endings)),
             ..apiserver::Config::new(

@@ -1,9 +1,9 @@
 //! Resource usage of the machine, its pods and their containers at one moment.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::pod::time::system_clock;
+use crate::pod::time::{NANOS_PER_SECOND, system_clock};
 use crate::runtime::{Container, ContainerState, Error, Runtime, Sandbox, SandboxState, Usage};
 
 /// Unit of `/proc/stat`: a hundredth of a second.
@@ -21,6 +21,29 @@ pub struct PodSample {
     pub sandbox: Sandbox,
     /// Those that run.
     pub containers: Vec<Container>,
+}
+
+/// The last samples, against which rates are computed.
+#[derive(Default)]
+pub struct History(Mutex<Vec<Arc<Sample>>>);
+
+impl History {
+    /// Least time between samples that are kept, and their longest life.
+    const SPACING: i64 = 10 * NANOS_PER_SECOND;
+    const LIFETIME: i64 = 45 * NANOS_PER_SECOND;
+
+    /// Notes a sample, and returns the oldest that has all its containers: perhaps itself.
+    pub fn baseline(&self, now: &Arc<Sample>) -> Arc<Sample> {
+        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.retain(|old| {
+            now.time - old.time < Self::LIFETIME
+                && now.usage.keys().all(|id| old.usage.contains_key(id))
+        });
+        if kept.last().is_none_or(|last| now.time - last.time >= Self::SPACING) {
+            kept.push(now.clone());
+        }
+        kept[0].clone()
+    }
 }
 
 impl Sample {

@@ -1,6 +1,7 @@
 //! `/stats/summary` and `/metrics/resource`: processor time and memory, read from cgroups on request.
 
 use std::fmt::Write;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
@@ -14,7 +15,7 @@ use crate::node::usage::{PodSample, Sample};
 use crate::pod::time::{NANOS_PER_SECOND, Time};
 use crate::runtime::Usage;
 
-/// Time between the two samples that give the summary's rates.
+/// Least time between the two samples that give the summary's rates.
 const WINDOW: Duration = Duration::from_millis(500);
 
 async fn sample(node: &NodeHandle) -> Result<Sample, Refusal> {
@@ -28,9 +29,13 @@ pub(super) async fn summary(
     headers: HeaderMap,
 ) -> Result<Json<Value>, Refusal> {
     let node = nodes.addressed(&headers)?;
-    let before = sample(node).await?;
-    tokio::time::sleep(WINDOW).await;
-    Ok(Json(summarize(&node.name, &before, &sample(node).await?)))
+    let mut now = Arc::new(sample(node).await?);
+    let before = node.samples.baseline(&now);
+    if now.time - before.time < WINDOW.as_nanos() as i64 {
+        tokio::time::sleep(WINDOW).await;
+        now = Arc::new(sample(node).await?);
+    }
+    Ok(Json(summarize(&node.name, &before, &now)))
 }
 
 fn summarize(name: &str, before: &Sample, now: &Sample) -> Value {
@@ -56,7 +61,8 @@ fn summarize(name: &str, before: &Sample, now: &Sample) -> Value {
         });
         stats(fields, &sandbox.id)
     });
-    json!({"node": stats(json!({"nodeName": name}), Sample::NODE), "pods": Value::from_iter(pods)})
+    json!({"node": stats(json!({"nodeName": name}), Sample::NODE), "pods": Value::from_iter(pods),
+        "window": format!("{seconds:.3}s")})
 }
 
 pub(super) async fn resource_metrics(
