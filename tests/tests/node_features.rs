@@ -78,15 +78,21 @@ fn a_running_pod_is_debugged_resized_and_measured() {
     assert!(cluster.kubectl(&["logs", "p", "-c", "d"]).ok().contains("1 /hello pause"));
 
     let proxy = tests::Proxy::start(&cluster);
-    let resize = |memory| {
+    let resize = |memory: &str| {
         let containers = ["a", "b"].map(|name| json!({"name": name, "resources": sized(memory)}));
         let patch = json!({"spec": {"containers": containers}}).to_string();
         let (path, kind) =
             ("/api/v1/namespaces/default/pods/p/resize", "application/strategic-merge-patch+json");
         assert_eq!(proxy.send("PATCH", path, kind, patch.as_bytes()).code, 200);
     };
-    resize("100Ti");
-    eventually("it is refused", || status("conditions[*].reason").contains("Infeasible"));
+    // All of the node's memory, of which another pod has some.
+    let other = json!({"spec": {"containers": [{"name": "o", "image": IMAGE, "resources": sized("64Mi")}]}});
+    cluster.kubectl(&["run", "o", "--image", IMAGE, "--overrides", &other.to_string()]).ok();
+    cluster.kubectl(&["wait", "--for=condition=Ready", "pod/o", "--timeout=80s"]).ok();
+    let all = cluster.field(&["nodes"], "{.items[0].status.allocatable.memory}");
+    let (number, unit) = all.split_at(all.trim_end_matches(char::is_alphabetic).len());
+    resize(&format!("{}{unit}", number.parse::<f64>().expect("a quantity") / 2.0));
+    eventually("it waits", || status("conditions[*].reason").contains("Deferred"));
     assert_eq!(status("containerStatuses[*].resources.limits.memory"), "64Mi 64Mi");
     resize("96Mi");
     eventually("it is resized", || {
