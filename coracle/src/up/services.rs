@@ -98,7 +98,7 @@ impl Services {
             return;
         };
         let [client, controller] = [proxy::USER, CONTROLLER]
-            .map(|user| (cluster.connector)(Identity::new(user, &["system:masters"])));
+            .map(|user| (cluster.connector)(Identity::new(user, &["system:authenticated"])));
         let tasks = &self.tasks;
         let notices = Notices::start(client.clone(), &host_name(), tasks.token());
         if !self.options.no_proxy {

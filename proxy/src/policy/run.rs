@@ -82,7 +82,10 @@ impl Enforcer {
             let listed = async { tokio::join!(cache.synced(), namespaces.synced()) };
             match stop.run_until_cancelled(timeout(LIST_TIMEOUT, listed)).await {
                 None => return,
-                Some(Err(_)) => self.report(Some("it cannot list pods and namespaces".to_owned())),
+                Some(Err(_)) => self.report(Some(
+                    "it cannot list pods; bind the ClusterRole coracle:network-policy to it"
+                        .to_owned(),
+                )),
                 Some(Ok(_)) => {
                     let (script, names) =
                         (self.script(&pods, &namespaces), self.cluster.names.clone());
