@@ -59,6 +59,9 @@ pub struct Options {
     /// File that tells CNI plug-ins this host's range
     #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH)]
     subnet_file: PathBuf,
+    /// Password of the sessions of the back end bgp (TCP-MD5)
+    #[arg(long, value_name = "FILE")]
+    bgp_password_file: Option<PathBuf>,
     /// Write 10-flannel.conflist there, for the CNI plug-ins `coracle` and `portmap`
     #[arg(long, value_name = "DIR")]
     cni_conf_dir: Option<PathBuf>,
@@ -111,6 +114,7 @@ impl Options {
             interfaces,
             public_ip: self.public_ip,
             subnet_file: self.subnet_file.clone(),
+            bgp_password_file: self.bgp_password_file.clone(),
         }
     }
 

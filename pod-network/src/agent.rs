@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::Error;
+use crate::bgp::Speaker;
 use crate::datapath::Datapath;
 use crate::plan::{View, plan};
 
@@ -29,6 +30,7 @@ pub struct Config {
     /// Address at which others reach this host, if it is not that interface's.
     pub public_ip: Option<Ipv4Addr>,
     pub subnet_file: PathBuf,
+    pub bgp_password_file: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug)]
@@ -66,6 +68,7 @@ pub async fn run(
         .inspect_err(|error| tracing::warn!(%error, "routes that others delete are not restored"));
     let (mut datapath, mut backoff, mut told) =
         (Datapath::new(config), Backoff::new(RETRY), Vec::new());
+    let mut speaker = Speaker::new(config.bgp_password_file.clone(), changed.clone());
     loop {
         let mut problems = Vec::new();
         let Some(read) =
@@ -76,6 +79,7 @@ pub async fn run(
         // Not cancelled halfway: a new tunnel has to get the alias by which it is removed.
         let result = match read {
             Ok((view, underlay)) => {
+                speaker.apply(&view, underlay.address, &mut problems);
                 datapath.apply(&view, &underlay, plan(&view, &underlay, &mut problems)).await
             }
             Err(error) => Err(error),

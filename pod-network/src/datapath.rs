@@ -31,7 +31,7 @@ impl<'a> Datapath<'a> {
         underlay: &Underlay,
         hops: Hops,
     ) -> Result<(), Error> {
-        let View { conf, subnet, .. } = *view;
+        let View { ref conf, subnet, .. } = *view;
         let (owner, source, masquerades) = match &self.config.role {
             Role::Kubelet { bridge, .. } => (bridge.as_str(), Some(ipam::gateway(subnet)), true),
             Role::Daemon { masquerades } => (DAEMON, None, *masquerades),

@@ -116,14 +116,17 @@ impl Nodes<'_> {
     }
 
     fn net_conf(&mut self, subnet: Ipv4Net, problems: &mut Vec<String>) -> Result<NetConf, Error> {
-        let text =
-            match (&self.cluster.file, self.config_maps.find(NAMESPACE, CONFIG_MAP), self.conf.0) {
-                (Some(path), ..) => textfile::read(path).map_err(|error| error.to_string()),
-                (None, None, Some(kept)) => return Ok(kept),
-                (None, map, _) => map
-                    .and_then(|map| map.data.as_ref()?.get(KEY).cloned())
-                    .ok_or_else(|| format!("missing from the ConfigMap {NAMESPACE}/{CONFIG_MAP}")),
-            };
+        let text = match (
+            &self.cluster.file,
+            self.config_maps.find(NAMESPACE, CONFIG_MAP),
+            &self.conf.0,
+        ) {
+            (Some(path), ..) => textfile::read(path).map_err(|error| error.to_string()),
+            (None, None, Some(kept)) => return Ok(kept.clone()),
+            (None, map, _) => map
+                .and_then(|map| map.data.as_ref()?.get(KEY).cloned())
+                .ok_or_else(|| format!("missing from the ConfigMap {NAMESPACE}/{CONFIG_MAP}")),
+        };
         self.conf.update(
             KEY,
             text.and_then(|text| NetConf::parse(&text)?.for_node(subnet)),

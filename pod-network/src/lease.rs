@@ -39,7 +39,7 @@ impl Lease {
                 let mac = vtep_mac(subnet).map(|byte| format!("{byte:02x}")).join(":");
                 json!({"VNI": vxlan.vni, "VtepMAC": mac})
             }
-            Backend::HostGateway | Backend::Udp { .. } => Value::Null,
+            Backend::HostGateway | Backend::Udp { .. } | Backend::Bgp { .. } => Value::Null,
         };
         Self { public_ip, backend_type: backend.name().to_owned(), backend_data }
     }

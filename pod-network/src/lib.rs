@@ -10,6 +10,7 @@
 //! configuration or a route of the host changes.
 
 mod agent;
+mod bgp;
 pub mod bootstrap;
 mod datapath;
 mod error;

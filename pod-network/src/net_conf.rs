@@ -1,26 +1,31 @@
 //! flannel's `net-conf.json`.
 
 use std::net::Ipv4Addr;
-use std::num::NonZeroU16;
+use std::num::{NonZeroU16, NonZeroU32};
 
 use ipnet::Ipv4Net;
 use network::overlay::Vxlan;
 use serde::Deserialize;
 
 use crate::Error;
+use crate::bgp::Router;
 
 const VXLAN: Vxlan = Vxlan { vni: 1, port: 8472 };
 const UDP_PORT: u16 = 8285;
+/// The first private AS number.
+const ASN: u32 = 64512;
+const MAX_ROUTERS: usize = 256;
 /// `flannel.<VNI>` must fit the 15 characters of an interface's name.
 const MAX_VNI: u32 = 9_999_999;
 const MTUS: std::ops::RangeInclusive<u32> = 576..=65535;
 /// Longest prefix of a node's range.
 const MAX_SUBNET_LEN: u8 = 29;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetConf {
     pub network: Ipv4Net,
     pub backend: Backend,
+    pub routers: Vec<Router>,
     /// In place of the MTU of the host's interface.
     pub mtu: Option<u32>,
     subnet_len: Option<u8>,
@@ -33,6 +38,7 @@ pub enum Backend {
     Vxlan { vxlan: Vxlan, direct_routing: bool },
     HostGateway,
     Udp { port: u16 },
+    Bgp { asn: u32 },
 }
 
 #[derive(Deserialize)]
@@ -58,6 +64,10 @@ struct BackendDocument {
     vni: Option<u32>,
     port: Option<NonZeroU16>,
     direct_routing: Option<bool>,
+    #[serde(rename = "ASN")]
+    asn: Option<NonZeroU32>,
+    #[serde(default)]
+    peers: Vec<Router>,
     #[serde(rename = "MTU")]
     mtu: Option<u32>,
 }
@@ -65,7 +75,15 @@ struct BackendDocument {
 impl NetConf {
     pub fn vxlan(network: Ipv4Net) -> Self {
         let backend = Backend::Vxlan { vxlan: VXLAN, direct_routing: false };
-        Self { network, backend, mtu: None, subnet_len: None, subnet_min: None, subnet_max: None }
+        Self {
+            network,
+            backend,
+            routers: Vec::new(),
+            mtu: None,
+            subnet_len: None,
+            subnet_min: None,
+            subnet_max: None,
+        }
     }
 
     pub fn parse(text: &str) -> Result<Self, String> {
@@ -74,8 +92,15 @@ impl NetConf {
             serde_path_to_error::deserialize(&mut json).map_err(|error| error.to_string())?;
         json.end().map_err(|error| error.to_string())?;
         let (network, mtu) = (network.trunc(), backend.mtu);
-        let conf =
-            Self { network, backend: backend.check()?, mtu, subnet_len, subnet_min, subnet_max };
+        let conf = Self {
+            network,
+            backend: backend.check()?,
+            routers: backend.peers,
+            mtu,
+            subnet_len,
+            subnet_min,
+            subnet_max,
+        };
         if !(network.prefix_len() + 1..=MAX_SUBNET_LEN).contains(&conf.subnet_len()) {
             return Err(format!(
                 "Network {network} must hold two ranges of SubnetLen, which is {MAX_SUBNET_LEN} at most"
@@ -121,22 +146,33 @@ impl BackendDocument {
             return Err(format!("Backend.MTU must be in {MTUS:?}"));
         }
         let (port, vni) = (self.port.map(NonZeroU16::get), self.vni.unwrap_or(VXLAN.vni));
-        let has_vxlan_options = self.vni.is_some() || self.direct_routing.is_some();
-        match self.kind.as_deref().unwrap_or("udp") {
+        let kind = self.kind.as_deref().unwrap_or("udp");
+        for (field, is_given, kinds) in [
+            ("VNI", self.vni.is_some(), &["vxlan"][..]),
+            ("DirectRouting", self.direct_routing.is_some(), &["vxlan"]),
+            ("Port", port.is_some(), &["vxlan", "udp"]),
+            ("ASN", self.asn.is_some(), &["bgp"]),
+            ("Peers", !self.peers.is_empty(), &["bgp"]),
+        ] {
+            if is_given && !kinds.contains(&kind) {
+                return Err(format!("Backend.{field} is for {} only", kinds.join(" and ")));
+            }
+        }
+        match kind {
             "vxlan" if vni > MAX_VNI => Err(format!("Backend.VNI is {MAX_VNI} at most")),
             "vxlan" => Ok(Backend::Vxlan {
                 vxlan: Vxlan { vni, port: port.unwrap_or(VXLAN.port) },
                 direct_routing: self.direct_routing.unwrap_or(false),
             }),
-            "host-gw" | "udp" if has_vxlan_options => {
-                Err("Backend.VNI and DirectRouting are for vxlan only".to_owned())
+            "bgp" if !(1..=MAX_ROUTERS).contains(&self.peers.len()) => {
+                Err(format!("bgp needs 1 to {MAX_ROUTERS} Backend.Peers"))
             }
-            "host-gw" if port.is_some() => Err("host-gw has no Backend.Port".to_owned()),
+            "bgp" => Ok(Backend::Bgp { asn: self.asn.map_or(ASN, NonZeroU32::get) }),
             "host-gw" => Ok(Backend::HostGateway),
             "udp" => Ok(Backend::Udp { port: port.unwrap_or(UDP_PORT) }),
-            other => {
-                Err(format!("Backend.Type {other:?} is not supported: use vxlan, host-gw or udp"))
-            }
+            other => Err(format!(
+                "Backend.Type {other:?} is not supported: use vxlan, host-gw, udp or bgp"
+            )),
         }
     }
 }
@@ -147,6 +183,7 @@ impl Backend {
             Self::Vxlan { .. } => "vxlan",
             Self::HostGateway => "host-gw",
             Self::Udp { .. } => "udp",
+            Self::Bgp { .. } => "bgp",
         }
     }
 
@@ -154,7 +191,7 @@ impl Backend {
     pub fn overhead(self) -> u32 {
         match self {
             Self::Vxlan { .. } => 50,
-            Self::HostGateway => 0,
+            Self::HostGateway | Self::Bgp { .. } => 0,
             Self::Udp { .. } => 28,
         }
     }
@@ -170,8 +207,8 @@ impl InForce {
         read: Result<NetConf, String>,
         problems: &mut Vec<String>,
     ) -> Result<NetConf, Error> {
-        match (read, self.0) {
-            (Ok(conf), _) => Ok(*self.0.insert(conf)),
+        match (read, self.0.clone()) {
+            (Ok(conf), _) => Ok(self.0.insert(conf).clone()),
             (Err(reason), Some(kept)) => {
                 problems
                     .push(format!("{origin}: {reason}; {} stays in force", kept.backend.name()));
@@ -206,7 +243,7 @@ mod tests {
             (",", "line 1"),
             (r#", "EnableIPv6": true"#, "EnableIPv6"),
             (r#", "SubnetLen": 16"#, "SubnetLen"),
-            (r#", "Backend": {"Type": "wireguard"}"#, "use vxlan, host-gw or udp"),
+            (r#", "Backend": {"Type": "wireguard"}"#, "use vxlan, host-gw, udp or bgp"),
             (r#", "Backend": {"Type": "vxlan", "Port": 0}"#, "Backend.Port"),
             (r#", "Backend": {"Type": "vxlan", "MTU": 9}"#, "Backend.MTU"),
             (r#", "Backend": {"Type": "udp", "VNI": 2}"#, "for vxlan only"),

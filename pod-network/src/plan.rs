@@ -30,7 +30,7 @@ pub fn plan(view: &View, underlay: &Underlay, problems: &mut Vec<String>) -> Hop
         match check_range(view, &hops, peer.subnet)
             .and_then(|()| hop(view.conf.backend, underlay, peer))
         {
-            Ok(hop) => drop(hops.insert(peer.subnet, hop)),
+            Ok(hop) => hops.extend(hop.map(|hop| (peer.subnet, hop))),
             Err(reason) => {
                 problems.push(format!("no route to node {} ({}): {reason}", peer.name, peer.subnet))
             }
@@ -56,28 +56,29 @@ fn check_range(view: &View, hops: &Hops, subnet: Ipv4Net) -> Result<(), String> 
     }
 }
 
+/// `None` leaves the peer to the host's router.
 fn hop(
     backend: Backend,
     underlay: &Underlay,
     Peer { lease, .. }: &Peer,
-) -> Result<NextHop, String> {
-    let host = lease.public_ip;
-    let is_on_link = underlay.on_link.iter().any(|range| range.contains(&host));
-    match backend {
-        _ if lease.backend_type != backend.name() => {
-            Err(format!("it has not changed to the back end {}", backend.name()))
-        }
-        Backend::HostGateway | Backend::Vxlan { direct_routing: true, .. } if is_on_link => {
-            Ok(NextHop::Direct(host))
-        }
-        Backend::HostGateway => {
-            Err(format!("{host} is behind a router; use vxlan with DirectRouting"))
-        }
-        Backend::Vxlan { .. } => {
-            Ok(NextHop::Vxlan { host, mac: lease.vtep_mac().ok_or("it has no VtepMAC")? })
-        }
-        Backend::Udp { .. } => Ok(NextHop::Tun(host)),
+) -> Result<Option<NextHop>, String> {
+    if lease.backend_type != backend.name() {
+        return Err(format!("it has not changed to the back end {}", backend.name()));
     }
+    let host = lease.public_ip;
+    let direct =
+        underlay.on_link.iter().any(|range| range.contains(&host)).then_some(NextHop::Direct(host));
+    Ok(match backend {
+        Backend::Bgp { .. } => direct,
+        Backend::HostGateway | Backend::Vxlan { direct_routing: true, .. } if direct.is_some() => {
+            direct
+        }
+        Backend::HostGateway => return Err(format!("{host} is behind a router; use vxlan or bgp")),
+        Backend::Vxlan { .. } => {
+            Some(NextHop::Vxlan { host, mac: lease.vtep_mac().ok_or("it has no VtepMAC")? })
+        }
+        Backend::Udp { .. } => Some(NextHop::Tun(host)),
+    })
 }
 
 #[cfg(test)]

@@ -257,3 +257,34 @@ fn hosts_without_kubernetes_lease_their_ranges_in_etcd() {
         [true, true, true, false]
     );
 }
+
+#[test]
+fn a_stock_bird_learns_the_range_of_a_node() {
+    let (router, files) = (Namespace::host(2), directory());
+    let cluster = Up::bare().arg("--cluster-cidr=10.5.0.0/16").start();
+    let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}});
+    cluster.kubectl_with(&["create", "-f", "-"], &node.to_string()).ok();
+    let config = format!(
+        "router id 198.51.100.2; protocol device {{}} protocol kernel {{ ipv4 {{ export all; }}; }}
+         protocol bgp {{ local as 65000; neighbor {HOST_ADDRESS} as 64512; passive; error wait time 0, 0;
+                         ipv4 {{ import all; export none; }}; }}"
+    );
+    fs::write(files.path().join("bird.conf"), config).expect("writable");
+    let mut bird = Command::new(tests::require_tool("bird"));
+    bird.current_dir(&files).args(["-f", "-c", "bird.conf", "-s", "bird.socket"]);
+    let _bird = router.enter(|| Follow::start(bird));
+    let start = |asn: u32| {
+        let backend = json!({"Type": "bgp", "Peers": [{"Address": "198.51.100.2", "ASN": asn}]});
+        let conf = json!({"Network": "10.5.0.0/16", "Backend": backend});
+        fs::write(files.path().join("conf"), conf.to_string()).expect("writable");
+        let line = "network -kube-subnet-mgr -node-name n -net-config-path conf -subnet-file env";
+        let mut flanneld = command(&files, line);
+        flanneld.arg("-kubeconfig-file").arg(cluster.kubeconfig());
+        Follow::start(flanneld)
+    };
+    let mistaken = start(65001);
+    shows("it is in AS 65000", || cluster.field(&["node", "n"], "{.status.conditions[*].message}"));
+    drop(mistaken);
+    let _flanneld = start(65000);
+    router.enter(|| shows(&format!("10.5.0.0/24 via {HOST_ADDRESS}"), || ip("route")));
+}

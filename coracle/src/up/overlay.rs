@@ -37,6 +37,9 @@ pub struct NetworkOptions {
     /// File that tells the node's range once the cluster spans hosts
     #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH, conflicts_with = "cni_conf_dir")]
     subnet_file: PathBuf,
+    /// Password of the sessions of the back end bgp (TCP-MD5)
+    #[arg(long, value_name = "FILE", conflicts_with = "cni_conf_dir")]
+    bgp_password_file: Option<PathBuf>,
 }
 
 impl NetworkOptions {
@@ -47,10 +50,12 @@ impl NetworkOptions {
 }
 
 pub fn cluster_cidr(text: &str) -> Result<Ipv4Net, String> {
+    let range = Some(range_for_nodes(text)?).filter(|range| !overlaps(range, &SERVICE_CIDR));
+    range.ok_or_else(|| format!("it overlaps the Services' {SERVICE_CIDR}"))
+}
+
+pub fn range_for_nodes(text: &str) -> Result<Ipv4Net, String> {
     match text.parse::<Ipv4Net>() {
-        Ok(range) if overlaps(&range, &SERVICE_CIDR) => {
-            Err(format!("it overlaps the Services' {SERVICE_CIDR}"))
-        }
         Ok(range) if (MIN_PREFIX_LEN..=NODE_PREFIX_LEN).contains(&range.prefix_len()) => {
             Ok(range.trunc())
         }
@@ -76,6 +81,7 @@ impl Overlay {
                 interfaces: interfaces.map(|address| address.to_string()).into(),
                 public_ip: if let IpAddr::V4(address) = address { Some(address) } else { None },
                 subnet_file: options.subnet_file.clone(),
+                bgp_password_file: options.bgp_password_file.clone(),
             })
         })
     }

@@ -20,6 +20,8 @@ use crate::server::{Environment, OpenSocket, Page, Server};
 
 /// The zone of the default Corefile.
 pub const DOMAIN: &str = "cluster.local";
+/// Time for the first lists, after which the log tells what is awaited.
+const SYNC_NOTICE: Duration = Duration::from_secs(20);
 const RETRY: Bounds = Bounds { base: Duration::from_millis(200), max: Duration::from_secs(60) };
 
 pub struct Config {
@@ -75,7 +77,10 @@ impl Addon {
                     changed.notify_one();
                 }
             });
-            cache.synced().await;
+            if tokio::time::timeout(SYNC_NOTICE, cache.synced()).await.is_err() {
+                tracing::warn!("the cluster has no DNS yet: check the role system:coredns");
+                cache.synced().await;
+            }
         }
         let mut backoff = Backoff::new(RETRY);
         loop {
