@@ -47,6 +47,7 @@ mod service_account;
 mod service_cidr;
 mod stateful_set;
 mod storage_protection;
+mod token_secret;
 mod volume;
 mod write;
 

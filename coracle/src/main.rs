@@ -18,6 +18,7 @@ mod flanneld;
 mod go_flags;
 mod image;
 mod insecure_port;
+mod kube_proxy;
 mod kubelet;
 mod logging;
 mod program;

@@ -44,6 +44,10 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if name == "kubelet" {
         return run_kubelet(arguments);
     }
+    if name == "kube-proxy" {
+        let command = ["coracle", "proxy"].map(OsString::from);
+        return run(command.into_iter().chain(arguments.into_iter().skip(1)).collect());
+    }
     if name == "kube-apiserver" {
         return run_apiserver(arguments);
     }
@@ -94,6 +98,7 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::ControllerManager(options) => crate::component::run_controllers(*options),
         Command::Scheduler(options) => crate::component::run_scheduler(*options),
         Command::Explain(arguments) => crate::explain::run(&arguments),
+        Command::Proxy(options) => crate::kube_proxy::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
         Command::Token(arguments) => token::run(&arguments),
         Command::Dns(options) => crate::coredns::run(&options),

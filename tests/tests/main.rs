@@ -16,5 +16,7 @@ mod pod_network;
 mod pods;
 mod readme;
 mod rootless;
+mod security;
+mod services;
 mod survival;
 mod workloads;

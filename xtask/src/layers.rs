@@ -9,7 +9,7 @@ use anyhow::{Context, bail};
 use serde::Deserialize;
 
 /// Each crate with the workspace crates that it may use. `ARCHITECTURE.md` gives the reasons.
-const MAY_USE: [(&str, &[&str]); 26] = [
+const MAY_USE: &[(&str, &[&str])] = &[
     ("textfile", &[]),
     ("api", &[]),
     ("cel", &["api"]),
@@ -30,6 +30,7 @@ const MAY_USE: [(&str, &[&str]); 26] = [
     ("controller-manager", &["api", "cel", "certs", "client"]),
     ("scheduler", &["api", "client"]),
     ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
+    ("proxy", &["api", "certs", "client", "http-server", "network"]),
     ("ctl", &["certs", "store-proto", "textfile"]),
     (
         "coracle",
@@ -45,6 +46,7 @@ const MAY_USE: [(&str, &[&str]); 26] = [
             "kubelet-lite",
             "network",
             "pod-network",
+            "proxy",
             "scheduler",
             "store",
             "textfile",

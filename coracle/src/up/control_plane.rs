@@ -69,8 +69,10 @@ impl ControlPlane {
     ) -> anyhow::Result<Self> {
         let Sockets { node_address, apiserver: listener, insecure, etcd } = sockets;
         let port = listener.local_addr()?.port();
+        let prefix = &options.etcd.etcd_prefix;
         let config = apiserver::Config {
             plugins: options.admission.chosen()?,
+            access: options.access.open_in(&data_dir.pki(), prefix, options.encrypt_secrets)?,
             kubelet_client_tls: Some(tls.kubelet_client.clone()),
             proxy_client_tls: Some(tls.proxy_client.clone()),
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),

@@ -8,6 +8,7 @@ use certs::x509::KeyAlgorithm;
 use kubelet_lite::RuntimeKind;
 
 use crate::admission_plugins::AdmissionPlugins;
+use crate::apiserver::AccessOptions;
 use crate::etcd::EtcdOptions;
 use crate::exit::Usage;
 use crate::insecure_port::InsecurePort;
@@ -58,6 +59,8 @@ pub struct Options {
     #[command(flatten)]
     pub workloads: super::workloads::Workloads,
     #[command(flatten)]
+    pub services: super::services::ServiceOptions,
+    #[command(flatten)]
     pub insecure: InsecurePort,
     #[command(flatten)]
     pub admission: AdmissionPlugins,
@@ -81,6 +84,11 @@ pub struct Options {
     /// Keep the store in memory only: all data is lost when the process ends
     #[arg(long)]
     pub memory: bool,
+    #[command(flatten)]
+    pub access: AccessOptions,
+    /// Encrypt Secrets in the store from now on, with a key in <data-dir>/pki/encryption.yaml
+    #[arg(long, conflicts_with = "encryption_provider_config")]
+    pub encrypt_secrets: bool,
 }
 
 impl Options {
