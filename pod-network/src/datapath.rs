@@ -93,7 +93,11 @@ impl<'a> Datapath<'a> {
             Role::Daemon { masquerades: false } => nat::remove_table(&Names::of(DAEMON))?,
             Role::Kubelet { .. } => {}
         }
-        certs::write_public(&self.config.subnet_file, env.to_string().as_bytes())?;
+        // A bare file name has no directory to sync.
+        certs::write_public(
+            &std::path::Path::new(".").join(&self.config.subnet_file),
+            env.to_string().as_bytes(),
+        )?;
         self.written = Some(env);
         tracing::info!("pod network: {} of {} is up, MTU {}", env.subnet, env.network, env.mtu);
         Ok(())

@@ -23,7 +23,7 @@ pub enum Error {
     Raced(Ipv4Net),
     #[error("cannot relay packets at {0}: {1}; choose another Backend.Port")]
     Relay(SocketAddrV4, std::io::Error),
-    #[error(transparent)]
+    #[error("{0}: choose another --subnet-file")]
     File(#[from] certs::Error),
     #[error(transparent)]
     Kernel(#[from] network::Error),

@@ -76,7 +76,7 @@ impl Joined {
     fn new(cluster: &Cluster) -> Self {
         let (host, directory) = (Namespace::host(2), directory());
         let mut token = command(&directory, "token create --print-kubeconfig");
-        let kubeconfig = run(token.env("KUBECONFIG", cluster.kubeconfig()), "").ok();
+        let kubeconfig = run(token.arg("--kubeconfig").arg(cluster.kubeconfig()), "").ok();
         fs::write(directory.path().join("join"), kubeconfig.replace("127.0.0.1", HOST_ADDRESS))
             .expect("writable");
         Self { host, directory, kubelet: None }
@@ -188,7 +188,7 @@ fn the_kubelet_runs_stock_plug_ins_and_ours() {
     let container = json!({"name": "a", "image": "coracle/hello:1", "ports": [{"containerPort": 8080, "hostPort": 80}]});
     kubectl(
         &cluster,
-        &format!("run a --image=- --overrides={}", json!({"spec": {"containers": [container]}})),
+        &format!("run a --image=a --overrides={}", json!({"spec": {"containers": [container]}})),
     )
     .ok();
     let lease = files.path().join("net").join(running(&cluster, "a").0);
