@@ -162,22 +162,19 @@ impl Graph {
             }
         }
         for owner in new {
-            // An owner that is gone has no further event that would bring up a late dependent.
-            let is_doubtful = self.nodes.get(&owner.uid).is_some_and(|node| !node.observed);
-            let node = self.nodes.entry(owner.uid.clone()).or_insert_with(|| {
-                // The owner was never observed: a worker must check if it exists.
-                work.push(Work::AttemptToDelete(owner.uid.clone()));
-                Node {
-                    identity: owner.identity.clone(),
-                    owners: Vec::new(),
-                    dependents: HashSet::new(),
-                    state: State::default(),
-                    observed: false,
-                }
+            let node = self.nodes.entry(owner.uid.clone()).or_insert_with(|| Node {
+                identity: owner.identity.clone(),
+                owners: Vec::new(),
+                dependents: HashSet::new(),
+                state: State::default(),
+                observed: false,
             });
             let is_new = node.dependents.insert(uid.clone());
-            let is_misnamed = !same_object(&node.identity, &owner.identity);
-            if is_new && (is_doubtful || is_misnamed || node.state.foreground) {
+            // The owner was never observed or is gone: a worker must check if it exists.
+            if is_new && !node.observed {
+                work.push(Work::AttemptToDelete(owner.uid.clone()));
+            }
+            if is_new && (!same_object(&node.identity, &owner.identity) || node.state.foreground) {
                 work.push(Work::AttemptToDelete(uid.clone()));
             }
         }
@@ -347,10 +344,11 @@ mod tests {
     fn an_unobserved_owner_is_checked() {
         let mut graph = TestGraph(Graph::default());
         assert_eq!(graph.observe(&item("b", &[("a", false)])), ["attempt to delete a"]);
-        assert_eq!(graph.observe(&item("c", &[("a", false)])), [""; 0]);
+        assert_eq!(graph.observe(&item("c", &[("a", false)])), ["attempt to delete a"]);
         // It exists after all.
         assert_eq!(graph.observe(&item("a", &[])), [""; 0]);
         assert_eq!(graph.delete("a"), ["attempt to delete b", "attempt to delete c"]);
+        assert_eq!(graph.observe(&item("late", &[("a", false)])), ["attempt to delete a"]);
     }
 
     #[test]
