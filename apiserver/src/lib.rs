@@ -13,6 +13,7 @@
 pub mod access;
 pub mod admission;
 mod aggregation;
+mod audit;
 mod authn;
 mod authz;
 mod bootstrap;
@@ -25,6 +26,8 @@ mod connect;
 mod definitions;
 pub mod discovery;
 mod encoding;
+mod encryption;
+mod flow_control;
 mod health;
 mod kinds;
 mod listener;

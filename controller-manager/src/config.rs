@@ -17,6 +17,8 @@ pub struct Config {
     pub root_ca: Option<watch::Receiver<String>>,
     /// Signing authority for approved certificate requests. `None` leaves them unsigned.
     pub signing: Option<Signing>,
+    /// Range from which Nodes get their `spec.podCIDR`, as soon as it is `Some` (`--cluster-cidr`).
+    pub cluster_cidr: watch::Sender<Option<ipnet::Ipv4Net>>,
     pub timings: Timings,
     /// The built-in provisioner. `None` leaves all provisioning to others.
     pub local_volumes: Option<crate::LocalVolumes>,
@@ -29,6 +31,7 @@ impl Config {
             connector,
             root_ca: None,
             signing: None,
+            cluster_cidr: watch::Sender::default(),
             timings: Timings::default(),
             local_volumes: None,
             clock: Arc::new(SystemClock::default()),

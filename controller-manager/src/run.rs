@@ -42,6 +42,7 @@ pub async fn run(config: Config, cancel: CancellationToken) {
     };
     let caches = &context.caches;
     start(Box::pin(service_account::run(context.clone())));
+    start(Box::pin(crate::token_secret::run(context.clone(), reader(), config.root_ca.clone())));
     if let Some(pem) = config.root_ca {
         start(Box::pin(root_ca::run(context.clone(), pem)));
     }
@@ -63,6 +64,7 @@ pub async fn run(config: Config, cancel: CancellationToken) {
     start(Box::pin(crate::policy_status::run(context.clone())));
     start(Box::pin(crate::service_cidr::run(context.clone())));
     start(Box::pin(storage_protection::run(context.clone())));
+    start(Box::pin(crate::node_ipam::run(context.clone(), config.cluster_cidr.subscribe())));
     start(Box::pin(node_lifecycle::run_monitor(context.clone())));
     start(Box::pin(node_lifecycle::run_eviction(context.clone())));
     start(Box::pin(deployment::run(context.clone())));

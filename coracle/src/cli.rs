@@ -57,6 +57,11 @@ pub enum Command {
     /// Also under the name `kubelet`. With a bootstrap token in the bootstrap kubeconfig it requests
     /// its certificates from the cluster, and renews them; a restart uses those that it has.
     Kubelet(Box<kubelet::Options>),
+    /// Run the service proxy alone
+    ///
+    /// Also under the name `kube-proxy`, with that program's flags and configuration file. Its rules stay
+    /// when it ends, until `--cleanup`.
+    Proxy(crate::kube_proxy::Options),
     /// Create, sign, inspect, revoke and serve certificates, as CFSSL does
     ///
     /// Also under the names `cfssl` and `cfssljson`, by a link to this binary. `coracle certs --help`
@@ -67,6 +72,10 @@ pub enum Command {
     ///
     /// Also under the name `coredns`, with that program's flags. SIGUSR1 reads the Corefile again.
     Dns(crate::coredns::Options),
+    /// Run the pod network between hosts alone, for pods that CNI plug-ins attach
+    ///
+    /// Also under the name `flanneld`. `up` and `kubelet` have it built in.
+    Network(Box<crate::flanneld::Options>),
     /// Create, list and delete bootstrap tokens, with which nodes join
     Token(token::Arguments),
     /// Import, list and remove the container images of the node

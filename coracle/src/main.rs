@@ -14,9 +14,11 @@ mod coredns;
 mod etcd;
 mod exit;
 mod explain;
+mod flanneld;
 mod go_flags;
 mod image;
 mod insecure_port;
+mod kube_proxy;
 mod kubelet;
 mod logging;
 mod program;
@@ -43,6 +45,9 @@ fn main() -> ExitCode {
     }
     if arguments.get(1).is_some_and(|first| first == clean::REAPER) {
         return clean::run_reaper(arguments.into_iter().skip(2));
+    }
+    if network::cni::is_plugin_call() {
+        return network::cni::plugin_main();
     }
     broken_pipe::install();
     program::run(arguments)

@@ -9,7 +9,7 @@ use anyhow::{Context, bail};
 use serde::Deserialize;
 
 /// Each crate with the workspace crates that it may use. `ARCHITECTURE.md` gives the reasons.
-const MAY_USE: [(&str, &[&str]); 25] = [
+const MAY_USE: &[(&str, &[&str])] = &[
     ("textfile", &[]),
     ("api", &[]),
     ("cel", &["api"]),
@@ -26,9 +26,11 @@ const MAY_USE: [(&str, &[&str]); 25] = [
     ("client", &["api", "certs", "textfile"]),
     ("apiserver", &["api", "cel", "certs", "http-server", "store", "textfile"]),
     ("dns", &["certs", "client", "http-server", "textfile"]),
+    ("pod-network", &["certs", "client", "network", "store", "textfile"]),
     ("controller-manager", &["api", "cel", "certs", "client"]),
     ("scheduler", &["api", "client"]),
     ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
+    ("proxy", &["api", "certs", "client", "http-server", "network"]),
     ("ctl", &["certs", "store-proto", "textfile"]),
     (
         "coracle",
@@ -43,6 +45,8 @@ const MAY_USE: [(&str, &[&str]); 25] = [
             "dns",
             "kubelet-lite",
             "network",
+            "pod-network",
+            "proxy",
             "scheduler",
             "store",
             "textfile",
