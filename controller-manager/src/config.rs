@@ -20,6 +20,8 @@ pub struct Config {
     /// Range from which Nodes get their `spec.podCIDR`, as soon as it is `Some` (`--cluster-cidr`).
     pub cluster_cidr: watch::Sender<Option<ipnet::Ipv4Net>>,
     pub timings: Timings,
+    /// Controllers that do not run; see [`unselected`](crate::unselected).
+    pub disabled: Vec<&'static str>,
     /// The built-in provisioner. `None` leaves all provisioning to others.
     pub local_volumes: Option<crate::LocalVolumes>,
     pub clock: Arc<dyn Clock>,
@@ -34,6 +36,7 @@ impl Config {
             cluster_cidr: watch::Sender::default(),
             timings: Timings::default(),
             local_volumes: None,
+            disabled: Vec::new(),
             clock: Arc::new(SystemClock::default()),
         }
     }

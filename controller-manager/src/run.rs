@@ -6,10 +6,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::Config;
 use crate::context::{Caches, Context};
-use crate::{
-    bootstrap_token, certificates, deployment, endpoints, garbage_collector, namespace,
-    node_lifecycle, pod_gc, replicaset, root_ca, service_account, storage_protection,
-};
+use crate::controllers::CONTROLLERS;
 
 /// Identity that fills the shared caches, as for upstream's informers.
 pub(crate) fn reader() -> Identity {
@@ -28,60 +25,19 @@ pub async fn run(config: Config, cancel: CancellationToken) {
     let _guard = cancel.clone().drop_guard();
     let context = Context {
         caches: Caches::start(&(config.connector)(reader()), &cancel),
-        connector: config.connector,
-        clock: config.clock,
+        connector: config.connector.clone(),
+        clock: config.clock.clone(),
         timings: config.timings,
         cancel: cancel.clone(),
     };
     let mut tasks = JoinSet::new();
-    let mut start = |controller: futures::future::BoxFuture<'static, ()>| {
-        let cancel = cancel.clone();
-        tasks.spawn(async move {
-            cancel.run_until_cancelled(controller).await;
-        });
-    };
-    let caches = &context.caches;
-    start(Box::pin(service_account::run(context.clone())));
-    start(Box::pin(crate::token_secret::run(context.clone(), reader(), config.root_ca.clone())));
-    if let Some(pem) = config.root_ca {
-        start(Box::pin(root_ca::run(context.clone(), pem)));
+    for (name, start) in CONTROLLERS {
+        if !config.disabled.contains(name)
+            && let Some(controller) = start(context.clone(), &config)
+        {
+            tasks.spawn(cancel.clone().run_until_cancelled_owned(controller));
+        }
     }
-    start(Box::pin(certificates::run_approver(context.clone())));
-    if let Some(signing) = config.signing {
-        start(Box::pin(certificates::run_signer(context.clone(), signing)));
-    }
-    start(Box::pin(certificates::run_cleaner(context.clone())));
-    start(Box::pin(crate::role_aggregation::run(context.clone())));
-    start(Box::pin(bootstrap_token::run(context.clone())));
-    start(Box::pin(endpoints::run_subsets(context.clone())));
-    start(Box::pin(endpoints::run_slices(context.clone())));
-    start(Box::pin(garbage_collector::run(context.clone())));
-    start(Box::pin(namespace::run(context.clone())));
-    start(Box::pin(pod_gc::run(context.clone())));
-    start(Box::pin(crate::resource_quota::run(context.clone())));
-    start(Box::pin(crate::disruption::run(context.clone())));
-    start(Box::pin(crate::disruption::run_stale_conditions(context.clone())));
-    start(Box::pin(crate::policy_status::run(context.clone())));
-    start(Box::pin(crate::service_cidr::run(context.clone())));
-    start(Box::pin(storage_protection::run(context.clone())));
-    start(Box::pin(crate::node_ipam::run(context.clone(), config.cluster_cidr.subscribe())));
-    start(Box::pin(node_lifecycle::run_monitor(context.clone())));
-    start(Box::pin(node_lifecycle::run_eviction(context.clone())));
-    start(Box::pin(deployment::run(context.clone())));
-    start(Box::pin(crate::job::run(context.clone())));
-    start(Box::pin(crate::job::run_ttl(context.clone())));
-    start(Box::pin(crate::cron_job::run(context.clone())));
-    start(Box::pin(crate::stateful_set::run(context.clone())));
-    start(Box::pin(crate::daemon_set::run(context.clone())));
-    start(Box::pin(crate::autoscaler::run(context.clone())));
-    start(Box::pin(endpoints::run_mirror(context.clone())));
-    start(Box::pin(crate::volume::run_binder(context.clone())));
-    start(Box::pin(crate::volume::run_ephemeral(context.clone())));
-    if let Some(local) = config.local_volumes {
-        start(Box::pin(crate::volume::run_local(context.clone(), local)));
-    }
-    start(Box::pin(replicaset::run(context.clone(), caches.replica_sets.clone())));
-    start(Box::pin(replicaset::run(context.clone(), caches.replication_controllers.clone())));
     while let Some(ended) = tasks.join_next().await {
         if let Err(error) = ended
             && error.is_panic()

@@ -1,9 +1,9 @@
-//! Controllers and scheduler with simulated pods: rollouts, Jobs, volumes, autoscaling, failover.
+//! Controllers and scheduler through kubectl: rollouts, Jobs, volumes, autoscaling, failover.
 
 use std::path::Path;
 
 use serde_json::{Value, json};
-use tests::{Cluster, Follow, Up, coracle, eventually, run, until};
+use tests::{Cluster, Follow, Up, coracle, run, until};
 
 #[track_caller]
 fn kubectl(cluster: &Cluster, line: &str) -> String {
@@ -135,7 +135,7 @@ fn a_cron_job_makes_up_for_a_run_whose_job_expires() {
 #[test]
 fn directories_come_and_go_with_claims() {
     let cluster = &Up::hollow().start();
-    delayed_class(cluster, "local", "coracle/local-path");
+    delayed_class(cluster, "local", "coracle.io/local-path");
     let (mut set, mut data) = (workload("db"), claim("local"));
     set["spec"]["template"]["spec"]["volumes"] =
         json!([{"name": "scratch", "ephemeral": {"volumeClaimTemplate": data}}]);
@@ -153,6 +153,30 @@ fn directories_come_and_go_with_claims() {
     assert!(Path::new(&kept).is_dir());
     kubectl(cluster, "delete pv,pvc --all");
     assert_eq!(cluster.data_dir.join("volumes").read_dir().expect("readable").count(), 0);
+}
+
+#[test]
+fn a_claim_of_the_default_class_keeps_data_between_jobs() {
+    let cluster = &Up::containers().start();
+    let mut data = claim("");
+    data["spec"]["storageClassName"] = Value::Null;
+    create(cluster, "v1/PersistentVolumeClaim", "data", data);
+    for (name, args) in
+        [("writer", json!(["write", "/d/f", "kept"])), ("reader", json!(["cat", "/d/f"]))]
+    {
+        let pod = json!({"spec": {
+            "restartPolicy": "Never",
+            "securityContext": {"runAsUser": 1000},
+            "volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}],
+            "containers": [{
+                "name": "c", "image": "coracle/hello:1", "args": args,
+                "volumeMounts": [{"name": "d", "mountPath": "/d"}],
+            }],
+        }});
+        create(cluster, "batch/v1/Job", name, json!({"spec": {"template": pod}}));
+        wait(cluster, &format!("job/{name}"), "{.status.succeeded}", "1");
+    }
+    assert_eq!(kubectl(cluster, "logs job/reader").trim(), "kept");
 }
 
 #[test]
@@ -247,7 +271,8 @@ fn separate_components_take_over_a_lease_and_autoscale() {
         kubectl(cluster, &format!("patch queue/work --type=merge -p {}", json!({"value": length})));
         wait(cluster, "pods", "{..phase}", phases);
     }
-    eventually("the takeover", || {
-        cluster.field(&["-nkube-system", "lease/kube-scheduler"], "{..leaseTransitions}") == "1"
-    });
+    assert_eq!(
+        cluster.field(&["-nkube-system", "lease/kube-scheduler"], "{..leaseTransitions}"),
+        "1"
+    );
 }

@@ -18,12 +18,12 @@ use crate::kit::{Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
 use crate::write;
 
-const NAME: &str = "coracle/local-path";
+const NAME: &str = "coracle.io/local-path";
 const CLASS: &str = "standard";
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Keeps a volume that is deleted before its claim until its directory is removed.
-const FINALIZER: &str = "coracle/local-path";
+const FINALIZER: &str = "coracle.io/local-path";
 
 /// Configuration of the provisioner.
 #[derive(Clone, Debug)]

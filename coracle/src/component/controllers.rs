@@ -7,12 +7,13 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use certs::x509::Certificate;
 use client::https::Kubeconfig;
-use controller_manager::{Authority, Config, Signing};
+use controller_manager::{Authority, Config, NODE_PREFIX_LEN, Signing};
 
 use super::accounts;
 use super::election::Election;
 use super::health::Health;
 use super::run::Replica;
+use crate::exit::Usage;
 use crate::up::{FilesAuthority, duration};
 
 const PROGRAM: &str = "kube-controller-manager";
@@ -33,6 +34,15 @@ pub struct Options {
 
 #[derive(Debug, clap::Args)]
 struct Controllers {
+    /// Controllers to run: `*` for all, NAME adds one, -NAME removes one
+    #[arg(long, value_name = "LIST", default_value = "*", value_delimiter = ',')]
+    controllers: Vec<String>,
+    /// Give each node a /24 of --cluster-cidr [default: false]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
+    allocate_node_cidrs: Option<bool>,
+    /// IPv4 range of all pods
+    #[arg(long, value_name = "CIDR")]
+    cluster_cidr: Option<ipnet::Ipv4Net>,
     /// Run each controller as its own service account [default: false]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     use_service_account_credentials: Option<bool>,
@@ -70,11 +80,25 @@ pub fn run(options: Options) -> anyhow::Result<()> {
 }
 
 impl Controllers {
+    fn pod_range(&self) -> Result<Option<ipnet::Ipv4Net>, Usage> {
+        match (self.allocate_node_cidrs.unwrap_or(false), self.cluster_cidr) {
+            (false, None) => Ok(None),
+            (true, Some(range)) if range.prefix_len() <= NODE_PREFIX_LEN => Ok(Some(range.trunc())),
+            _ => Err(Usage(
+                "give both --allocate-node-cidrs and a --cluster-cidr of /24 or wider, or neither"
+                    .to_owned(),
+            )),
+        }
+    }
+
     fn config(self, kubeconfig: &Kubeconfig) -> anyhow::Result<Config> {
         let mut config = Config::new(match self.use_service_account_credentials {
             Some(true) => accounts::connector(kubeconfig, PROGRAM)?,
             Some(false) | None => kubeconfig.connector(PROGRAM)?,
         });
+        config.disabled = controller_manager::unselected(&self.controllers)
+            .map_err(|fault| Usage(format!("--controllers: {fault}")))?;
+        config.cluster_cidr.send_replace(self.pod_range()?);
         let roots = match &self.root_ca_file {
             Some(path) => textfile::read(path).context("--root-ca-file")?,
             None => kubeconfig.authority_pem()?,

@@ -7,7 +7,8 @@ use crate::exit::Usage;
 const COMMANDS: [&str; 2] = ["controller-manager", "scheduler"];
 
 /// Prefixes of flags, and the reason why they are refused.
-const REFUSED: [(&[&str], &str); 6] = [
+const REFUSED: [(&[&str], &str); 7] = [
+    (&["service-account-private-key-file"], "the API server signs all tokens"),
     (
         &["authentication-", "authorization-", "client-ca-file", "requestheader-"],
         "the secure port has only health checks, which need no login",
