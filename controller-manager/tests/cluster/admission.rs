@@ -4,7 +4,7 @@ use futures::future::join_all;
 use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, condition, name, template, text};
+use crate::harness::{BROKEN, Cluster, condition, name, template, text};
 
 /// Posts below the namespace `default`, and returns the status code.
 async fn post(cluster: &Cluster, path: String, object: Value) -> u16 {
@@ -45,7 +45,7 @@ async fn a_budget_lets_one_of_parallel_evictions_through() {
     cluster.create(budget).await;
     cluster.until(BUDGETS, "b", "room", |budget| budget["status"]["disruptionsAllowed"] == 1).await;
     // A replacement that became ready would refill the budget.
-    let broken = json!({"spec": {"template": template("web", crate::harness::BROKEN)}});
+    let broken = json!({"spec": {"template": {"metadata": {"annotations": {BROKEN: "yes"}}}}});
     cluster.merge("apps/v1/replicasets", "web", broken).await;
     cluster
         .until("apps/v1/replicasets", "web", "the change", |set| {

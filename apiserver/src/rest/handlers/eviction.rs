@@ -34,6 +34,8 @@ async fn post_eviction(
     let delete = eviction_options(&eviction, &call.path.name, &options)?;
     let options = WriteOptions { dry_run: delete.dry_run, ..options };
     let scope = call.scope(pods, &options);
+    // NodeRestriction looks for the pod in the cache.
+    call.state.registry.catch_up().await?;
     admit(call, &scope, ("policy", "Eviction"), &mut eviction, warnings).await?;
     // Admission may have changed the options.
     let delete = eviction_options(&eviction, &call.path.name, &options)?;
