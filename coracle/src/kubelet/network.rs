@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::Options;
-use crate::up::AssignedRanges;
+use crate::up::{AssignedRanges, PodNetwork};
 
 /// Time for the controller manager to assign a range. One that assigns none must not keep the node out.
 const RANGE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -83,21 +83,38 @@ async fn create(client: &Client, name: &str, options: &Options) -> kube::Result<
 
 /// The address of the Service `kube-dns`, if this host can use it. It is remembered for a start at which
 /// the API is away.
-pub async fn cluster_dns(client: &Client, options: &Options) -> Option<std::net::IpAddr> {
+pub async fn cluster_dns(
+    client: &Client,
+    name: &str,
+    options: &Options,
+    own: &PodNetwork,
+) -> Option<std::net::IpAddr> {
     let path = options.root_dir.join("cluster-dns");
-    let request = Request::new("/api/v1/namespaces/kube-system/services")
-        .get("kube-dns", &GetParams::default());
-    let service = match timeout(REQUEST_TIMEOUT, client.request::<Value>(request.ok()?)).await {
-        Ok(Ok(service)) => service,
-        Ok(Err(kube::Error::Api(status))) if status.code == 404 => Value::Null,
+    let address = match timeout(REQUEST_TIMEOUT, dns_address(client, name, own)).await {
+        Ok(Ok(address)) => address,
+        Ok(Err(kube::Error::Api(status))) if matches!(status.code, 403 | 404) => String::new(),
         Ok(Err(_)) | Err(_) => return textfile::read(&path).ok()?.parse().ok(),
     };
-    let is_reachable =
-        service["metadata"]["annotations"][dns::addon::HOST_LOCAL_ANNOTATION] != "true";
-    let address =
-        service["spec"]["clusterIP"].as_str().filter(|_| is_reachable).unwrap_or_default();
     if let Err(error) = certs::write_public(&path, address.as_bytes()) {
         tracing::warn!(%error, "the address of the cluster's DNS is not remembered");
     }
     address.parse().ok()
+}
+
+/// Empty for a node whose range keeps it off the pod network: its pods go on with the host's resolvers.
+async fn dns_address(client: &Client, name: &str, own: &PodNetwork) -> kube::Result<String> {
+    let request = Request::new("/api/v1/namespaces/kube-system/services")
+        .get("kube-dns", &GetParams::default());
+    let service: Value = client.request(request.map_err(kube::Error::BuildRequest)?).await?;
+    let mut nodes = Api::<Node>::all(client.clone()).list(&ListParams::default()).await?.items;
+    nodes.retain(|node| node.metadata.name.as_deref() != Some(name));
+    let meets =
+        |range: Ipv4Net| nodes.iter().filter_map(range_of).any(|other| overlaps(&other, &range));
+    let is_local = service["metadata"]["annotations"][dns::addon::HOST_LOCAL_ANNOTATION] == "true";
+    let is_reachable = !is_local && meets(own.cluster_cidr) && !meets(own.pod_cidr);
+    Ok(service["spec"]["clusterIP"]
+        .as_str()
+        .filter(|_| is_reachable)
+        .unwrap_or_default()
+        .to_owned())
 }

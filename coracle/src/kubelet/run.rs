@@ -168,13 +168,13 @@ impl Node<'_> {
 
     /// Starts the network to other hosts. Returns the address of the cluster's DNS.
     async fn join_network(&self, tasks: &Group, client: &Client) -> anyhow::Result<Option<IpAddr>> {
-        let network = PodNetwork::read(&self.options.root_dir.join("runtime"))?;
-        if let Some(overlay) =
-            network.and_then(|own| Overlay::of(&self.options.network, &own, self.node_ip))
-        {
+        let Some(own) = PodNetwork::read(&self.options.root_dir.join("runtime"))? else {
+            return Ok(None);
+        };
+        if let Some(overlay) = Overlay::of(&self.options.network, &own, self.node_ip) {
             tasks.spawn(overlay.run(client.clone(), self.name.clone(), tasks.token()));
         }
-        Ok(super::network::cluster_dns(client, self.options).await)
+        Ok(super::network::cluster_dns(client, &self.name, self.options, &own).await)
     }
 
     fn follow_authority(&self, tasks: &Group, client: Client) {
