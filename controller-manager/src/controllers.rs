@@ -30,6 +30,9 @@ pub const CONTROLLERS: &[(&str, Start)] = &[
     ("certificatesigningrequest-signing", |context, config| {
         Some(Box::pin(certificates::run_signer(context, config.signing.clone()?)))
     }),
+    ("podcertificaterequest-signing", |context, _| {
+        Some(Box::pin(crate::pod_certificate::run(context)))
+    }),
     ("certificatesigningrequest-cleaner", |context, _| {
         Some(Box::pin(certificates::run_cleaner(context)))
     }),

@@ -1,5 +1,6 @@
 //! End-to-end tests of clusters: one test program, so that it is linked once and its tests run in parallel.
 
+mod admission;
 mod bad_input;
 mod certificates;
 mod clean;
@@ -11,6 +12,7 @@ mod images;
 mod kubectl;
 mod lifecycle;
 mod links;
+mod node_features;
 mod own_authority;
 mod pod_network;
 mod pods;
@@ -18,5 +20,6 @@ mod readme;
 mod rootless;
 mod security;
 mod services;
+mod streams;
 mod survival;
 mod workloads;

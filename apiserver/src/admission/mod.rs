@@ -22,6 +22,7 @@ mod device_admin_access;
 pub(crate) mod dynamic;
 mod limit_ranger;
 mod namespace_lifecycle;
+mod node_objects;
 mod node_restriction;
 mod node_tokens;
 mod pod_resize;
@@ -37,7 +38,6 @@ mod taint_nodes_by_condition;
 mod testing;
 mod trust_bundle_attest;
 
-pub(crate) use annotations::annotate;
-pub use annotations::with_annotations;
+pub(crate) use annotations::{annotate, with_annotations};
 pub use chain::{ChoiceError, Phase, Plugins};
 pub use request::{Lister, Operation, Request};
