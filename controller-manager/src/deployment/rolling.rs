@@ -1,7 +1,7 @@
 //! RollingUpdate strategy: one step of the rollout.
 
 use super::bounds::max_unavailable;
-use super::draft::{Draft, available, total};
+use super::draft::{Draft, total};
 use super::sets::Sets;
 use crate::objects::Deployment;
 
@@ -36,7 +36,9 @@ fn scale_down_old(deployment: &Deployment, sets: &mut Sets) {
         return;
     }
     take_unavailable(deployment, &mut sets.old, spare);
-    let spare = available(sets.all()) - min_available;
+    // A status may still count Pods that an earlier step has given up.
+    let staying: i32 = sets.all().map(|draft| draft.available().min(draft.replicas)).sum();
+    let spare = staying - min_available;
     take_available(deployment, &mut sets.old, spare);
 }
 
@@ -74,13 +76,15 @@ mod tests {
 
     #[test]
     fn steps_within_the_bounds() {
-        let rows: [Row; 10] = [
+        let rows: [Row; 11] = [
             // Surge first, then wait for availability.
             ((10, 2, 2), (0, 0), (10, 10), (2, 10)),
             ((10, 2, 2), (2, 0), (10, 10), (2, 8)),
             ((10, 2, 2), (2, 0), (8, 8), (4, 8)),
             ((10, 2, 2), (4, 0), (8, 8), (4, 8)),
             ((10, 2, 2), (4, 4), (8, 8), (4, 4)),
+            // The old status lags behind the last step.
+            ((6, 1, 1), (2, 1), (5, 6), (2, 4)),
             // Without surge, the old ReplicaSet shrinks first.
             ((3, 0, 1), (0, 0), (3, 3), (0, 2)),
             ((3, 0, 1), (0, 0), (2, 2), (1, 2)),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::draft::{Draft, total};
+use super::draft::Draft;
 use super::{annotations, bounds, template};
 use crate::objects::{Deployment, ReplicaSet};
 
@@ -51,7 +51,9 @@ impl Sets {
         if !deployment.is_rolling() {
             return desired;
         }
-        let room = desired + bounds::max_surge(deployment) - total(self.all());
+        // Old Pods take up room until their ReplicaSet has deleted them.
+        let old: i32 = self.old.iter().map(|draft| draft.replicas.max(draft.actual())).sum();
+        let room = desired + bounds::max_surge(deployment) - old - now;
         if room <= 0 { now } else { now + room.min(desired - now) }
     }
 }

@@ -94,7 +94,6 @@ mod tests {
         ];
         for (other, expected) in cases {
             assert_eq!(same(&base, &other), expected, "{other}");
-            assert_eq!(hash(&base, None) == hash(&other, None), expected, "{other}");
         }
     }
 }

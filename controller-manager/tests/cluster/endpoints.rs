@@ -91,7 +91,7 @@ async fn follow_the_pods_of_a_service() {
 }
 
 #[tokio::test]
-async fn a_service_without_a_selector_is_left_alone() {
+async fn a_service_without_a_selector_keeps_its_endpoints() {
     let cluster = Cluster::start().await;
     let mut bare = service();
     bare["metadata"]["name"] = json!("bare");
@@ -111,7 +111,8 @@ async fn a_service_without_a_selector_is_left_alone() {
     let endpoints = cluster.get("v1/endpoints", "bare").await;
     assert_eq!(endpoints["subsets"][0]["addresses"][0]["ip"], "192.0.2.1");
     assert_eq!(endpoints["metadata"]["labels"], Value::Null);
-    assert_eq!(slices_of(&cluster.list(SLICES).await, "bare").count(), 0);
+    let mirrored = |slices: &[Value]| slices_of(slices, "bare").count() == 1;
+    cluster.until_list(SLICES, "the mirror of the Endpoints", mirrored).await;
 }
 
 #[tokio::test]
