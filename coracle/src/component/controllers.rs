@@ -58,13 +58,6 @@ struct Controllers {
     /// Greatest lifetime of the certificates that it signs
     #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
     cluster_signing_duration: Duration,
-    /// Give each Node a /24 of --cluster-cidr [default: false]
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
-    allocate_node_cidrs: Option<bool>,
-    /// Addresses of all pods, for --allocate-node-cidrs
-    #[arg(long, value_name = "CIDR", value_parser = crate::up::range_for_nodes,
-        requires = "allocate_node_cidrs", required_if_eq("allocate_node_cidrs", "true"))]
-    cluster_cidr: Option<ipnet::Ipv4Net>,
     /// Time without a heartbeat after which a node is unreachable
     #[arg(long, value_name = "DURATION", default_value = "50s", value_parser = duration)]
     node_monitor_grace_period: Duration,
@@ -122,9 +115,6 @@ impl Controllers {
             let authority = Arc::new(FilesAuthority { certificates, key });
             authority.current().map_err(|fault| anyhow!("--cluster-signing-cert-file: {fault}"))?;
             config.signing = Some(Signing { authority, duration: self.cluster_signing_duration });
-        }
-        if self.allocate_node_cidrs == Some(true) {
-            config.cluster_cidr.send_replace(self.cluster_cidr);
         }
         config.timings.node_grace = self.node_monitor_grace_period;
         config.timings.terminated_pod_threshold = self.terminated_pod_gc_threshold;
