@@ -76,7 +76,11 @@ fn write_definition(
     let fields = structs.fields(name)?;
     for (property_name, property) in &definition.properties {
         let context = || format!("field {property_name}");
-        let field = fields.get(property_name.as_str()).with_context(context)?;
+        let field = &mut Field::clone(fields.get(property_name.as_str()).with_context(context)?);
+        // Discovery's verbs are a message of their own, with the list in field 1.
+        if messages.wire_type(name, &field.numbers) == Some("Verbs") {
+            field.numbers.push(1);
+        }
         agree_on_wire(name, property, field, messages).with_context(context)?;
         let required = definition.required.contains(property_name);
         let default = match (defaults.take(short, property_name), &field.default) {
@@ -200,11 +204,7 @@ fn agree_on_wire(
         (Some("object"), _) => "map<",
         _ => return Ok(()), // A message; its name differs by package notation.
     };
-    // Discovery's verbs have their own message type; no request body contains them.
-    ensure!(
-        written.starts_with(expected) || written == "Verbs",
-        "{expected} here, {written} in the proto file"
-    );
+    ensure!(written.starts_with(expected), "{expected} here, {written} in the proto file");
     Ok(())
 }
 

@@ -21,6 +21,13 @@ fn schema_of(object: &Value) -> &'static Schema {
 }
 
 #[test]
+fn the_verbs_of_discovery_are_one_nested_message() {
+    let list = json!({"apiVersion": "v1", "kind": "APIResourceList", "resources": [{"verbs": ["get", "list"]}]});
+    let nested = b"\x22\x0b\x0a\x03get\x0a\x04list";
+    assert!(memchr::memmem::find(&encoded(&list), nested).is_some());
+}
+
+#[test]
 fn what_typed_clients_write_is_written_alike() {
     for (protobuf, json) in vectors() {
         let ours = decode(&encoded(&json)).expect("our own protobuf decodes");
