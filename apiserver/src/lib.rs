@@ -36,7 +36,6 @@ mod metrics;
 mod negotiation;
 mod nonresource;
 mod openapi;
-#[allow(dead_code, unused_imports)]
 mod outbound;
 mod registry;
 mod resource_metrics;

@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 
+import registry
 from images import output
 
 CLONE_NEWNET = 0x40000000
@@ -31,6 +32,7 @@ def start(stack, options, work):
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
         sys.exit(f"cannot make a network namespace: {os.strerror(ctypes.get_errno())}")
     ip(["link add lan type bridge", *addressed("lan", 1)])
+    spawn(stack, registry.command(work), os.devnull)
     data, log = work / "host-1", options.out / "host-1.log"
     output(options.binary, "image", "import", "--data-dir", data, work / "images.tar")
     up = [options.binary, "up", "--runtime", "containers", "--bind-address", f"{NETWORK}.1", "--data-dir", data]
@@ -48,6 +50,7 @@ def join(stack, options, work, number):
     enter = ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
     ip([f"link add {name} type veth peer name eth0 netns {holder.pid}", f"link set {name} master lan up"])
     ip(addressed("eth0", number), enter)
+    spawn(stack, [*enter, *registry.command(work)], os.devnull)
     data, bootstrap = work / name, work / f"{name}.conf"
     output(options.binary, "image", "import", "--data-dir", data, work / "images.tar")
     admin = f"--kubeconfig={first / 'admin.kubeconfig'}"

@@ -1,4 +1,4 @@
-"""Stand-ins for the images of the official suite, made of this machine's programs: no registry is needed."""
+"""Stand-ins for the images of the official suite, made of this machine's programs."""
 
 import hashlib
 import io
@@ -10,8 +10,7 @@ import sys
 import tarfile
 from pathlib import Path
 
-# Programs of which busybox's own version will not do, with their Debian packages. Its shell drops variables
-# such as `data-1`.
+# Programs of which busybox's own version will not do, with their Debian packages.
 TOOLS = {"bash": "bash", "curl": "curl", "dig": "dnsutils", "getent": "libc-bin", "nc.openbsd": "netcat-openbsd"}
 LINKS = {"bin/sh": "bash", "bin/nc": "nc.openbsd", "usr/bin": "../bin", "agnhost-2": "agnhost", "var/run": "../run"}
 FILES = {
@@ -19,6 +18,11 @@ FILES = {
     "etc/group": b"root:x:0:\nnobody:x:65534:\n",
     "usr/share/nginx/html/index.html": b"<h1>Welcome to nginx!</h1>\n",
 }
+# Tests expect the messages of busybox's shell, but Debian's drops variables such as `data-1`, which they print.
+BUSYBOX_SHELL = b"""#!/bin/bash
+[ "$*" = "-c env" ] && exec env
+exec -a "$0" /bin/busybox "$@"
+"""
 
 
 def output(*command):
@@ -72,7 +76,7 @@ def recipes(peers, module):
 
     return {
         "agnhost": (agnhost, {"Entrypoint": ["/agnhost"], "Cmd": ["pause"]}),
-        "busybox": ({}, {"Cmd": ["sh"]}),
+        "busybox": ({"bin/sh": BUSYBOX_SHELL}, {"Cmd": ["sh"]}),
         "etcd": ({"usr/local/bin/etcd": peers / "etcd"}, {"Cmd": ["etcd"]}),
         "glibc-dns-testing": ({}, {"Cmd": ["sh"]}),
         "kitten": pictures("kitten"),
