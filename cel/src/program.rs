@@ -16,6 +16,8 @@ use crate::value::{Value, read};
 pub struct Program {
     checked: Checked,
     plan: Plan,
+    /// Of the syntax tree, and so a measure of the stack that an evaluation takes.
+    pub(crate) height: u64,
     variables: Vec<Variable>,
 }
 
@@ -59,7 +61,8 @@ impl<'a> Variables<'a> {
 impl Program {
     pub(crate) fn new(environment: &Environment, checked: Checked) -> Result<Self, Error> {
         let plan = Plan::new(&checked).map_err(|failure| Error::Constant(failure.to_string()))?;
-        Ok(Self { checked, plan, variables: environment.variables().to_vec() })
+        let height = checked.tree.height();
+        Ok(Self { checked, plan, height, variables: environment.variables().to_vec() })
     }
 
     pub fn output_type(&self) -> &Type {

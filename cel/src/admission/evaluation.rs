@@ -14,8 +14,11 @@ use crate::{CALL_LIMIT, Failure, Lookup, Map, OBJECT_LIMIT, Program, Value, Vari
 
 /// Cost of all match conditions of a webhook or policy, as upstream.
 const CONDITIONS_LIMIT: u64 = 2_500_000;
-/// Evaluations that wait for one another's variables, each with its share of the stack.
-const MAX_NESTING: u64 = 24;
+/// Levels of all evaluations that wait for one another's variables. They share one stack, so together
+/// they get as many as one expression.
+const MAX_NESTING: u64 = 250;
+/// Levels that the look-up of a variable counts for.
+const LOOKUP_LEVELS: u64 = 4;
 const OVER_BUDGET: &str =
     "validation failed due to running out of cost budget, no further validation rules will be run";
 
@@ -54,13 +57,16 @@ impl<'a> Evaluation<'a> {
         if self.is_over_budget() {
             return Err(OVER_BUDGET.to_owned());
         }
-        if self.budget.nesting.load(Relaxed) > MAX_NESTING {
-            return Err(format!("variables are nested more than {MAX_NESTING} deep"));
+        let (outer, levels) = (self.budget.nesting.load(Relaxed), program.height + LOOKUP_LEVELS);
+        if outer > 0 && outer + levels > MAX_NESTING {
+            return Err(format!(
+                "expression and variables are nested more than {MAX_NESTING} deep"
+            ));
         }
         let mut left = CALL_LIMIT;
-        self.budget.nesting.fetch_add(1, Relaxed);
+        self.budget.nesting.fetch_add(levels, Relaxed);
         let outcome = program.evaluate(&self.values, &mut left);
-        self.budget.nesting.fetch_sub(1, Relaxed);
+        self.budget.nesting.fetch_sub(levels, Relaxed);
         self.budget.spent.fetch_add(CALL_LIMIT - left, Relaxed);
         outcome.map_err(|error| error.to_string())
     }

@@ -32,7 +32,10 @@ fn variables_are_computed_once_and_only_if_used() {
 
 #[test]
 fn number_and_nesting_of_variables_are_bounded() {
-    assert!(validate(&tripling(300), "variables.v255 > 0").unwrap_err().contains("24 deep"));
+    assert!(validate(&tripling(300), "variables.v255 > 0").unwrap_err().contains("250 deep"));
+    let deep: Vec<String> =
+        tripling(23).iter().map(|sum| format!("{sum}{}", " + 1".repeat(90))).collect();
+    assert!(validate(&deep, "variables.v23 > 0").unwrap_err().contains("250 deep"));
     assert!(validate(&tripling(300), "variables.v256 > 0").unwrap_err().contains("at most 256"));
 }
 

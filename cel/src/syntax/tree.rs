@@ -124,6 +124,18 @@ impl Tree {
         self.nodes[id as usize].expr = expr;
     }
 
+    /// Number of nodes on the longest way down from the root.
+    pub fn height(&self) -> u64 {
+        let (mut level, mut height) = (vec![self.root], 0);
+        while !level.is_empty() {
+            level = level.iter().flat_map(|id| self.expr(*id).children()).collect();
+            level.sort_unstable();
+            level.dedup();
+            height += 1;
+        }
+        height
+    }
+
     /// A copy of a node with all below it.
     pub fn copy(&mut self, id: Id) -> Id {
         let Node { at, mut expr } = self.node(id).clone();
