@@ -53,7 +53,7 @@ pub use self::data_dir::{
 pub use self::listeners::{advertised_address, local_url};
 pub use self::node::{NodePlan, containers_node, host_name, runtime_kind};
 pub use self::options::{Options, duration};
-pub use self::overlay::{NetworkOptions, Overlay, range_for_nodes};
+pub use self::overlay::{NetworkOptions, Overlay};
 pub use self::pod_network::{AssignedRanges, PodNetwork, has_pod_network, lock_host};
 pub use self::signals::{Signals, StopSignal};
 pub use self::sudo_user::KubeconfigCopy;

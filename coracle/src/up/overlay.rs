@@ -54,7 +54,7 @@ pub fn cluster_cidr(text: &str) -> Result<Ipv4Net, String> {
     range.ok_or_else(|| format!("it overlaps the Services' {SERVICE_CIDR}"))
 }
 
-pub fn range_for_nodes(text: &str) -> Result<Ipv4Net, String> {
+fn range_for_nodes(text: &str) -> Result<Ipv4Net, String> {
     match text.parse::<Ipv4Net>() {
         Ok(range) if (MIN_PREFIX_LEN..=NODE_PREFIX_LEN).contains(&range.prefix_len()) => {
             Ok(range.trunc())
