@@ -94,9 +94,15 @@ impl Drop for Joined {
     fn drop(&mut self) {
         self.kubelet = None;
         let mut clean = command(&self.directory, "clean --data-dir root");
-        let (cleaned, left) = self.host.enter(|| (run(&mut clean, ""), ip("link\nroute")));
-        let is_clean = cleaned.succeeded() && !left.contains("flannel") && !left.contains("10.244");
-        assert!(is_clean || std::thread::panicking(), "{cleaned:?}\n{left}");
+        if std::thread::panicking() {
+            return drop(self.host.enter(|| run(&mut clean, "")));
+        }
+        let left = self.host.enter(|| {
+            // The start of any other cluster locks this one's record for a moment.
+            eventually("the removal", || run(&mut clean, "").succeeded());
+            ip("link\nroute")
+        });
+        assert!(!left.contains("flannel") && !left.contains("10.244"), "{left}");
     }
 }
 
