@@ -152,7 +152,11 @@ async fn serve_object(
         (&Method::POST, true) => {
             allow(row, Verb::Create)?;
             match handlers::find(kind, "", Verb::Create) {
-                Some(handler) => handler(call, kind, warnings).await,
+                Some(handler) => {
+                    // Reviews and bindings have no table.
+                    call.accept().form(false)?;
+                    handler(call, kind, warnings).await
+                }
                 None => write::create(call, kind, warnings).await,
             }
         }
