@@ -141,6 +141,8 @@ async fn reviews_answer_for_the_authorizer() {
     assert_eq!(status["incomplete"], false);
     world.post(&rules, &json!({"spec": {}})).await.refusal(400);
     world.get(&own).await.refusal(403);
+    let table = [(http::header::ACCEPT, "application/json;as=Table;v=v1;g=meta.k8s.io")];
+    world.ask(Method::POST, &own, &table, "{}").await.refusal(406);
 }
 
 #[tokio::test]

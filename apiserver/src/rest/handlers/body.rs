@@ -81,6 +81,8 @@ pub fn question(call: &Call, kind: &Kind, warnings: &mut Vec<String>) -> Result<
     if kind.row.namespaced && call.path.namespace.is_empty() {
         return Err(Status::method_not_allowed());
     }
+    // A review has no table.
+    call.accept().form(false)?;
     let options = WriteOptions::parse(&call.query, "CreateOptions")?;
     call.object(kind, &options, warnings)
 }
