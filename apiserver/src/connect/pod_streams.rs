@@ -55,7 +55,7 @@ pub async fn serve(
 }
 
 /// A WebSocket begins with GET, yet the right to read must not open a shell.
-async fn authorize_create(
+pub async fn authorize_create(
     state: &State,
     path: &ResourcePath,
     identity: &Identity,

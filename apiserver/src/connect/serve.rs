@@ -37,6 +37,9 @@ pub async fn serve(
         if path.subresource != "proxy" {
             return pod_streams::serve(state, path, identity, request, &mut warnings).await;
         }
+        if path.plural == "nodes" && request.headers().contains_key(http::header::UPGRADE) {
+            pod_streams::authorize_create(state, path, identity).await?;
+        }
         admit_proxy(state, path, identity, &mut warnings).await?;
         proxy::serve(state, path, request).await
     });
