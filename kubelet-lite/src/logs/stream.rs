@@ -62,17 +62,20 @@ async fn stream(
     let Some(mut file) = open_file(&*runtime, &container, options.follow).await? else {
         return Ok(());
     };
+    let size = file.metadata().await?.len();
     let from = match options.tail_lines {
-        Some(lines) => tail::offset(&mut file, lines).await?,
+        Some(lines) => tail::offset_within(&mut file, size, lines).await?,
         None => 0,
     };
     file.seek(SeekFrom::Start(from)).await?;
+    // Lines that are written meanwhile would be more than were asked for.
+    let mut file = file.take(if options.follow { u64::MAX } else { size - from });
     let mut chunk = vec![0; CHUNK_BYTES];
     loop {
         // Checked before reading: all that it wrote until its end is then in the file.
         let running = options.follow && is_running(&*runtime, &container).await;
         let next = match options.follow {
-            true => rotation::successor(&container.log_path, &file).await?,
+            true => rotation::successor(&container.log_path, file.get_ref()).await?,
             false => None,
         };
         loop {
@@ -86,7 +89,7 @@ async fn stream(
             }
         }
         if let Some(next) = next {
-            file = next;
+            *file.get_mut() = next;
             continue;
         }
         if !running || filter.is_full() {

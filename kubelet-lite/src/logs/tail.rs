@@ -12,6 +12,15 @@ pub async fn offset<F: AsyncRead + AsyncSeek + Unpin>(
     lines: u64,
 ) -> std::io::Result<u64> {
     let size = file.seek(SeekFrom::End(0)).await?;
+    offset_within(file, size, lines).await
+}
+
+/// The same for the first `size` bytes of a file that may grow.
+pub async fn offset_within<F: AsyncRead + AsyncSeek + Unpin>(
+    file: &mut F,
+    size: u64,
+    lines: u64,
+) -> std::io::Result<u64> {
     if lines == 0 {
         return Ok(size);
     }

@@ -1,8 +1,9 @@
 //! Pods that can never run on this node: they fail before anything of them is started. Pure; reasons and
 //! messages are upstream's.
 
+use super::actual::is_sidecar;
 use super::plan::Failure;
-use super::types::Pod;
+use super::types::{ContainerPort, Pod};
 
 /// Sysctls that have no effect outside of the pod. All others are refused: they could change the node.
 const SAFE_SYSCTLS: [&str; 12] = [
@@ -42,6 +43,35 @@ pub fn rejection(pod: &Pod) -> Option<Failure> {
         return Some(rejected("SysctlForbidden", &message));
     }
     None
+}
+
+/// The host ports of containers and sidecars.
+pub fn host_ports(pod: &Pod) -> impl Iterator<Item = &ContainerPort> {
+    let sidecars = pod.spec.init_containers.iter().filter(|container| is_sidecar(container));
+    sidecars
+        .chain(&pod.spec.containers)
+        .flat_map(|container| &container.ports)
+        .filter(|port| port.host_port != 0)
+}
+
+/// Rejection of a new pod for a host port that `other` holds. One that is terminating is waited for.
+pub fn port_conflict(pod: &Pod, other: &Pod) -> Option<Failure> {
+    let holds = other.uid() != pod.uid()
+        && other.status.pod_ip.is_some()
+        && !other.status.is_terminal()
+        && !other.is_deleted();
+    let collides =
+        holds && host_ports(pod).any(|own| host_ports(other).any(|theirs| overlap(own, theirs)));
+    let message =
+        "Predicate NodePorts failed: node(s) didn't have free ports for the requested pod ports";
+    collides.then(|| rejected("NodePorts", message))
+}
+
+fn overlap(a: &ContainerPort, b: &ContainerPort) -> bool {
+    let is_any = |port: &ContainerPort| matches!(port.host_ip.as_str(), "" | "0.0.0.0");
+    a.host_port == b.host_port
+        && a.protocol == b.protocol
+        && (is_any(a) || is_any(b) || a.host_ip == b.host_ip)
 }
 
 fn rejected(reason: &'static str, message: &str) -> Failure {

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use client::EventType::{Normal, Warning};
 
-use super::actual;
 use super::qos;
+use super::rejection;
 use super::shared::Shared;
 use super::time::NANOS_PER_SECOND;
 use super::types::{Pod, PodDnsConfig};
@@ -157,11 +157,7 @@ fn host_ports(pod: &Pod) -> Result<Vec<HostPort>, String> {
     if spec.host_network {
         return Ok(Vec::new());
     }
-    let sidecars = spec.init_containers.iter().filter(|container| actual::is_sidecar(container));
-    sidecars
-        .chain(&spec.containers)
-        .flat_map(|container| &container.ports)
-        .filter(|port| port.host_port != 0)
+    rejection::host_ports(pod)
         .map(|port| {
             HostPort::parse(&port.host_ip, port.host_port, port.container_port, &port.protocol)
                 .map_err(|error| error.to_string())

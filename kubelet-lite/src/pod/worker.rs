@@ -19,6 +19,7 @@ use super::backoff::BackOffs;
 use super::handle::{Desired, Handle};
 use super::plan::{self, Action, Plan, Stage};
 use super::references::Subscriptions;
+use super::rejection;
 use super::report::WaitingReason;
 use super::resize::{Resize, Resized};
 use super::shared::Shared;
@@ -233,7 +234,13 @@ impl Worker {
             probe_results: &probe_results,
             now,
         };
-        let plan = plan::plan(input);
+        let mut plan = plan::plan(input);
+        if plan.stage == Stage::Run
+            && actual.is_empty()
+            && let Some(failure) = self.port_conflict(&pod)
+        {
+            plan = Plan { failure: Some(failure), stage: Stage::Stopped, ..Plan::default() };
+        }
         self.report_crash_loops(&pod, &plan);
         self.report_failure(&pod, &plan);
         let quick = self.shared.config.runtime.pretends() && !plan.actions.is_empty();
@@ -251,6 +258,21 @@ impl Worker {
             return self.delete(&pod).await;
         }
         Next::Sleep(self.next_wake(&plan).into_iter().chain(refresh).min())
+    }
+
+    /// A pod that names its node has not passed the scheduler's check of host ports.
+    fn port_conflict(&self, pod: &Pod) -> Option<plan::Failure> {
+        if pod.is_static
+            || pod.status.pod_ip.is_some()
+            || rejection::host_ports(pod).next().is_none()
+        {
+            return None;
+        }
+        let others = self.shared.pods.all();
+        others
+            .iter()
+            .filter(|other| !other.is_gone())
+            .find_map(|other| rejection::port_conflict(pod, &other.pod()))
     }
 
     fn after(&self, pause: Duration) -> i64 {

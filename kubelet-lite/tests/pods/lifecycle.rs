@@ -173,3 +173,17 @@ async fn a_pod_whose_sandbox_is_lost_gets_another_and_counts_on() {
     let pod = cluster.until_pod("web", "running again", again).await;
     assert_eq!(pod["status"]["phase"], "Running");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pod_whose_host_port_is_taken_fails() {
+    let cluster = Cluster::hollow().await;
+    let _kubelet = cluster.kubelet().await;
+    for (name, protocol, phase) in
+        [("a", "TCP", "Running"), ("b", "UDP", "Running"), ("c", "TCP", "Failed")]
+    {
+        let port = json!({"containerPort": 80, "hostPort": 8080, "protocol": protocol});
+        let spec = json!({"containers": [{"name": "c", "image": "i", "ports": [port]}]});
+        cluster.pod(name, json!({}), spec).await;
+        cluster.until_pod(name, phase, |pod| pod["status"]["phase"] == phase).await;
+    }
+}
