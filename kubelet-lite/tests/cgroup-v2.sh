@@ -38,7 +38,7 @@ cp -r "$kernel/lib/modules/$version" "$root/lib/modules/"
 
 # Programs lie where they were built: the tests know their shim by its path.
 unshare=$(command -v unshare) # busybox's does not have cgroup namespaces.
-for file in "$program" "$target/test-shim" "$unshare" $(ldd "$program" "$unshare" | grep -o '/[^ ]*[^ :]'); do
+for file in "$program" "$target/examples/test-shim" "$unshare" $(ldd "$program" "$unshare" | grep -o '/[^ ]*[^ :]'); do
     mkdir -p "$root$(dirname "$file")"
     cp -L "$file" "$root$file"
 done

@@ -23,13 +23,22 @@ use crate::wait::TIMEOUT;
 /// Polling interval for the end of a cluster.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The binary under test, built by the same cargo run.
-pub fn coracle() -> Command {
+/// The path of a program that the same cargo run has built, given relative to `target/<profile>`.
+pub fn built(program: &str) -> PathBuf {
     let test = std::env::current_exe().expect("a running test has a path");
     let profile = test.parent().and_then(Path::parent).expect("target/<profile>/deps/<test>");
-    let binary = profile.join("coracle");
-    assert!(binary.is_file(), "{} is missing: cargo build -p coracle", binary.display());
-    let mut command = Command::new(binary);
+    let path = profile.join(program);
+    assert!(
+        path.is_file(),
+        "{} is missing: cargo build --workspace --bins --examples",
+        path.display()
+    );
+    path
+}
+
+/// The binary under test.
+pub fn coracle() -> Command {
+    let mut command = Command::new(built("coracle"));
     // With it, the kubeconfig would also go to the user behind sudo.
     command.env_remove("SUDO_UID");
     command

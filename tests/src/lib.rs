@@ -19,7 +19,7 @@ mod wait;
 
 pub use archive::{Content, hello_program, write_oci};
 pub use client::{Answer, etcdctl, kubectl, openssl, run};
-pub use cluster::{Cluster, Up, coracle, give_to_nobody, install};
+pub use cluster::{Cluster, Up, built, coracle, give_to_nobody, install};
 pub use follow::Follow;
 pub use host::{Namespace, ip};
 pub use http::{Proxy, Response, get};

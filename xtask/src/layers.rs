@@ -63,10 +63,17 @@ struct Metadata {
     packages: Vec<Package>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 struct Package {
     name: String,
     dependencies: Vec<Dependency>,
+    manifest_path: String,
+    targets: Vec<Target>,
+}
+
+#[derive(Deserialize)]
+struct Target {
+    kind: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -86,12 +93,25 @@ pub fn run() -> anyhow::Result<()> {
         bail!("cargo metadata failed: {}", String::from_utf8_lossy(&output.stderr));
     }
     let metadata: Metadata = serde_json::from_slice(&output.stdout)?;
-    let faults = faults(&metadata);
+    let mut faults = faults(&metadata);
+    faults.extend(further_programs(&metadata));
     if !faults.is_empty() {
         bail!("the workspace breaks its own layers:\n  {}", faults.join("\n  "));
     }
     println!("layers hold: {} crates", metadata.packages.len());
     Ok(())
+}
+
+/// Packages that would make `cargo install --git URL` ask which program is meant.
+fn further_programs(metadata: &Metadata) -> impl Iterator<Item = String> {
+    metadata
+        .packages
+        .iter()
+        .filter(|package| {
+            package.name != "coracle" && !package.manifest_path.contains("/.package/")
+        })
+        .filter(|package| package.targets.iter().any(|target| target.kind == ["bin"]))
+        .map(|package| format!("{} has a binary: make it an example (docs/adr/0026)", package.name))
 }
 
 fn faults(metadata: &Metadata) -> Vec<String> {
@@ -126,7 +146,11 @@ mod tests {
             kind: kind.map(str::to_owned),
             path: Some(String::new()),
         };
-        let packages = vec![Package { name: name.to_owned(), dependencies: vec![dependency] }];
+        let packages = vec![Package {
+            name: name.to_owned(),
+            dependencies: vec![dependency],
+            ..Package::default()
+        }];
         Metadata { packages }
     }
 

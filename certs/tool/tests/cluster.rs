@@ -8,7 +8,7 @@ use std::path::Path;
 
 use certs::Embedded;
 use certs::x509::{Certificate, KeyAlgorithm, Request};
-use common::{OURS, TestDir, texts};
+use common::{TestDir, our_cfssl, texts};
 use serde_json::Value;
 
 const INIT: &str = "init --cert-dir pki --node-name n1 --apiserver-advertise-address 192.0.2.7";
@@ -23,7 +23,7 @@ fn certificate(dir: &TestDir, name: &str) -> Certificate {
 
 /// Exit code 2, which names the flag or word.
 fn misused(dir: &TestDir, words: &str, named: &str) {
-    let output = dir.output(OURS, words);
+    let output = dir.output(our_cfssl(), words);
     let printed = texts(&output).1;
     assert_eq!(output.status.code(), Some(2), "{words}: {printed}");
     assert!(printed.contains(named), "{words}: {printed}");
@@ -99,7 +99,7 @@ fn missing_and_external_certificates_are_reported() {
     dir.ours(INIT);
     fs::remove_file(dir.path("pki/etcd/server.crt")).expect("removed");
     fs::remove_file(dir.path("pki/ca.key")).expect("removed");
-    let output = dir.output(OURS, "check-expiration --cert-dir pki");
+    let output = dir.output(our_cfssl(), "check-expiration --cert-dir pki");
     let (printed, errors) = texts(&output);
     assert_eq!(output.status.code(), Some(1));
     assert!(printed.contains("!MISSING! etcd-server") && errors.contains("etcd-server is missing"));

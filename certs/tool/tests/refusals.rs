@@ -5,7 +5,7 @@ mod common;
 use std::os::unix::fs::PermissionsExt;
 
 use certs::x509::{AuthorityConstraint, KeyAlgorithm, PrivateKey, Subject, Template, self_sign};
-use common::{OURS, TestDir, texts};
+use common::{TestDir, our_cfssl, texts};
 use time::{Duration, OffsetDateTime};
 
 fn dir() -> TestDir {
@@ -181,7 +181,7 @@ fn warnings_name_what_to_do() {
     std::fs::set_permissions(dir.path("ca-key.pem"), open).expect("changed");
     dir.write("nameless.json", r#"{"CN": "a", "host": ["a"]}"#);
     let words = "gencert -ca ca.pem -ca-key ca-key.pem -domain x nameless.json";
-    let output = dir.output(OURS, words);
+    let output = dir.output(our_cfssl(), words);
     let (printed, log) = texts(&output);
     assert!(output.status.success() && printed.contains("\"cert\""), "{log}");
     for expected in [

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use certs::x509::{Certificate, KeyAlgorithm, Request};
-use common::{OURS, TestDir, texts};
+use common::{TestDir, our_cfssl, texts};
 use serde_json::Value;
 
 const CONFIG: &str = r#"{"signing": {
@@ -90,7 +90,7 @@ fn both_sign_a_request_into_the_same_certificate() {
         return;
     }
     let dir = dir();
-    for maker in [OURS, "cfssl"] {
+    for maker in [our_cfssl(), "cfssl"] {
         let made = json(&dir, maker, "genkey request.json");
         dir.write("a.csr", made["csr"].as_str().expect("a request"));
         for profile in ["", "server", "client", "peer", "intermediate"] {
@@ -99,7 +99,8 @@ fn both_sign_a_request_into_the_same_certificate() {
                     "sign -ca ca.pem -ca-key ca-key.pem -config config.json -profile={profile} \
                      {more} a.csr"
                 );
-                let [ours, stock] = [OURS, "cfssl"].map(|program| json(&dir, program, &words));
+                let [ours, stock] =
+                    [our_cfssl(), "cfssl"].map(|program| json(&dir, program, &words));
                 assert_eq!(ours["csr"], stock["csr"]);
                 let [ours, stock] = [ours, stock].map(|printed| certificate(&printed));
                 assert_eq!(comparable(&ours), comparable(&stock), "{maker}: {words}");
@@ -114,19 +115,21 @@ fn both_read_a_request_file_alike() {
         return;
     }
     let dir = dir();
-    let [ours, stock] = [OURS, "cfssl"].map(|program| json(&dir, program, "genkey request.json"));
+    let [ours, stock] =
+        [our_cfssl(), "cfssl"].map(|program| json(&dir, program, "genkey request.json"));
     let [ours, stock] = [ours, stock].map(|printed| {
         Request::from_pem(printed["csr"].as_str().expect("a request")).expect("readable")
     });
     assert_eq!(ours.subject(), stock.subject());
     assert_eq!(ours.extensions(), stock.extensions());
 
-    let made = json(&dir, OURS, "gencert -initca authority.json");
+    let made = json(&dir, our_cfssl(), "gencert -initca authority.json");
     dir.write("key.pem", made["key"].as_str().expect("a key"));
     let words = "gencert -initca -ca-key key.pem authority.json";
-    let [ours, stock] = [OURS, "cfssl"].map(|program| certificate(&json(&dir, program, words)));
+    let [ours, stock] =
+        [our_cfssl(), "cfssl"].map(|program| certificate(&json(&dir, program, words)));
     assert_eq!(comparable(&ours), comparable(&stock));
-    let [ours, stock] = [OURS, "cfssl"].map(|program| {
+    let [ours, stock] = [our_cfssl(), "cfssl"].map(|program| {
         dir.write("old.pem", ours.to_pem());
         certificate(&json(&dir, program, "gencert -renewca -ca old.pem -ca-key key.pem"))
     });
@@ -141,12 +144,13 @@ fn both_describe_a_certificate_alike() {
     let dir = dir();
     let words = "gencert -ca ca.pem -ca-key ca-key.pem -config config.json -profile peer \
                  -hostname a.example,::1 request.json";
-    for maker in [OURS, "cfssl"] {
+    for maker in [our_cfssl(), "cfssl"] {
         let made = json(&dir, maker, words);
         dir.write("a.pem", made["cert"].as_str().expect("a certificate"));
         for file in ["a.pem", "ca.pem"] {
             let words = format!("certinfo -cert {file}");
-            let [ours, mut stock] = [OURS, "cfssl"].map(|program| json(&dir, program, &words));
+            let [ours, mut stock] =
+                [our_cfssl(), "cfssl"].map(|program| json(&dir, program, &words));
             pad_key_ids(&mut stock);
             assert_eq!(ours, stock, "{maker}");
         }
@@ -169,8 +173,8 @@ fn piped_commands_make_a_pki_that_openssl_verifies() {
         return;
     }
     let dir = dir();
-    let made = texts(&dir.output(OURS, "gencert -initca authority.json")).0;
-    let written = run_with_input(&dir, OURS, "cfssljson", "-bare root -", &made);
+    let made = texts(&dir.output(our_cfssl(), "gencert -initca authority.json")).0;
+    let written = run_with_input(&dir, our_cfssl(), "cfssljson", "-bare root -", &made);
     assert!(written.status.success(), "{:?}", texts(&written));
     let cases = [
         ("rsa", 2048, "server", "sslserver"),
@@ -187,11 +191,11 @@ fn piped_commands_make_a_pki_that_openssl_verifies() {
         let words = format!(
             "gencert -ca=root.pem -ca-key=root-key.pem -config=config.json -profile={profile} -"
         );
-        let made = run_with_input(&dir, OURS, "cfssl", &words, &request);
+        let made = run_with_input(&dir, our_cfssl(), "cfssl", &words, &request);
         let (printed, log) = texts(&made);
         assert!(made.status.success(), "{log}");
         assert!(log.contains("[INFO] generate received request"), "{log}");
-        let written = run_with_input(&dir, OURS, "cfssljson", "-bare -force leaf", &printed);
+        let written = run_with_input(&dir, our_cfssl(), "cfssljson", "-bare -force leaf", &printed);
         assert!(written.status.success(), "{:?}", texts(&written));
         let verify = format!("verify -purpose {purpose} -CAfile root.pem leaf.pem");
         assert!(dir.run("openssl", &verify).contains("leaf.pem: OK"));
@@ -209,7 +213,7 @@ fn cfssljson_replaces_files_and_the_command_json_only_with_force() {
     std::os::unix::fs::symlink("real.pem", dir.path("a.pem")).expect("linked");
     let made = |text: &str| format!(r#"{{"cert": "{text}", "csr": "request"}}"#);
     let run = |name: &str, words: &str, text: &str| {
-        let output = run_with_input(&dir, OURS, name, words, &made(text));
+        let output = run_with_input(&dir, our_cfssl(), name, words, &made(text));
         (output.status.success(), texts(&output).1)
     };
     let (refused, log) = run("cfssl", "json -bare a", "new");
@@ -222,7 +226,8 @@ fn cfssljson_replaces_files_and_the_command_json_only_with_force() {
     let (written, log) = run("cfssl", "json -bare -force a", "newer");
     assert!(written && log.contains("replaced a.pem, a.csr"), "{log}");
     assert_eq!(dir.read("real.pem"), "newer");
-    let printed = texts(&run_with_input(&dir, OURS, "cfssljson", "-bare -json b", &made("c"))).0;
+    let printed =
+        texts(&run_with_input(&dir, our_cfssl(), "cfssljson", "-bare -json b", &made("c"))).0;
     let printed: Value = serde_json::from_str(&printed).expect("JSON");
     assert_eq!(printed, serde_json::json!({"b.pem": "c", "b.csr": "request"}));
     assert!(!dir.path("b.pem").exists());
@@ -231,7 +236,7 @@ fn cfssljson_replaces_files_and_the_command_json_only_with_force() {
 #[test]
 fn the_other_programs_of_cfssl_have_their_names() {
     let dir = dir();
-    let run = |name: &str, words: &str| run_with_input(&dir, OURS, name, words, "");
+    let run = |name: &str, words: &str| run_with_input(&dir, our_cfssl(), name, words, "");
     let (printed, _) = texts(&run("cfssl-certinfo", "-cert ca.pem"));
     assert_eq!(printed, dir.ours("certinfo -cert ca.pem"));
     let (help, _) = texts(&run("cfssl-certinfo", "--help"));
@@ -260,12 +265,12 @@ fn both_bundle_the_same_chain() {
     let dir = dir();
     let intermediate = "gencert -ca ca.pem -ca-key ca-key.pem -config config.json \
                         -profile intermediate request.json";
-    let made = json(&dir, OURS, intermediate);
+    let made = json(&dir, our_cfssl(), intermediate);
     dir.write("int.pem", made["cert"].as_str().expect("a certificate"));
     dir.write("int-key.pem", made["key"].as_str().expect("a key"));
     let leaf = "gencert -ca int.pem -ca-key int-key.pem -config config.json -profile server \
                 request.json";
-    let made = json(&dir, OURS, leaf);
+    let made = json(&dir, our_cfssl(), leaf);
     dir.write("leaf.pem", made["cert"].as_str().expect("a certificate"));
     dir.write("leaf-key.pem", made["key"].as_str().expect("a key"));
     for flavor in ["ubiquitous", "optimal", "force"] {
@@ -273,7 +278,8 @@ fn both_bundle_the_same_chain() {
             "bundle -cert leaf.pem -key leaf-key.pem -ca-bundle ca.pem -int-bundle int.pem \
              -flavor {flavor}"
         );
-        let [mut ours, mut stock] = [OURS, "cfssl"].map(|program| json(&dir, program, &words));
+        let [mut ours, mut stock] =
+            [our_cfssl(), "cfssl"].map(|program| json(&dir, program, &words));
         for printed in [&mut ours, &mut stock] {
             // The stock one warns of systems of twenty years ago, lists names in any order, and in
             // old versions counts the root's end.
@@ -300,7 +306,10 @@ fn a_listener_is_described_like_its_file() {
          -mutual-tls-ca ca.pem",
     );
     let words = format!("certinfo -domain {}", server.address);
-    assert_eq!(json(&dir, OURS, &words), json(&dir, OURS, "certinfo -cert server.pem"));
+    assert_eq!(
+        json(&dir, our_cfssl(), &words),
+        json(&dir, our_cfssl(), "certinfo -cert server.pem")
+    );
     let words = format!("bundle -domain {} -ca-bundle ca.pem", server.address);
-    assert_eq!(json(&dir, OURS, &words)["hostnames"][0], "server");
+    assert_eq!(json(&dir, our_cfssl(), &words)["hostnames"][0], "server");
 }

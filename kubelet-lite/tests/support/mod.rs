@@ -232,5 +232,5 @@ pub async fn get(address: &str) -> std::io::Result<String> {
 }
 
 fn shim_program() -> PathBuf {
-    PathBuf::from(env!("CARGO_BIN_EXE_test-shim"))
+    tests::built("examples/test-shim")
 }

@@ -56,7 +56,7 @@ mod tests {
             protos(&Path::new(env!("CARGO_MANIFEST_DIR")).join("proto")).expect("the files");
         assert!(
             fingerprint(&files).expect("readable") == include_str!("generated/fingerprint"),
-            "a .proto file changed: cargo run --manifest-path store/proto/generate/Cargo.toml"
+            "a .proto file changed: cargo run --manifest-path store/proto/generate/Cargo.toml --example generate"
         );
     }
 }

@@ -84,12 +84,12 @@ impl TestDir {
 
     /// Our program's output on success.
     pub fn ours(&self, words: &str) -> String {
-        self.run(OURS, words)
+        self.run(our_cfssl(), words)
     }
 
     /// The error output of our program, which must fail.
     pub fn refused(&self, words: &str) -> String {
-        let output = self.output(OURS, words);
+        let output = self.output(our_cfssl(), words);
         assert!(!output.status.success(), "{words} succeeded");
         texts(&output).1
     }
@@ -99,7 +99,11 @@ impl TestDir {
     }
 }
 
-pub const OURS: &str = env!("CARGO_BIN_EXE_cfssl-ours");
+pub fn our_cfssl() -> &'static str {
+    static PATH: std::sync::LazyLock<PathBuf> =
+        std::sync::LazyLock::new(|| tests::built("examples/cfssl-ours"));
+    PATH.to_str().expect("UTF-8")
+}
 
 pub fn texts(output: &Output) -> (String, String) {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -121,7 +125,7 @@ pub struct Server {
 
 impl Server {
     fn start(dir: &TestDir, words: &str) -> Self {
-        let mut child = Command::new(OURS)
+        let mut child = Command::new(our_cfssl())
             .args(words.split_whitespace())
             .args(["-port", "0"])
             .current_dir(dir.directory.path())

@@ -2,7 +2,7 @@
 //! writes. Run it after a change under `store/proto/proto`:
 //!
 //! ```text
-//! cargo run --manifest-path store/proto/generate/Cargo.toml
+//! cargo run --manifest-path store/proto/generate/Cargo.toml --example generate
 //! ```
 //!
 //! Beside the code it writes `reflect.rs`: the same contract as tables of constants, for code that
