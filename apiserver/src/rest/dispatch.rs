@@ -152,11 +152,7 @@ async fn serve_object(
         (&Method::POST, true) => {
             allow(row, Verb::Create)?;
             match handlers::find(kind, "", Verb::Create) {
-                Some(handler) => {
-                    // Reviews and bindings have no table.
-                    call.accept().form(false)?;
-                    handler(call, kind, warnings).await
-                }
+                Some(handler) => handler(call, kind, warnings).await,
                 None => write::create(call, kind, warnings).await,
             }
         }
