@@ -36,7 +36,8 @@ enum Credential {
 
 /// The status of a GET; a dash if the handshake is refused.
 fn status(address: &str, path: &str, credential: &Credential) -> String {
-    let mut command = openssl(&["s_client", "-quiet", "-connect", address]);
+    // Reading the system's authorities would take most of the time.
+    let mut command = openssl(&["s_client", "-quiet", "-no-CAfile", "-connect", address]);
     let mut request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n");
     match credential {
         Credential::None => {}
