@@ -45,9 +45,12 @@ impl ConfigMap {
 
     /// Waits until the ConfigMap is read or known to be missing. Does not return after `stop`.
     pub async fn open(client: &kube::Client, notices: Notices, stop: &CancellationToken) -> Self {
-        let own = "metadata.namespace=kube-system,metadata.name=kube-proxy";
-        let changed = Arc::default();
-        let cache = CONFIG_MAP.watch(client, client::cache::Config::fields(own), &changed, stop);
+        let api = kube::Api::namespaced_with(client.clone(), "kube-system", &CONFIG_MAP);
+        let own = client::cache::Config::fields("metadata.name=kube-proxy");
+        let cache = Cache::<Object>::start(api, own, stop.clone());
+        let changed = Arc::new(Notify::new());
+        let wake = changed.clone();
+        cache.on_change(move |_| wake.notify_one());
         cache.synced().await;
         let config = cache.list().pop().and_then(|object| read(&object).ok()).unwrap_or_default();
         Self { cache, changed, notices, config: watch::Sender::new(config) }
