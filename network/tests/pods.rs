@@ -20,6 +20,7 @@ const CIDR: &str = "198.51.100.0/24";
 #[tokio::test]
 async fn pods_reach_each_other_and_nothing_stays() {
     require_root();
+    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
     let names = Names::of(&format!("network-test-{}", std::process::id()));
     let cidr: ipnet::Ipv4Net = CIDR.parse().expect("a literal network");
     let dir = tempfile::tempdir().expect("a temporary directory");
