@@ -79,6 +79,10 @@ impl fmt::Display for Chain<'_> {
         write!(f, "{}", self.0)?;
         let mut cause = self.0.source();
         while let Some(error) = cause {
+            // kube would print the whole Status, and its message twice more.
+            if let Some(status) = error.downcast_ref::<kube::Error>().and_then(status) {
+                return write!(f, ": {}", status.message);
+            }
             write!(f, ": {error}")?;
             cause = error.source();
         }

@@ -148,13 +148,18 @@ impl Monitors {
             let stays = wanted.contains_key(key);
             if !stays {
                 monitor.abort();
-                // The watch may have ended before it reported the last deletions.
+                // The watch may have ended before it reported the deletion of an owner.
                 let objects = self.shared.graph().missing(
                     &kind.resource.api_version,
                     &kind.resource.kind,
                     &HashSet::new(),
                 );
-                objects.into_iter().for_each(|uid| self.queue.add(Work::AttemptToDelete(uid)));
+                for uid in objects {
+                    let snapshot = self.shared.graph().snapshot(&uid);
+                    if snapshot.is_some_and(|object| !object.dependents.is_empty()) {
+                        self.queue.add(Work::AttemptToDelete(uid));
+                    }
+                }
             }
             stays
         });
