@@ -79,12 +79,17 @@ fn patch_operations_tell_kubectl_what_it_asks() {
 
 #[test]
 fn fields_carry_their_merge_and_list_facts() {
+    let facts = |field: &Value| {
+        let mut field = field.clone();
+        field.as_object_mut().expect("a schema").remove("description");
+        field
+    };
     let document = document("", "v1");
     let schemas = &document["components"]["schemas"];
     let container = &schemas["io.k8s.api.core.v1.Container"];
     assert_eq!(container["required"], json!(["name"]));
     assert_eq!(
-        container["properties"]["ports"],
+        facts(&container["properties"]["ports"]),
         json!({
             "type": "array",
             "items": {"$ref": "#/components/schemas/io.k8s.api.core.v1.ContainerPort"},
@@ -95,8 +100,8 @@ fn fields_carry_their_merge_and_list_facts() {
         })
     );
     let port = &schemas["io.k8s.api.core.v1.ContainerPort"]["properties"];
-    assert_eq!(port["protocol"], json!({"type": "string", "default": "TCP"}));
-    assert_eq!(port["containerPort"], json!({"type": "integer", "format": "int32"}));
+    assert_eq!(facts(&port["protocol"]), json!({"type": "string", "default": "TCP"}));
+    assert_eq!(facts(&port["containerPort"]), json!({"type": "integer", "format": "int32"}));
     let volumes = &schemas["io.k8s.api.core.v1.PodSpec"]["properties"]["volumes"];
     assert_eq!(volumes["x-kubernetes-patch-strategy"], "merge,retainKeys");
     let limits = &schemas["io.k8s.api.core.v1.ResourceRequirements"]["properties"]["limits"];
