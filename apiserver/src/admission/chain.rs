@@ -7,9 +7,9 @@ use api::Status;
 use super::{
     Lister, Operation, Request, always_pull_images, certificate_approval, certificate_signing,
     certificate_subject, default_ingress_class, default_toleration_seconds, deny_external_ips,
-    device_admin_access, limit_ranger, namespace_lifecycle, node_restriction, pod_resize,
-    pod_security, pod_topology_labels, priority, runtime_class, service_account, storage,
-    taint_nodes_by_condition, trust_bundle_attest,
+    device_admin_access, limit_ranger, mountable_secrets, namespace_lifecycle, node_restriction,
+    pod_resize, pod_security, pod_topology_labels, priority, runtime_class, service_account,
+    storage, taint_nodes_by_condition, trust_bundle_attest,
 };
 
 type Plugin = fn(&mut Request<'_>, &dyn Lister) -> Result<(), Status>;
@@ -34,6 +34,7 @@ const MUTATING: &[(&str, Plugin)] = &[
 const VALIDATING: &[(&str, Plugin)] = &[
     ("LimitRanger", limit_ranger::validate),
     ("LimitRanger", storage::limits::admit),
+    ("ServiceAccount", mountable_secrets::validate),
     ("AlwaysPullImages", always_pull_images::validate),
     ("PodSecurity", pod_security::admit),
     ("PersistentVolumeClaimResize", storage::expansion::admit),
