@@ -13,6 +13,7 @@ from pathlib import Path
 # Programs of which busybox's own version will not do, with their Debian packages.
 TOOLS = {"bash": "bash", "curl": "curl", "dig": "dnsutils", "getent": "libc-bin", "nc.openbsd": "netcat-openbsd"}
 LINKS = {"bin/sh": "bash", "bin/nc": "nc.openbsd", "usr/bin": "../bin", "agnhost-2": "agnhost", "var/run": "../run"}
+SETUID = "usr/local/bin/nnp"
 FILES = {
     "etc/passwd": b"root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n",
     "etc/group": b"root:x:0:\nnobody:x:65534:\n",
@@ -44,7 +45,7 @@ def tar(files, links=None, directories=()):
         for name, content in files.items():
             content = content.read_bytes() if isinstance(content, Path) else content
             entry = tarfile.TarInfo(name)
-            entry.size, entry.mode = len(content), 0o755
+            entry.size, entry.mode = len(content), 0o4755 if name == SETUID else 0o755
             archive.addfile(entry, io.BytesIO(content))
         for name, target in (links or {}).items():
             entry = tarfile.TarInfo(name)
@@ -72,7 +73,9 @@ def recipes(peers, module):
         return {"Cmd": ["sh", "-c", f"trap 'exit 0' TERM; {command} & wait"]}
 
     def pictures(name):
-        return {"www/data.json": json.dumps({"image": f"{name}.jpg"}).encode()}, until_stopped("httpd -f -h /www")
+        # The test of image volumes reads both files.
+        files = {"data.json": json.dumps({"image": f"{name}.jpg"}).encode(), "etc/os-release": b"NAME='For Alpine Linux'\n"}
+        return files, until_stopped("httpd -f -h /")
 
     return {
         "agnhost": (agnhost, {"Entrypoint": ["/agnhost"], "Cmd": ["pause"]}),
@@ -82,6 +85,7 @@ def recipes(peers, module):
         "kitten": pictures("kitten"),
         "nautilus": pictures("nautilus"),
         "nginx": ({}, until_stopped("httpd -f -h /usr/share/nginx/html")),
+        "nonewprivs": ({SETUID: peers / "nonewprivs"}, {"Cmd": ["nnp"]}),
         "nonroot": ({}, {"Cmd": ["sh"], "User": "1234"}),
         "pause": ({}, until_stopped("sleep inf")),
         "sample-apiserver": ({"server": peers / "sample-apiserver"}, {"Entrypoint": ["/server"]}),

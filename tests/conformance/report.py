@@ -17,7 +17,8 @@ def cause(spec):
 
 def summarize(path):
     """Prints the summary and writes the log of each failure beside the report. True if all tests passed."""
-    specs = json.loads(path.read_text())[0]["SpecReports"]
+    suite = json.loads(path.read_text())[0]
+    specs, selected = suite["SpecReports"], suite["PreRunStats"]["SpecsThatWillRun"]
     # A test that skips itself has a reason; one that was not selected has none.
     tests = [spec for spec in specs if spec["LeafNodeType"] == "It" and (spec["State"] == "passed" or "Failure" in spec)]
     areas, causes = defaultdict(list), defaultdict(list)
@@ -35,4 +36,6 @@ def summarize(path):
     print("\n| area | passed | of |\n|---|---|---|")
     for area, group in [*sorted(areas.items()), ("all", tests)]:
         print(f"| {area} | {sum(test['State'] == 'passed' for test in group)} | {len(group)} |")
-    return bool(tests) and not causes
+    if len(tests) < selected:
+        print(f"\n{selected - len(tests)} of {selected} selected tests did not run")
+    return len(tests) == selected > 0 and not causes
