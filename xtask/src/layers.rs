@@ -43,6 +43,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "controller-manager",
             "ctl",
             "dns",
+            "http-server",
             "kubelet-lite",
             "network",
             "pod-network",
