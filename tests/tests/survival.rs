@@ -183,6 +183,8 @@ fn an_ephemeral_cluster_takes_its_pods_along() {
 
 #[test]
 fn clusters_on_one_machine_are_isolated() {
+    // Before any thread starts, so that all clusters share it.
+    tests::isolate_network();
     let clusters: Vec<Cluster> = std::thread::scope(|scope| {
         let starting: Vec<_> = (0..3).map(|_| scope.spawn(|| Up::containers().start())).collect();
         starting.into_iter().map(|one| one.join().expect("it starts")).collect()
