@@ -108,7 +108,14 @@ pub struct VolumeSpec {
     pub volume_attributes_class_name: Option<Box<str>>,
     pub volume_mode: String,
     pub host_path: Option<Value>,
-    pub csi: Option<Present>,
+    pub csi: Option<CsiSource>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct CsiSource {
+    pub driver: String,
+    pub volume_handle: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
