@@ -10,7 +10,7 @@ pub struct Identity {
     /// Of a service account; else usually empty.
     pub uid: String,
     pub groups: Vec<String>,
-    /// What else is known, such as the credential's id or the pod that has the token.
+    /// Further attributes, such as the credential's id or the pod that has the token.
     pub extra: BTreeMap<String, Vec<String>>,
 }
 

@@ -243,7 +243,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// What brackets select; `None` for a text that means nothing.
+/// The selector in brackets; `None` for a text that means nothing.
 fn subscript(inner: &str) -> Result<Option<Step>, JsonPathError> {
     if inner == "*" {
         return Ok(Some(Step::All));

@@ -1,4 +1,4 @@
-//! What an expression can refer to.
+//! The declarations that an expression can refer to.
 
 use std::sync::Arc;
 

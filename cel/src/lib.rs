@@ -45,8 +45,8 @@ pub use schema::{Field, Order, Schema};
 pub use types::{Library, Object, Type};
 pub use value::{Key, List, Lookup, Map, Text, Timestamp, Value};
 
-/// What one evaluation may cost.
+/// The cost limit of one evaluation.
 pub const CALL_LIMIT: u64 = 1_000_000;
 
-/// What all evaluations for an object, or for a policy's binding, may cost.
+/// The cost budget of all evaluations for an object, or for a policy's binding.
 pub const OBJECT_LIMIT: u64 = 10_000_000;

@@ -76,7 +76,7 @@ impl Program {
         })
     }
 
-    /// What an evaluation costs at least and at most, from the greatest sizes in the schemas of the
+    /// The least and greatest cost of an evaluation, from the greatest sizes in the schemas of the
     /// variables.
     pub fn estimate_cost(&self) -> Range {
         cost::estimate(&self.checked, &self.variables)

@@ -24,7 +24,7 @@ struct Node {
     max: u64,
 }
 
-/// How a list compares with and adds to another.
+/// The semantics of comparing and concatenating lists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Order {
     Atomic,

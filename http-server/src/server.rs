@@ -187,7 +187,7 @@ impl<F> Server<F> {
         }
     }
 
-    /// What may end the connection. A collection, because it polls only what was woken: a busy
+    /// Events that end the connection. A collection, because it polls only what was woken: a busy
     /// connection is polled for every request.
     fn ends<'a>(
         &'a self,

@@ -81,7 +81,7 @@ fn create(cluster: &Cluster, name: &str, host_port: Option<u16>) {
     cluster.kubectl(&["wait", "--for=condition=Ready", &pod, "--timeout=80s"]).ok();
 }
 
-/// What a pod's network answers to curl. Any will do: the pods of the user are on one bridge.
+/// The output of curl in a pod's network. Any will do: the pods of the user are on one bridge.
 fn curl_in_a_pod(cluster: &Cluster, url: &str) -> String {
     let shim = shims(&cluster.data_dir)[0];
     let children = fs::read_to_string(format!("/proc/{shim}/task/{shim}/children"));

@@ -13,7 +13,7 @@ use crate::golang;
 /// Maximum number of faults in one refusal.
 const MAX_FAULTS: usize = 100;
 
-/// What does not fit the schema.
+/// A value that does not fit the schema.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Misfit(Vec<String>);
 

@@ -67,7 +67,7 @@ impl From<UpdateError> for ApplyError {
 
 /// Applies `config`, an object of the writer's version that names what the writer wants.
 ///
-/// What the writer named last time and names no longer is removed, unless somebody else owns it. A
+/// A field that the writer named last time and names no longer is removed, unless somebody else owns it. A
 /// field that has another value and another owner is a conflict; `force` takes it over.
 pub fn apply(
     writer: &Writer<'_>,

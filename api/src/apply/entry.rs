@@ -26,7 +26,7 @@ impl Operation {
     }
 }
 
-/// What one manager owns by one operation, through one endpoint.
+/// The fields that one manager owns by one operation, through one endpoint.
 #[derive(Clone, Debug)]
 pub struct Entry<'a> {
     pub manager: Cow<'a, str>,

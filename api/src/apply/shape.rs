@@ -36,7 +36,7 @@ pub enum Scalar {
     Any,
 }
 
-/// What tells the items of a list apart.
+/// The identity of a list's items.
 #[derive(Clone, Copy)]
 pub enum Identity<'s> {
     /// Nothing: the list is owned as a whole (`x-kubernetes-list-type: atomic`, and the default).
@@ -95,7 +95,7 @@ impl Content for Anything {
     }
 }
 
-/// How a given value of some shape is walked.
+/// The traversal of a value, given its shape.
 #[derive(Clone, Copy)]
 pub(super) enum Form<'s> {
     /// Owned as a whole.

@@ -1,4 +1,4 @@
-//! What a CustomResourceDefinition says, read from its stored text.
+//! A CustomResourceDefinition, parsed from its stored text.
 //!
 //! Schemas stay in that text, which the cache has anyway, until a resource is used.
 

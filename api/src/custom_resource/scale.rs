@@ -6,7 +6,7 @@ use super::definition::Scale;
 use crate::resource::fields::{at, ensure};
 use crate::validation::FieldError;
 
-/// What `/scale` shows of an object.
+/// The `/scale` view of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scaled {
     /// Absent if the object does not have the field.

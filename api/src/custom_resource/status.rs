@@ -182,7 +182,7 @@ pub enum Approval {
     Invalid,
     /// The annotation says that it is not approved.
     Bypassed(String),
-    /// Where it was approved.
+    /// The URL of the approval.
     Approved(String),
 }
 

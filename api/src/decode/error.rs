@@ -26,7 +26,7 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
-    /// What upstream says of malformed JSON; `None` for other errors.
+    /// Upstream's message for malformed JSON; `None` for other errors.
     pub fn json_fault(&self, body: &[u8]) -> Option<String> {
         match self {
             Self::Empty => Some("unexpected end of JSON input".to_owned()),

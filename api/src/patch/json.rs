@@ -1,6 +1,6 @@
 //! JSON patch (RFC 6902), as leniently as upstream applies it.
 //!
-//! What is missing in an object counts as null, for `replace`, `copy` and `test`; so does a missing
+//! A missing member of an object counts as null, for `replace`, `copy` and `test`; so does a missing
 //! `value`. Negative indices count from the end of a list. The first segment of a path is skipped, even
 //! if no slash comes before it.
 

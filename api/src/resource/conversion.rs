@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::validation::FieldError;
 
-/// How objects of a version become stored ones and back. Rows with a conversion have the storage
+/// Conversion to the storage version and back. Rows with a conversion have the storage
 /// prefix of the row whose version is stored.
 #[derive(Clone, Copy)]
 pub struct Conversion {

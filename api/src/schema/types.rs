@@ -119,7 +119,7 @@ pub enum Type {
     Map(Box<Type>),
 }
 
-/// When Go writes a field into JSON; decides the meaning of absent fields and zero values.
+/// Go's rule for omitting a field from JSON; decides the meaning of absent fields and zero values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
     /// A pointer: absent and zero are different.
@@ -154,7 +154,7 @@ impl ListType {
     }
 }
 
-/// How strategic merge patch treats the field.
+/// The field's strategy in a strategic merge patch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MergeStrategy {
     /// `merge`, `replace`, `retainKeys` or `merge,retainKeys`, as OpenAPI shows it.

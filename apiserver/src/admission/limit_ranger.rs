@@ -84,7 +84,7 @@ fn is_for(limit: &Value, kind: &str) -> bool {
     text(limit, "type") == kind
 }
 
-/// What the pod asks for beyond the limits of `range`.
+/// The pod's violations of the limits of `range`.
 fn faults(pod: &Value, range: &Value) -> Vec<String> {
     let mut faults = Vec::new();
     for limit in items(range, "spec.limits") {

@@ -1,6 +1,6 @@
 //! NodeRestriction: a kubelet may change its own node, its own lease, and the pods bound to it.
 //!
-//! What a kubelet may read is decided by authorization.
+//! A kubelet's reads are decided by authorization.
 
 use api::Status;
 use api::resource::fields::{at, entry, has, map, same_at, text};

@@ -14,7 +14,7 @@ use crate::admission::annotate;
 /// Pods that are checked when a namespace gets another level, as upstream.
 const MAX_EXISTING_PODS: usize = 3000;
 
-/// Where kinds have the template of their pods.
+/// The path of each kind's pod template.
 const TEMPLATES: [(&str, &str, &str); 8] = [
     ("", "podtemplates", "template"),
     ("", "replicationcontrollers", "spec.template"),

@@ -24,13 +24,13 @@ struct Seen {
     /// The object without its schemas.
     outline: Value,
     rows: Vec<Arc<Resource>>,
-    /// What `rows` was made of, besides the definition.
+    /// The inputs of `rows`, besides the definition.
     served_as: (Names, bool),
     /// The outline's status is not stored yet.
     is_new_status: bool,
 }
 
-/// What has to be done. A status is there until it comes back in a newer definition.
+/// Pending work. A status is there until it comes back in a newer definition.
 #[derive(Default)]
 pub struct Plan {
     /// Set if other resources are served than before.
@@ -178,7 +178,7 @@ impl Seen {
     }
 }
 
-/// What the status depends on. Schemas and annotations can be large and are left out.
+/// The inputs of the status. Schemas and annotations can be large and are left out.
 fn outline(cached: &Entry) -> Result<Value, serde_json::Error> {
     let object: Value = serde_json::from_slice(&cached.value)?;
     let approval = entry(&object, "metadata.annotations", API_APPROVED);

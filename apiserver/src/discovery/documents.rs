@@ -26,7 +26,7 @@ pub struct Document {
     pub body: Bytes,
     /// For the ETag.
     pub hash: String,
-    /// What follows the name in the media type: `;g=…;v=…;as=…`.
+    /// The parameters of the media type: `;g=…;v=…;as=…`.
     pub parameters: &'static str,
 }
 

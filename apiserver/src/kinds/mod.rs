@@ -64,7 +64,7 @@ pub struct Context<'a> {
     pub sources: &'a dyn Sources,
 }
 
-/// What a kind adds to the write path. All methods are synchronous and may run several times for one
+/// A kind's additions to the write path. All methods are synchronous and may run several times for one
 /// request.
 pub trait Hooks: Send + Sync {
     /// After the strategy's preparation of a new object.
@@ -99,7 +99,7 @@ pub trait Hooks: Send + Sync {
     }
 }
 
-/// What an allocation chooses from.
+/// The candidates of an allocation.
 pub struct Pool<'a> {
     pub registry: &'a Registry,
     pub row: &'a Resource,

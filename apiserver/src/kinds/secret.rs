@@ -33,7 +33,7 @@ fn blocks(text: &[u8]) -> Vec<Pem> {
     Pem::iter_from_buffer(text).map_while(Result::ok).collect()
 }
 
-/// Why the two are no pair, in the words of Go's TLS package.
+/// The reason why the two are no pair, in the words of Go's TLS package.
 fn pair_fault(certificates: Vec<Pem>, keys: Vec<Pem>) -> Option<String> {
     let labels = |blocks: &[Pem]| {
         let labels: Vec<&str> = blocks.iter().map(|block| block.label.as_str()).collect();

@@ -75,7 +75,7 @@ impl<'a> MediaRange<'a> {
     }
 }
 
-/// What a client accepts, best first.
+/// The media types that a client accepts, best first.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Accept<'a> {
     ranges: Vec<MediaRange<'a>>,

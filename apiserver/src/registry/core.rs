@@ -40,7 +40,7 @@ pub struct Registry {
     pub(super) event_leases: EventLeases,
 }
 
-/// What is served.
+/// The served resources.
 struct Rows {
     built_in: Vec<Arc<Resource>>,
     custom: Vec<Arc<Resource>>,

@@ -1,4 +1,4 @@
-//! Whether the claims of a token still hold.
+//! Validation of a token's claims against the cluster's state.
 
 use api::resource::fields::text;
 use jiff::{SignedDuration, Timestamp};

@@ -23,7 +23,7 @@ const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 /// Time before the end of a watch at which it gets a last bookmark, as upstream.
 const LAST_BOOKMARK: Duration = Duration::from_secs(2);
 
-/// Where a watch begins.
+/// The starting point of a watch.
 pub struct Beginning {
     /// The existing objects, which are sent first.
     pub initial: Vec<Arc<Entry>>,

@@ -33,7 +33,7 @@ pub fn head(opcode: Opcode, length: usize) -> Vec<u8> {
     head
 }
 
-/// What a client sends that matters to a server which only sends.
+/// The client's frames that matter to a server which only sends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FromClient {
     Ping(Vec<u8>),

@@ -13,7 +13,7 @@ pub const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefin
 pub const WIDGETS: &str = "/apis/example.com/v1/namespaces/default/widgets";
 
 /// Longest wait for what happens in the background.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub fn definition(plural: &str, kind: &str, properties: &Value) -> Value {
     json!({
@@ -67,7 +67,7 @@ pub async fn wait_for(world: &World, uri: &str, is_right: impl Fn(&Answer) -> bo
         if is_right(&answer) {
             return answer;
         }
-        assert!(start.elapsed() < PATIENCE, "{uri}: {}", answer.text);
+        assert!(start.elapsed() < TIMEOUT, "{uri}: {}", answer.text);
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
 }
@@ -163,7 +163,7 @@ async fn an_old_fault_is_forgiven_until_its_value_changes() {
     let start = Instant::now();
     let trial = format!("{WIDGETS}?dryRun=All");
     while world.post(&trial, &widget("b", &json!({"size": 1}))).await.code != 422 {
-        assert!(start.elapsed() < PATIENCE, "the new schema is never used");
+        assert!(start.elapsed() < TIMEOUT, "the new schema is never used");
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
 

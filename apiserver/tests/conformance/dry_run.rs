@@ -49,7 +49,7 @@ struct Attempt {
     query: String,
     content_type: &'static str,
     body: Value,
-    /// Where the body takes `dryRun`, if it does: a path of object members.
+    /// The place of `dryRun` in the body, if any: a path of object members.
     dry_run_at: Option<&'static [&'static str]>,
 }
 

@@ -15,7 +15,7 @@ use crate::syntax::tree::{Element, Entry, Expr, Field, Fold, Id, Literal, Name, 
 use crate::types::{Object, Type};
 use unify::{Bindings, is_more_general};
 
-/// What a node refers to.
+/// The resolved reference of a node.
 #[derive(Clone, Debug, Default)]
 pub enum Reference {
     #[default]

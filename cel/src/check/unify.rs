@@ -11,7 +11,7 @@ use crate::types::Type;
 pub struct Bindings {
     /// By the number of the parameter.
     types: Vec<Option<Type>>,
-    /// What was bound before, to go back to.
+    /// Earlier bindings, for backtracking.
     log: Vec<(u32, Option<Type>)>,
 }
 

@@ -1,9 +1,9 @@
-//! What calls cost when they run.
+//! Run-time costs of calls.
 
 use super::{CHARACTER, CHECK, LIST, PATTERN, Range, of_selector};
 use crate::value::Value;
 
-/// How the cost of a function follows from its arguments and result.
+/// The cost of a function, in terms of its arguments and result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Charge {
     Free,

@@ -77,7 +77,7 @@ pub trait Authorizer: fmt::Debug + Sync {
     fn authorize(&self, access: &Access) -> Decision;
 }
 
-/// What an expression asks about. Texts are empty where it says nothing.
+/// The attributes of an authorization check. Texts are empty where it says nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Access {
     /// Namespace and name.

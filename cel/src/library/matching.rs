@@ -28,7 +28,7 @@ pub const FUNCTIONS: &[Function] = &[
     },
 ];
 
-/// What a function does with a regular expression that is read already; its other arguments keep
+/// A function's body for a precompiled regular expression; its other arguments keep
 /// their places.
 pub(crate) type WithRegex = for<'a> fn(&Regex, &[Value<'a>]) -> Outcome<'a>;
 

@@ -33,7 +33,7 @@ pub(crate) use conversions::convert;
 pub(crate) use formatting::{Clause, Part, clauses};
 pub(crate) use matching::{WithRegex, regex_function};
 
-/// What a function does with arguments of any types; `Failure::NoOverload` if it takes none of these.
+/// A function's body for arguments of any types; `Failure::NoOverload` if it takes none of these.
 pub(crate) type Native = for<'a> fn(&[Value<'a>]) -> Outcome<'a>;
 
 /// A row of a library's table.
@@ -56,7 +56,7 @@ pub(crate) struct Overload {
     pub known_to: Known,
 }
 
-/// Which expressions know a function.
+/// The environments that declare a function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Known {
     All,

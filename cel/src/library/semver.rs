@@ -50,7 +50,7 @@ pub struct Semver {
     numbers: [u64; 3],
     /// Parts of what stands behind `-`.
     pre: Vec<Part>,
-    /// What stands behind `+`; no part of the order.
+    /// Build metadata, after `+`; no part of the order.
     build: String,
 }
 

@@ -1,7 +1,7 @@
 //! Plan of an evaluation: a checked tree with variables at fixed places, functions found, patterns
 //! read and constant parts computed.
 //!
-//! What upstream's interpreter counts decides the costs: a field is one, and so is a variable, but not
+//! Costs follow upstream's interpreter: a field is one, and so is a variable, but not
 //! where it is the result of a condition.
 
 mod calls;

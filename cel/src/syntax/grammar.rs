@@ -58,7 +58,7 @@ pub enum Edge {
     Rule(Rule, u8, State),
 }
 
-/// How the parser treats an unexpected token at a state.
+/// The recovery from an unexpected token at a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
     Plain,
@@ -78,7 +78,7 @@ pub struct Node {
     pub edges: Vec<Edge>,
     /// The last edge goes past a part that may be left out.
     pub optional: bool,
-    /// What can come next within the rule.
+    /// The tokens that can come next within the rule.
     pub next: Next,
     /// For each edge of a decision, the tokens that can come next, behind the rule's end too.
     pub choices: Vec<Set>,

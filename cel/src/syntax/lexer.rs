@@ -13,7 +13,7 @@ pub struct Unknown {
     pub end: u32,
 }
 
-/// What a prefix of the rest is: a token, or the beginning of one that a character or the end broke.
+/// A scanned prefix of the input: a token, or the beginning of one that a character or the end broke.
 enum Match {
     Token(Kind, usize),
     Broken(usize),

@@ -57,7 +57,7 @@ fn normalized(token: &str) -> Cow<'_, str> {
     }
 }
 
-/// What stands between the quotes, and whether it is raw.
+/// The text between the quotes, and whether it is raw.
 fn unquoted(token: &str) -> (&str, bool) {
     let text = token.trim_start_matches(['r', 'R']);
     let raw = text.len() < token.len();

@@ -16,7 +16,7 @@ const OLD_RESULT: &str = "__result__";
 /// Nodes of a tree up to which macros may copy their target. Chains of `optMap` double it each time.
 const MAX_NODES: usize = 200_000;
 
-/// Which macros are known besides those that every expression has.
+/// The enabled macros beyond the standard ones.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Macros {
     /// `cel.bind(name, value, expression)`

@@ -13,7 +13,7 @@ use super::token::Token;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Way {
     state: State,
-    /// Where to go on at the end of each rule, the innermost last; empty in the rule of the choice.
+    /// The return state of each rule, the innermost last; empty in the rule of the choice.
     returns: Vec<State>,
     choice: usize,
     /// The rule of the choice has ended on this way.

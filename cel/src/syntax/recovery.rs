@@ -16,7 +16,7 @@ const MAX_ATTEMPTS: usize = 30;
 /// Tokens that one error may skip.
 const MAX_SKIPPED: usize = 256;
 
-/// Why a rule is left before its end.
+/// The reason to leave a rule before its end.
 enum Leave {
     /// An error with its place and text.
     Refused(u32, String),
@@ -70,7 +70,7 @@ struct Reader<'a> {
     source: &'a str,
     tokens: &'a [Token],
     next: usize,
-    /// Where the callers of the open rules go on, the innermost last.
+    /// The return states of the open rules, the innermost last.
     callers: Vec<State>,
     state: State,
     /// Set from an error to the next token that fits; errors in between are not reported.

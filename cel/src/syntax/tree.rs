@@ -16,7 +16,7 @@ pub struct Tree {
 
 #[derive(Clone, Debug)]
 pub struct Node {
-    /// Where errors point: the byte offset of the operator, dot, bracket or word.
+    /// The position for errors: the byte offset of the operator, dot, bracket or word.
     pub at: u32,
     pub expr: Expr,
 }

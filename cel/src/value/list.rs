@@ -75,7 +75,7 @@ impl<'a> List<'a> {
         self.iter().any(|item| item.is_ok_and(|item| wanted.equals(&item)))
     }
 
-    /// How a list from JSON compares.
+    /// The comparison semantics of a list from JSON.
     pub(crate) fn order(&self) -> Option<&'a Order> {
         match self {
             List::Json { schema: Some(schema), .. } => match schema.shape() {

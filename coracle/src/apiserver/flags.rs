@@ -170,7 +170,7 @@ fn refuse(name: &str) -> Result<(), Usage> {
     }
 }
 
-/// What remains of an accepted flag.
+/// The effect of an accepted flag.
 fn settle(name: &str, value: &str) -> Result<Option<OsString>, Usage> {
     match name {
         "v" => match value.parse::<u32>() {

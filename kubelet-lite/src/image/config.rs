@@ -92,7 +92,7 @@ pub(crate) struct RootFs {
     pub diff_ids: Vec<String>,
 }
 
-/// What a registry or an archive holds under a manifest's name.
+/// The document that a registry or an archive holds under a manifest's name.
 pub(crate) enum Document {
     Manifest(Manifest),
     Index(Index),

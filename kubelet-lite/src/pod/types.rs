@@ -170,7 +170,7 @@ pub struct PodSpec {
     pub resource_claims: Vec<IgnoredAny>,
     /// Resources of the pod as a whole.
     pub resources: Option<Box<ResourceRequirements>>,
-    /// What the pod's runtime class needs beside its containers.
+    /// The overhead of the pod's runtime class.
     pub overhead: BTreeMap<String, String>,
 }
 

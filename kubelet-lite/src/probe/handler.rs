@@ -9,7 +9,7 @@ use crate::pod::types::{Container, Handler, HttpGetAction, Pod, Port};
 
 /// Bytes of a command's output that are quoted in an event.
 const MAX_OUTPUT: usize = 1024;
-/// What the runtime gets beyond a command's timeout. The timeout drops the call, which kills the
+/// The runtime's grace after a command's timeout. The timeout drops the call, which kills the
 /// command.
 const EXEC_MARGIN: Duration = Duration::from_secs(5);
 

@@ -41,7 +41,7 @@ fn import(node: &Node, name: &str, additions: serde_json::Value) {
     node.runtime.images().import(&archive, |_| ()).unwrap();
 }
 
-/// What `docker save` writes for an image of the built-in program and so many layers more.
+/// The output of `docker save` for an image of the built-in program and so many layers more.
 fn archive_with(name: &str, count: usize, additions: serde_json::Value) -> Vec<u8> {
     let file = |tar: &mut tar::Builder<Vec<u8>>, path: &str, mode: u32, bytes: &[u8]| {
         let mut header = tar::Header::new_gnu();

@@ -58,7 +58,7 @@ async fn users_and_capabilities_are_as_requested() {
     node.finish().await;
 }
 
-/// What runc gives a process, for the container's own and for a command that is run in it.
+/// The process state that runc sets up, for the container and for a command that is run in it.
 #[tokio::test(flavor = "multi_thread")]
 async fn processes_start_as_runcs_do() {
     let node = Node::start().await;

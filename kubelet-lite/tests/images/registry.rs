@@ -22,7 +22,7 @@ pub enum Access {
     Bearer,
 }
 
-/// What happens to the next request of a blob.
+/// The fault injected into the next request of a blob.
 #[derive(Clone, Copy)]
 pub enum Fault {
     /// An answer of this status with this `Retry-After`.

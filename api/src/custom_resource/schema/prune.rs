@@ -23,7 +23,7 @@ impl Schema {
         unknown
     }
 
-    /// What the members beyond `properties` are pruned by. The outer `None` means that there may be
+    /// The schema that prunes members beyond `properties`. The outer `None` means that there may be
     /// none; the inner that nothing is known of their values.
     fn additional(&self) -> Option<Option<&Schema>> {
         match &self.additional {

@@ -60,7 +60,7 @@ impl Type {
     }
 }
 
-/// How server-side apply merges a list, and what may not occur twice in it.
+/// The list type: merge strategy of server-side apply, and uniqueness of items.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub enum ListType {
     /// One manager owns the whole list.

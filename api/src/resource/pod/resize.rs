@@ -129,7 +129,7 @@ fn is_removed(now: &Value, before: &Value, kind: &str) -> bool {
     of(before).keys().any(|name| !of(now).contains_key(name))
 }
 
-/// What a resize may not change of a container.
+/// The parts of a container that a resize may not change.
 fn without_compute(container: &Value) -> Value {
     let mut container = container.clone();
     for kind in ["requests", "limits"] {

@@ -18,7 +18,7 @@ use serde_json::Value;
 pub use policy::{Level, Policy, Standard};
 use subject::Subject;
 
-/// What a pod does although its standard does not allow it.
+/// A violation of a pod security standard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     pub reason: String,

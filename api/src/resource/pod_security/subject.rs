@@ -48,7 +48,7 @@ impl<'a> Subject<'a> {
         (!names.is_empty()).then(|| named("container", &names))
     }
 
-    /// Who sets `field` of the security context to a bad value.
+    /// The pod and containers with a bad value in `field` of the security context.
     pub fn setters(&self, field: &str, is_bad: impl Fn(&Value) -> bool) -> Option<Setters> {
         let field = format!("securityContext.{field}");
         let bad = |holder: &Value| at(holder, &field).filter(|value| is_bad(value)).cloned();

@@ -42,7 +42,7 @@ pub fn pod_amounts(spec: &Value, kind: &str) -> Amounts {
     amounts
 }
 
-/// What the containers of a pod need at once. Init containers run one after the other, beside those
+/// The peak demand of a pod's containers. Init containers run one after the other, beside those
 /// that keep running.
 fn total(spec: &Value, kind: &str) -> Amounts {
     let amounts = |container: &Value| -> Amounts {

@@ -1,4 +1,4 @@
-//! What the type of a Service implies: which other fields it uses.
+//! The fields that each type of Service uses.
 
 use serde_json::Value;
 

@@ -30,7 +30,7 @@ pub struct Rule {
     pub program: Result<Program, String>,
     pub message: Option<Result<Program, String>>,
     pub uses_old: bool,
-    /// Where a failure is reported, below the value. `None` if `fieldPath` is invalid.
+    /// The path of a failure, below the value. `None` if `fieldPath` is invalid.
     pub field: Option<String>,
 }
 

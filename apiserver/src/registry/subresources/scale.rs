@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use crate::registry::Kind;
 
 impl Kind {
-    /// Where a custom object has its replicas; `None` for built-in kinds.
+    /// The paths of a custom object's replicas; `None` for built-in kinds.
     pub fn scale_paths(&self) -> Option<&Scale> {
         self.row.custom.as_ref()?.version().scale.as_ref()
     }

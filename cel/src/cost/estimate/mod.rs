@@ -28,7 +28,7 @@ pub fn estimate(checked: &Checked, variables: &[Variable]) -> Range {
     estimator.cost(checked.tree.root)
 }
 
-/// Where in the data a node's value comes from.
+/// The path of a node's value in the data.
 #[derive(Clone, Copy)]
 enum Place<'a> {
     Unknown,

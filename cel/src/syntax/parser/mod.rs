@@ -1,7 +1,7 @@
 //! Parser: from tokens to a tree, by recursive descent.
 //!
 //! It stops at the first thing that the grammar refuses; `recovery` then finds and words all errors.
-//! What the grammar allows and the language does not (reserved words, numbers out of range, macros
+//! Input that the grammar allows and the language does not (reserved words, numbers out of range, macros
 //! with wrong arguments) is collected here.
 
 mod operators;
@@ -28,7 +28,7 @@ pub struct Fault {
     pub message: String,
 }
 
-/// Why parsing stops.
+/// The reason to stop parsing.
 enum Stop {
     /// The grammar refuses a token.
     Syntax,

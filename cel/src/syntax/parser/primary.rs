@@ -1,4 +1,4 @@
-//! What stands between operators: names, literals, lists, maps, objects, parentheses.
+//! Primary expressions: names, literals, lists, maps, objects, parentheses.
 
 use std::borrow::Cow;
 

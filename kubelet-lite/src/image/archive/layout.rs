@@ -15,7 +15,7 @@ const FULL_NAME: &str = "io.containerd.image.name";
 /// Deepest nesting of indexes in each other.
 pub(in crate::image) const INDEX_DEPTH: usize = 4;
 
-/// What leads to a manifest: names, and the nested index that lists it.
+/// The references to a manifest: names, and the nested index that lists it.
 #[derive(Clone, Default, PartialEq, Eq)]
 struct Parent {
     names: Vec<String>,

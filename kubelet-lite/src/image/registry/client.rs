@@ -35,7 +35,7 @@ pub(in crate::image) struct Registry<'a> {
     scheme: &'static str,
     credentials: Option<Credentials>,
     connections: Connections,
-    /// What the registry accepted last, and whether it has answered at all.
+    /// The credentials that the registry accepted last, and whether it has answered at all.
     session: Mutex<Session>,
     idle_timeout: Duration,
 }

@@ -25,7 +25,7 @@ pub fn rows() -> Vec<Resource> {
     ]
 }
 
-/// What the kinds of this group share.
+/// The common part of this group's kinds.
 fn row(
     kind: &'static str,
     plural: &'static str,

@@ -1,4 +1,4 @@
-//! How a webhook is reached: by URL, or through a Service.
+//! The `clientConfig` of a webhook: a URL or a Service.
 
 use serde_json::Value;
 

@@ -132,7 +132,7 @@ fn validate_target(target: &Value, path: &str) -> Vec<FieldError> {
     errors
 }
 
-/// Which amounts a target needs depends on what is measured.
+/// The amounts that a target needs depend on the metric's type.
 fn validate_amounts(target: &Value, kind: &str, path: &str) -> Option<FieldError> {
     let is_set = |field: &str| has(target, field);
     let required =

@@ -252,7 +252,7 @@ impl Change<'_> {
         refusals(faults)
     }
 
-    /// What is final stays, and counts only grow.
+    /// Final states stay, and counts only grow.
     fn validate_transition(&self) -> Vec<FieldError> {
         const TIME: &str = "status.completionTime";
         const START: &str = "status.startTime";

@@ -99,7 +99,7 @@ impl Strategy for PriorityClassStrategy {
     }
 }
 
-/// What keeps a class from being the system's.
+/// The reason why a class is no system class.
 fn system_class_fault(class: &Value) -> Option<String> {
     let name = text(class, "metadata.name");
     let Some((_, value, _)) = SYSTEM_CLASSES.iter().find(|(system, ..)| *system == name) else {

@@ -36,7 +36,7 @@ const OLD_ANNOTATIONS: [(&str, &str); 3] = [
     ),
 ];
 
-/// What is warned about: a pod or a template.
+/// The subject of warnings: a pod or a template.
 struct Subject<'a> {
     spec: &'a Value,
     annotations: Option<&'a Map<String, Value>>,

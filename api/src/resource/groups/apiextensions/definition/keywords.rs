@@ -8,7 +8,7 @@ use crate::validation::FieldError;
 const TYPES: [&str; 6] = ["array", "boolean", "integer", "number", "object", "string"];
 const TYPE_AND_METADATA: [&str; 3] = ["metadata", "kind", "apiVersion"];
 
-/// Where a schema is.
+/// The position of a schema.
 #[derive(Clone, Copy)]
 struct Place<'a> {
     is_root: bool,

@@ -1,6 +1,6 @@
 //! Validation of a definition's names and versions, in upstream's order.
 //!
-//! What all versions have in common is reported once, where upstream's internal form has it: at
+//! An error common to all versions is reported once, where upstream's internal form has it: at
 //! `spec.validation`, `spec.subresources` and so on. Only differing versions are reported as
 //! `spec.versions[1].schema`.
 

@@ -205,7 +205,7 @@ fn check_nested(schema: &Value, path: &str, errors: &mut Vec<FieldError>) {
     }
 }
 
-/// What `allOf` and the like restrict at the root must exist in the schema itself.
+/// Fields that `allOf` and the like restrict at the root must exist in the schema itself.
 fn check_counterparts(
     nested: &Value,
     schema: Option<&Value>,
