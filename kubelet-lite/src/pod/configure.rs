@@ -91,6 +91,7 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
         resources: qos::container_resources(pod, spec, memory),
         security,
         env,
+        ..ContainerConfig::default()
     })
 }
 

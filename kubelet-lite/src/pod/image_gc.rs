@@ -33,7 +33,7 @@ pub async fn run(shared: &Shared) {
     }
 }
 
-async fn free(shared: &Shared, bytes: u64) -> Result<(), Error> {
+pub async fn free(shared: &Shared, bytes: u64) -> Result<(), Error> {
     let runtime = &shared.config.runtime;
     let mut names = BTreeSet::new();
     for pod in shared.pods.all().iter().map(|handle| handle.pod()) {

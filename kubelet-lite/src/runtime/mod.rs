@@ -86,11 +86,20 @@ pub struct Resources {
     pub oom_score_adj: Option<i32>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Mount {
     pub host_path: PathBuf,
     pub container_path: PathBuf,
     pub readonly: bool,
+}
+
+/// A device node of the host, or a directory of such, for a container.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Device {
+    pub host_path: PathBuf,
+    pub container_path: PathBuf,
+    /// Some of `rwm`: read, write, mknod.
+    pub permissions: String,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -137,6 +146,10 @@ pub struct ContainerConfig {
     pub working_dir: String,
     pub env: Vec<(String, String)>,
     pub mounts: Vec<Mount>,
+    pub devices: Vec<Device>,
+    /// Qualified names of the Container Device Interface, for a runtime that applies them.
+    pub cdi_devices: Vec<String>,
+    pub annotations: BTreeMap<String, String>,
     pub labels: BTreeMap<String, String>,
     /// CRI-format log file, inside the sandbox's log directory.
     pub log_path: PathBuf,
@@ -362,6 +375,16 @@ pub trait Runtime: Send + Sync + 'static {
     /// True if seccomp profiles are applied. A pod that asks for one is refused otherwise.
     fn applies_seccomp(&self) -> bool {
         false
+    }
+
+    /// True if the runtime resolves `cdi_devices` itself.
+    fn applies_cdi(&self) -> bool {
+        false
+    }
+
+    /// Disk space of a container's changes to its image, if it is measured.
+    async fn writable_layer_bytes(&self, _id: &str) -> Option<u64> {
+        None
     }
 
     /// False if containers run without the limits of their `resources`.
