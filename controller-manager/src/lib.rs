@@ -8,6 +8,7 @@
 //! Ownership: `run` starts one cache per kind for all controllers and one task per controller; each
 //! controller has its own queue and its own API identity.
 
+mod attach_detach;
 mod autoscaler;
 mod bootstrap_token;
 mod certificates;

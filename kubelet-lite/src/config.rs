@@ -10,6 +10,11 @@ use client::Connector;
 use crate::node::machine::Capacity;
 use crate::pod::time::{Clock, system_clock};
 use crate::runtime::{DnsConfig, Runtime};
+use crate::{eviction, shutdown};
+
+/// Free disk below which pods are evicted by default. On a developer's machine others fill the disk,
+/// and the cluster has to work for as long as it can.
+const MIN_FREE_DISK_BYTES: u64 = 100 << 20;
 
 /// Configuration of one node's kubelet. Every kubelet needs a runtime of its own: pods in it that
 /// the API does not bind to this node are stopped.
@@ -36,6 +41,14 @@ pub struct KubeletConfig {
     pub resolv_conf: Option<PathBuf>,
     /// Manifest, or directory of manifests, of static pods.
     pub static_pod_path: Option<PathBuf>,
+    /// The part of the capacity that pods cannot request.
+    pub reserved: Capacity,
+    /// False if `pod_cidr` is not known to be free, so that a new Node must not have it.
+    pub registers_pod_cidr: bool,
+    pub eviction: eviction::Policy,
+    pub shutdown: Option<shutdown::Policy>,
+    /// Directories of the Container Device Interface.
+    pub cdi_directories: Vec<PathBuf>,
     pub clock: Clock,
 }
 
@@ -72,11 +85,11 @@ impl KubeletConfig {
         kubelet_port: u16,
     ) -> Self {
         let root_dir = root_dir.into();
+        let capacity = Capacity::of_machine(&root_dir);
         Self {
             node_name: node_name.into(),
             connector,
             runtime,
-            capacity: Capacity::of_machine(&root_dir),
             root_dir,
             node_ip,
             kubelet_port,
@@ -86,6 +99,12 @@ impl KubeletConfig {
             cluster_dns: None,
             resolv_conf: None,
             static_pod_path: None,
+            reserved: Capacity::default(),
+            registers_pod_cidr: true,
+            eviction: eviction::Policy::keeping_free(capacity.ephemeral_storage_bytes, MIN_FREE_DISK_BYTES),
+            capacity,
+            shutdown: None,
+            cdi_directories: vec!["/etc/cdi".into(), "/var/run/cdi".into()],
             clock: system_clock(),
         }
     }

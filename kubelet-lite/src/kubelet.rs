@@ -39,6 +39,8 @@ use crate::pod::worker::Worker;
 use crate::runtime::Runtime;
 use crate::static_pods::manifest::{self, Manifests};
 use crate::static_pods::mirror;
+use crate::volume::csi;
+use crate::{device, eviction, plugin, shutdown};
 
 /// Interval of the search for orphaned pods, a safety net.
 const RELIST_EVERY: Duration = Duration::from_secs(30);
@@ -58,6 +60,11 @@ impl Registry {
 
     pub fn all(&self) -> Vec<Arc<Handle>> {
         self.lock().values().cloned().collect()
+    }
+
+    /// Lets pods that may wait for a plug-in or a device try again now.
+    pub(crate) fn retry_all(&self) {
+        self.all().iter().for_each(|handle| handle.references_changed());
     }
 
     pub fn len(&self) -> usize {
@@ -130,7 +137,8 @@ impl Kubelet {
         let Self { config, client, registry, registered } = self;
         let events =
             EventRecorder::start(client.clone(), "kubelet", &config.node_name, cancel.clone());
-        let registration = Registration::new(config.clone(), client.clone(), events.clone());
+        let observed = watch::Sender::default();
+let registration = Registration::new(config.clone(), client.clone(), events.clone(), observed.subscribe());
         let version = config.runtime.version();
         let id_prefix = format!("{}://", version.split("://").next().unwrap_or(&version));
         let shared = Arc::new(Shared {
@@ -139,10 +147,13 @@ impl Kubelet {
             services: ServiceCache::new(client.clone(), cancel.clone()),
             layout: Layout::new(&config.root_dir),
             node_ip: config.node_ip.to_string(),
-            allocatable: config.capacity.list(),
+            allocatable: config.capacity.without(&config.reserved).list(),
             pods: registry.clone(),
             mirrors: watch::Sender::default(),
             resizing: tokio::sync::Mutex::default(),
+csi: csi::Csi::default(),
+devices: device::Devices::default(),
+observed,
             id_prefix,
             client,
             events,
@@ -162,19 +173,36 @@ impl Kubelet {
             owners: HashMap::new(),
             cancel: cancel.clone(),
         };
-        let upkeep = cancel.run_until_cancelled(Box::pin(keep_up(&shared, manifests)));
+        let upkeep = cancel.run_until_cancelled(Box::pin(keep_up(&shared, manifests, registered.subscribe())));
         tokio::join!(registration.run(cancel.clone(), registered), pods.run(), upkeep);
     }
 }
 
-/// Static pods' files and mirrors, and unused images.
-async fn keep_up(shared: &Shared, manifests: watch::Sender<Manifests>) {
+/// Static pods' files and mirrors, unused images, and the host.
+async fn keep_up(shared: &Shared, manifests: watch::Sender<Manifests>, registered: watch::Receiver<bool>) {
     let files = async {
         if let Some(path) = &shared.config.static_pod_path {
             manifest::follow(path, &shared.config.node_name, &manifests).await;
         }
     };
-    tokio::join!(files, mirror::run(shared, manifests.subscribe()), image_gc::run(shared));
+    let host = async {
+        if !shared.config.runtime.pretends() {
+            Box::pin(tend_host(shared, registered)).await;
+        }
+    };
+    tokio::join!(files, host, mirror::run(shared, manifests.subscribe()), image_gc::run(shared));
+}
+
+/// Resources, shutdown and plug-ins, of which a hollow node has none.
+async fn tend_host(shared: &Shared, registered: watch::Receiver<bool>) {
+    tokio::join!(
+        eviction::run(shared),
+        shutdown::run(shared),
+        plugin::run(shared),
+        csi::report::run(shared, registered),
+        device::server::run(shared),
+        device::inventory::report(shared),
+    );
 }
 
 struct Pods {

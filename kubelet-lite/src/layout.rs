@@ -4,6 +4,7 @@
 //! pods/<uid>/volumes/<plugin>/<volume>       pods/<uid>/containers/<name>/<attempt>   (termination log)
 //! pods/<uid>/etc-hosts                       logs/pods/<namespace>_<name>_<uid>/<container>/<attempt>.log
 //! seccomp/                                   (profiles of type Localhost)
+//! plugins/, plugins_registry/, device-plugins/   (sockets of drivers, staged volumes)
 //! ```
 
 use std::path::{Path, PathBuf};
@@ -19,6 +20,22 @@ pub struct Layout {
 impl Layout {
     pub fn new(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into() }
+    }
+
+    pub fn root(&self) -> &Path {
+        &self.root
+    }
+
+    pub fn plugins(&self) -> PathBuf {
+        self.root.join("plugins")
+    }
+
+    pub fn plugin_registry(&self) -> PathBuf {
+        self.root.join("plugins_registry")
+    }
+
+    pub fn device_plugins(&self) -> PathBuf {
+        self.root.join("device-plugins")
     }
 
     pub fn pods(&self) -> PathBuf {

@@ -1,8 +1,11 @@
 //! The node agent: runs the pods that are bound to its node.
 
 pub mod certificate;
+mod checkpoint;
 pub mod config;
 pub mod containers;
+mod device;
+pub mod eviction;
 pub mod grpc;
 pub mod image;
 pub mod kubelet;
@@ -10,11 +13,13 @@ pub mod layout;
 pub mod lifecycle;
 pub mod logs;
 pub mod node;
+mod plugin;
 pub mod pod;
 pub mod probe;
 pub mod rest;
 pub mod runtime;
 pub mod server;
+pub mod shutdown;
 mod static_pods;
 mod streaming;
 mod user_namespace;

@@ -93,3 +93,11 @@ pub fn message(error: kube::Error) -> String {
 pub async fn object(client: &Client, path: &str) -> Result<Value, String> {
     get(client, path).await.map_err(message)
 }
+
+/// The same, with null for an object that does not exist.
+pub async fn object_or_null(client: &Client, path: &str) -> Result<Value, String> {
+    match get(client, path).await {
+        Err(error) if is_not_found(&error) => Ok(Value::Null),
+        result => result.map_err(message),
+    }
+}

@@ -2,6 +2,7 @@
 //! connections and listener trust a new CA before it is used.
 
 use std::path::Path;
+use std::time::Duration;
 
 use certs::x509::Certificate;
 use futures::StreamExt;
@@ -9,19 +10,41 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
 
+use crate::rest;
+
 const NAMESPACE: &str = "kube-system";
 const NAME: &str = "kube-root-ca.crt";
 const FIELD: &str = "ca.crt";
+/// Pause after a refusal. Upstream's Node authorizer lets a node read the ConfigMap only while one of
+/// its pods mounts it.
+const FORBIDDEN_PAUSE: Duration = Duration::from_secs(600);
 
 /// Never returns. It reads over a connection that is verified with the present CA.
 pub async fn follow(client: Client, path: &Path) {
     let api: Api<ConfigMap> = Api::namespaced(client, NAMESPACE);
+    loop {
+        watch(&api, path).await;
+        tokio::time::sleep(FORBIDDEN_PAUSE).await;
+    }
+}
+
+/// Asked by a plain read, because the watcher logs each refusal as a warning.
+async fn is_forbidden(api: &Api<ConfigMap>) -> bool {
+    api.get(NAME).await.is_err_and(|error| rest::code(&error) == Some(403))
+}
+
+/// Returns if the node may not read the ConfigMap.
+async fn watch(api: &Api<ConfigMap>, path: &Path) {
+    if is_forbidden(api).await {
+        return;
+    }
     let selected = watcher::Config::default().fields(&format!("metadata.name={NAME}"));
-    let mut events = std::pin::pin!(watcher(api, selected).default_backoff());
+    let mut events = std::pin::pin!(watcher(api.clone(), selected).default_backoff());
     while let Some(event) = events.next().await {
         let map = match event {
             Ok(watcher::Event::InitApply(map) | watcher::Event::Apply(map)) => map,
             Ok(_) => continue,
+            Err(_) if is_forbidden(api).await => return,
             Err(error) => {
                 tracing::debug!(%error, "watch of kube-root-ca.crt");
                 continue;

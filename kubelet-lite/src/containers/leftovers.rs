@@ -23,8 +23,8 @@ const REMOVE: &str = "remove leftovers";
 /// Directory of all sandboxes, below the runtime's.
 const SANDBOXES: &str = "sandboxes";
 const ID_DIGITS: usize = 64;
-/// Directory of a pod's emptyDir volumes, of which those in memory are mounts.
-const EMPTY_DIRS: &str = "kubernetes.io~empty-dir";
+/// Directories of the volumes that are mounts.
+const VOLUMES: [&str; 4] = ["kubernetes.io", "kubernetes.io~csi", "kubernetes.io~nfs", "kubernetes.io~empty-dir"];
 
 /// One thing that a cluster has left.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -165,7 +165,7 @@ fn spellings(directory: &Path) -> Vec<PathBuf> {
 /// in it. The other directories there may be disks of their own.
 fn is_pods(path: &Path, runtime_dir: &Path) -> bool {
     let sandboxes = runtime_dir.join(SANDBOXES);
-    let is_volume = || path.iter().any(|part| part == EMPTY_DIRS);
+    let is_volume = || path.iter().any(|part| VOLUMES.iter().any(|name| part == *name));
     path.starts_with(&sandboxes) && path != sandboxes
         || runtime_dir.parent().is_some_and(|parent| path.starts_with(parent)) && is_volume()
 }

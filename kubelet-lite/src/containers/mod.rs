@@ -43,7 +43,7 @@ mod pod;
 mod port_proxy;
 mod protocol;
 mod recover;
-mod rootfs;
+pub(crate) mod rootfs;
 mod rootless;
 mod sandbox;
 mod seccomp;

@@ -1,28 +1,14 @@
-//! Capacity, identity and resource pressure of the machine, from `/proc`, `/sys` and `/etc`.
+//! Capacity and identity of the machine, from `/proc`, `/sys` and `/etc`.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use super::object::Pressure;
-
 /// Default number of pods per node, as upstream.
 pub const MAX_PODS: u32 = 110;
 
-/// Available memory below which the node reports pressure: upstream's hard eviction threshold.
-const MEMORY_PRESSURE_BYTES: u64 = 100 << 20;
-/// Free disk is short below this part of the disk, in percent, but only when it is also less than
-/// [`DISK_PRESSURE_BYTES`]. Upstream's `nodefs.available` is 10 % whatever the size, made for disks
-/// that are a node's own; on a workstation or a CI machine that refuses pods with tens of gigabytes
-/// to spare.
-const DISK_PRESSURE_PERCENT: u64 = 5;
-/// Free disk, in bytes, above which there is never disk pressure.
-const DISK_PRESSURE_BYTES: u64 = 2 << 30;
-/// Process ids in use above which the node reports pressure, in percent.
-const PID_PRESSURE_PERCENT: u64 = 95;
-
 /// Resources that a node offers to pods.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Capacity {
     pub milli_cpu: u64,
     pub memory_bytes: u64,
@@ -45,6 +31,15 @@ impl Capacity {
             memory_bytes,
             ephemeral_storage_bytes,
             pods: MAX_PODS,
+        }
+    }
+
+    pub fn without(&self, reserved: &Self) -> Self {
+        Self {
+            milli_cpu: self.milli_cpu.saturating_sub(reserved.milli_cpu),
+            memory_bytes: self.memory_bytes.saturating_sub(reserved.memory_bytes),
+            ephemeral_storage_bytes: self.ephemeral_storage_bytes.saturating_sub(reserved.ephemeral_storage_bytes),
+            pods: self.pods,
         }
     }
 
@@ -94,34 +89,8 @@ impl Machine {
     }
 }
 
-/// Resource pressure by upstream's default thresholds, except for the disk's. A resource that
-/// cannot be measured is not under pressure.
-pub fn pressure(root: &Path) -> Pressure {
-    let available = meminfo(&read("/proc/meminfo"), "MemAvailable");
-    let disk = root.ancestors().find_map(|path| nix::sys::statvfs::statvfs(path).ok());
-    let number = |path: &str| first_line(&read(path)).parse::<u64>().ok();
-    let threads = read("/proc/loadavg");
-    let threads = threads.split_whitespace().nth(3).and_then(|text| text.split_once('/'));
-    let threads = threads.and_then(|(_, all)| all.parse::<u64>().ok());
-    Pressure {
-        memory: available.is_some_and(|bytes| bytes < MEMORY_PRESSURE_BYTES),
-        disk: disk.is_some_and(|stat| {
-            let unit = stat.fragment_size();
-            disk_is_short(stat.blocks_available() * unit, stat.blocks() * unit)
-        }),
-        pids: threads.zip(number("/proc/sys/kernel/pid_max")).is_some_and(|(used, max)| {
-            used.saturating_mul(100) / max.max(1) > PID_PRESSURE_PERCENT
-        }),
-    }
-}
-
-/// Both in bytes; a disk of unknown size is not short.
-fn disk_is_short(free: u64, size: u64) -> bool {
-    free < DISK_PRESSURE_BYTES && free < size / 100 * DISK_PRESSURE_PERCENT
-}
-
 /// A missing file reads as empty.
-fn read(path: &str) -> String {
+pub(crate) fn read(path: &str) -> String {
     fs::read_to_string(path).unwrap_or_default()
 }
 
@@ -133,7 +102,7 @@ fn memory_bytes(text: &str) -> Option<u64> {
     meminfo(text, "MemTotal")
 }
 
-fn meminfo(text: &str, name: &str) -> Option<u64> {
+pub(crate) fn meminfo(text: &str, name: &str) -> Option<u64> {
     let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
     line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok().map(|kib| kib * 1024)
 }
@@ -157,22 +126,6 @@ fn architecture(rust: &'static str) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_disk_is_short_when_little_is_left_both_ways() {
-        const GIB: u64 = 1 << 30;
-        for (free, size, short) in [
-            (12 * GIB, 252 * GIB, false),
-            (3 * GIB, 252 * GIB, false),
-            (GIB, 252 * GIB, true),
-            (GIB, 10 * GIB, false),
-            (GIB / 4, 10 * GIB, true),
-            (0, GIB, true),
-            (0, 0, false),
-        ] {
-            assert_eq!(disk_is_short(free, size), short, "{free} of {size}");
-        }
-    }
 
     #[test]
     fn reads_the_files_formats() {

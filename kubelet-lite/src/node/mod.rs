@@ -3,5 +3,6 @@
 
 pub mod machine;
 pub mod object;
+pub mod observed;
 pub mod registration;
 pub mod usage;

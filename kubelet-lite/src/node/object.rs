@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::machine::{Capacity, Machine};
+use super::observed::Observed;
 use crate::pod::time::{NANOS_PER_SECOND, Time};
 use crate::runtime::Image;
 
@@ -22,16 +23,9 @@ pub struct Facts<'a> {
     pub labels: &'a BTreeMap<String, String>,
     pub taints: &'a [Value],
     pub capacity: &'a Capacity,
+    pub reserved: &'a Capacity,
     pub machine: &'a Machine,
     pub runtime_version: String,
-}
-
-/// Resource pressure, measured for each status update.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Pressure {
-    pub memory: bool,
-    pub disk: bool,
-    pub pids: bool,
 }
 
 /// The Node to register, without its status.
@@ -89,7 +83,7 @@ pub fn status(facts: &Facts<'_>, images: &[Image]) -> Value {
             {"type": "Hostname", "address": facts.name},
         ],
         "capacity": list,
-        "allocatable": list,
+        "allocatable": facts.capacity.without(facts.reserved).list(),
         "daemonEndpoints": {"kubeletEndpoint": {"Port": facts.port}},
         "nodeInfo": info,
         "features": {"supplementalGroupsPolicy": true},
@@ -111,7 +105,8 @@ fn image_list(images: &[Image]) -> Vec<Value> {
 }
 
 /// Conditions at `now`; one whose status is as in `since` keeps that transition time.
-pub fn conditions(pressure: Pressure, since: &Transitions, now: Time) -> Vec<Value> {
+pub fn conditions(observed: &Observed, since: &Transitions, now: Time) -> Vec<Value> {
+    let (pressure, fault) = (observed.pressure, observed.fault());
     let rows = [
         (
             "MemoryPressure",
@@ -137,7 +132,7 @@ pub fn conditions(pressure: Pressure, since: &Transitions, now: Time) -> Vec<Val
             "KubeletHasSufficientPID",
             "kubelet has sufficient PID available",
         ),
-        ("Ready", true, "KubeletReady", "kubelet is posting ready status", "", ""),
+        ("Ready", fault.is_none(), "KubeletReady", "kubelet is posting ready status", "KubeletNotReady", fault.unwrap_or_default()),
     ];
     rows.into_iter()
         .map(|(kind, on, on_reason, on_message, off_reason, off_message)| {
@@ -235,8 +230,10 @@ mod tests {
             {"type": "DiskPressure", "status": "False", "lastTransitionTime": "2026-01-01T00:00:00Z"}
         ]}});
         let now = Time::parse("2026-02-01T00:00:00Z").expect("a time");
+        let mut observed = Observed::default();
+        observed.pressure.memory = true;
         let rows = conditions(
-            Pressure { memory: true, ..Default::default() },
+            &observed,
             &Transitions::of(&node),
             now,
         );

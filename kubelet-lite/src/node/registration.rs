@@ -18,10 +18,12 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::watcher;
 use kube::{Api, Client};
 use serde_json::{Value, json};
+use tokio::sync::watch::Receiver;
 use tokio_util::sync::CancellationToken;
 
 use super::machine::Machine;
-use super::object::{self, Facts, Pressure, Transitions};
+use super::object::{self, Facts, Transitions};
+use super::observed::Observed;
 use crate::config::KubeletConfig;
 use crate::pod::time::Time;
 use crate::rest::{self, PatchKind};
@@ -43,11 +45,13 @@ pub struct Registration {
     listed: bool,
     /// The last status written, without conditions.
     written: Value,
-    pressure: Pressure,
+    /// The state behind its conditions.
+    reported: Observed,
+    observed: Receiver<Observed>,
 }
 
 impl Registration {
-    pub fn new(config: KubeletConfig, client: Client, events: EventRecorder) -> Self {
+    pub fn new(config: KubeletConfig, client: Client, events: EventRecorder, observed: Receiver<Observed>) -> Self {
         Self {
             config,
             client,
@@ -56,11 +60,12 @@ impl Registration {
             uid: String::new(),
             listed: false,
             written: Value::Null,
-            pressure: Pressure::default(),
+            reported: Observed::default(),
+observed,
         }
     }
 
-    /// Runs until cancelled. Sets `registered` once the Node has been registered.
+    /// Runs until cancelled. Sets `registered` each time the Node has been registered.
     pub async fn run(
         mut self,
         cancel: CancellationToken,
@@ -71,7 +76,7 @@ impl Registration {
             return;
         }
         registered.send_replace(true);
-        self.node_event("Starting", "Starting kubelet.");
+        self.events.event_about(reference(&self.config.node_name), EventType::Normal, "Starting", "Starting kubelet.");
         let nodes: Api<client::light::Node> = Api::all(self.client.clone());
         let name = format!("metadata.name={}", self.config.node_name);
         let watch = watcher(nodes, watcher::Config::default().fields(&name));
@@ -84,10 +89,12 @@ impl Registration {
                 () = cancel.cancelled() => return,
                 event = watch.next() => self.is_gone(event),
                 _ = renew.tick() => self.heartbeat(&mut report).await,
+                Ok(()) = self.observed.changed() => self.heartbeat(&mut report).await,
             };
             if lost && cancel.run_until_cancelled(self.register()).await.is_none() {
                 return;
             }
+            registered.send_if_modified(|_| lost);
         }
     }
 
@@ -128,11 +135,11 @@ impl Registration {
         }
         let status = self.status().await;
         let due = tokio::time::Instant::now() >= *report;
-        let pressure = self.measure();
-        if !due && status == self.written && pressure == self.pressure {
+        let observed = self.observed.borrow().clone();
+        if !due && status == self.written && observed == self.reported {
             return false;
         }
-        match self.write_status(status, pressure).await {
+        match self.write_status(status, observed).await {
             Ok(()) => *report = tokio::time::Instant::now() + REPORT_EVERY,
             Err(error) if rest::is_not_found(&error) => return true,
             Err(error) => {
@@ -160,18 +167,18 @@ impl Registration {
     async fn try_register(&mut self) -> kube::Result<()> {
         let mut node = object::node(&self.facts());
         let status = self.status().await;
-        let pressure = self.measure();
+        let observed = self.observed.borrow().clone();
         let now = Time::from_nanos((self.config.clock)());
         let mut full = status.clone();
-        full["conditions"] = json!(object::conditions(pressure, &Transitions::default(), now));
+        full["conditions"] = json!(object::conditions(&observed, &Transitions::default(), now));
         node["status"] = full;
         match rest::create::<Value>(&self.client, "/api/v1/nodes", &node).await {
             Ok(created) => {
                 self.uid = uid(&created);
                 if created.pointer("/status/conditions").is_some() {
-                    (self.written, self.pressure) = (status, pressure);
+                    (self.written, self.reported) = (status, observed);
                 } else {
-                    self.write_status(status, pressure).await?;
+                    self.write_status(status, observed).await?;
                 }
             }
             Err(error) if rest::code(&error) == Some(409) => {
@@ -180,7 +187,7 @@ impl Registration {
                 let known: Value =
                     rest::patch(&self.client, &path, PatchKind::Merge, &labels).await?;
                 self.uid = uid(&known);
-                self.write_status(status, pressure).await?;
+                self.write_status(status, observed).await?;
             }
             Err(error) => return Err(error),
         }
@@ -197,10 +204,11 @@ impl Registration {
             name: &config.node_name,
             ip: config.node_ip.to_string(),
             port: config.kubelet_port,
-            pod_cidr: &config.pod_cidr,
+            pod_cidr: if config.registers_pod_cidr { &config.pod_cidr } else { "" },
             labels: &config.labels,
             taints: &config.taints,
             capacity: &config.capacity,
+reserved: &config.reserved,
             machine: &self.machine,
             runtime_version: config.runtime.version(),
         }
@@ -211,37 +219,21 @@ impl Registration {
             tracing::warn!(%error, "images not listed");
             Vec::new()
         });
-        object::status(&self.facts(), &images)
+        let mut status = object::status(&self.facts(), &images);
+self.observed.borrow().add_devices(&mut status);
+status
     }
 
-    /// A hollow node is never under pressure: nothing runs on it.
-    fn measure(&self) -> Pressure {
-        if self.config.runtime.pretends() {
-            return Pressure::default();
-        }
-        let pressure = super::machine::pressure(&self.config.root_dir);
-        if pressure != self.pressure && pressure != Pressure::default() {
-            tracing::warn!(
-                node = self.config.node_name,
-                memory = pressure.memory,
-                disk = pressure.disk,
-                pids = pressure.pids,
-                "the node is under resource pressure: it is tainted and takes no new pods"
-            );
-        }
-        pressure
-    }
-
-    async fn write_status(&mut self, status: Value, pressure: Pressure) -> kube::Result<()> {
+    async fn write_status(&mut self, status: Value, observed: Observed) -> kube::Result<()> {
         let path = self.path();
         let known: Value = rest::get(&self.client, &path).await?;
         let now = Time::from_nanos((self.config.clock)());
         let mut full = status.clone();
-        full["conditions"] = json!(object::conditions(pressure, &Transitions::of(&known), now));
+        full["conditions"] = json!(object::conditions(&observed, &Transitions::of(&known), now));
         let body = json!({"status": full});
         let path = format!("{path}/status");
         rest::patch::<Value>(&self.client, &path, PatchKind::Strategic, &body).await?;
-        (self.written, self.pressure) = (status, pressure);
+        (self.written, self.reported) = (status, observed);
         Ok(())
     }
 
@@ -259,16 +251,15 @@ impl Registration {
             result => result.map(|_| ()),
         }
     }
+}
 
-    fn node_event(&self, reason: &str, message: &str) {
-        // As upstream, the Node's name stands in for its uid in the kubelet's own events.
-        let regarding = ObjectReference {
-            kind: Some("Node".to_owned()),
-            name: Some(self.config.node_name.clone()),
-            uid: Some(self.config.node_name.clone()),
-            ..ObjectReference::default()
-        };
-        self.events.event_about(regarding, EventType::Normal, reason, message);
+/// As upstream, the Node's name stands in for its uid in the kubelet's own events.
+pub fn reference(name: &str) -> ObjectReference {
+    ObjectReference {
+        kind: Some("Node".to_owned()),
+        name: Some(name.to_owned()),
+        uid: Some(name.to_owned()),
+        ..ObjectReference::default()
     }
 }
 

@@ -17,7 +17,8 @@ use super::shared::Shared;
 use super::types::{Container as Spec, Pod};
 use crate::layout::Layout;
 use crate::runtime::{ContainerConfig, Image, Mount, Sandbox};
-use crate::volume::bind;
+use crate::device::holdings;
+use crate::volume::{bind, external};
 
 const TERMINATION_LOG: &str = "/dev/termination-log";
 
@@ -34,9 +35,6 @@ pub struct Input<'a> {
 /// Errors become the message of `CreateContainerConfigError`.
 pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, String> {
     let Input { pod, spec, .. } = *input;
-    if !spec.volume_devices.is_empty() {
-        return Err("volumeDevices are not supported yet".to_owned());
-    }
     if let Some(rule) = spec.restart_policy_rules.iter().find(|rule| rule.action != "Restart") {
         return Err(format!("restartPolicyRules: action {} is not supported yet", rule.action));
     }
@@ -68,7 +66,7 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
     let files = own_files(shared, input, &mut mounts, &pod_ips);
     files.map_err(|error| format!("files of the container: {error}"))?;
     let memory = i64::try_from(shared.config.capacity.memory_bytes).unwrap_or(i64::MAX);
-    Ok(ContainerConfig {
+    let mut config = ContainerConfig {
         name: spec.name.clone(),
         is_init: super::actual::runs_before_others(pod, spec),
         attempt: input.attempt,
@@ -91,8 +89,11 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
         resources: qos::container_resources(pod, spec, memory),
         security,
         env,
+        devices: external::devices(&shared.layout, pod, spec)?,
         ..ContainerConfig::default()
-    })
+    };
+    holdings::configure(shared, pod.uid(), &mut config)?;
+    Ok(config)
 }
 
 /// As upstream labels containers in the runtime.

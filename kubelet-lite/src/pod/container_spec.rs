@@ -28,7 +28,7 @@ pub struct Container {
     pub ports: Vec<ContainerPort>,
     pub resources: ResourceRequirements,
     pub volume_mounts: Vec<VolumeMount>,
-    pub volume_devices: Vec<IgnoredAny>,
+    pub volume_devices: Vec<VolumeDevice>,
     pub liveness_probe: Option<Box<Probe>>,
     pub readiness_probe: Option<Box<Probe>>,
     pub startup_probe: Option<Box<Probe>>,
@@ -170,6 +170,13 @@ pub struct ResourceRequirements {
     pub limits: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub requests: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct VolumeDevice {
+    pub name: String,
+    pub device_path: String,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -8,7 +8,6 @@ use super::expand::expand;
 use super::field::{self, Facts};
 use super::qos;
 use super::types::{Container, EnvSource, KeyRef, Pod};
-use crate::volume::claim::Backing;
 use crate::volume::issued::{Issue, Place};
 
 /// Keys and values of a ConfigMap or Secret.
@@ -20,9 +19,8 @@ pub type Values = BTreeMap<String, Vec<u8>>;
 pub struct References {
     pub config_maps: BTreeMap<String, Values>,
     pub secrets: BTreeMap<String, Values>,
-    /// For volumes alone: their tokens and certificates, and new claims by volume name.
+    /// For volumes alone: their tokens and certificates.
     pub issued: BTreeMap<Place, Issue>,
-    pub claims: BTreeMap<String, Backing>,
 }
 
 /// Becomes the message of `CreateContainerConfigError`.

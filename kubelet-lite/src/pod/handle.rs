@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
+use super::disruption::Disruption;
 use super::status::PodStatus;
 use super::types::Pod;
 
@@ -18,6 +19,7 @@ struct Slot {
     allocated: Option<Arc<Pod>>,
     references_changed: bool,
     reported: Option<Arc<PodStatus>>,
+    disruption: Option<Arc<Disruption>>,
 }
 
 /// Desired state at one point in time.
@@ -32,7 +34,7 @@ pub struct Desired {
 
 impl Handle {
     pub fn new(pod: Arc<Pod>, gone: bool) -> Self {
-        let slot = Slot { pod, gone, references_changed: false, allocated: None, reported: None };
+        let slot = Slot { pod, gone, references_changed: false, allocated: None, reported: None, disruption: None };
         Self { slot: Mutex::new(slot), wake: Notify::new() }
     }
 
@@ -58,6 +60,18 @@ impl Handle {
     pub fn mark_gone(&self) {
         self.slot().gone = true;
         self.wake();
+    }
+
+    /// Makes the pod stop and fail.
+    pub fn disrupt(&self, disruption: Disruption) {
+        let failure = &disruption.failure;
+        tracing::info!(pod = self.pod().key(), reason = failure.reason, "{}", failure.message);
+        self.slot().disruption = Some(Arc::new(disruption));
+        self.wake();
+    }
+
+    pub fn disruption(&self) -> Option<Arc<Disruption>> {
+        self.slot().disruption.clone()
     }
 
     pub fn references_changed(&self) {
@@ -100,7 +114,7 @@ impl Handle {
     /// True if nothing new may be started for this pod.
     pub fn is_ending(&self) -> bool {
         let slot = self.slot();
-        slot.gone || slot.pod.is_deleted()
+        slot.gone || slot.pod.is_deleted() || slot.disruption.is_some()
     }
 
     pub fn is_gone(&self) -> bool {

@@ -6,6 +6,7 @@ pub mod backoff;
 mod configure;
 mod container_spec;
 mod credentials;
+pub mod disruption;
 pub mod duration;
 pub mod env;
 pub mod expand;

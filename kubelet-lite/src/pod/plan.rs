@@ -316,7 +316,7 @@ fn tidy(input: Input<'_>, plan: &mut Plan) {
 
 /// Ends containers first, then sidecars from the last to the first, then sandboxes. Records stay,
 /// for status and logs.
-fn stop(input: Input<'_>) -> Plan {
+pub(super) fn stop(input: Input<'_>) -> Plan {
     let Input { pod, actual, .. } = input;
     let is_sidecar = |name: &str| pod.spec.init_containers.iter().any(|spec| spec.name == name);
     let mut actions: Vec<Action> = actual

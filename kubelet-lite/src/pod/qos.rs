@@ -157,6 +157,11 @@ pub fn requested(pod: &Pod, name: &str) -> i64 {
     pod_request(pod, name).or_else(of_containers).unwrap_or(0).saturating_add(overhead(pod, name))
 }
 
+/// The sum of the limits that containers have, in the same units.
+pub fn summed_limits(pod: &Pod, name: &str) -> i64 {
+    total(pod, &|container| Some(amount(name, limit(container, name)))).unwrap_or(0)
+}
+
 /// An entry of a resource list, in the same units.
 pub fn listed(list: &BTreeMap<String, String>, name: &str) -> i64 {
     amount(name, quantity(list, name))

@@ -61,6 +61,9 @@ impl Worker {
             now: Time::from_nanos(self.shared.now()),
         });
         want.conditions.extend(self.resize.condition.as_deref().cloned());
+        if let Some(disruption) = self.handle.disruption().filter(|_| plan.failure.is_some()) {
+            want.conditions.extend(disruption.condition(pod, Time::from_nanos(self.shared.now())));
+        }
         if !publish::differs(&pod.status, &want) {
             return true;
         }

@@ -13,6 +13,7 @@ use super::shared::Shared;
 use super::time::NANOS_PER_SECOND;
 use super::types::{Pod, PodDnsConfig};
 use super::worker::Worker;
+use crate::device::holdings;
 use crate::rest;
 use crate::runtime::{DnsConfig, HostPort, SandboxConfig};
 
@@ -38,6 +39,10 @@ impl Worker {
         }
         if let Err(message) = self.prepare(pod).await {
             self.shared.event(pod, Warning, "FailedMount", message);
+            return self.sandbox_failed();
+        }
+        if let Err((reason, message)) = Box::pin(holdings::acquire(&self.shared, pod)).await {
+            self.shared.event(pod, Warning, reason, message);
             return self.sandbox_failed();
         }
         let class = self.check_runtime_class(pod).await;
@@ -110,9 +115,6 @@ fn sandbox_config(shared: &Shared, pod: &Pod, attempt: u32) -> Result<SandboxCon
     let spec = &pod.spec;
     if spec.host_users == Some(false) && !shared.config.runtime.pretends() {
         return Err("hostUsers: false (a user namespace) is not supported yet".to_owned());
-    }
-    if !spec.resource_claims.is_empty() && !shared.config.runtime.pretends() {
-        return Err("resourceClaims (dynamic resource allocation) are not supported yet".to_owned());
     }
     let mut hostname = hostname(pod).to_owned();
     if spec.set_hostname_as_fqdn == Some(true) {

@@ -11,6 +11,9 @@ use super::types::Pod;
 use crate::config::KubeletConfig;
 use crate::kubelet::Registry;
 use crate::layout::Layout;
+use crate::device::Devices;
+use crate::node::observed::Observed;
+use crate::volume::csi::Csi;
 use crate::static_pods::mirror::Mirrors;
 
 pub struct Shared {
@@ -24,6 +27,9 @@ pub struct Shared {
     pub mirrors: tokio::sync::watch::Sender<Mirrors>,
     /// Held by a resize from its check to its end, so that two do not take the same room.
     pub resizing: tokio::sync::Mutex<()>,
+    pub(crate) csi: Csi,
+    pub(crate) devices: Devices,
+    pub observed: tokio::sync::watch::Sender<Observed>,
     pub references: ReferenceCache,
     pub pull_records: PullRecords,
     pub services: ServiceCache,
@@ -37,6 +43,15 @@ pub struct Shared {
 impl Shared {
     pub fn now(&self) -> i64 {
         (self.config.clock)()
+    }
+
+    /// Updates the node's status. True if that has changed it.
+    pub fn observe(&self, update: impl FnOnce(&mut Observed)) -> bool {
+        self.observed.send_if_modified(|observed| {
+            let before = observed.clone();
+            update(observed);
+            *observed != before
+        })
     }
 
     pub fn event(&self, pod: &Pod, kind: EventType, reason: &str, message: impl Into<String>) {

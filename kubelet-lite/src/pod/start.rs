@@ -13,6 +13,7 @@ use super::report::WaitingReason;
 use super::time::NANOS_PER_SECOND;
 use super::types::{Container as Spec, Pod, PullPolicy};
 use super::worker::Worker;
+use crate::device::allocate::pre_start;
 use crate::layout::Layout;
 use crate::lifecycle;
 use crate::logs::rotation;
@@ -305,6 +306,7 @@ impl Worker {
     ) -> Result<ContainerConfig, Refusal> {
         let refuse = |message: String| Refusal::new("CreateContainerConfigError", message);
         let references = self.references(pod).await.map_err(refuse)?;
+        Box::pin(pre_start(&self.shared, pod, &spec.name)).await.map_err(refuse)?;
         let services = match self.shared.services.list(pod.namespace()).await {
             Err(_) if pod.is_static => Vec::new(), // It may be the apiserver.
             listed => listed.map_err(|error| refuse(error.to_string()))?,

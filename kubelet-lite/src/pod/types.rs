@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use api::object::drop_nulls;
+use api::resource::fields::text;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::de::{self, IgnoredAny};
 use serde::{Deserialize, Deserializer};
@@ -24,6 +25,8 @@ use crate::volume::spec::Volume;
 
 /// Upstream's default of `terminationGracePeriodSeconds`.
 pub const DEFAULT_GRACE_SECONDS: i64 = 30;
+/// Priority of the class `system-cluster-critical`.
+pub const CRITICAL_PRIORITY: i32 = 2_000_000_000;
 
 #[derive(Clone, Debug, Default)]
 pub struct Pod {
@@ -106,6 +109,11 @@ impl Pod {
         self.metadata.annotations.as_ref()?.get(name).map(String::as_str)
     }
 
+    /// True if the node never evicts it.
+    pub fn is_critical(&self) -> bool {
+        self.is_static || self.spec.priority >= CRITICAL_PRIORITY
+    }
+
     pub fn is_deleted(&self) -> bool {
         self.metadata.deletion_timestamp.is_some()
     }
@@ -166,12 +174,22 @@ pub struct PodSpec {
     pub readiness_gates: Vec<ReadinessGate>,
     pub runtime_class_name: Option<String>,
     pub priority_class_name: Option<String>,
+    pub priority: i32,
+    #[serde(rename = "tolerations", deserialize_with = "tolerates_memory_pressure")]
+    pub tolerates_memory_pressure: bool,
     pub os: Option<PodOs>,
     pub resource_claims: Vec<IgnoredAny>,
     /// Resources of the pod as a whole.
     pub resources: Option<Box<ResourceRequirements>>,
     /// The overhead of the pod's runtime class.
     pub overhead: BTreeMap<String, String>,
+}
+
+fn tolerates_memory_pressure<'de, D: Deserializer<'de>>(tolerations: D) -> Result<bool, D::Error> {
+    Ok(Vec::<Value>::deserialize(tolerations)?.iter().any(|one| {
+        matches!(text(one, "key"), "" | "node.kubernetes.io/memory-pressure")
+            && matches!(text(one, "effect"), "" | "NoSchedule")
+    }))
 }
 
 impl PodSpec {
@@ -224,6 +242,7 @@ pub struct PodSecurityContext {
     pub supplemental_groups: Vec<i64>,
     pub supplemental_groups_policy: Option<String>,
     pub fs_group: Option<i64>,
+    pub fs_group_change_policy: String,
     pub sysctls: Vec<Sysctl>,
     pub se_linux_options: Option<IgnoredAny>,
     pub seccomp_profile: Option<Profile>,

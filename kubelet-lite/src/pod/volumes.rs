@@ -12,10 +12,15 @@ use super::worker::Worker;
 use super::{env, references};
 use crate::volume::payload::Context;
 use crate::volume::spec::ImageSource;
-use crate::volume::{claim, setup};
+use crate::checkpoint::{blocking, failed};
+use crate::containers::leftovers::remove_directory;
+use crate::volume::external::{self, State, Upkeep};
+use crate::volume::{csi, setup};
 
 /// Pause after a failed refresh; the pod keeps the files that it has.
 const REFRESH_RETRY_SECONDS: i64 = 10;
+/// Interval at which CSI volumes are republished and checked for expansion: a node may not watch claims.
+const UPKEEP_SECONDS: i64 = 30;
 
 impl Worker {
     /// Directories and volumes. Nothing for a runtime that pretends.
@@ -57,17 +62,56 @@ impl Worker {
         for volume in &pod.spec.volumes {
             let path = shared.layout.volume(pod.uid(), volume);
             let failed = |reason| setup::Error { volume: volume.name.clone(), reason }.to_string();
-            if volume.is_claimed() && !path.is_symlink() {
-                let backing = claim::resolve(&shared.client, pod, volume).await.map_err(failed)?;
-                references.claims.insert(volume.name.clone(), backing);
-            } else if let Some(source) = volume.image.as_ref().filter(|_| !path.exists()) {
+            if let Some(source) = volume.image.as_ref().filter(|_| !path.exists()) {
                 self.unpack_image(pod, &volume.name, source, &path).await.map_err(failed)?;
             }
         }
         self.write_volumes(pod, references).await?;
+        let upkeep = self.set_up_external(pod).await? == Upkeep::Periodic;
+        let upkeep = upkeep.then(|| shared.now() + UPKEEP_SECONDS * NANOS_PER_SECOND);
         self.volumes_ready = true;
-        self.volumes_due = self.issued.refresh_at().map(Time::nanos);
+        self.volumes_due = self.issued.refresh_at().map(Time::nanos).into_iter().chain(upkeep).min();
         refreshed
+    }
+
+    async fn set_up_external(&self, pod: &Pod) -> Result<Upkeep, String> {
+        let mut upkeep = Upkeep::None;
+        for volume in &pod.spec.volumes {
+            if !volume.is_external() {
+                continue;
+            }
+            let state = external::state(&self.shared.layout, pod.uid(), volume);
+            if state == State::Ready {
+                continue;
+            }
+            let result = external::set_up(&self.shared, pod, volume).await;
+            match result.map_err(|reason| setup::Error { volume: volume.name.clone(), reason }) {
+                Ok(needed) => upkeep = upkeep.max(needed),
+                Err(error) if state == State::Missing => return Err(error.to_string()),
+                Err(error) => {
+                    // The first attempt for an adopted pod may come before its driver has registered.
+                    if self.volumes_ready {
+                        self.shared.event(pod, Warning, "FailedMount", error.to_string());
+                    }
+                    upkeep = Upkeep::Periodic;
+                }
+            }
+        }
+        Ok(upkeep)
+    }
+
+    /// Gives back the volumes of a pod that has ended. Idempotent.
+    pub(super) async fn release_volumes(&mut self, pod: &Pod) -> Result<(), String> {
+        let volumes = self.shared.layout.volumes(pod.uid());
+        if self.shared.config.runtime.pretends() || !volumes.exists() {
+            return Ok(());
+        }
+        self.volumes_ready = false;
+        csi::tear_down(&self.shared, pod.uid()).await?;
+        if pod.is_deleted() || self.handle.is_gone() {
+            return Ok(()); // The pod's whole directory goes next.
+        }
+        blocking(move || remove_directory(&volumes).map_err(failed(&volumes))).await
     }
 
     async fn unpack_image(
@@ -115,7 +159,7 @@ impl Worker {
                 .map_err(|error| error.to_string())?;
             setup::set_up(&shared.layout, &context, &stamp).map_err(|error| error.to_string())
         };
-        tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| Err(error.to_string()))
+        blocking(work).await
     }
 
     /// Removes the volumes of a deleted pod.

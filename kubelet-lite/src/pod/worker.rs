@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::actual::Actual;
 use super::backoff::BackOffs;
+use super::disruption;
 use super::handle::{Desired, Handle};
 use super::plan::{self, Action, Plan, Stage};
 use super::references::Subscriptions;
@@ -26,6 +27,8 @@ use super::shared::Shared;
 use super::termination;
 use super::time::{NANOS_PER_SECOND, Time};
 use super::types::Pod;
+use crate::device::holdings;
+use crate::eviction;
 use crate::probe::run::Probers;
 use crate::rest;
 use crate::runtime::{ContainerState, SandboxState};
@@ -66,6 +69,7 @@ pub struct Worker {
     /// The resource version after our last write, and what was written.
     pub(super) last_write: Option<(u64, Arc<super::status::PodStatus>)>,
     write_failed: bool,
+    release_failures: u32,
     pub(super) subscriptions: Subscriptions,
     pub(super) volumes_ready: bool,
     /// Time of the next update of the volumes.
@@ -111,6 +115,7 @@ impl Worker {
             writing: false,
             last_write: None,
             write_failed: false,
+release_failures: 0,
             subscriptions: Subscriptions::default(),
             volumes_ready: false,
             volumes_due: Some(0),
@@ -219,6 +224,11 @@ impl Worker {
         };
         let now = self.shared.now();
         self.retry_at.retain(|_, again| *again > now);
+        if self.start_time.is_none() && pod.status.start_time.is_none() && !gone && actual.is_empty()
+            && let Some(refusal) = disruption::refusal(&pod, &self.shared.observed.borrow())
+        {
+            self.handle.disrupt(refusal);
+        }
         let start_time = *self
             .start_time
             .get_or_insert_with(|| pod.status.start_time.unwrap_or(Time::from_nanos(now)));
@@ -234,12 +244,11 @@ impl Worker {
             probe_results: &probe_results,
             now,
         };
-        let mut plan = plan::plan(input);
-        if plan.stage == Stage::Run
-            && actual.is_empty()
-            && let Some(failure) = self.port_conflict(&pod)
-        {
-            plan = Plan { failure: Some(failure), stage: Stage::Stopped, ..Plan::default() };
+        let plan = self.plan(input);
+        let has_ended = matches!(plan.stage, Stage::Stopped | Stage::Erased);
+        // Before the status says so: then the devices go to other pods.
+        if has_ended && let Err(message) = Box::pin(holdings::release(&self.shared, pod.uid())).await {
+            return self.retry_release(&pod, "FailedUnprepareDynamicResources", message);
         }
         self.report_crash_loops(&pod, &plan);
         self.report_failure(&pod, &plan);
@@ -250,6 +259,9 @@ impl Worker {
         if progressed {
             return Next::Again;
         }
+        if has_ended && let Err(message) = Box::pin(self.release_volumes(&pod)).await {
+            return self.retry_release(&pod, "FailedUnmount", message);
+        }
         if plan.stage == Stage::Erased {
             self.clean_up(&pod).await;
             return Next::End;
@@ -258,6 +270,38 @@ impl Worker {
             return self.delete(&pod).await;
         }
         Next::Sleep(self.next_wake(&plan).into_iter().chain(refresh).min())
+    }
+
+    /// The plan, with what the node has decided about the pod.
+    fn plan(&self, input: plan::Input<'_>) -> Plan {
+        let plan::Input { pod, actual, gone, .. } = input;
+        let mut plan = match self.handle.disruption().filter(|_| !gone) {
+            Some(disruption) => disruption.plan(input),
+            None => plan::plan(input),
+        };
+        if plan.stage == Stage::Run
+            && actual.is_empty()
+            && let Some(failure) = self.port_conflict(pod)
+        {
+            plan = Plan { failure: Some(failure), stage: Stage::Stopped, ..Plan::default() };
+        }
+        if plan.stage == Stage::Stopped && pod.status.reason.as_deref() == Some(eviction::REASON) {
+            // Their files and logs may be what fills the disk.
+            let ids = actual.containers.iter().map(|container| container.id.clone());
+            plan.actions.extend(ids.map(|id| Action::RemoveContainer { id }));
+        }
+        plan
+    }
+
+    /// The pod stays until its drivers have taken back what it holds.
+    fn retry_release(&mut self, pod: &Pod, reason: &str, message: String) -> Next {
+        match self.handle.is_gone() {
+            true => tracing::warn!(uid = pod.uid(), "{message}"),
+            false => self.shared.event(pod, Warning, reason, message),
+        }
+        self.release_failures = self.release_failures.saturating_add(1);
+        // At most the resync interval.
+        Next::Sleep(Some(self.after(RETRY * 2_u32.saturating_pow(self.release_failures - 1))))
     }
 
     /// A pod that names its node has not passed the scheduler's check of host ports.

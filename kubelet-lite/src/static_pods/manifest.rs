@@ -50,7 +50,7 @@ pub async fn follow(path: &Path, node: &str, manifests: &watch::Sender<Manifests
     }
 }
 
-fn notifications(path: &Path) -> std::io::Result<Pipe> {
+pub fn notifications(path: &Path) -> std::io::Result<Pipe> {
     let fd = inotify::init(CreateFlags::CLOEXEC)?;
     inotify::add_watch(
         &fd,

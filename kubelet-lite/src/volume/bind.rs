@@ -55,7 +55,7 @@ fn bind(
             directory::host_path(source)?;
             PathBuf::from(&source.path)
         }
-        None if volume.is_claimed() => fs::canonicalize(layout.volume(pod.uid(), volume))
+        None if volume.is_external() => fs::canonicalize(layout.volume(pod.uid(), volume))
             .map_err(|error| format!("volume {:?}: {error}", volume.name))?,
         None => layout.volume(pod.uid(), volume),
     };

@@ -1,30 +1,20 @@
-//! Volumes of claims, backed by `hostPath` and `local` PersistentVolumes.
-//!
-//! In the pod's directory such a volume is a link: nothing is mounted, so removing the directory can
-//! never remove the data.
+//! The PersistentVolume behind a pod's claim.
 
-use std::os::unix::fs::{MetadataExt, PermissionsExt, lchown, symlink};
-use std::path::Path;
-use std::{fs, io};
-
-use api::resource::fields::{at, flag, items, text};
+use api::resource::fields::{flag, items, text};
 use kube::Client;
 use serde_json::Value;
 
-use super::directory;
-use super::spec::{HostPath, Volume};
+use super::spec::Volume;
 use crate::pod::types::Pod;
 use crate::rest;
 
-/// The directory of a PersistentVolume.
-#[derive(Clone, Debug)]
-pub struct Backing {
-    source: HostPath,
-    /// As upstream, `fsGroup` applies to `local` volumes and not to `hostPath`.
-    takes_group: bool,
+/// A claim and a PersistentVolume that refer to each other.
+pub struct Bound {
+    pub claim: Value,
+    pub volume: Value,
 }
 
-pub async fn resolve(client: &Client, pod: &Pod, volume: &Volume) -> Result<Backing, String> {
+pub async fn resolve(client: &Client, pod: &Pod, volume: &Volume) -> Result<Bound, String> {
     let name = match &volume.persistent_volume_claim {
         Some(source) => source.claim_name.clone(),
         None => format!("{}-{}", pod.name(), volume.name),
@@ -38,7 +28,8 @@ pub async fn resolve(client: &Client, pod: &Pod, volume: &Volume) -> Result<Back
     let owner = volume.ephemeral.map(|_| pod.uid());
     let bound = bound_volume(&claim, owner).map_err(|fault| format!("PVC {name} {fault}"))?;
     let object = rest::object(client, &format!("/api/v1/persistentvolumes/{bound}")).await?;
-    backing(&claim, &object).map_err(|fault| format!("PersistentVolume {bound} {fault}"))
+    check(pod, &volume.name, &claim, &object).map_err(|fault| format!("PersistentVolume {bound} {fault}"))?;
+    Ok(Bound { claim, volume: object })
 }
 
 fn bound_volume<'a>(claim: &'a Value, owner: Option<&str>) -> Result<&'a str, &'static str> {
@@ -53,53 +44,24 @@ fn bound_volume<'a>(claim: &'a Value, owner: Option<&str>) -> Result<&'a str, &'
     }
 }
 
-fn backing(claim: &Value, volume: &Value) -> Result<Backing, &'static str> {
+fn check(pod: &Pod, name: &str, claim: &Value, volume: &Value) -> Result<(), &'static str> {
     if text(volume, "spec.claimRef.uid") != text(claim, "metadata.uid") {
         return Err("is bound to another claim");
     }
-    if text(volume, "spec.volumeMode") == "Block" || !items(volume, "spec.mountOptions").is_empty()
-    {
-        return Err("has volumeMode Block or mountOptions, which are not supported");
-    }
-    let (source, kind, takes_group) = match (at(volume, "spec.hostPath"), at(volume, "spec.local"))
-    {
-        (Some(source), _) => (source, text(source, "type"), false),
-        (_, Some(source)) => (source, "Directory", true),
-        _ => return Err("has a source that is not supported: use hostPath or local"),
-    };
-    let source = HostPath { path: text(source, "path").to_owned(), kind: Some(kind.to_owned()) };
-    Ok(Backing { source, takes_group })
-}
-
-/// Links `path` to the volume's directory. Blocking.
-pub fn link(path: &Path, backing: &Backing, group: Option<u32>) -> Result<(), String> {
-    directory::host_path(&backing.source)?;
-    let link = || {
-        let target = fs::canonicalize(&backing.source.path)?;
-        if let Some(group) = group.filter(|_| backing.takes_group) {
-            share(&target, group)?;
+    let is_block = text(volume, "spec.volumeMode") == "Block";
+    for container in pod.spec.all_containers() {
+        if is_block && container.volume_mounts.iter().any(|mount| mount.name == name) {
+            return Err("has volumeMode Block, but is specified in volumeMounts");
         }
-        path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        symlink(target, path)
-    };
-    link().map_err(|error| format!("{}: {error}", backing.source.path))
-}
-
-/// Lets a group read and write a tree.
-fn share(root: &Path, group: u32) -> io::Result<()> {
-    let mut open = vec![root.to_owned()];
-    while let Some(path) = open.pop() {
-        lchown(&path, None, Some(group))?;
-        let metadata = path.symlink_metadata()?;
-        if metadata.is_dir() {
-            open.extend(fs::read_dir(&path)?.flatten().map(|entry| entry.path()));
-        }
-        if !metadata.is_symlink() {
-            let added = if metadata.is_dir() { 0o2770 } else { 0o660 };
-            fs::set_permissions(&path, fs::Permissions::from_mode(metadata.mode() | added))?;
+        if !is_block && container.volume_devices.iter().any(|device| device.name == name) {
+            return Err("has volumeMode Filesystem, but is specified in volumeDevices");
         }
     }
     Ok(())
+}
+
+pub fn mount_options(spec: &Value) -> Vec<String> {
+    items(spec, "mountOptions").iter().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
 #[cfg(test)]
@@ -117,14 +79,11 @@ mod tests {
         assert_eq!(bound_volume(&claim, Some("p")), Ok("v"));
         assert!(bound_volume(&claim, Some("other")).is_err());
         assert_eq!(bound_volume(&json!({}), None), Err("is not bound"));
-        for (uid, source, is_used) in [
-            ("c", "hostPath", true),
-            ("c", "local", true),
-            ("c", "nfs", false),
-            ("x", "local", false),
-        ] {
-            let volume = json!({"spec": {"claimRef": {"uid": uid}, source: {"path": "/d"}}});
-            assert_eq!(backing(&claim, &volume).is_ok(), is_used, "{uid} {source}");
+        let pod = json!({"spec": {"containers": [{"volumeMounts": [{"name": "v"}]}]}});
+        let pod = serde_json::from_value(pod).expect("a pod");
+        for (uid, mode, is_used) in [("c", "Filesystem", true), ("c", "Block", false), ("x", "Filesystem", false)] {
+            let volume = json!({"spec": {"claimRef": {"uid": uid}, "volumeMode": mode}});
+            assert_eq!(check(&pod, "v", &claim, &volume).is_ok(), is_used, "{uid} {mode}");
         }
     }
 }

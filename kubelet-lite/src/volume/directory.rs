@@ -5,9 +5,10 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt, PermissionsExt};
 use std::path::Path;
 
-use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::mount::{MsFlags, mount};
 
 use super::spec::{EmptyDir, HostPath};
+use crate::containers::rootfs::{mounts_below, unmount};
 
 /// Creates the directory of an emptyDir, once. `Memory` is a tmpfs where this process may mount, and
 /// an ordinary directory otherwise. True if it has the medium of the spec.
@@ -57,23 +58,17 @@ fn is_mount_point(path: &Path) -> io::Result<bool> {
     Ok(fs::symlink_metadata(path)?.dev() != fs::symlink_metadata(parent)?.dev())
 }
 
-/// Unmounts every directory two levels below `volumes` (plug-in, volume) that is a mount point.
-pub fn unmount_below(volumes: &Path) -> io::Result<()> {
-    let list = |dir: &Path| -> io::Result<Vec<fs::DirEntry>> {
-        match fs::read_dir(dir) {
-            Ok(entries) => entries.collect(),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            Err(error) => Err(error),
-        }
-    };
-    for plugin in list(volumes)? {
-        for volume in list(&plugin.path())? {
-            if volume.file_type()?.is_dir() && is_mount_point(&volume.path())? {
-                umount2(&volume.path(), MntFlags::MNT_DETACH)?;
-            }
-        }
-    }
-    Ok(())
+/// True also for bind mounts. Does not touch the mount, whose server may be away.
+pub fn is_mounted(path: &Path) -> bool {
+    let parent = path.parent().and_then(|parent| parent.canonicalize().ok());
+    let path = parent.zip(path.file_name()).map(|(parent, name)| parent.join(name));
+    path.is_some_and(|path| mounts_below(&path).contains(&path))
+}
+
+/// Unmounts everything in a directory, which may be missing.
+pub fn unmount_below(directory: &Path) -> io::Result<()> {
+    let points = directory.canonicalize().map(|real| mounts_below(&real)).unwrap_or_default();
+    points.iter().try_for_each(|point| unmount(point))
 }
 
 /// Checks a hostPath by its type. A missing one is created for `…OrCreate`, and as a directory if no

@@ -97,21 +97,25 @@ pub(super) fn account_path(pod: &Pod) -> String {
     format!("/api/v1/namespaces/{}/serviceaccounts/{account}", pod.namespace())
 }
 
+/// The answered TokenRequest for a token that is bound to the pod.
+pub(super) async fn request_token(client: &Client, pod: &Pod, audience: &str, seconds: Option<i64>) -> Result<Value, String> {
+    let audience = Some(audience).filter(|audience| !audience.is_empty());
+    let request = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {
+        "audiences": audience.as_slice(),
+        "expirationSeconds": seconds,
+        "boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()},
+    }});
+    let answer = rest::create(client, &format!("{}/token", account_path(pod)), &request).await;
+answer.map_err(|error| format!("failed to fetch token: {}", rest::message(error)))
+}
+
 async fn token(
     client: &Client,
     pod: &Pod,
     source: &TokenSource,
     now: Time,
 ) -> Result<Issue, String> {
-    let audience = Some(&source.audience).filter(|audience| !audience.is_empty());
-    let request = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {
-        "audiences": audience.as_slice(),
-        "expirationSeconds": source.expiration_seconds,
-        "boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()},
-    }});
-    let answer = rest::create(client, &format!("{}/token", account_path(pod)), &request).await;
-    let answer: Value =
-        answer.map_err(|error| format!("failed to fetch token: {}", rest::message(error)))?;
+    let answer = request_token(client, pod, &source.audience, source.expiration_seconds).await?;
     let seconds = answer["spec"]["expirationSeconds"].as_i64().unwrap_or(0);
     Ok(Issue {
         files: vec![(source.path.clone(), text(&answer, "status.token").to_owned())],

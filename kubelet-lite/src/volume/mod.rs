@@ -1,10 +1,14 @@
 //! Volumes: their spec (`spec`), files from API objects (`payload`) and their atomic update
 //! (`atomic`), emptyDir and hostPath (`directory`), setup and teardown of a pod's volumes (`setup`),
-//! container mounts (`bind`), persistent volumes (`claim`), tokens and certificates (`issued`).
+//! container mounts (`bind`), claims, CSI and NFS (`external`), tokens and certificates (`issued`).
 
 pub mod atomic;
 pub mod bind;
 pub mod claim;
+pub(crate) mod csi;
+pub(crate) mod external;
+mod nfs;
+mod ownership;
 pub mod directory;
 pub mod issued;
 pub mod payload;

@@ -9,7 +9,9 @@ use api::quantity::Quantity;
 use super::atomic::{self, Group};
 use super::payload::{Context, payload};
 use super::spec::Volume;
-use super::{claim, directory};
+use super::{csi, directory, ownership};
+use crate::checkpoint::entries;
+use crate::containers::leftovers::remove_directory;
 use crate::layout::Layout;
 use crate::pod::qos;
 use crate::user_namespace::Ids;
@@ -44,19 +46,15 @@ fn set_up_one(
     if let Some(source) = &volume.host_path {
         return directory::host_path(source);
     }
-    let group = pod.spec.security_context.as_ref().and_then(|security| security.fs_group);
-    let group = group.and_then(|group| u32::try_from(group).ok());
+    let group = ownership::group(pod);
     if let Some(group) = group.filter(|group| !Ids::groups().contains(*group)) {
         return Err(format!(
             "fsGroup {group} is not available without root and ids in /etc/subgid"
         ));
     }
     let path = layout.volume(pod.uid(), volume);
-    if let Some(backing) = context.references.claims.get(&volume.name) {
-        return claim::link(&path, backing, group.filter(|_| !volume.is_read_only()));
-    }
-    if volume.is_claimed() || volume.image.is_some() {
-        return Ok(()); // It is there already, and never changes.
+    if volume.is_external() || volume.image.is_some() {
+        return Ok(()); // The worker provides these.
     }
     if let Some(files) = payload(context, volume).map_err(|error| error.to_string())? {
         fs::create_dir_all(&path).map_err(|error| error.to_string())?;
@@ -83,21 +81,14 @@ fn set_up_one(
 
 /// Unmounts the volumes of a pod and removes its directory. Idempotent.
 pub fn tear_down(layout: &Layout, uid: &str) -> io::Result<()> {
-    directory::unmount_below(&layout.volumes(uid))?;
-    remove(&layout.pod(uid))
+    remove_directory(&layout.pod(uid))
 }
 
 /// Unmounts the volumes of all pods of a node whose containers have all ended. Files on disk are
 /// kept for the next start.
 pub fn unmount_all(layout: &Layout) -> io::Result<()> {
-    let pods = match fs::read_dir(layout.pods()) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        pods => pods?,
-    };
-    for pod in pods {
-        directory::unmount_below(&layout.volumes(&pod?.file_name().to_string_lossy()))?;
-    }
-    Ok(())
+    entries(&layout.pods()).iter().try_for_each(|pod| directory::unmount_below(pod))?;
+    directory::unmount_below(&layout.root().join(csi::record::SHARED_MOUNTS))
 }
 
 pub fn remove(path: &Path) -> io::Result<()> {

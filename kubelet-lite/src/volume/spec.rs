@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use super::nfs::Export;
 use crate::pod::types::{FieldRef, PullPolicy, ResourceFieldRef};
 
 /// Mode of files in configMap, secret, downwardAPI and projected volumes unless they say.
@@ -24,6 +25,8 @@ pub struct Volume {
     pub persistent_volume_claim: Option<Box<ClaimSource>>,
     pub ephemeral: Option<IgnoredAny>,
     pub image: Option<Box<ImageSource>>,
+    pub csi: Option<Box<serde_json::Map<String, serde_json::Value>>>,
+    pub nfs: Option<Box<Export>>,
     /// Any other source, by name.
     #[serde(flatten)]
     pub other: BTreeMap<String, IgnoredAny>,
@@ -38,11 +41,13 @@ impl Volume {
             || self.projected.is_some()
             || self.image.is_some()
             || self.persistent_volume_claim.as_ref().is_some_and(|claim| claim.read_only)
+|| self.nfs.as_ref().is_some_and(|export| export.read_only)
+|| self.csi.as_ref().and_then(|csi| csi.get("readOnly")).is_some_and(|flag| flag == true)
     }
 
-    /// True if a persistent volume backs it.
-    pub fn is_claimed(&self) -> bool {
-        self.persistent_volume_claim.is_some() || self.ephemeral.is_some()
+    /// True if its data lies outside of the pod's directory, other than by hostPath.
+    pub fn is_external(&self) -> bool {
+        self.persistent_volume_claim.is_some() || self.ephemeral.is_some() || self.csi.is_some() || self.nfs.is_some()
     }
 
     /// Upstream's plug-in name, which is also the name of the directory of its volumes.
@@ -55,7 +60,7 @@ impl Volume {
             "kubernetes.io~downward-api"
         } else if self.projected.is_some() {
             "kubernetes.io~projected"
-        } else if self.is_claimed() {
+        } else if self.is_external() {
             "kubernetes.io~local-volume"
         } else if self.image.is_some() {
             "kubernetes.io~image"

@@ -1,0 +1,243 @@
+//! The controller: it reconciles one PersistentVolume on all nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Instant;
+
+use client::light::{Claim, Node, Pod, Volume};
+use client::{Cache, Delta, ObjectKey};
+use serde_json::json;
+use sha2::{Digest, Sha256};
+
+use super::objects::{Attachment, Driver, NodeVolumes};
+use super::plan::{Facts, Health, Phase, Step, plan};
+use crate::context::Context;
+use crate::error::Result;
+use crate::kit::{Controller, Memory, Queue, Reconciler, Requeue, Session, earliest};
+use crate::objects::{Light, PodExt};
+
+/// Annotation of the nodes whose kubelets leave attaching to this controller.
+const MANAGED: &str = "volumes.kubernetes.io/controller-managed-attach-detach";
+const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
+
+/// Runs until cancelled.
+pub async fn run(context: Context) {
+    let (claims, volumes) = (context.caches.claims.clone(), &context.caches.volumes);
+    let controller = Controller::new(&context, AttachDetach::default())
+        .watches::<Pod>(move |delta, queue| {
+            let pod = delta.object();
+            for volume in &pod.spec.volumes {
+                if let Some(claim) = claims.find(pod.namespace(), &volume.claim_name(pod.name())) {
+                    queue.add(ObjectKey::cluster(&claim.spec.volume_name));
+                }
+            }
+        })
+        .watches::<Claim>(|delta, queue| queue.add(ObjectKey::cluster(&delta.object().spec.volume_name)))
+        .watches::<Attachment>(|delta, queue| queue.add(ObjectKey::cluster(delta.object().volume())))
+        .watches(queue_all::<Driver>(volumes, |old, new| old.spec != new.spec))
+        .watches(queue_all::<Node>(volumes, |old, new| health(old) != health(new)))
+        .watches(queue_all::<NodeVolumes>(volumes, |old, new| is_managed(old) != is_managed(new)))
+        .watches(queue_listed(volumes.clone()));
+    controller.run().await;
+}
+
+fn queue_all<K>(volumes: &Cache<Volume>, differs: fn(&K, &K) -> bool) -> impl Fn(&Delta<K>, &Queue) + use<K> {
+    let volumes = volumes.clone();
+    move |delta, queue| {
+        if !matches!(delta, Delta::Updated { old, .. } if !differs(old, delta.object())) {
+            volumes.list().iter().for_each(|volume| queue.add(ObjectKey::of(&**volume)));
+        }
+    }
+}
+
+/// Queues the volumes that a node's lists had before they changed.
+fn queue_listed(volumes: Cache<Volume>) -> impl Fn(&Delta<NodeVolumes>, &Queue) {
+    move |delta, queue| {
+        let Delta::Updated { old, .. } = delta else { return };
+        if old.status == delta.object().status {
+            return;
+        }
+        for volume in volumes.list() {
+            let name = unique_name(&volume);
+            if old.status.volumes_in_use.contains(&name) || is_listed(old, &name) {
+                queue.add(ObjectKey::of(&*volume));
+            }
+        }
+    }
+}
+
+#[derive(Default)]
+struct AttachDetach {
+    /// By node.
+    unwanted_since: Memory<BTreeMap<String, Instant>>,
+}
+
+impl Reconciler for AttachDetach {
+    type Object = Volume;
+    const ACCOUNT: &'static str = "attachdetach-controller";
+    /// More would conflict on a node's status, and on PersistentVolumes with one handle.
+    const WORKERS: usize = 1;
+
+    fn concerns(volume: &Volume) -> bool {
+        volume.spec.csi.is_some()
+    }
+
+    async fn reconcile(&self, api: &Session, volume: &Volume) -> Result<Requeue> {
+        let mut usage = Usage::read(api, volume);
+        let (mut since, mut requeue) = (self.unwanted_since.get(volume), None);
+        let nodes = usage.nodes();
+        since.retain(|node, _| nodes.contains(node) && !usage.pods.contains_key(node));
+        for node in nodes.iter().filter(|node| !usage.pods.contains_key(*node)) {
+            since.entry(node.clone()).or_insert_with(Instant::now);
+        }
+        self.unwanted_since.set(volume, since.clone());
+        for node in &nodes {
+            requeue = earliest(requeue, usage.advance(node, since.get(node)).await?);
+        }
+        Ok(requeue)
+    }
+
+    fn forget(&self, key: &ObjectKey) {
+        self.unwanted_since.forget(key);
+    }
+}
+
+/// The pods and attachments of a volume by node, through all PersistentVolumes with its handle.
+struct Usage<'a> {
+    api: &'a Session,
+    volume: &'a Volume,
+    name: String,
+    pods: BTreeMap<String, Vec<Arc<Pod>>>,
+    attachments: BTreeMap<String, Arc<Attachment>>,
+}
+
+impl<'a> Usage<'a> {
+    fn read(api: &'a Session, volume: &'a Volume) -> Self {
+        let mut aliases = api.cache::<Volume>().list();
+        aliases.retain(|other| other.spec.csi == volume.spec.csi);
+        let mut attachments = api.cache::<Attachment>().list();
+        attachments.retain(|one| {
+            aliases.iter().any(|alias| alias.name() == one.volume()) && one.name() == attachment_name(volume, one.node())
+        });
+        let attachments = attachments.into_iter().map(|one| (one.node().to_owned(), one)).collect();
+        let driver = api.cache::<Driver>().find("", source(volume).0);
+        let mut pods = BTreeMap::<_, Vec<_>>::new();
+        if driver.is_none_or(|driver| driver.spec["attachRequired"] != false) {
+            for pod in aliases.iter().flat_map(|alias| users(api, alias)) {
+                pods.entry(pod.node().unwrap_or_default().to_owned()).or_default().push(pod);
+            }
+        }
+        pods.retain(|node, _| api.cache::<NodeVolumes>().find("", node).is_some_and(|node| is_managed(&node)));
+        Self { api, volume, name: unique_name(volume), pods, attachments }
+    }
+
+    fn nodes(&self) -> BTreeSet<String> {
+        let nodes = self.api.cache::<NodeVolumes>().list();
+        let listing = nodes.iter().filter(|node| is_listed(node, &self.name)).map(|node| node.name().to_owned());
+        listing.chain(self.pods.keys().chain(self.attachments.keys()).cloned()).collect()
+    }
+
+    fn facts(&self, name: &str, node: &NodeVolumes, unwanted_since: Option<&Instant>) -> Facts {
+        let is_shared = self.volume.spec.access_modes.iter().any(|mode| mode.ends_with("Many"));
+        Facts {
+            phase: match self.attachments.get(name) {
+                None => Phase::Detached,
+                Some(one) if one.is_terminating() => Phase::Detaching,
+                Some(one) if one.status["attached"] == true => Phase::Attached,
+                Some(_) => Phase::Attaching,
+            },
+            unwanted_for: unwanted_since.map(Instant::elapsed),
+            is_taken: !is_shared && !self.attachments.is_empty(),
+            is_in_use: node.status.volumes_in_use.contains(&self.name),
+            is_listed: is_listed(node, &self.name),
+            health: self.api.cache::<Node>().find("", name).map_or(Health::NotReady, |node| health(&node)),
+        }
+    }
+
+    async fn advance(&mut self, name: &str, unwanted_since: Option<&Instant>) -> Result<Requeue> {
+        let (api, volume) = (self.api, self.volume.name());
+        let node = api.cache::<NodeVolumes>().find("", name).unwrap_or_default();
+        let mut listed = node.status.volumes_attached.clone();
+        listed.retain(|one| one["name"] != self.name);
+        match plan(self.facts(name, &node, unwanted_since)) {
+            Step::Nothing => {
+                let attachment = self.attachments.get(name);
+                if let Some(error) = attachment.and_then(|one| one.status["attachError"]["message"].as_str()) {
+                    self.warn(name, &format!("AttachVolume.Attach failed for volume {volume:?} : {error}"));
+                }
+            }
+            Step::Attach => self.attach(name).await?,
+            Step::RefuseMultiAttach => {
+                let cause = "Volume is already exclusively attached to one node and can't be attached to another";
+                self.warn(name, &format!("Multi-Attach error for volume {volume:?} {cause}"));
+            }
+            Step::List => {
+                listed.push(json!({"name": self.name, "devicePath": ""}));
+                api.update(&*node, json!({"status": {"volumesAttached": listed}})).await?;
+                let message = format!("AttachVolume.Attach succeeded for volume {volume:?}");
+                self.pods[name].iter().for_each(|pod| api.normal(&**pod, "SuccessfulAttachVolume", &message));
+            }
+            Step::Unlist => api.update(&*node, json!({"status": {"volumesAttached": listed}})).await?,
+            Step::Wait(time) => return Ok(Some(time)),
+            Step::Detach => api.delete(&*self.attachments[name]).await?,
+        }
+        Ok(None)
+    }
+
+    async fn attach(&mut self, node: &str) -> Result<()> {
+        let volume = self.volume;
+        let spec = json!({"attacher": source(volume).0, "nodeName": node, "source": {"persistentVolumeName": volume.name()}});
+        let attachment = json!({"metadata": {"name": attachment_name(volume, node)}, "spec": spec});
+        self.attachments.insert(node.to_owned(), Arc::new(self.api.create("", attachment).await?));
+        Ok(())
+    }
+
+    fn warn(&self, node: &str, message: &str) {
+        for pod in self.pods.get(node).into_iter().flatten() {
+            self.api.warning(&**pod, "FailedAttachVolume", message);
+        }
+    }
+}
+
+/// The unfinished pods with the volume's claim.
+fn users(api: &Session, volume: &Volume) -> Vec<Arc<Pod>> {
+    let claim = volume.spec.claim_ref.as_ref().and_then(|one| api.cache::<Claim>().find(&one.namespace, &one.name));
+    let claim = claim.filter(|claim| claim.spec.volume_name == volume.name() && volume.is_reserved_for(claim));
+    let Some(claim) = claim else { return Vec::new() };
+    let mut pods = api.cache::<Pod>().list_namespace(claim.namespace());
+    pods.retain(|pod| !pod.is_finished() && pod.spec.volumes.iter().any(|one| one.claim_name(pod.name()) == claim.name()));
+    pods
+}
+
+/// Driver and handle.
+fn source(volume: &Volume) -> (&str, &str) {
+    volume.spec.csi.as_ref().map_or(("", ""), |csi| (&csi.driver, &csi.volume_handle))
+}
+
+/// The volume's name in a node's status.
+fn unique_name(volume: &Volume) -> String {
+    let (driver, handle) = source(volume);
+    format!("kubernetes.io/csi/{driver}^{handle}")
+}
+
+/// Kubelets compute the same name.
+fn attachment_name(volume: &Volume, node: &str) -> String {
+    let (driver, handle) = source(volume);
+    format!("csi-{:x}", Sha256::digest([handle, driver, node].concat()))
+}
+
+fn is_managed(node: &NodeVolumes) -> bool {
+    node.annotation(MANAGED).is_some()
+}
+
+fn is_listed(node: &NodeVolumes, name: &str) -> bool {
+    node.status.volumes_attached.iter().any(|one| one["name"] == name)
+}
+
+fn health(node: &Node) -> Health {
+    match node.is_ready() {
+        _ if node.spec.taints.iter().any(|taint| taint.key == OUT_OF_SERVICE) => Health::OutOfService,
+        true => Health::Ready,
+        false => Health::NotReady,
+    }
+}

@@ -1,0 +1,124 @@
+//! The devices and claims that one pod holds, from its first sandbox until it has ended.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::resource::fields::{items, text};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::messages::{Allocation, Claim};
+use super::{allocate, cdi, dra};
+use crate::checkpoint::{self, blocking, entries, failed};
+use crate::layout::Layout;
+use crate::pod::shared::Shared;
+use crate::pod::types::Pod;
+use crate::rest;
+use crate::runtime::{ContainerConfig, Device, Mount};
+
+const FILE: &str = "devices.json";
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Holdings {
+    pub grants: Vec<Grant>,
+    /// Claims that a driver may have prepared, with its name.
+    pub claims: Vec<(String, Claim)>,
+    /// Their devices by container.
+    pub cdi_devices: BTreeMap<String, BTreeSet<String>>,
+}
+
+/// Devices of one plug-in for one container.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Grant {
+    pub container: String,
+    pub resource: String,
+    pub ids: Vec<String>,
+    pub allocation: Allocation,
+}
+
+impl Holdings {
+    pub fn read(layout: &Layout, uid: &str) -> Result<Self, String> {
+        checkpoint::read(&layout.pod(uid).join(FILE)).map(Option::unwrap_or_default)
+    }
+
+    pub async fn of_others(layout: &Layout, uid: &str) -> Result<Vec<Self>, String> {
+        let (pods, own) = (layout.pods(), layout.pod(uid));
+        blocking(move || {
+            let others = entries(&pods).into_iter().filter(|pod| *pod != own && pod.is_dir());
+            others.filter_map(|pod| checkpoint::read(&pod.join(FILE)).transpose()).collect()
+        })
+        .await
+    }
+
+    pub async fn save(&self, layout: &Layout, uid: &str) -> Result<(), String> {
+        checkpoint::write(layout.pod(uid).join(FILE), self).await
+    }
+
+    pub fn ids(&self, resource: &str) -> impl Iterator<Item = String> {
+        self.grants.iter().filter(move |grant| grant.resource == resource).flat_map(|grant| grant.ids.clone())
+    }
+}
+
+/// Gets all devices of a pod. Done for each new sandbox: what plug-ins have set up may have gone with a
+/// restart of the host. The error is the reason and message of an event.
+pub async fn acquire(shared: &Shared, pod: &Pod) -> Result<(), (&'static str, String)> {
+    let is_extended = |name: &String| name.contains('/');
+    let has_extended = pod.spec.all_containers().any(|one| one.resources.limits.keys().any(is_extended));
+    if shared.config.runtime.pretends() || !has_extended && pod.spec.resource_claims.is_empty() {
+        return Ok(());
+    }
+    let unprepared = |error| ("FailedPrepareDynamicResources", format!("Failed to prepare dynamic resources: {error}"));
+    let unallocated = |error| ("FailedAllocateDevices", error);
+    let mut held = Holdings::read(&shared.layout, pod.uid()).map_err(unallocated)?;
+    // The light pod lacks the fields about claims.
+    let path = format!("/api/v1/namespaces/{}/pods/{}", pod.namespace(), pod.name());
+    let whole = match pod.is_static {
+        true => Value::Null,
+        false => rest::object(&shared.client, &path).await.map_err(unprepared)?,
+    };
+    dra::prepare(shared, pod, &whole, &mut held).await.map_err(unprepared)?;
+    let by_claim: Vec<_> = items(&whole, dra::MAPPINGS).iter().map(|one| text(one, "resourceName")).collect();
+    allocate::allocate(shared, pod, &mut held, &by_claim).await.map_err(unallocated)
+}
+
+/// Gives everything back. Idempotent.
+pub async fn release(shared: &Shared, uid: &str) -> Result<(), String> {
+    let file = shared.layout.pod(uid).join(FILE);
+    if !file.exists() {
+        return Ok(());
+    }
+    dra::unprepare(shared, uid, &mut Holdings::read(&shared.layout, uid)?).await?;
+    std::fs::remove_file(&file).map_err(failed(&file))?;
+    shared.pods.retry_all();
+    Ok(())
+}
+
+/// Adds a container's devices to its configuration. Blocking.
+pub fn configure(shared: &Shared, uid: &str, config: &mut ContainerConfig) -> Result<(), String> {
+    let mut held = Holdings::read(&shared.layout, uid)?;
+    held.grants.retain(|grant| grant.container == config.name);
+    held.grants.into_iter().for_each(|grant| add(grant.allocation, config));
+    config.cdi_devices.extend(held.cdi_devices.remove(&config.name).unwrap_or_default());
+    if shared.config.runtime.applies_cdi() {
+        return Ok(());
+    }
+    cdi::inject(&shared.config.cdi_directories, config)
+}
+
+/// As upstream, the pod's own variables win.
+fn add(mut allocation: Allocation, config: &mut ContainerConfig) {
+    allocation.env.retain(|name, _| config.env.iter().all(|(own, _)| own != name));
+    config.env.extend(allocation.env);
+    config.annotations.extend(allocation.annotations);
+    config.cdi_devices.extend(allocation.cdi_devices);
+    config.mounts.extend(allocation.mounts.into_iter().map(|mount| Mount {
+        host_path: mount.host_path.into(),
+        container_path: mount.container_path.into(),
+        readonly: mount.read_only,
+        ..Mount::default()
+    }));
+    config.devices.extend(allocation.devices.into_iter().map(|node| Device {
+        host_path: node.host_path.into(),
+        container_path: node.container_path.into(),
+        permissions: node.permissions,
+    }));
+}

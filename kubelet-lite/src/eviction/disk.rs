@@ -1,0 +1,63 @@
+//! A pod's use of the node's disk, measured by walking its directories.
+
+use std::collections::{BTreeMap, HashSet};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use crate::checkpoint::blocking;
+use crate::layout::Layout;
+use crate::pod::types::Pod;
+use crate::runtime::{ContainerState, Runtime};
+
+/// Bytes by name.
+#[derive(Default)]
+pub struct PodUsage {
+    /// emptyDirs on disk.
+    pub volumes: BTreeMap<String, u64>,
+    /// Writable layer and logs.
+    pub containers: BTreeMap<String, u64>,
+}
+
+impl PodUsage {
+    pub async fn measure(layout: &Layout, runtime: &dyn Runtime, pod: &Pod) -> Self {
+        let walk = async |path: PathBuf| blocking(move || Ok(usage(&path))).await.unwrap_or(0);
+        let mut found = Self::default();
+        for volume in &pod.spec.volumes {
+            if volume.empty_dir.as_ref().is_some_and(|source| source.medium.is_empty()) {
+                found.volumes.insert(volume.name.clone(), walk(layout.volume(pod.uid(), volume)).await);
+            }
+        }
+        let (_, mut containers) = runtime.pod(pod.uid()).await.unwrap_or_default();
+        containers.retain(|container| container.state == ContainerState::Running);
+        for container in containers {
+            let layer = runtime.writable_layer_bytes(&container.id).await.unwrap_or(0);
+            let logs = walk(layout.pod_logs(pod).join(&container.name)).await;
+            found.containers.insert(container.name, layer + logs);
+        }
+        found
+    }
+
+    pub fn total(&self) -> u64 {
+        self.volumes.values().chain(self.containers.values()).sum()
+    }
+}
+
+/// Bytes below a directory as `du -x` counts them. Blocking.
+pub fn usage(root: &Path) -> u64 {
+    let Ok(device) = root.symlink_metadata().map(|root| root.dev()) else { return 0 };
+    let (mut open, mut linked, mut blocks) = (vec![root.to_owned()], HashSet::new(), 0);
+    while let Some(directory) = open.pop() {
+        for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+            match entry.metadata() {
+                Ok(file) if file.is_dir() && file.dev() != device => {}
+                Ok(file) if file.is_dir() => {
+                    open.push(entry.path());
+                    blocks += file.blocks();
+                }
+                Ok(file) if file.nlink() == 1 || linked.insert(file.ino()) => blocks += file.blocks(),
+                Ok(_) | Err(_) => {}
+            }
+        }
+    }
+    blocks * 512
+}

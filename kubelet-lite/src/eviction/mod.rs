@@ -1,0 +1,19 @@
+//! Eviction of pods from a node that is short of memory, disk or process ids, and of pods that exceed
+//! their limits of local storage. Reasons and messages are upstream's.
+//!
+//! `monitor` measures and acts; `tracker`, `rank` and `limits` decide.
+
+pub mod disk;
+mod limits;
+mod monitor;
+mod policy;
+mod rank;
+mod signal;
+mod tracker;
+
+pub use monitor::run;
+pub use policy::{Amount, Policy, Threshold};
+pub use signal::Signal;
+
+/// `status.reason` of an evicted pod.
+pub const REASON: &str = "Evicted";

@@ -1,0 +1,83 @@
+//! Eviction thresholds.
+
+use std::str::FromStr;
+use std::time::Duration;
+
+use api::quantity::Quantity;
+
+use super::Signal;
+
+#[derive(Clone, Debug)]
+pub struct Policy {
+    pub thresholds: Vec<Threshold>,
+    /// Time for which a node's condition outlasts its cause.
+    pub transition_period: Duration,
+    /// Longest grace period of a pod that a soft threshold evicts; its own if negative.
+    pub max_pod_grace_seconds: i64,
+    /// Time between measurements.
+    pub interval: Duration,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Threshold {
+    pub signal: Signal,
+    pub minimum: Amount,
+    /// Margin that must be free above the minimum before evictions end.
+    pub reclaim: Amount,
+    /// Time for which a soft threshold must be met; `None` for a hard one.
+    pub grace_period: Option<Duration>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Amount {
+    Absolute(u64),
+    Percent(f64),
+}
+
+impl Policy {
+    /// Keeps 5 % of a disk of this size free, but no more than `most`. Upstream's 10 to 15 % would
+    /// evict every pod from a large disk with tens of gigabytes to spare.
+    pub fn keeping_free(disk_bytes: u64, most: u64) -> Self {
+        let thresholds = vec![
+            Threshold::hard(Signal::Memory, Amount::Absolute(100 << 20)),
+            Threshold::hard(Signal::Disk, Amount::Absolute(most.min(disk_bytes / 20))),
+            Threshold::hard(Signal::Inodes, Amount::Percent(1.0)),
+            Threshold::hard(Signal::Pids, Amount::Percent(5.0)),
+        ];
+        Self {
+            thresholds,
+            transition_period: Duration::from_secs(30),
+            max_pod_grace_seconds: 0,
+            interval: Duration::from_secs(10),
+        }
+    }
+}
+
+impl Threshold {
+    pub fn hard(signal: Signal, minimum: Amount) -> Self {
+        Self { signal, minimum, reclaim: Amount::Absolute(0), grace_period: None }
+    }
+}
+
+impl Amount {
+    pub fn of(self, capacity: u64) -> u64 {
+        match self {
+            Self::Absolute(amount) => amount,
+            Self::Percent(percent) => (capacity as f64 * percent / 100.0) as u64,
+        }
+    }
+}
+
+impl FromStr for Amount {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let amount = match text.strip_suffix('%') {
+            // As upstream, this turns a threshold off.
+            Some("100") => Some(Self::Absolute(0)),
+            Some(number) => number.parse().ok().filter(|part| (0.0..100.0).contains(part)).map(Self::Percent),
+            None => Quantity::parse(text).ok().and_then(|one| one.value().try_into().ok()).map(Self::Absolute),
+        };
+        amount.ok_or_else(|| format!("{text:?} is not an amount such as 500Mi or 10%"))
+    }
+}

@@ -1,0 +1,47 @@
+//! The order in which pods are evicted. Pure.
+
+use api::quantity::{Format, Quantity};
+
+use super::Signal;
+use super::tracker::Shortage;
+use crate::pod::qos;
+use crate::pod::types::Pod;
+
+/// The least goes first: pods that use more than they request, by priority, then by the excess.
+pub fn rank(pod: &Pod, signal: Signal, used: u64) -> (bool, i32, i64) {
+    let spare = qos::requested(pod, signal.resource()).saturating_sub_unsigned(used);
+    (spare >= 0, pod.spec.priority, spare)
+}
+
+pub fn message(pod: &Pod, shortage: Shortage, used: u64) -> String {
+    let resource = shortage.signal.resource();
+    let [threshold, available] = [shortage.threshold, shortage.available].map(quantity);
+    let low = format!("The node was low on resource: {resource}. Threshold quantity: {threshold}, available: {available}. ");
+    let requested = quantity(qos::requested(pod, resource).unsigned_abs());
+    match used {
+        0 => low,
+        _ => format!("{low}The pod was using {}, request is {requested}. ", quantity(used)),
+    }
+}
+
+pub fn quantity(amount: u64) -> Quantity {
+    Quantity::new(amount.try_into().unwrap_or(i64::MAX), Format::BinarySi)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn excess_counts_before_priority() {
+        let in_order = [(0, "0", 50), (0, "90", 100), (9, "0", 900), (-5, "100", 100), (0, "100", 10)];
+        let ranks = in_order.map(|(priority, memory, used)| {
+            let containers = json!([{"resources": {"requests": {"memory": memory}}}]);
+            let pod = serde_json::from_value(json!({"spec": {"priority": priority, "containers": containers}}));
+            rank(&pod.expect("a pod"), Signal::Memory, used)
+        });
+        assert!(ranks.is_sorted_by(|a, b| a < b), "{ranks:?}");
+    }
+}

@@ -1,0 +1,90 @@
+//! Thresholds over time: grace periods, minimum reclaim and the transition period. Pure.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use super::signal::Reading;
+use super::{Policy, Signal};
+use crate::node::observed::Pressure;
+
+#[derive(Default)]
+pub struct Tracker {
+    /// By the index of the threshold.
+    met_since: BTreeMap<usize, Instant>,
+    last_met: BTreeMap<Signal, Instant>,
+}
+
+/// A threshold that calls for an eviction.
+#[derive(Clone, Copy, Debug)]
+pub struct Shortage {
+    pub signal: Signal,
+    pub is_soft: bool,
+    pub threshold: u64,
+    pub available: u64,
+}
+
+impl Tracker {
+    /// Returns the most urgent shortage: memory first, hard before soft.
+    pub fn update(&mut self, policy: &Policy, measure: &dyn Fn(Signal) -> Option<Reading>, now: Instant) -> Option<Shortage> {
+        self.last_met.retain(|_, last| now - *last < policy.transition_period);
+        let mut shortages = Vec::new();
+        for (index, rule) in policy.thresholds.iter().enumerate() {
+            let since = self.met_since.remove(&index);
+            let Some(Reading { available, capacity }) = measure(rule.signal) else { continue };
+            let is_due = |since: Instant| now - since >= rule.grace_period.unwrap_or_default();
+            let margin = if since.is_some_and(is_due) { rule.reclaim.of(capacity) } else { 0 };
+            let threshold = rule.minimum.of(capacity).saturating_add(margin);
+            if available >= threshold {
+                continue;
+            }
+            let (signal, since) = (rule.signal, since.unwrap_or(now));
+            self.met_since.insert(index, since);
+            self.last_met.insert(signal, now);
+            if is_due(since) {
+                shortages.push(Shortage { signal, is_soft: rule.grace_period.is_some(), threshold, available });
+            }
+        }
+        shortages.into_iter().min_by_key(|shortage| (shortage.signal, shortage.is_soft))
+    }
+
+    pub fn pressure(&self) -> Pressure {
+        let has = |signal| self.last_met.contains_key(&signal);
+        Pressure { memory: has(Signal::Memory), disk: has(Signal::Disk) || has(Signal::Inodes), pids: has(Signal::Pids) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::super::{Amount, Threshold};
+    use super::*;
+
+    #[test]
+    fn a_soft_threshold_waits_reclaims_and_lingers() {
+        let soft = Threshold {
+            reclaim: Amount::Absolute(50),
+            grace_period: Some(Duration::from_secs(20)),
+            ..Threshold::hard(Signal::Disk, Amount::Percent(10.0))
+        };
+        let thresholds = vec![soft, Threshold::hard(Signal::Disk, Amount::Absolute(10))];
+        let policy = Policy { thresholds, ..Policy::keeping_free(0, 0) };
+        let (mut tracker, start) = (Tracker::default(), Instant::now());
+        for (second, available, is_soft, has_pressure) in [
+            (0, 100, None, false),
+            (10, 99, None, true),
+            (20, 100, None, true),
+            (30, 99, None, true),
+            (50, 99, Some(true), true),
+            (55, 9, Some(false), true),
+            (60, 149, Some(true), true),
+            (70, 150, None, true),
+            (90, 149, None, false),
+        ] {
+            let measure = |_| Some(Reading { available, capacity: 1000 });
+            let shortage = tracker.update(&policy, &measure, start + Duration::from_secs(second));
+            let found = (shortage.map(|one| one.is_soft), tracker.pressure().disk);
+            assert_eq!(found, (is_soft, has_pressure), "at {second} s");
+        }
+    }
+}

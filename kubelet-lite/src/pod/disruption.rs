@@ -1,0 +1,118 @@
+//! The end of a pod by the node's decision: eviction, shutdown, or the refusal of a new pod in either.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::handle::Handle;
+use super::plan::{self, Action, Failure, MIN_GRACE_SECONDS, Plan, Stage};
+use super::qos;
+use super::shared::Shared;
+use super::status::Condition;
+use super::time::Time;
+use super::types::Pod;
+use crate::eviction;
+use crate::node::observed::{Observed, Pressure};
+
+/// Interval at which disrupted pods are checked for their end.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Debug)]
+pub struct Disruption {
+    pub(super) failure: Failure,
+    max_grace_seconds: i64,
+    /// True if the pod is not at fault, which Jobs learn from the condition `DisruptionTarget`.
+    is_blameless: bool,
+}
+
+impl Disruption {
+    pub fn at_once(reason: &'static str, message: String) -> Self {
+        Self { is_blameless: false, ..Self::by_node(reason, message, 0) }
+    }
+
+    pub fn by_node(reason: &'static str, message: String, max_grace_seconds: i64) -> Self {
+        Self { failure: Failure { reason, message: message.into() }, max_grace_seconds, is_blameless: true }
+    }
+
+    /// The pod fails only once nothing of it runs: its replacement may need the same volumes.
+    pub(super) fn plan(&self, input: plan::Input<'_>) -> Plan {
+        let mut plan = plan::stop(input);
+        for action in &mut plan.actions {
+            if let Action::StopContainer { grace_seconds, .. } = action {
+                *grace_seconds = self.max_grace_seconds.min(*grace_seconds).max(MIN_GRACE_SECONDS);
+            }
+        }
+        let fails = plan.stage == Stage::Stopped && !input.pod.status.is_terminal();
+        Plan { failure: fails.then(|| self.failure.clone()), ..plan }
+    }
+
+    pub(super) fn condition(&self, pod: &Pod, now: Time) -> Option<Condition> {
+        self.is_blameless.then(|| Condition {
+            kind: "DisruptionTarget".to_owned(),
+            status: "True".to_owned(),
+            observed_generation: pod.metadata.generation,
+            last_transition_time: Some(now),
+            reason: Some("TerminationByKubelet".to_owned()),
+            message: Some(self.failure.message.to_string()),
+        })
+    }
+}
+
+/// The refusal of a new pod by a node in this state.
+pub(super) fn refusal(pod: &Pod, node: &Observed) -> Option<Disruption> {
+    if node.is_shutting_down {
+        let message = "Pod was rejected as the node is shutting down.";
+        return Some(Disruption::at_once("NodeShutdown", message.to_owned()));
+    }
+    let Pressure { memory, disk, pids } = node.pressure;
+    let lacks_memory = memory && !pod.spec.tolerates_memory_pressure && qos::class(pod) == "BestEffort";
+    if pod.is_critical() || !(lacks_memory || disk || pids) {
+        return None;
+    }
+    let conditions = [(memory, "MemoryPressure"), (disk, "DiskPressure"), (pids, "PIDPressure")];
+    let names: Vec<_> = conditions.iter().filter_map(|(holds, name)| holds.then_some(*name)).collect();
+    let message = format!("Pod was rejected: The node had condition: [{}]. ", names.join(" "));
+    Some(Disruption::at_once(eviction::REASON, message))
+}
+
+/// Waits until the pods have ended and their volumes are given back, or for `timeout`.
+pub async fn ended(shared: &Shared, handles: &[Arc<Handle>], timeout: Duration) {
+    let has_ended = |handle: &Arc<Handle>| {
+        let pod = handle.pod();
+        (pod.status.is_terminal() || handle.is_gone()) && !shared.layout.volumes(pod.uid()).exists()
+    };
+    let all = async {
+        while !handles.iter().all(has_ended) {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    if tokio::time::timeout(timeout, all).await.is_err() {
+        tracing::warn!("disrupted pods have not ended within {timeout:?}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn pressure_keeps_pods_out() {
+        let memory = Pressure { memory: true, ..Pressure::default() };
+        let disk = Pressure { disk: true, ..Pressure::default() };
+        let burstable = json!({"containers": [{"resources": {"requests": {"cpu": "1"}}}]});
+        let tolerating = |key: &str| json!({"tolerations": [{"key": key, "operator": "Exists"}]});
+        for (spec, pressure, is_refused) in [
+            (json!({}), Pressure::default(), false),
+            (tolerating("other"), memory, true),
+            (tolerating(""), memory, false),
+            (burstable.clone(), memory, false),
+            (burstable, disk, true),
+            (json!({"priority": 2_000_000_000}), disk, false),
+        ] {
+            let pod = serde_json::from_value(json!({"spec": spec})).expect("a pod");
+            let node = Observed { pressure, ..Observed::default() };
+            assert_eq!(refusal(&pod, &node).is_some(), is_refused, "{spec} {pressure:?}");
+        }
+    }
+}

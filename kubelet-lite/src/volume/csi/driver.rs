@@ -1,0 +1,85 @@
+//! The connection to a driver's node service.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use prost::Message;
+
+use super::messages::{NodeCapabilities, NodeInfo};
+use crate::grpc::{Client, Code, Status};
+use crate::layout::Layout;
+
+/// As upstream; a call may format a disk.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+#[derive(Clone, Copy)]
+pub enum Capability {
+    Stage = 1,
+    Expand = 3,
+    SingleNodeMultiWriter = 5,
+    MountGroup = 6,
+}
+
+pub struct Driver {
+    client: Client,
+    pub(super) info: NodeInfo,
+    capabilities: NodeCapabilities,
+    /// The kubelet's directory under the name by which the driver knows it.
+    root: PathBuf,
+}
+
+impl Driver {
+    pub async fn connect(client: Client, versions: &[String], layout: &Layout) -> Result<Self, String> {
+        if !versions.iter().any(|version| version.trim_start_matches('v').starts_with("1.")) {
+            return Err(format!("none of the CSI versions {versions:?} is supported, only 1.x"));
+        }
+        let failed = |error: Status| {
+            format!("{error} (the kubelet's directory is {})", layout.root().display())
+        };
+        let info = client.unary("/csi.v1.Node/NodeGetInfo", &(), TIMEOUT).await.map_err(failed)?;
+        let capabilities = client.unary("/csi.v1.Node/NodeGetCapabilities", &(), TIMEOUT).await;
+        let root = alias(layout.root(), client.socket()).to_owned();
+        Ok(Self { client, info, capabilities: capabilities.map_err(failed)?, root })
+    }
+
+    pub(super) fn can(&self, wanted: Capability) -> bool {
+        self.capabilities.capabilities.iter().any(|one| one.rpc == Some(wanted as i32))
+    }
+
+    /// A path below the kubelet's directory, for a request.
+    pub(super) fn path(&self, relative: &Path) -> String {
+        self.root.join(relative).to_string_lossy().into_owned()
+    }
+
+    pub(super) async fn call(&self, method: &str, request: &impl Message) -> Result<(), Status> {
+        self.client.unary(&format!("/csi.v1.Node/{method}"), request, TIMEOUT).await
+    }
+}
+
+/// True if the driver has given up; after other errors it may still be at work.
+pub fn is_final(error: &Status) -> bool {
+    use Code::{Aborted, Canceled, DeadlineExceeded, ResourceExhausted, Unavailable};
+    !matches!(error.code, Aborted | Canceled | DeadlineExceeded | ResourceExhausted | Unavailable)
+}
+
+/// The name of `root` in a driver's endpoint. With a link at /var/lib/kubelet, manifests that are
+/// written for that directory work unchanged.
+fn alias<'a>(root: &'a Path, endpoint: &'a Path) -> &'a Path {
+    let Ok(real) = root.canonicalize() else { return root };
+    let is_root = |path: &&Path| path.canonicalize().is_ok_and(|path| path == real);
+    endpoint.ancestors().find(is_root).unwrap_or(root)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_driver_hears_the_name_that_it_uses() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (root, link) = (directory.path(), directory.path().join("link"));
+        std::os::unix::fs::symlink(root, &link).expect("a link");
+        assert_eq!(alias(root, &link.join("plugins/d/csi.sock")), link);
+        assert_eq!(alias(root, Path::new("/elsewhere/csi.sock")), root);
+    }
+}

@@ -1,0 +1,54 @@
+//! The way of a volume out of a pod, from its record alone: pod and claim may be gone.
+
+use std::fs;
+use std::path::Path;
+
+use super::messages::Release;
+use super::record::{self, Progress, Record};
+use crate::checkpoint::failed;
+use crate::pod::shared::Shared;
+
+/// Gives all volumes of a pod back to their drivers. One that fails does not hold up the others.
+pub async fn tear_down(shared: &Shared, uid: &str) -> Result<(), String> {
+    let mut outcome = Ok(());
+    for mut record in record::of_pod(&shared.layout.pod(uid))? {
+        if let Err(error) = release(shared, &mut record).await {
+            outcome = Err(format!("UnmountVolume.TearDown failed for volume {:?} : {error}", record.name));
+        }
+    }
+    outcome
+}
+
+async fn release(shared: &Shared, record: &mut Record) -> Result<(), String> {
+    let layout = &shared.layout;
+    let _turn = shared.csi.lock(record.unique_name()).await;
+    if record.progress >= Progress::Publishing {
+        call(shared, record, "NodeUnpublishVolume", &record.target()).await?;
+        record.save(layout, Progress::Staged).await?;
+    }
+    prune(&layout.root().join(record.target()));
+    if let Some(staging) = record.staging()
+        && record.siblings(layout).await?.iter().all(|other| other.progress == Progress::Wanted)
+    {
+        if record.progress >= Progress::Staging {
+            call(shared, record, "NodeUnstageVolume", &staging).await?;
+        }
+        prune(&layout.root().join(staging));
+    }
+    let file = record.file(layout);
+    fs::remove_file(&file).map_err(failed(&file))?;
+    shared.csi.released.notify_one();
+    Ok(())
+}
+
+async fn call(shared: &Shared, record: &Record, method: &str, path: &Path) -> Result<(), String> {
+    let driver = shared.csi.driver(&record.driver_name)?;
+    let request = Release { volume_id: record.volume_handle.clone(), path: driver.path(path) };
+    driver.call(method, &request).await.map_err(|error| format!("{method}: {error}"))
+}
+
+/// Removes a former mount point and its parent, unless there is something in them.
+fn prune(path: &Path) {
+    let _ = fs::remove_file(path);
+    path.ancestors().take(2).for_each(|directory| _ = fs::remove_dir(directory));
+}

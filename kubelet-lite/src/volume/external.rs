@@ -1,0 +1,139 @@
+//! Volumes whose data lies outside of the pod's directory: claims, inline CSI volumes and NFS.
+//!
+//! Each is a link in the pod's directory, made last, to the directory or device that containers get.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use api::resource::fields::text;
+use serde::Deserialize;
+
+use super::csi::{self, Source, record};
+use super::spec::{HostPath, Volume};
+use super::{claim, directory, nfs, ownership};
+use crate::checkpoint::failed;
+use crate::layout::Layout;
+use crate::pod::shared::Shared;
+use crate::pod::types::{Container, Pod};
+use crate::runtime::Device;
+
+/// The need to set a volume up again while it is in use.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Upkeep {
+    None,
+    Periodic,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum State {
+    Missing,
+    Ready,
+    /// Ready, and a CSI driver may have more to do.
+    Published,
+}
+
+/// Needs neither the API nor a driver, so that the containers of an adopted pod restart without them.
+pub fn state(layout: &Layout, uid: &str, volume: &Volume) -> State {
+    let Ok(target) = fs::read_link(layout.volume(uid, volume)) else { return State::Missing };
+    let Ok(own) = target.strip_prefix(layout.root()) else { return State::Ready };
+    let records = record::of_pod(&layout.pod(uid)).unwrap_or_default();
+    match records.iter().find(|record| record.target() == own) {
+        Some(record) if record.is_published(layout) => State::Published,
+        None if directory::is_mounted(&target) => State::Ready,
+        Some(_) | None => State::Missing,
+    }
+}
+
+/// Idempotent.
+pub async fn set_up(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<Upkeep, String> {
+    let (target, upkeep) = provide(shared, pod, volume).await?;
+    let link = shared.layout.volume(pod.uid(), volume);
+    if !fs::read_link(&link).is_ok_and(|known| known == target) {
+        link.parent().map_or(Ok(()), fs::create_dir_all).map_err(failed(&link))?;
+        let _ = fs::remove_file(&link);
+        std::os::unix::fs::symlink(target, &link).map_err(failed(&link))?;
+    }
+    Ok(upkeep)
+}
+
+async fn provide(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<(PathBuf, Upkeep), String> {
+    let mount = shared.layout.volumes(pod.uid()).join(nfs::PLUGIN).join(&volume.name);
+    if let Some(source) = &volume.csi {
+        return csi::set_up(shared, pod, Source::inline(pod, &volume.name, source)).await;
+    }
+    if let Some(export) = &volume.nfs {
+        return nfs::mount(export, Vec::new(), &mount).await.map(|()| (mount, Upkeep::None));
+    }
+    let bound = claim::resolve(&shared.client, pod, volume).await?;
+    let spec = &bound.volume["spec"];
+    if spec["csi"].is_object() {
+        return csi::set_up(shared, pod, Source::persistent(bound, volume.is_read_only())).await;
+    }
+    if let Ok(export) = nfs::Export::deserialize(&spec["nfs"]) {
+        return nfs::mount(&export, claim::mount_options(spec), &mount).await.map(|()| (mount, Upkeep::None));
+    }
+    let name = text(&bound.volume, "metadata.name");
+    let source = on_host(spec).map_err(|fault| format!("PersistentVolume {name} {fault}"))?;
+    directory::host_path(&source)?;
+    let target = fs::canonicalize(&source.path).map_err(failed(Path::new(&source.path)))?;
+    // As upstream, `fsGroup` does not apply to `hostPath`.
+    if spec["local"].is_object() && target.is_dir() && !volume.is_read_only() {
+        ownership::apply(pod, target.clone()).await?;
+    }
+    // The path as it is given: a disk's stable name leads to another device after a restart.
+    Ok((std::path::absolute(&source.path).unwrap_or(target), Upkeep::None))
+}
+
+fn on_host(spec: &serde_json::Value) -> Result<HostPath, &'static str> {
+    let (path, kind) = match (text(spec, "hostPath.path"), text(spec, "local.path")) {
+        ("", "") => return Err("has a source that is not supported: use csi, nfs, local or hostPath"),
+        ("", path) => (path, "Directory"),
+        (path, _) => (path, text(spec, "hostPath.type")),
+    };
+    if !claim::mount_options(spec).is_empty() {
+        return Err("has mountOptions, which only csi and nfs volumes support");
+    }
+    let kind = if spec["volumeMode"] == "Block" { "BlockDevice" } else { kind };
+    Ok(HostPath { path: path.to_owned(), kind: Some(kind.to_owned()) })
+}
+
+/// The container's `volumeDevices`. Blocking.
+pub fn devices(layout: &Layout, pod: &Pod, container: &Container) -> Result<Vec<Device>, String> {
+    let mut devices = Vec::new();
+    for wanted in &container.volume_devices {
+        let volume = pod.spec.volumes.iter().find(|volume| volume.name == wanted.name);
+        let volume = volume.ok_or_else(|| format!("volume {:?} not found", wanted.name))?;
+        let link = layout.volume(pod.uid(), volume);
+        // Ephemeral containers come after the claim was checked.
+        if link.is_dir() {
+            return Err(format!("volume {:?} in volumeDevices is not a block device", wanted.name));
+        }
+        devices.push(Device {
+            host_path: fs::canonicalize(&link).map_err(failed(&link))?,
+            container_path: wanted.device_path.clone().into(),
+            permissions: if volume.is_read_only() { "r" } else { "rwm" }.to_owned(),
+        });
+    }
+    Ok(devices)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn paths_of_the_host_must_be_of_the_volumes_mode() {
+        let path = json!({"path": "/d"});
+        for (spec, kind) in [
+            (json!({"hostPath": path}), Some("")),
+            (json!({"local": path}), Some("Directory")),
+            (json!({"local": path, "volumeMode": "Block"}), Some("BlockDevice")),
+            (json!({"local": path, "mountOptions": ["ro"]}), None),
+            (json!({"iscsi": path}), None),
+        ] {
+            assert_eq!(on_host(&spec).ok().and_then(|source| source.kind).as_deref(), kind, "{spec}");
+        }
+    }
+}
