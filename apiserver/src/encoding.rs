@@ -1,23 +1,16 @@
 //! JSON responses copied from stored bytes, without parsing.
 
-use api::object::{Spliced, splice_offset};
+use std::io::Write;
+
+use api::object::Spliced;
 
 use crate::cache::Entry;
 
-const METADATA: &[u8] = b"\"metadata\":{";
-
 /// An object as an item of a typed list: upstream omits apiVersion and kind.
 pub fn item_into(out: &mut Vec<u8>, entry: &Entry) {
-    let spliced = entry.spliced();
-    match splice_offset(&entry.value) {
-        Some(offset) => {
-            out.push(b'{');
-            out.extend_from_slice(&entry.value[offset - METADATA.len()..offset]);
-        }
-        None => out.extend_from_slice(&spliced.head),
-    }
-    out.extend_from_slice(spliced.version.as_bytes());
-    out.extend_from_slice(&spliced.tail);
+    write!(out, "{{\"metadata\":{{\"resourceVersion\":\"{}\",", entry.mod_revision)
+        .expect("writing to memory cannot fail");
+    out.extend_from_slice(&entry.value[entry.indexed.metadata.start as usize + 1..]);
 }
 
 /// An object with its version.
@@ -55,7 +48,13 @@ mod tests {
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {"x": 1},
         })));
         let indexed = IndexedMetadata::read(&value).unwrap();
-        Entry { value, mod_revision: 5, indexed, fields: Box::default() }
+        Entry {
+            value,
+            mod_revision: 5,
+            indexed,
+            fields: Box::default(),
+            table_row: Default::default(),
+        }
     }
 
     fn read(fill: impl Fn(&mut Vec<u8>)) -> Value {

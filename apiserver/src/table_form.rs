@@ -39,12 +39,6 @@ impl Options {
     }
 }
 
-/// A stored value as a tree. One that cannot be parsed becomes an empty object, so that the rest of
-/// the table is shown.
-fn tree(entry: &Entry) -> Value {
-    entry.object().unwrap_or_else(|| json!({}))
-}
-
 /// The table of one object.
 pub fn object_into(
     out: &mut Vec<u8>,
@@ -55,7 +49,8 @@ pub fn object_into(
     with_columns: bool,
     options: &Options,
 ) {
-    options.renderer(row, version).one_into(out, &tree(entry), revision, with_columns);
+    let object = entry.object().unwrap_or_else(|| json!({}));
+    options.renderer(row, version).one_into(out, &object, revision, with_columns);
 }
 
 /// The table of a computed object, which has its own resourceVersion.
@@ -127,7 +122,7 @@ impl Iterator for Chunks {
             if !std::mem::take(&mut self.first) {
                 self.out.push(b',');
             }
-            renderer.row_into(&mut self.out, &tree(&entry), entry.mod_revision);
+            renderer.entry_into(&mut self.out, &entry);
             if self.out.len() >= CHUNK_BYTES {
                 return Some(std::mem::take(&mut self.out).into());
             }

@@ -1,10 +1,14 @@
 //! A cached object.
 
+use std::sync::OnceLock;
+
 use api::object::{IndexedMetadata, IndexedMetadataError, Spliced, decode};
 use api::resource::{Resource, UnreadableValue};
 use bytes::Bytes;
 use serde_json::Value;
 use store::KeyValue;
+
+use crate::table::RowTemplate;
 
 /// Errors of reading a stored value into the cache.
 #[derive(Debug, thiserror::Error)]
@@ -25,6 +29,8 @@ pub struct Entry {
     pub indexed: IndexedMetadata,
     /// Values of the row's selectable fields, in the row's order.
     pub fields: Box<[Box<str>]>,
+    /// Set by the first list in table form.
+    pub table_row: OnceLock<Option<Box<RowTemplate>>>,
 }
 
 impl Entry {
@@ -39,7 +45,13 @@ impl Entry {
             let values = row.selectable_values(&object);
             values.into_iter().map(String::into_boxed_str).collect()
         };
-        Ok(Self { value, mod_revision: kv.mod_revision, indexed, fields })
+        Ok(Self {
+            value,
+            mod_revision: kv.mod_revision,
+            indexed,
+            fields,
+            table_row: OnceLock::new(),
+        })
     }
 
     /// Value of a selectable field; `None` if the row does not have it.

@@ -8,8 +8,9 @@
 //! kubelets costs nodes times pods.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::Notify;
@@ -35,10 +36,18 @@ pub enum Interest {
 /// Mark of a watcher that no change concerns.
 const NOTHING: u64 = u64::MAX;
 
+/// Batching of events. A write to a socket costs more than all else about an event, so watchers that
+/// share their interest with many pause after each write. An event after a quiet time is not delayed.
+const BATCH_FROM_WATCHERS: usize = 100;
+const PAUSE_PER_WATCHER: Duration = Duration::from_micros(25);
+const MAX_PAUSE: Duration = Duration::from_millis(25);
+
 #[derive(Debug)]
 struct Mark {
     /// Sequence number of the first unread change that can concern the watcher.
     first: AtomicU64,
+    /// Number of watchers with the same interest, at the last change.
+    fan_out: AtomicUsize,
     woken: Notify,
 }
 
@@ -69,7 +78,11 @@ impl Watchers {
 
     /// Registers a watcher. Every change that is applied afterwards marks it.
     pub fn subscribe(self: &Arc<Self>, interest: Interest) -> Subscription {
-        let mark = Arc::new(Mark { first: AtomicU64::new(NOTHING), woken: Notify::new() });
+        let mark = Arc::new(Mark {
+            first: AtomicU64::new(NOTHING),
+            fan_out: AtomicUsize::new(0),
+            woken: Notify::new(),
+        });
         let mut groups = self.lock();
         let number = groups.next_number;
         groups.next_number += 1;
@@ -89,8 +102,11 @@ impl Watchers {
         }
         for (sequence, change) in changes {
             for interest in interests(change, groups.fields.keys().copied()) {
-                let marks = groups.marks.get(&interest).into_iter().flat_map(HashMap::values);
-                marks.for_each(|mark| mark.set(*sequence));
+                let Some(marks) = groups.marks.get(&interest) else { continue };
+                for mark in marks.values() {
+                    mark.fan_out.store(marks.len(), Ordering::Relaxed);
+                    mark.set(*sequence);
+                }
             }
         }
     }
@@ -153,6 +169,13 @@ impl Subscription {
     /// Waits for a change since the last call that can concern the watcher.
     pub async fn woken(&self) {
         self.mark.woken.notified().await;
+    }
+
+    /// The time for which to collect changes after the last ones were sent; returned once.
+    pub fn take_pause(&self) -> Option<Duration> {
+        let watchers = self.mark.fan_out.swap(0, Ordering::Relaxed);
+        (watchers >= BATCH_FROM_WATCHERS)
+            .then(|| (PAUSE_PER_WATCHER * watchers as u32).min(MAX_PAUSE))
     }
 
     /// Takes the mark: the sequence number to read on from, or `None` if no change since the last
@@ -237,6 +260,19 @@ mod tests {
         drop(subscriptions);
         let groups = watchers.lock();
         assert!(groups.marks.is_empty() && groups.fields.is_empty());
+    }
+
+    #[test]
+    fn only_many_watchers_of_the_same_objects_pause() {
+        for (count, milliseconds) in [(99, None), (200, Some(5)), (5000, Some(25))] {
+            let watchers = Arc::new(Watchers::default());
+            let many: Vec<_> =
+                (0..count).map(|_| watchers.subscribe(Interest::Everything)).collect();
+            let single = watchers.subscribe(Interest::Name("a".into()));
+            watchers.announce(&[(1, change("a", None, pod("a", "")))]);
+            assert_eq!(many[0].take_pause(), milliseconds.map(Duration::from_millis));
+            assert_eq!((many[0].take_pause(), single.take_pause()), (None, None));
+        }
     }
 
     #[tokio::test]

@@ -98,7 +98,7 @@ impl Iterator for Chunks {
         if self.done {
             return None;
         }
-        let mut out = Vec::with_capacity(4096);
+        let mut out = Vec::with_capacity(if self.first { 4096 } else { CHUNK_BYTES + 4096 });
         if let Some(head) = self.head.take() {
             out.extend_from_slice(head.as_bytes());
         }

@@ -3,11 +3,15 @@
 //! Rows are written directly into the response's buffer, so a long list needs no tree of values for
 //! the whole table: only one object at a time is parsed.
 
+use std::cell::LazyCell;
 use std::io::Write;
 use std::str::FromStr;
 
 use api::resource::{Column, Resource};
 use serde_json::{Map, Value, json};
+
+use super::RowTemplate;
+use crate::cache::Entry;
 
 /// Part of the object that each row includes, by `?includeObject=`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -72,16 +76,41 @@ impl<'a> Renderer<'a> {
     /// One row, without a comma. `revision` becomes the object's resourceVersion, unless it is 0: that
     /// of an object which a dry run created.
     pub fn row_into(&self, out: &mut Vec<u8>, object: &Value, revision: i64) {
-        let mut row = Map::new();
-        row.insert("cells".into(), self.cells(object).into());
+        out.extend_from_slice(b"{\"cells\":");
+        write_json(out, &self.resource.cells(object, self.now).into());
+        self.after_cells_into(out, object, revision);
+    }
+
+    /// The row of a cached object. The form that kubectl asks for is kept with the entry.
+    pub fn entry_into(&self, out: &mut Vec<u8>, entry: &Entry) {
+        // One that cannot be parsed is shown as empty, so that the rest of the table is shown.
+        let object = LazyCell::new(|| entry.object().unwrap_or_else(|| json!({})));
+        let template = || {
+            let mut rest = Vec::new();
+            self.after_cells_into(&mut rest, &object, entry.mod_revision);
+            RowTemplate::new(self.resource, &object, &rest).map(Box::new)
+        };
+        // The versions of a custom resource share entries, but not columns.
+        if self.resource.custom.is_none()
+            && (self.include, self.version) == (IncludeObject::Metadata, "v1")
+            && let Some(template) = entry.table_row.get_or_init(template)
+        {
+            return template.write(out, self.now);
+        }
+        self.row_into(out, &object, entry.mod_revision);
+    }
+
+    fn after_cells_into(&self, out: &mut Vec<u8>, object: &Value, revision: i64) {
         let conditions = self.resource.strategy.row_conditions(object);
         if !conditions.is_empty() {
-            row.insert("conditions".into(), conditions.into());
+            out.extend_from_slice(b",\"conditions\":");
+            write_json(out, &conditions.into());
         }
         if let Some(included) = self.included(object, revision) {
-            row.insert("object".into(), included);
+            out.extend_from_slice(b",\"object\":");
+            write_json(out, &included);
         }
-        write_json(out, &Value::Object(row));
+        out.push(b'}');
     }
 
     /// Writes the end of the table, after the last row.
@@ -115,10 +144,6 @@ impl<'a> Renderer<'a> {
         .expect("writing to memory cannot fail");
     }
 
-    fn cells(&self, object: &Value) -> Vec<Value> {
-        self.resource.cells(object, self.now)
-    }
-
     fn included(&self, object: &Value, revision: i64) -> Option<Value> {
         let mut metadata = match object.get("metadata") {
             Some(Value::Object(metadata)) => metadata.clone(),
@@ -129,11 +154,11 @@ impl<'a> Renderer<'a> {
         }
         match self.include {
             IncludeObject::None => None,
-            IncludeObject::Metadata => Some(json!({
-                "kind": "PartialObjectMetadata",
-                "apiVersion": format!("meta.k8s.io/{}", self.version),
-                "metadata": metadata,
-            })),
+            IncludeObject::Metadata => Some(Value::from_iter([
+                ("kind", "PartialObjectMetadata".into()),
+                ("apiVersion", format!("meta.k8s.io/{}", self.version).into()),
+                ("metadata", Value::Object(metadata)),
+            ])),
             IncludeObject::Object => {
                 let mut whole = object.clone();
                 whole["metadata"] = Value::Object(metadata);
@@ -209,6 +234,32 @@ mod tests {
                              "creationTimestamp": "2026-01-01T00:00:00Z"}}})
         );
         assert_eq!(table["rows"][1]["object"]["metadata"]["resourceVersion"], "8");
+    }
+
+    #[test]
+    fn kept_rows_age_as_fresh_ones_do() {
+        let restarted = json!({"containerStatuses": [{"restartCount": 1,
+            "lastState": {"terminated": {"finishedAt": "2026-01-01T00:00:02Z"}}}]});
+        for (plural, member, value, kept) in [
+            ("pods", "status", json!({"phase": "Failed"}), true),
+            ("pods", "status", restarted, false),
+            ("jobs", "status", json!({"startTime": "2026-01-01T00:00:00Z"}), false),
+            ("events", "lastTimestamp", json!("2026-01-01T00:00:01Z"), false),
+        ] {
+            let (resource, mut object) = (resource(plural), namespace());
+            object[member] = value;
+            let value = api::object::encode(&object).into();
+            let stored = store::KeyValue { value, mod_revision: 7, ..Default::default() };
+            let entry = Entry::read(&resource, &stored).unwrap();
+            for now in [NOW, NOW + 1, NOW + 100_000] {
+                let renderer = Renderer::new(&resource, IncludeObject::Metadata, "v1", now);
+                let (mut cached, mut fresh) = (Vec::new(), Vec::new());
+                renderer.entry_into(&mut cached, &entry);
+                renderer.row_into(&mut fresh, &object, 7);
+                assert_eq!(read(&cached), read(&fresh));
+            }
+            assert_eq!(entry.table_row.get().unwrap().is_some(), kept, "{object}");
+        }
     }
 
     #[test]

@@ -175,6 +175,9 @@ impl Running {
 
     async fn wait(&mut self) {
         let watch = &self.watch;
+        if let Some(pause) = watch.subscription.take_pause() {
+            tokio::time::sleep(pause).await;
+        }
         let next_bookmark = self.next_bookmark.filter(|_| watch.bookmarks);
         let bookmark_due = async {
             match next_bookmark {

@@ -118,6 +118,14 @@ async fn lists(server: &Server, count: usize) -> anyhow::Result<Figures> {
             list(&mut client, query, accept).await?;
             times.push(started.elapsed());
         }
+        if accept == TABLE {
+            // Coracle keeps the rows of unchanged objects.
+            figures.push((
+                format!("LIST of {count} pods, first Table, ms"),
+                Better::Less,
+                milliseconds(times[0]),
+            ));
+        }
         figures.push((format!("LIST of {count} pods, {form}, ms"), Better::Less, median(times)));
     }
     let growth = server.sum(process::peak)? - before;
