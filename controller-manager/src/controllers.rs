@@ -69,7 +69,9 @@ pub const CONTROLLERS: &[(&str, Start)] = &[
     ("daemonset", |context, _| Some(Box::pin(daemon_set::run(context)))),
     ("horizontal-pod-autoscaler", |context, _| Some(Box::pin(autoscaler::run(context)))),
     ("persistentvolume-binder", |context, _| Some(Box::pin(volume::run_binder(context)))),
-    ("persistentvolume-attach-detach", |context, _| Some(Box::pin(crate::attach_detach::run(context)))),
+    ("persistentvolume-attach-detach", |context, _| {
+        Some(Box::pin(crate::attach_detach::run(context)))
+    }),
     ("ephemeral-volume", |context, _| Some(Box::pin(volume::run_ephemeral(context)))),
     ("local-path", |context, config| {
         Some(Box::pin(volume::run_local(context, config.local_volumes.clone()?)))

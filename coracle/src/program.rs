@@ -36,11 +36,12 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if arguments.get(1).is_some_and(|command| command == "store") {
         return store::run(store::ProgramName::Coracle, arguments.into_iter().skip(2).collect());
     }
-    if (name == "kubelet" || arguments.get(1).is_some_and(|command| command == "kubelet"))
-        && let Err(refusal) = kubelet::refuse_unsupported(&arguments)
-    {
-        return exit::of_result(Err(refusal.into()));
-    }
+    let is_kubelet = name == "kubelet"
+        || arguments.get(1).is_some_and(|command| command == "kubelet" || command == "agent");
+    let arguments = match if is_kubelet { kubelet::translate(arguments) } else { Ok(arguments) } {
+        Ok(arguments) => arguments,
+        Err(refusal) => return exit::of_result(Err(refusal.into())),
+    };
     if name == "kubelet" {
         return run_kubelet(arguments);
     }

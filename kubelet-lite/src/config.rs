@@ -101,7 +101,10 @@ impl KubeletConfig {
             static_pod_path: None,
             reserved: Capacity::default(),
             registers_pod_cidr: true,
-            eviction: eviction::Policy::keeping_free(capacity.ephemeral_storage_bytes, MIN_FREE_DISK_BYTES),
+            eviction: eviction::Policy::keeping_free(
+                capacity.ephemeral_storage_bytes,
+                MIN_FREE_DISK_BYTES,
+            ),
             capacity,
             shutdown: None,
             cdi_directories: vec!["/etc/cdi".into(), "/var/run/cdi".into()],

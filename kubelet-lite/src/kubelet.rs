@@ -138,7 +138,8 @@ impl Kubelet {
         let events =
             EventRecorder::start(client.clone(), "kubelet", &config.node_name, cancel.clone());
         let observed = watch::Sender::default();
-let registration = Registration::new(config.clone(), client.clone(), events.clone(), observed.subscribe());
+        let registration =
+            Registration::new(config.clone(), client.clone(), events.clone(), observed.subscribe());
         let version = config.runtime.version();
         let id_prefix = format!("{}://", version.split("://").next().unwrap_or(&version));
         let shared = Arc::new(Shared {
@@ -151,9 +152,9 @@ let registration = Registration::new(config.clone(), client.clone(), events.clon
             pods: registry.clone(),
             mirrors: watch::Sender::default(),
             resizing: tokio::sync::Mutex::default(),
-csi: csi::Csi::default(),
-devices: device::Devices::default(),
-observed,
+            csi: csi::Csi::default(),
+            devices: device::Devices::default(),
+            observed,
             id_prefix,
             client,
             events,
@@ -173,13 +174,21 @@ observed,
             owners: HashMap::new(),
             cancel: cancel.clone(),
         };
-        let upkeep = cancel.run_until_cancelled(Box::pin(keep_up(&shared, manifests, registered.subscribe())));
+        let upkeep = cancel.run_until_cancelled(Box::pin(keep_up(
+            &shared,
+            manifests,
+            registered.subscribe(),
+        )));
         tokio::join!(registration.run(cancel.clone(), registered), pods.run(), upkeep);
     }
 }
 
 /// Static pods' files and mirrors, unused images, and the host.
-async fn keep_up(shared: &Shared, manifests: watch::Sender<Manifests>, registered: watch::Receiver<bool>) {
+async fn keep_up(
+    shared: &Shared,
+    manifests: watch::Sender<Manifests>,
+    registered: watch::Receiver<bool>,
+) {
     let files = async {
         if let Some(path) = &shared.config.static_pod_path {
             manifest::follow(path, &shared.config.node_name, &manifests).await;

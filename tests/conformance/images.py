@@ -92,7 +92,7 @@ def recipes(peers, module):
     }
 
 
-def write(path, peers, module):
+def write(path, peers, module, chosen=None):
     """Writes all images into one archive, as `docker save` does."""
     wanted = output(peers / "e2e.test", "--list-images").split()
     platform = {"os": "linux", "architecture": output("go", "env", "GOARCH").strip()}
@@ -104,7 +104,7 @@ def write(path, peers, module):
         return digest
 
     base = add(base_layer())
-    for name, (files, settings) in recipes(peers, module).items():
+    for name, (files, settings) in (chosen or recipes(peers, module)).items():
         layers = [base, add(tar(files))] if files else [base]
         # Tests of updates tell images apart by their ids, so each tag is an image of its own.
         for tag in (tag for tag in wanted if f"/{name}:" in tag and "authenticated" not in tag):

@@ -32,8 +32,12 @@ pub async fn run(context: Context) {
                 }
             }
         })
-        .watches::<Claim>(|delta, queue| queue.add(ObjectKey::cluster(&delta.object().spec.volume_name)))
-        .watches::<Attachment>(|delta, queue| queue.add(ObjectKey::cluster(delta.object().volume())))
+        .watches::<Claim>(|delta, queue| {
+            queue.add(ObjectKey::cluster(&delta.object().spec.volume_name))
+        })
+        .watches::<Attachment>(|delta, queue| {
+            queue.add(ObjectKey::cluster(delta.object().volume()))
+        })
         .watches(queue_all::<Driver>(volumes, |old, new| old.spec != new.spec))
         .watches(queue_all::<Node>(volumes, |old, new| health(old) != health(new)))
         .watches(queue_all::<NodeVolumes>(volumes, |old, new| is_managed(old) != is_managed(new)))
@@ -41,7 +45,10 @@ pub async fn run(context: Context) {
     controller.run().await;
 }
 
-fn queue_all<K>(volumes: &Cache<Volume>, differs: fn(&K, &K) -> bool) -> impl Fn(&Delta<K>, &Queue) + use<K> {
+fn queue_all<K>(
+    volumes: &Cache<Volume>,
+    differs: fn(&K, &K) -> bool,
+) -> impl Fn(&Delta<K>, &Queue) + use<K> {
     let volumes = volumes.clone();
     move |delta, queue| {
         if !matches!(delta, Delta::Updated { old, .. } if !differs(old, delta.object())) {
@@ -117,7 +124,8 @@ impl<'a> Usage<'a> {
         aliases.retain(|other| other.spec.csi == volume.spec.csi);
         let mut attachments = api.cache::<Attachment>().list();
         attachments.retain(|one| {
-            aliases.iter().any(|alias| alias.name() == one.volume()) && one.name() == attachment_name(volume, one.node())
+            aliases.iter().any(|alias| alias.name() == one.volume())
+                && one.name() == attachment_name(volume, one.node())
         });
         let attachments = attachments.into_iter().map(|one| (one.node().to_owned(), one)).collect();
         let driver = api.cache::<Driver>().find("", source(volume).0);
@@ -127,13 +135,18 @@ impl<'a> Usage<'a> {
                 pods.entry(pod.node().unwrap_or_default().to_owned()).or_default().push(pod);
             }
         }
-        pods.retain(|node, _| api.cache::<NodeVolumes>().find("", node).is_some_and(|node| is_managed(&node)));
+        pods.retain(|node, _| {
+            api.cache::<NodeVolumes>().find("", node).is_some_and(|node| is_managed(&node))
+        });
         Self { api, volume, name: unique_name(volume), pods, attachments }
     }
 
     fn nodes(&self) -> BTreeSet<String> {
         let nodes = self.api.cache::<NodeVolumes>().list();
-        let listing = nodes.iter().filter(|node| is_listed(node, &self.name)).map(|node| node.name().to_owned());
+        let listing = nodes
+            .iter()
+            .filter(|node| is_listed(node, &self.name))
+            .map(|node| node.name().to_owned());
         listing.chain(self.pods.keys().chain(self.attachments.keys()).cloned()).collect()
     }
 
@@ -150,7 +163,11 @@ impl<'a> Usage<'a> {
             is_taken: !is_shared && !self.attachments.is_empty(),
             is_in_use: node.status.volumes_in_use.contains(&self.name),
             is_listed: is_listed(node, &self.name),
-            health: self.api.cache::<Node>().find("", name).map_or(Health::NotReady, |node| health(&node)),
+            health: self
+                .api
+                .cache::<Node>()
+                .find("", name)
+                .map_or(Health::NotReady, |node| health(&node)),
         }
     }
 
@@ -162,8 +179,13 @@ impl<'a> Usage<'a> {
         match plan(self.facts(name, &node, unwanted_since)) {
             Step::Nothing => {
                 let attachment = self.attachments.get(name);
-                if let Some(error) = attachment.and_then(|one| one.status["attachError"]["message"].as_str()) {
-                    self.warn(name, &format!("AttachVolume.Attach failed for volume {volume:?} : {error}"));
+                if let Some(error) =
+                    attachment.and_then(|one| one.status["attachError"]["message"].as_str())
+                {
+                    self.warn(
+                        name,
+                        &format!("AttachVolume.Attach failed for volume {volume:?} : {error}"),
+                    );
                 }
             }
             Step::Attach => self.attach(name).await?,
@@ -175,9 +197,13 @@ impl<'a> Usage<'a> {
                 listed.push(json!({"name": self.name, "devicePath": ""}));
                 api.update(&*node, json!({"status": {"volumesAttached": listed}})).await?;
                 let message = format!("AttachVolume.Attach succeeded for volume {volume:?}");
-                self.pods[name].iter().for_each(|pod| api.normal(&**pod, "SuccessfulAttachVolume", &message));
+                self.pods[name]
+                    .iter()
+                    .for_each(|pod| api.normal(&**pod, "SuccessfulAttachVolume", &message));
             }
-            Step::Unlist => api.update(&*node, json!({"status": {"volumesAttached": listed}})).await?,
+            Step::Unlist => {
+                api.update(&*node, json!({"status": {"volumesAttached": listed}})).await?
+            }
             Step::Wait(time) => return Ok(Some(time)),
             Step::Detach => api.delete(&*self.attachments[name]).await?,
         }
@@ -201,11 +227,19 @@ impl<'a> Usage<'a> {
 
 /// The unfinished pods with the volume's claim.
 fn users(api: &Session, volume: &Volume) -> Vec<Arc<Pod>> {
-    let claim = volume.spec.claim_ref.as_ref().and_then(|one| api.cache::<Claim>().find(&one.namespace, &one.name));
-    let claim = claim.filter(|claim| claim.spec.volume_name == volume.name() && volume.is_reserved_for(claim));
+    let claim = volume
+        .spec
+        .claim_ref
+        .as_ref()
+        .and_then(|one| api.cache::<Claim>().find(&one.namespace, &one.name));
+    let claim = claim
+        .filter(|claim| claim.spec.volume_name == volume.name() && volume.is_reserved_for(claim));
     let Some(claim) = claim else { return Vec::new() };
     let mut pods = api.cache::<Pod>().list_namespace(claim.namespace());
-    pods.retain(|pod| !pod.is_finished() && pod.spec.volumes.iter().any(|one| one.claim_name(pod.name()) == claim.name()));
+    pods.retain(|pod| {
+        !pod.is_finished()
+            && pod.spec.volumes.iter().any(|one| one.claim_name(pod.name()) == claim.name())
+    });
     pods
 }
 
@@ -236,7 +270,9 @@ fn is_listed(node: &NodeVolumes, name: &str) -> bool {
 
 fn health(node: &Node) -> Health {
     match node.is_ready() {
-        _ if node.spec.taints.iter().any(|taint| taint.key == OUT_OF_SERVICE) => Health::OutOfService,
+        _ if node.spec.taints.iter().any(|taint| taint.key == OUT_OF_SERVICE) => {
+            Health::OutOfService
+        }
         true => Health::Ready,
         false => Health::NotReady,
     }

@@ -15,7 +15,14 @@ pub struct Attachment {
     spec: Value,
     pub status: Value,
 }
-light_resource!(Attachment, "storage.k8s.io", "v1", "VolumeAttachment", "volumeattachments", ClusterResourceScope);
+light_resource!(
+    Attachment,
+    "storage.k8s.io",
+    "v1",
+    "VolumeAttachment",
+    "volumeattachments",
+    ClusterResourceScope
+);
 
 impl Attachment {
     pub fn node(&self) -> &str {

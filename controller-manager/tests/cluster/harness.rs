@@ -94,6 +94,8 @@ impl Cluster {
         match plural {
             "certificatesigningrequests"
             | "nodes"
+            | "persistentvolumes"
+            | "volumeattachments"
             | "servicecidrs"
             | "validatingadmissionpolicies"
             | "namespaces" => Api::all_with(self.client.clone(), &described),

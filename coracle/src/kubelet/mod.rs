@@ -1,10 +1,13 @@
 //! `coracle kubelet`, also under the name `kubelet`: a node that joins an existing cluster and renews its
 //! own certificates.
 
+mod config_file;
 mod network;
 mod options;
+mod resources;
 mod run;
-mod unsupported;
+mod serving;
+mod settings;
 
 use clap::Parser;
 
@@ -12,7 +15,7 @@ use crate::logging::LogOptions;
 
 pub use self::options::Options;
 pub use self::run::run;
-pub use self::unsupported::refuse as refuse_unsupported;
+pub use self::settings::translate;
 
 /// Command line under the name `kubelet`.
 #[derive(Debug, Parser)]

@@ -50,11 +50,10 @@ async fn ask(
     let nodes = Api::<Node>::all(client.clone());
     if nodes.get_opt(name).await?.is_none() {
         // Other control planes let a node read its own Node only.
-        let others =
-            nodes.list(&ListParams::default()).await.map(|list| list.items).unwrap_or_default();
-        ranges.others = others.iter().filter_map(range_of).collect();
+        let others = nodes.list(&ListParams::default()).await;
+        ranges.others = others.iter().flatten().filter_map(range_of).collect();
         let is_free = |kept: &Ipv4Net| !ranges.others.iter().any(|other| overlaps(other, kept));
-        if kept.as_ref().is_some_and(is_free) {
+        if others.is_ok() && kept.as_ref().is_some_and(is_free) {
             return Ok(());
         }
         create(client, name, options).await?;
@@ -79,6 +78,21 @@ async fn create(client: &Client, name: &str, options: &Options) -> kube::Result<
     let request =
         Request::new("/api/v1/nodes").create(&PostParams::default(), node.to_string().into_bytes());
     client.request_text(request.map_err(kube::Error::BuildRequest)?).await.map(drop)
+}
+
+/// True if the first of `ranges` is the Node's, or is seen to be free. Only then may a new Node have it:
+/// upstream's controller manager does not start with a range that is outside of the cluster's.
+pub async fn is_own(client: &Client, name: &str, ranges: &str) -> bool {
+    let nodes = Api::<Node>::all(client.clone());
+    let check = async {
+        let own: Ipv4Net = ranges.split(',').next()?.parse().ok()?;
+        if let Some(node) = nodes.get_opt(name).await.ok()? {
+            return Some(range_of(&node) == Some(own));
+        }
+        let others = nodes.list(&ListParams::default()).await.ok()?;
+        Some(!others.iter().filter_map(range_of).any(|other| overlaps(&other, &own)))
+    };
+    timeout(REQUEST_TIMEOUT, check).await == Ok(Some(true))
 }
 
 /// The address of the Service `kube-dns`, if this host can use it. It is remembered for a start at which

@@ -63,7 +63,7 @@ pub struct Options {
     #[arg(long, value_name = "FILE", value_parser = existing)]
     pub resolv_conf: Option<PathBuf>,
     /// Manifest, or directory of manifests, of static pods
-    #[arg(long, value_name = "PATH", value_parser = existing)]
+    #[arg(long, value_name = "PATH", value_parser = absolute)]
     pub pod_manifest_path: Option<PathBuf>,
     /// Labels to register the node with: a=b,c=d
     #[arg(long, value_name = "LABELS", value_delimiter = ',', value_parser = label)]
@@ -75,7 +75,7 @@ pub struct Options {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
     pub rotate_certificates: bool,
-    /// Request the serving certificate from the cluster and renew it; if false, --tls-cert-file is needed
+    /// Request the serving certificate from the cluster and renew it; if false, it is self-signed
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
     pub rotate_server_certificates: bool,
@@ -88,6 +88,17 @@ pub struct Options {
     /// Authorities of the clients of this kubelet [default: the cluster's authority]
     #[arg(long, value_name = "FILE", value_parser = absolute)]
     pub client_ca_file: Option<PathBuf>,
+    /// KubeletConfiguration, as kubeadm writes it; flags win over it
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
+    /// Port of /healthz over plain HTTP, 0 for none
+    #[arg(long, value_name = "P", default_value_t = 0)]
+    pub healthz_port: u16,
+    /// Address of that port
+    #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
+    pub healthz_bind_address: IpAddr,
+    #[command(flatten)]
+    pub resources: super::resources::ResourceOptions,
 }
 
 impl Options {
@@ -98,12 +109,10 @@ impl Options {
                 "--runtime none starts no node: use auto, containers or hollow".to_owned(),
             ));
         }
-        if !self.rotate_server_certificates && self.tls_cert_file.is_none() {
-            return Err(Usage(
-                "--rotate-server-certificates=false needs --tls-cert-file and \
-                 --tls-private-key-file: there is no serving certificate otherwise"
-                    .to_owned(),
-            ));
+        self.resources.check()?;
+        // `translate` has replaced it, unless options precede the command.
+        if self.config.is_some() {
+            return Err(Usage("with --config, put all options after the command".to_owned()));
         }
         if self.pod_cidr.is_some() && self.runtime == RuntimeKind::Containers {
             return Err(Usage(
@@ -201,7 +210,7 @@ mod tests {
         assert!(!options.rotate_certificates && options.rotate_server_certificates);
         for (arguments, part) in [
             (&["--runtime", "none"][..], "--runtime"),
-            (&["--rotate-server-certificates=false"], "--tls-cert-file"),
+            (&["--eviction-soft=pid.available<9%"], "--eviction-soft-grace-period"),
             (&["--tls-cert-file", "a"], "--tls-private-key-file"),
             (&["--node-labels", "a"], "tier=gold"),
             (&["--register-with-taints", "a=b:Never"], "NoSchedule"),

@@ -5,11 +5,10 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
-use certs::{Authorities, ClientFiles, LiveServer, PairFiles, Protocol, ServerFiles};
+use certs::PairFiles;
 use client::https::Kubeconfig;
 use ipnet::Ipv4Net;
 use kube::Client;
@@ -17,12 +16,13 @@ use kubelet_lite::certificate::{
     CertificateSpec, Joined, Paths, Rotation, Store, follow_authority, join,
 };
 use kubelet_lite::runtime::hollow::Hollow;
-use kubelet_lite::{Kubelet, KubeletConfig, KubeletServer, Nodes, RuntimeKind};
+use kubelet_lite::{Kubelet, KubeletConfig, Nodes, RuntimeKind};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Options;
+use super::serving::{self, Serving};
 use crate::up::{
     Group, NodePlan, Overlay, PodNetwork, Signals, advertised_address, containers_node, host_name,
     runtime_kind,
@@ -55,13 +55,18 @@ async fn serve(options: &Options) -> anyhow::Result<()> {
     let listener = TcpListener::bind(address).await.map_err(|error| {
         anyhow!("cannot listen on {address}: {error}; choose with --address and --port")
     })?;
+    let tasks = Group::default();
+    serving::health(&tasks, SocketAddr::new(options.healthz_bind_address, options.healthz_port))
+        .await?;
+    if let Some(path) = options.pod_manifest_path.as_ref().filter(|path| !path.exists()) {
+        tracing::warn!("no static pods until {} exists", path.display());
+    }
     let paths = options.paths();
     let joined = tokio::select! {
         joined = join(&paths, &name) => joined?,
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had joined")),
     };
     let node = Node { options, name, node_ip, paths };
-    let tasks = Group::default();
     tokio::select! {
         started = node.start(&tasks, listener, joined) => started?,
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had started")),
@@ -93,6 +98,11 @@ impl Node<'_> {
         let port = listener.local_addr()?.port();
         let runs_containers = !plan.runtime.pretends();
         let mut config = self.config(plan, client.clone(), port);
+        self.options.resources.apply(&mut config);
+        config.registers_pod_cidr = match runs_containers {
+            true => super::network::is_own(&client, &self.name, &config.pod_cidr).await,
+            false => self.options.pod_cidr.is_some(),
+        };
         config.cluster_dns = self.options.dns(match runs_containers {
             true => self.join_network(tasks, &client).await?,
             false => None,
@@ -202,12 +212,20 @@ impl Node<'_> {
         nodes: Nodes,
         client: Client,
     ) -> anyhow::Result<()> {
-        let authorities: PathBuf =
-            self.options.client_ca_file.clone().unwrap_or_else(|| self.paths.authority());
-        let token = tasks.token();
-        if let Some(pair) = self.options.own_pair() {
-            let tls = listener_tls(pair, authorities)?;
-            tasks.spawn(KubeletServer::serve(listener, tls, nodes, token));
+        let serving = Serving {
+            listener,
+            nodes,
+            authorities: self
+                .options
+                .client_ca_file
+                .clone()
+                .unwrap_or_else(|| self.paths.authority()),
+            cert_dir: self.paths.certificates.clone(),
+            hosts: [self.name.clone(), self.node_ip.to_string()],
+        };
+        let (token, own) = (tasks.token(), self.options.own_pair());
+        if own.is_some() || !self.options.rotate_server_certificates {
+            tasks.spawn(serving.with(own.map_or_else(|| serving.self_signed(), Ok)?, token)?);
             return Ok(());
         }
         let store = Store::server(&self.paths.certificates);
@@ -218,17 +236,13 @@ impl Node<'_> {
             ..self.rotation(store, client)?
         };
         let available = watch::Sender::new(false);
-        let mut served = available.subscribe();
+        let issued = available.subscribe();
         tasks.spawn(rotation.run(token.clone(), available));
         tasks.spawn(async move {
-            if !became_true(&token, &mut served).await {
-                return;
-            }
-            match listener_tls(pair, authorities) {
-                Ok(tls) => KubeletServer::serve(listener, tls, nodes, token).await,
-                Err(error) => tracing::error!(
+            if let Err(error) = serving.with_requested(pair, issued, token).await {
+                tracing::error!(
                     "cannot serve the kubelet API, so `kubectl logs` fails for this node: {error:#}"
-                ),
+                );
             }
         });
         Ok(())
@@ -236,20 +250,12 @@ impl Node<'_> {
 }
 
 /// Waits until `flag` is true. Returns false if cancelled before.
-async fn became_true(token: &CancellationToken, flag: &mut watch::Receiver<bool>) -> bool {
+pub(super) async fn became_true(
+    token: &CancellationToken,
+    flag: &mut watch::Receiver<bool>,
+) -> bool {
     let waited = token.run_until_cancelled(flag.wait_for(|value| *value)).await;
     matches!(waited, Some(Ok(_)))
-}
-
-fn listener_tls(pair: PairFiles, authorities: PathBuf) -> anyhow::Result<LiveServer> {
-    let clients = ClientFiles {
-        authorities: Authorities::All(authorities),
-        demand: certs::ClientAuth::Optional,
-        ..ClientFiles::default()
-    };
-    let alpn = ["h2", "http/1.1"];
-    let files = ServerFiles::open("the kubelet", pair, Some(clients), Protocol::default(), &alpn);
-    Ok(LiveServer::new(files.context("cannot serve")?, None))
 }
 
 /// Pod range of a simulated node, derived from its name.

@@ -24,7 +24,8 @@ const REMOVE: &str = "remove leftovers";
 const SANDBOXES: &str = "sandboxes";
 const ID_DIGITS: usize = 64;
 /// Directories of the volumes that are mounts.
-const VOLUMES: [&str; 4] = ["kubernetes.io", "kubernetes.io~csi", "kubernetes.io~nfs", "kubernetes.io~empty-dir"];
+const VOLUMES: [&str; 4] =
+    ["kubernetes.io", "kubernetes.io~csi", "kubernetes.io~nfs", "kubernetes.io~empty-dir"];
 
 /// One thing that a cluster has left.
 #[derive(Clone, Debug, PartialEq, Eq)]

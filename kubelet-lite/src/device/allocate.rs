@@ -13,7 +13,12 @@ use crate::pod::types::Pod;
 type Ids = BTreeSet<String>;
 
 /// Allocates the resources that plug-ins manage, but for those that the pod gets `by_claim`.
-pub(super) async fn allocate(shared: &Shared, pod: &Pod, held: &mut Holdings, by_claim: &[&str]) -> Result<(), String> {
+pub(super) async fn allocate(
+    shared: &Shared,
+    pod: &Pod,
+    held: &mut Holdings,
+    by_claim: &[&str],
+) -> Result<(), String> {
     let _turn = shared.devices.allocating.lock().await;
     let others = Holdings::of_others(&shared.layout, pod.uid()).await?;
     let mut grants = Vec::new();
@@ -30,14 +35,25 @@ pub(super) async fn allocate(shared: &Shared, pod: &Pod, held: &mut Holdings, by
         let granted = grant(&plugin, pod, &resource, &mut pool).await;
         grants.extend(granted.map_err(|error| format!("{resource}: {error}"))?);
     }
+    if grants.is_empty() && held.claims.is_empty() {
+        return Ok(());
+    }
     held.grants = grants;
     held.save(&shared.layout, pod.uid()).await
 }
 
-async fn grant(plugin: &Plugin, pod: &Pod, resource: &str, pool: &mut Pool) -> Result<Vec<Grant>, String> {
+async fn grant(
+    plugin: &Plugin,
+    pod: &Pod,
+    resource: &str,
+    pool: &mut Pool,
+) -> Result<Vec<Grant>, String> {
     let mut grants = Vec::new();
     for container in pod.spec.all_containers() {
-        let Ok(count @ 1..) = usize::try_from(qos::listed(&container.resources.limits, resource)) else { continue };
+        let Ok(count @ 1..) = usize::try_from(qos::listed(&container.resources.limits, resource))
+        else {
+            continue;
+        };
         let ids = pool.choose(count, &preferred(plugin, pool, count).await?)?;
         match runs_before_others(pod, container) {
             true => pool.reusable.extend(ids.clone()),
@@ -46,7 +62,12 @@ async fn grant(plugin: &Plugin, pod: &Pod, resource: &str, pool: &mut Pool) -> R
         let request = IdsOfContainer { container: Some(DeviceIds { ids: ids.clone() }) };
         let answer: AllocateResponse = plugin.call("Allocate", &request).await?;
         let allocation = answer.container.ok_or("Allocate has answered for no container")?;
-        grants.push(Grant { container: container.name.clone(), resource: resource.to_owned(), ids, allocation });
+        grants.push(Grant {
+            container: container.name.clone(),
+            resource: resource.to_owned(),
+            ids,
+            allocation,
+        });
     }
     Ok(grants)
 }
@@ -60,7 +81,8 @@ async fn preferred(plugin: &Plugin, pool: &Pool, count: usize) -> Result<Vec<Str
         required: pool.reusable.intersection(&pool.free).take(count).cloned().collect(),
         size: count.try_into().unwrap_or(i32::MAX),
     });
-    let answer: IdsOfContainer = plugin.call("GetPreferredAllocation", &PreferenceRequest { container }).await?;
+    let answer: IdsOfContainer =
+        plugin.call("GetPreferredAllocation", &PreferenceRequest { container }).await?;
     Ok(answer.container.unwrap_or_default().ids)
 }
 
@@ -79,7 +101,11 @@ pub async fn pre_start(shared: &Shared, pod: &Pod, container: &str) -> Result<()
 }
 
 fn plugin(shared: &Shared, resource: &str) -> Result<std::sync::Arc<Plugin>, String> {
-    shared.devices.plugins.get(resource).ok_or_else(|| format!("the device plug-in of {resource} is not registered"))
+    shared
+        .devices
+        .plugins
+        .get(resource)
+        .ok_or_else(|| format!("the device plug-in of {resource} is not registered"))
 }
 
 /// The devices of one resource that a pod may take.
@@ -96,7 +122,9 @@ impl Pool {
         let chosen: Vec<_> = order.filter_map(|id| free.take(id)).take(count).collect();
         match chosen.len() {
             found if found == count => Ok(chosen),
-            found => Err(format!("requested number of devices unavailable. Requested: {count}, Available: {found}")),
+            found => Err(format!(
+                "requested number of devices unavailable. Requested: {count}, Available: {found}"
+            )),
         }
     }
 }

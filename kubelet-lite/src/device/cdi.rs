@@ -25,7 +25,8 @@ pub fn inject(directories: &[PathBuf], config: &mut ContainerConfig) -> Result<(
     let files = directories.iter().rev().flat_map(|directory| entries(directory));
     let specs: Vec<_> = files.filter_map(|file| read(&file)).collect();
     for name in names {
-        let missing = || format!("unresolvable CDI device {name}: no file in {directories:?} has it");
+        let missing =
+            || format!("unresolvable CDI device {name}: no file in {directories:?} has it");
         for part in find(&specs, &name).ok_or_else(missing)? {
             edit(&part["containerEdits"], config).map_err(|what| {
                 format!("CDI device {name} needs {what}, which only a CRI runtime applies")
@@ -38,8 +39,10 @@ pub fn inject(directories: &[PathBuf], config: &mut ContainerConfig) -> Result<(
 fn read(file: &Path) -> Option<Value> {
     file.extension().filter(|extension| *extension == "json" || *extension == "yaml")?;
     let content = textfile::read(file).map_err(|error| error.to_string());
-    let spec = content.and_then(|text| decode(Format::Yaml, text.as_bytes()).map_err(|error| error.to_string()));
-    let spec = spec.inspect_err(|error| tracing::warn!(file = %file.display(), error, "invalid CDI file"));
+    let spec = content
+        .and_then(|text| decode(Format::Yaml, text.as_bytes()).map_err(|error| error.to_string()));
+    let spec =
+        spec.inspect_err(|error| tracing::warn!(file = %file.display(), error, "invalid CDI file"));
     Some(spec.ok()?.object)
 }
 
@@ -47,14 +50,20 @@ fn read(file: &Path) -> Option<Value> {
 fn find<'a>(specs: &'a [Value], name: &str) -> Option<[&'a Value; 2]> {
     let (kind, name) = name.split_once('=')?;
     let mut specs = specs.iter().filter(|spec| spec["kind"] == kind);
-    specs.find_map(|spec| Some([spec, items(spec, "devices").iter().find(|one| one["name"] == name)?]))
+    specs.find_map(|spec| {
+        Some([spec, items(spec, "devices").iter().find(|one| one["name"] == name)?])
+    })
 }
 
 /// Idempotent. The error names what cannot be applied.
 fn edit(edits: &Value, config: &mut ContainerConfig) -> Result<(), &'static str> {
-    let is_set = |field: &&str| at(edits, field).is_some_and(Value::is_object) || !items(edits, field).is_empty();
+    let is_set = |field: &&str| {
+        at(edits, field).is_some_and(Value::is_object) || !items(edits, field).is_empty()
+    };
     ["hooks", "intelRdt", "netDevices"].into_iter().find(is_set).map_or(Ok(()), Err)?;
-    for (name, value) in items(edits, "env").iter().filter_map(|entry| entry.as_str()?.split_once('=')) {
+    for (name, value) in
+        items(edits, "env").iter().filter_map(|entry| entry.as_str()?.split_once('='))
+    {
         config.env.retain(|(known, _)| known != name);
         config.env.push((name.to_owned(), value.to_owned()));
     }
@@ -74,7 +83,12 @@ fn edit(edits: &Value, config: &mut ContainerConfig) -> Result<(), &'static str>
         let container_path = PathBuf::from(text(mount, "containerPath"));
         config.mounts.retain(|known| known.container_path != container_path);
         let readonly = items(mount, "options").iter().any(|option| option == "ro");
-        config.mounts.push(Mount { host_path: text(mount, "hostPath").into(), container_path, readonly, ..Mount::default() });
+        config.mounts.push(Mount {
+            host_path: text(mount, "hostPath").into(),
+            container_path,
+            readonly,
+            ..Mount::default()
+        });
     }
     let groups = &mut config.security.supplemental_groups;
     for group in items(edits, "additionalGids").iter().filter_map(Value::as_i64) {

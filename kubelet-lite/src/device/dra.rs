@@ -33,14 +33,19 @@ impl Driver {
     pub fn new(client: Client, offered: &[String]) -> Result<Self, String> {
         match SERVICES.into_iter().find(|known| offered.iter().any(|one| one == known)) {
             Some(service) => Ok(Self { client, service }),
-            None => Err(format!("none of the services {offered:?} is supported, only {SERVICES:?}")),
+            None => {
+                Err(format!("none of the services {offered:?} is supported, only {SERVICES:?}"))
+            }
         }
     }
 
     async fn call<R: Message + Default>(&self, method: &str, claim: &Claim) -> Result<R, String> {
         let path = format!("/k8s.io.kubelet.pkg.apis.dra.{}/{method}", self.service);
         let request = ClaimRequest { claims: vec![claim.clone()] };
-        self.client.unary(&path, &request, TIMEOUT).await.map_err(|error| format!("{method}: {error}"))
+        self.client
+            .unary(&path, &request, TIMEOUT)
+            .await
+            .map_err(|error| format!("{method}: {error}"))
     }
 }
 
@@ -49,7 +54,12 @@ fn driver(shared: &Shared, name: &str) -> Result<Arc<Driver>, String> {
 }
 
 /// Prepares the claims of the pod, of which `whole` has all fields.
-pub(super) async fn prepare(shared: &Shared, pod: &Pod, whole: &Value, held: &mut Holdings) -> Result<(), String> {
+pub(super) async fn prepare(
+    shared: &Shared,
+    pod: &Pod,
+    whole: &Value,
+    held: &mut Holdings,
+) -> Result<(), String> {
     held.cdi_devices.clear();
     for (name, users) in users(whole)? {
         let path = format!("{API}/namespaces/{}/resourceclaims/{name}", pod.namespace());
@@ -65,14 +75,25 @@ pub(super) async fn prepare(shared: &Shared, pod: &Pod, whole: &Value, held: &mu
             let devices = prepare_with(shared, pod, driver, &claim, held).await?;
             for (container, request) in &users {
                 let own = held.cdi_devices.entry((*container).to_owned()).or_default();
-                own.extend(devices.iter().filter(|one| serves(one, request)).flat_map(|one| one.cdi_devices.clone()));
+                own.extend(
+                    devices
+                        .iter()
+                        .filter(|one| serves(one, request))
+                        .flat_map(|one| one.cdi_devices.clone()),
+                );
             }
         }
     }
     Ok(())
 }
 
-async fn prepare_with(shared: &Shared, pod: &Pod, name: &str, claim: &Claim, held: &mut Holdings) -> Result<Vec<PreparedDevice>, String> {
+async fn prepare_with(
+    shared: &Shared,
+    pod: &Pod,
+    name: &str,
+    claim: &Claim,
+    held: &mut Holdings,
+) -> Result<Vec<PreparedDevice>, String> {
     let (driver, entry) = (driver(shared, name)?, (name.to_owned(), claim.clone()));
     if !held.claims.contains(&entry) {
         let _turn = shared.devices.claiming.lock().await;
@@ -86,13 +107,18 @@ async fn prepare_with(shared: &Shared, pod: &Pod, name: &str, claim: &Claim, hel
 }
 
 /// Lets go of the pod's claims, and unprepares those that no other pod holds.
-pub(super) async fn unprepare(shared: &Shared, uid: &str, held: &mut Holdings) -> Result<(), String> {
+pub(super) async fn unprepare(
+    shared: &Shared,
+    uid: &str,
+    held: &mut Holdings,
+) -> Result<(), String> {
     while let Some(entry) = held.claims.pop() {
         let _turn = shared.devices.claiming.lock().await;
         let others = Holdings::of_others(&shared.layout, uid).await?;
         if !others.iter().any(|other| other.claims.contains(&entry)) {
             let (name, claim) = &entry;
-            let answer: UnprepareResponse = driver(shared, name)?.call("NodeUnprepareResources", claim).await?;
+            let answer: UnprepareResponse =
+                driver(shared, name)?.call("NodeUnprepareResources", claim).await?;
             check("NodeUnprepareResources", claim, answer.errors.get(&claim.uid))?;
         }
         held.save(&shared.layout, uid).await?;
@@ -112,7 +138,8 @@ pub async fn withdraw_slices(shared: &Shared, name: &str) {
     tokio::time::sleep(WITHDRAWAL_DELAY).await;
     let node = &shared.config.node_name;
     let selector = format!("spec.nodeName={node},spec.driver={name}");
-    let selector = percent_encoding::utf8_percent_encode(&selector, percent_encoding::NON_ALPHANUMERIC);
+    let selector =
+        percent_encoding::utf8_percent_encode(&selector, percent_encoding::NON_ALPHANUMERIC);
     let path = format!("{API}/resourceslices?fieldSelector={selector}");
     let options = json!({"apiVersion": "v1", "kind": "DeleteOptions"});
     if driver(shared, name).is_err()
@@ -131,18 +158,24 @@ fn users(pod: &Value) -> Result<BTreeMap<&str, Vec<(&str, &str)>>, String> {
             "" => items(pod, "status.resourceClaimStatuses").iter().find(is_entry),
             _ => Some(entry),
         };
-        let named = named.ok_or_else(|| format!("ResourceClaim for {} not created yet", entry["name"]))?;
+        let named =
+            named.ok_or_else(|| format!("ResourceClaim for {} not created yet", entry["name"]))?;
         // A status without a name says that no claim is needed.
         let Some(name) = named["resourceClaimName"].as_str() else { continue };
         let users = users.entry(name).or_default();
-        for container in items(pod, "spec.initContainers").iter().chain(items(pod, "spec.containers")) {
+        for container in
+            items(pod, "spec.initContainers").iter().chain(items(pod, "spec.containers"))
+        {
             let uses = items(container, "resources.claims").iter().filter(is_entry);
             users.extend(uses.map(|one| (text(container, "name"), text(one, "request"))));
         }
     }
     for mapping in items(pod, MAPPINGS) {
         let name = text(pod, "status.extendedResourceClaimStatus.resourceClaimName");
-        users.entry(name).or_default().push((text(mapping, "containerName"), text(mapping, "requestName")));
+        users
+            .entry(name)
+            .or_default()
+            .push((text(mapping, "containerName"), text(mapping, "requestName")));
     }
     Ok(users)
 }

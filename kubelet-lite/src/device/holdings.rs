@@ -54,7 +54,10 @@ impl Holdings {
     }
 
     pub fn ids(&self, resource: &str) -> impl Iterator<Item = String> {
-        self.grants.iter().filter(move |grant| grant.resource == resource).flat_map(|grant| grant.ids.clone())
+        self.grants
+            .iter()
+            .filter(move |grant| grant.resource == resource)
+            .flat_map(|grant| grant.ids.clone())
     }
 }
 
@@ -62,11 +65,14 @@ impl Holdings {
 /// restart of the host. The error is the reason and message of an event.
 pub async fn acquire(shared: &Shared, pod: &Pod) -> Result<(), (&'static str, String)> {
     let is_extended = |name: &String| name.contains('/');
-    let has_extended = pod.spec.all_containers().any(|one| one.resources.limits.keys().any(is_extended));
+    let has_extended =
+        pod.spec.all_containers().any(|one| one.resources.limits.keys().any(is_extended));
     if shared.config.runtime.pretends() || !has_extended && pod.spec.resource_claims.is_empty() {
         return Ok(());
     }
-    let unprepared = |error| ("FailedPrepareDynamicResources", format!("Failed to prepare dynamic resources: {error}"));
+    let unprepared = |error| {
+        ("FailedPrepareDynamicResources", format!("Failed to prepare dynamic resources: {error}"))
+    };
     let unallocated = |error| ("FailedAllocateDevices", error);
     let mut held = Holdings::read(&shared.layout, pod.uid()).map_err(unallocated)?;
     // The light pod lacks the fields about claims.
@@ -76,7 +82,8 @@ pub async fn acquire(shared: &Shared, pod: &Pod) -> Result<(), (&'static str, St
         false => rest::object(&shared.client, &path).await.map_err(unprepared)?,
     };
     dra::prepare(shared, pod, &whole, &mut held).await.map_err(unprepared)?;
-    let by_claim: Vec<_> = items(&whole, dra::MAPPINGS).iter().map(|one| text(one, "resourceName")).collect();
+    let by_claim: Vec<_> =
+        items(&whole, dra::MAPPINGS).iter().map(|one| text(one, "resourceName")).collect();
     allocate::allocate(shared, pod, &mut held, &by_claim).await.map_err(unallocated)
 }
 

@@ -40,7 +40,11 @@ pub struct Plugin {
 }
 
 impl Plugin {
-    pub async fn call<R: Message + Default>(&self, method: &str, request: &impl Message) -> Result<R, String> {
+    pub async fn call<R: Message + Default>(
+        &self,
+        method: &str,
+        request: &impl Message,
+    ) -> Result<R, String> {
         let answer = self.client.unary(&format!("{SERVICE}/{method}"), request, TIMEOUT).await;
         answer.map_err(|error| format!("{method} failed: {error}"))
     }
@@ -51,11 +55,18 @@ pub fn check(resource: &str, versions: &[String]) -> Result<(), String> {
         return Err(format!("none of the API versions {versions:?} is supported, only v1beta1"));
     }
     let is_word = |part: &str| {
-        !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
+        !part.is_empty()
+            && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
     };
     match resource.split_once('/') {
-        Some((domain, name)) if is_word(domain) && is_word(name) && !domain.ends_with("kubernetes.io") => Ok(()),
-        _ => Err(format!("the ResourceName {resource:?} is invalid: use one such as example.com/gpu")),
+        Some((domain, name))
+            if is_word(domain) && is_word(name) && !domain.ends_with("kubernetes.io") =>
+        {
+            Ok(())
+        }
+        _ => Err(format!(
+            "the ResourceName {resource:?} is invalid: use one such as example.com/gpu"
+        )),
     }
 }
 
@@ -68,7 +79,8 @@ pub async fn follow(shared: &Shared, resource: &str, client: Client) -> Result<(
     let mut _registered = None;
     while let Some(DeviceList { devices }) = lists.message().await.map_err(failed)? {
         let total = devices.len();
-        let healthy = devices.into_iter().filter(|one| one.health == "Healthy").map(|one| one.id).collect();
+        let healthy =
+            devices.into_iter().filter(|one| one.health == "Healthy").map(|one| one.id).collect();
         let plugin = Plugin { client: client.clone(), options: options.clone(), healthy, total };
         _registered = Some(shared.devices.plugins.add(resource, plugin));
     }
@@ -79,7 +91,9 @@ async fn options(client: &Client) -> Result<Options, Status> {
     let method = format!("{SERVICE}/GetDevicePluginOptions");
     for _ in 1..CONNECT.0 {
         match client.unary(&method, &(), TIMEOUT).await {
-            Err(error) if error.code == crate::grpc::Code::Unavailable => tokio::time::sleep(CONNECT.1).await,
+            Err(error) if error.code == crate::grpc::Code::Unavailable => {
+                tokio::time::sleep(CONNECT.1).await
+            }
             answer => return answer,
         }
     }

@@ -52,7 +52,13 @@ pub async fn run(shared: &Shared) {
         }
     };
     tokio::join!(
-        http_server::serve(listener, Security::Plain, Limits::DEFAULT, move |_| router.clone(), stop),
+        http_server::serve(
+            listener,
+            Security::Plain,
+            Limits::DEFAULT,
+            move |_| router.clone(),
+            stop
+        ),
         ReceiverStream::new(registrations).for_each_concurrent(MAX_PLUGINS, follow),
     );
 }
@@ -81,12 +87,18 @@ fn listen(directory: &Path) -> io::Result<UnixListener> {
 
 fn accept(body: Bytes, registrations: &mpsc::Sender<Register>) -> Result<(), String> {
     let message = frame::decode(&mut body.into()).map_err(|error| error.message)?;
-    let plugin = Register::decode(message.unwrap_or_default()).map_err(|error| error.to_string())?;
+    let plugin =
+        Register::decode(message.unwrap_or_default()).map_err(|error| error.to_string())?;
     inventory::check(&plugin.resource, std::slice::from_ref(&plugin.version))?;
     if plugin.endpoint.is_empty() || plugin.endpoint.contains('/') {
-        return Err(format!("endpoint {:?} is not the name of a socket beside {SOCKET}", plugin.endpoint));
+        return Err(format!(
+            "endpoint {:?} is not the name of a socket beside {SOCKET}",
+            plugin.endpoint
+        ));
     }
-    registrations.try_send(plugin).map_err(|_| format!("the node has {MAX_PLUGINS} device plug-ins"))
+    registrations
+        .try_send(plugin)
+        .map_err(|_| format!("the node has {MAX_PLUGINS} device plug-ins"))
 }
 
 fn respond(result: Result<(), String>) -> Response<Body> {

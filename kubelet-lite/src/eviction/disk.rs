@@ -24,7 +24,9 @@ impl PodUsage {
         let mut found = Self::default();
         for volume in &pod.spec.volumes {
             if volume.empty_dir.as_ref().is_some_and(|source| source.medium.is_empty()) {
-                found.volumes.insert(volume.name.clone(), walk(layout.volume(pod.uid(), volume)).await);
+                found
+                    .volumes
+                    .insert(volume.name.clone(), walk(layout.volume(pod.uid(), volume)).await);
             }
         }
         let (_, mut containers) = runtime.pod(pod.uid()).await.unwrap_or_default();
@@ -54,7 +56,9 @@ pub fn usage(root: &Path) -> u64 {
                     open.push(entry.path());
                     blocks += file.blocks();
                 }
-                Ok(file) if file.nlink() == 1 || linked.insert(file.ino()) => blocks += file.blocks(),
+                Ok(file) if file.nlink() == 1 || linked.insert(file.ino()) => {
+                    blocks += file.blocks()
+                }
                 Ok(_) | Err(_) => {}
             }
         }

@@ -18,14 +18,22 @@ pub fn has_any(pod: &Pod) -> bool {
 
 /// The message of the eviction, if a limit is exceeded.
 pub fn exceeded(pod: &Pod, usage: &PodUsage) -> Option<String> {
-    let over = |limit: u64, used: Option<&u64>| (limit > 0 && used > Some(&limit)).then(|| quantity(limit));
+    let over = |limit: u64, used: Option<&u64>| {
+        (limit > 0 && used > Some(&limit)).then(|| quantity(limit))
+    };
     for volume @ Volume { name, .. } in &pod.spec.volumes {
         if let Some(limit) = over(of_volume(volume), usage.volumes.get(name)) {
-            return Some(format!("Usage of EmptyDir volume {name:?} exceeds the limit \"{limit}\". "));
+            return Some(format!(
+                "Usage of EmptyDir volume {name:?} exceeds the limit \"{limit}\". "
+            ));
         }
     }
-    if let Some(limit) = over(qos::summed_limits(pod, RESOURCE).unsigned_abs(), Some(&usage.total())) {
-        return Some(format!("Pod ephemeral local storage usage exceeds the total limit of containers {limit}. "));
+    if let Some(limit) =
+        over(qos::summed_limits(pod, RESOURCE).unsigned_abs(), Some(&usage.total()))
+    {
+        return Some(format!(
+            "Pod ephemeral local storage usage exceeds the total limit of containers {limit}. "
+        ));
     }
     pod.spec.all_containers().find_map(|container @ Container { name, .. }| {
         let limit = over(of_container(container), usage.containers.get(name))?;
@@ -52,9 +60,12 @@ mod tests {
 
     #[test]
     fn each_limit_has_its_message() {
-        let containers = ["a", "b"].map(|name| json!({"name": name, "resources": {"limits": {RESOURCE: "1Ki"}}}));
+        let containers = ["a", "b"]
+            .map(|name| json!({"name": name, "resources": {"limits": {RESOURCE: "1Ki"}}}));
         let volumes = json!([{"name": "v", "emptyDir": {"sizeLimit": "2Ki"}}]);
-        let pod = serde_json::from_value(json!({"spec": {"containers": containers, "volumes": volumes}})).expect("a pod");
+        let pod =
+            serde_json::from_value(json!({"spec": {"containers": containers, "volumes": volumes}}))
+                .expect("a pod");
         assert!(has_any(&pod) && !has_any(&Pod::default()));
         for (volume, container, wanted) in [
             (1024, 1024, "none"),
@@ -62,7 +73,10 @@ mod tests {
             (2048, 1, "total limit of containers 2Ki"),
             (0, 1025, "Container b exceeded"),
         ] {
-            let usage = PodUsage { volumes: [("v".into(), volume)].into(), containers: [("b".into(), container)].into() };
+            let usage = PodUsage {
+                volumes: [("v".into(), volume)].into(),
+                containers: [("b".into(), container)].into(),
+            };
             let message = exceeded(&pod, &usage).unwrap_or("none".into());
             assert!(message.contains(wanted), "{message}");
         }

@@ -32,7 +32,12 @@ async fn relieve_pressure(shared: &Shared) {
         let mut shortage = tracker.update(policy, &measure, Instant::now());
         let pressure = tracker.pressure();
         if shared.observe(|node| node.pressure = pressure) {
-            tracing::warn!(pressure.memory, pressure.disk, pressure.pids, "the node's resource pressure has changed");
+            tracing::warn!(
+                pressure.memory,
+                pressure.disk,
+                pressure.pids,
+                "the node's resource pressure has changed"
+            );
         }
         if let Some(first) = shortage {
             reclaim(shared, first).await;
@@ -48,7 +53,12 @@ async fn relieve_pressure(shared: &Shared) {
 /// Unused images go before any pod does.
 async fn reclaim(shared: &Shared, shortage: Shortage) {
     let message = format!("Attempting to reclaim {}", shortage.signal.resource());
-    shared.events.event_about(reference(&shared.config.node_name), Warning, "EvictionThresholdMet", message);
+    shared.events.event_about(
+        reference(&shared.config.node_name),
+        Warning,
+        "EvictionThresholdMet",
+        message,
+    );
     if matches!(shortage.signal, Signal::Disk | Signal::Inodes)
         && let Err(error) = image_gc::free(shared, u64::MAX).await
     {
@@ -79,7 +89,13 @@ async fn usage(shared: &Shared, pod: &Pod, signal: Signal) -> u64 {
     match signal {
         Signal::Memory => {
             let (sandboxes, _) = runtime.pod(pod.uid()).await.unwrap_or_default();
-            let read = move || Ok(sandboxes.iter().filter_map(|one| runtime.usage(&one.id)).map(|one| one.working_set_bytes).sum());
+            let read = move || {
+                Ok(sandboxes
+                    .iter()
+                    .filter_map(|one| runtime.usage(&one.id))
+                    .map(|one| one.working_set_bytes)
+                    .sum())
+            };
             blocking(read).await.unwrap_or(0)
         }
         Signal::Disk => PodUsage::measure(&shared.layout, &*runtime, pod).await.total(),
@@ -103,7 +119,8 @@ async fn enforce_limits(shared: &Shared) {
 }
 
 fn candidates(shared: &Shared) -> Vec<(Arc<Handle>, Arc<Pod>)> {
-    let live = shared.pods.all().into_iter().filter(|one| !one.is_gone() && one.disruption().is_none());
+    let live =
+        shared.pods.all().into_iter().filter(|one| !one.is_gone() && one.disruption().is_none());
     let pods = live.map(|handle| (handle.clone(), handle.pod()));
     pods.filter(|(_, pod)| !pod.is_critical() && !pod.status.is_terminal()).collect()
 }

@@ -75,8 +75,13 @@ impl FromStr for Amount {
         let amount = match text.strip_suffix('%') {
             // As upstream, this turns a threshold off.
             Some("100") => Some(Self::Absolute(0)),
-            Some(number) => number.parse().ok().filter(|part| (0.0..100.0).contains(part)).map(Self::Percent),
-            None => Quantity::parse(text).ok().and_then(|one| one.value().try_into().ok()).map(Self::Absolute),
+            Some(number) => {
+                number.parse().ok().filter(|part| (0.0..100.0).contains(part)).map(Self::Percent)
+            }
+            None => Quantity::parse(text)
+                .ok()
+                .and_then(|one| one.value().try_into().ok())
+                .map(Self::Absolute),
         };
         amount.ok_or_else(|| format!("{text:?} is not an amount such as 500Mi or 10%"))
     }

@@ -16,7 +16,9 @@ pub fn rank(pod: &Pod, signal: Signal, used: u64) -> (bool, i32, i64) {
 pub fn message(pod: &Pod, shortage: Shortage, used: u64) -> String {
     let resource = shortage.signal.resource();
     let [threshold, available] = [shortage.threshold, shortage.available].map(quantity);
-    let low = format!("The node was low on resource: {resource}. Threshold quantity: {threshold}, available: {available}. ");
+    let low = format!(
+        "The node was low on resource: {resource}. Threshold quantity: {threshold}, available: {available}. "
+    );
     let requested = quantity(qos::requested(pod, resource).unsigned_abs());
     match used {
         0 => low,
@@ -36,10 +38,13 @@ mod tests {
 
     #[test]
     fn excess_counts_before_priority() {
-        let in_order = [(0, "0", 50), (0, "90", 100), (9, "0", 900), (-5, "100", 100), (0, "100", 10)];
+        let in_order =
+            [(0, "0", 50), (0, "90", 100), (9, "0", 900), (-5, "100", 100), (0, "100", 10)];
         let ranks = in_order.map(|(priority, memory, used)| {
             let containers = json!([{"resources": {"requests": {"memory": memory}}}]);
-            let pod = serde_json::from_value(json!({"spec": {"priority": priority, "containers": containers}}));
+            let pod = serde_json::from_value(
+                json!({"spec": {"priority": priority, "containers": containers}}),
+            );
             rank(&pod.expect("a pod"), Signal::Memory, used)
         });
         assert!(ranks.is_sorted_by(|a, b| a < b), "{ranks:?}");

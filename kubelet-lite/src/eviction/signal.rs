@@ -33,7 +33,9 @@ impl FromStr for Signal {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let unknown = || format!("there is no signal {text:?}, only {}", NAMES.map(|(name, _)| name).join(", "));
+        let unknown = || {
+            format!("there is no signal {text:?}, only {}", NAMES.map(|(name, _)| name).join(", "))
+        };
         NAMES.iter().find(|(name, _)| *name == text).map(|(_, signal)| *signal).ok_or_else(unknown)
     }
 }
@@ -56,7 +58,9 @@ impl Signal {
                 let text = read("/proc/meminfo");
                 (meminfo(&text, "MemAvailable")?, meminfo(&text, "MemTotal")?)
             }
-            Self::Disk => disk().map(|disk| (disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize))?,
+            Self::Disk => {
+                disk().map(|disk| (disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize))?
+            }
             Self::Inodes => disk().map(|disk| (disk.f_ffree, disk.f_files))?,
             Self::Pids => {
                 let max: u64 = read("/proc/sys/kernel/pid_max").trim().parse().ok()?;

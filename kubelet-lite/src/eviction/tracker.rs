@@ -25,7 +25,12 @@ pub struct Shortage {
 
 impl Tracker {
     /// Returns the most urgent shortage: memory first, hard before soft.
-    pub fn update(&mut self, policy: &Policy, measure: &dyn Fn(Signal) -> Option<Reading>, now: Instant) -> Option<Shortage> {
+    pub fn update(
+        &mut self,
+        policy: &Policy,
+        measure: &dyn Fn(Signal) -> Option<Reading>,
+        now: Instant,
+    ) -> Option<Shortage> {
         self.last_met.retain(|_, last| now - *last < policy.transition_period);
         let mut shortages = Vec::new();
         for (index, rule) in policy.thresholds.iter().enumerate() {
@@ -41,7 +46,12 @@ impl Tracker {
             self.met_since.insert(index, since);
             self.last_met.insert(signal, now);
             if is_due(since) {
-                shortages.push(Shortage { signal, is_soft: rule.grace_period.is_some(), threshold, available });
+                shortages.push(Shortage {
+                    signal,
+                    is_soft: rule.grace_period.is_some(),
+                    threshold,
+                    available,
+                });
             }
         }
         shortages.into_iter().min_by_key(|shortage| (shortage.signal, shortage.is_soft))
@@ -49,7 +59,11 @@ impl Tracker {
 
     pub fn pressure(&self) -> Pressure {
         let has = |signal| self.last_met.contains_key(&signal);
-        Pressure { memory: has(Signal::Memory), disk: has(Signal::Disk) || has(Signal::Inodes), pids: has(Signal::Pids) }
+        Pressure {
+            memory: has(Signal::Memory),
+            disk: has(Signal::Disk) || has(Signal::Inodes),
+            pids: has(Signal::Pids),
+        }
     }
 }
 

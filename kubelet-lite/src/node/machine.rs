@@ -38,7 +38,9 @@ impl Capacity {
         Self {
             milli_cpu: self.milli_cpu.saturating_sub(reserved.milli_cpu),
             memory_bytes: self.memory_bytes.saturating_sub(reserved.memory_bytes),
-            ephemeral_storage_bytes: self.ephemeral_storage_bytes.saturating_sub(reserved.ephemeral_storage_bytes),
+            ephemeral_storage_bytes: self
+                .ephemeral_storage_bytes
+                .saturating_sub(reserved.ephemeral_storage_bytes),
             pods: self.pods,
         }
     }

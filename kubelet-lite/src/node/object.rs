@@ -132,7 +132,14 @@ pub fn conditions(observed: &Observed, since: &Transitions, now: Time) -> Vec<Va
             "KubeletHasSufficientPID",
             "kubelet has sufficient PID available",
         ),
-        ("Ready", fault.is_none(), "KubeletReady", "kubelet is posting ready status", "KubeletNotReady", fault.unwrap_or_default()),
+        (
+            "Ready",
+            fault.is_none(),
+            "KubeletReady",
+            "kubelet is posting ready status",
+            "KubeletNotReady",
+            fault.unwrap_or_default(),
+        ),
     ];
     rows.into_iter()
         .map(|(kind, on, on_reason, on_message, off_reason, off_message)| {
@@ -232,11 +239,7 @@ mod tests {
         let now = Time::parse("2026-02-01T00:00:00Z").expect("a time");
         let mut observed = Observed::default();
         observed.pressure.memory = true;
-        let rows = conditions(
-            &observed,
-            &Transitions::of(&node),
-            now,
-        );
+        let rows = conditions(&observed, &Transitions::of(&node), now);
         let row = |kind: &str| rows.iter().find(|row| row["type"] == kind).expect("a row").clone();
         assert_eq!(row("Ready")["lastTransitionTime"], "2026-02-01T00:00:00Z");
         assert_eq!(row("DiskPressure")["lastTransitionTime"], "2026-01-01T00:00:00Z");

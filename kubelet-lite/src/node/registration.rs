@@ -51,7 +51,12 @@ pub struct Registration {
 }
 
 impl Registration {
-    pub fn new(config: KubeletConfig, client: Client, events: EventRecorder, observed: Receiver<Observed>) -> Self {
+    pub fn new(
+        config: KubeletConfig,
+        client: Client,
+        events: EventRecorder,
+        observed: Receiver<Observed>,
+    ) -> Self {
         Self {
             config,
             client,
@@ -61,7 +66,7 @@ impl Registration {
             listed: false,
             written: Value::Null,
             reported: Observed::default(),
-observed,
+            observed,
         }
     }
 
@@ -76,7 +81,12 @@ observed,
             return;
         }
         registered.send_replace(true);
-        self.events.event_about(reference(&self.config.node_name), EventType::Normal, "Starting", "Starting kubelet.");
+        self.events.event_about(
+            reference(&self.config.node_name),
+            EventType::Normal,
+            "Starting",
+            "Starting kubelet.",
+        );
         let nodes: Api<client::light::Node> = Api::all(self.client.clone());
         let name = format!("metadata.name={}", self.config.node_name);
         let watch = watcher(nodes, watcher::Config::default().fields(&name));
@@ -208,7 +218,7 @@ observed,
             labels: &config.labels,
             taints: &config.taints,
             capacity: &config.capacity,
-reserved: &config.reserved,
+            reserved: &config.reserved,
             machine: &self.machine,
             runtime_version: config.runtime.version(),
         }
@@ -220,8 +230,8 @@ reserved: &config.reserved,
             Vec::new()
         });
         let mut status = object::status(&self.facts(), &images);
-self.observed.borrow().add_devices(&mut status);
-status
+        self.observed.borrow().add_devices(&mut status);
+        status
     }
 
     async fn write_status(&mut self, status: Value, observed: Observed) -> kube::Result<()> {

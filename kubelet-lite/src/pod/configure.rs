@@ -15,9 +15,9 @@ use super::security;
 use super::services::{self, Service};
 use super::shared::Shared;
 use super::types::{Container as Spec, Pod};
+use crate::device::holdings;
 use crate::layout::Layout;
 use crate::runtime::{ContainerConfig, Image, Mount, Sandbox};
-use crate::device::holdings;
 use crate::volume::{bind, external};
 
 const TERMINATION_LOG: &str = "/dev/termination-log";

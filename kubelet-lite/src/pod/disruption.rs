@@ -30,7 +30,11 @@ impl Disruption {
     }
 
     pub fn by_node(reason: &'static str, message: String, max_grace_seconds: i64) -> Self {
-        Self { failure: Failure { reason, message: message.into() }, max_grace_seconds, is_blameless: true }
+        Self {
+            failure: Failure { reason, message: message.into() },
+            max_grace_seconds,
+            is_blameless: true,
+        }
     }
 
     /// The pod fails only once nothing of it runs: its replacement may need the same volumes.
@@ -64,12 +68,14 @@ pub(super) fn refusal(pod: &Pod, node: &Observed) -> Option<Disruption> {
         return Some(Disruption::at_once("NodeShutdown", message.to_owned()));
     }
     let Pressure { memory, disk, pids } = node.pressure;
-    let lacks_memory = memory && !pod.spec.tolerates_memory_pressure && qos::class(pod) == "BestEffort";
+    let lacks_memory =
+        memory && !pod.spec.tolerates_memory_pressure && qos::class(pod) == "BestEffort";
     if pod.is_critical() || !(lacks_memory || disk || pids) {
         return None;
     }
     let conditions = [(memory, "MemoryPressure"), (disk, "DiskPressure"), (pids, "PIDPressure")];
-    let names: Vec<_> = conditions.iter().filter_map(|(holds, name)| holds.then_some(*name)).collect();
+    let names: Vec<_> =
+        conditions.iter().filter_map(|(holds, name)| holds.then_some(*name)).collect();
     let message = format!("Pod was rejected: The node had condition: [{}]. ", names.join(" "));
     Some(Disruption::at_once(eviction::REASON, message))
 }

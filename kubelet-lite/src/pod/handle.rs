@@ -34,7 +34,14 @@ pub struct Desired {
 
 impl Handle {
     pub fn new(pod: Arc<Pod>, gone: bool) -> Self {
-        let slot = Slot { pod, gone, references_changed: false, allocated: None, reported: None, disruption: None };
+        let slot = Slot {
+            pod,
+            gone,
+            references_changed: false,
+            allocated: None,
+            reported: None,
+            disruption: None,
+        };
         Self { slot: Mutex::new(slot), wake: Notify::new() }
     }
 

@@ -9,12 +9,12 @@ use super::references::ReferenceCache;
 use super::service_cache::ServiceCache;
 use super::types::Pod;
 use crate::config::KubeletConfig;
+use crate::device::Devices;
 use crate::kubelet::Registry;
 use crate::layout::Layout;
-use crate::device::Devices;
 use crate::node::observed::Observed;
-use crate::volume::csi::Csi;
 use crate::static_pods::mirror::Mirrors;
+use crate::volume::csi::Csi;
 
 pub struct Shared {
     pub config: KubeletConfig,

@@ -10,11 +10,11 @@ use super::time::{NANOS_PER_SECOND, Time};
 use super::types::{Container, Pod};
 use super::worker::Worker;
 use super::{env, references};
-use crate::volume::payload::Context;
-use crate::volume::spec::ImageSource;
 use crate::checkpoint::{blocking, failed};
 use crate::containers::leftovers::remove_directory;
 use crate::volume::external::{self, State, Upkeep};
+use crate::volume::payload::Context;
+use crate::volume::spec::ImageSource;
 use crate::volume::{csi, setup};
 
 /// Pause after a failed refresh; the pod keeps the files that it has.
@@ -70,7 +70,8 @@ impl Worker {
         let upkeep = self.set_up_external(pod).await? == Upkeep::Periodic;
         let upkeep = upkeep.then(|| shared.now() + UPKEEP_SECONDS * NANOS_PER_SECOND);
         self.volumes_ready = true;
-        self.volumes_due = self.issued.refresh_at().map(Time::nanos).into_iter().chain(upkeep).min();
+        self.volumes_due =
+            self.issued.refresh_at().map(Time::nanos).into_iter().chain(upkeep).min();
         refreshed
     }
 

@@ -115,7 +115,7 @@ impl Worker {
             writing: false,
             last_write: None,
             write_failed: false,
-release_failures: 0,
+            release_failures: 0,
             subscriptions: Subscriptions::default(),
             volumes_ready: false,
             volumes_due: Some(0),
@@ -224,7 +224,10 @@ release_failures: 0,
         };
         let now = self.shared.now();
         self.retry_at.retain(|_, again| *again > now);
-        if self.start_time.is_none() && pod.status.start_time.is_none() && !gone && actual.is_empty()
+        if self.start_time.is_none()
+            && pod.status.start_time.is_none()
+            && !gone
+            && actual.is_empty()
             && let Some(refusal) = disruption::refusal(&pod, &self.shared.observed.borrow())
         {
             self.handle.disrupt(refusal);
@@ -247,7 +250,9 @@ release_failures: 0,
         let plan = self.plan(input);
         let has_ended = matches!(plan.stage, Stage::Stopped | Stage::Erased);
         // Before the status says so: then the devices go to other pods.
-        if has_ended && let Err(message) = Box::pin(holdings::release(&self.shared, pod.uid())).await {
+        if has_ended
+            && let Err(message) = Box::pin(holdings::release(&self.shared, pod.uid())).await
+        {
             return self.retry_release(&pod, "FailedUnprepareDynamicResources", message);
         }
         self.report_crash_loops(&pod, &plan);

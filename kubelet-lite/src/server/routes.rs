@@ -47,6 +47,7 @@ pub fn router(nodes: Nodes) -> Router {
         .route("/pods/", get(pods::list))
         .route("/metrics", get(metrics::metrics))
         .route("/metrics/resource", get(stats::resource_metrics))
+        .route("/metrics/cadvisor", get(stats::cadvisor_metrics))
         .route("/stats/summary", get(stats::summary))
         .route("/configz", get(configz::configz))
         .route("/containerLogs/{namespace}/{pod}/{container}", get(logs::logs))

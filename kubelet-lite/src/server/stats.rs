@@ -1,4 +1,4 @@
-//! `/stats/summary` and `/metrics/resource`: processor time and memory, read from cgroups on request.
+//! `/stats/summary`, `/metrics/resource` and `/metrics/cadvisor`, read from cgroups and disks on request.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use http::{HeaderMap, StatusCode};
+use http::{HeaderMap, StatusCode, Uri};
 use serde_json::{Value, json};
 
 use super::{Nodes, Refusal};
+use crate::eviction::Signal;
+use crate::eviction::disk::PodUsage;
 use crate::kubelet::NodeHandle;
 use crate::node::usage::{PodSample, Sample};
 use crate::pod::time::{NANOS_PER_SECOND, Time};
@@ -27,6 +29,7 @@ async fn sample(node: &NodeHandle) -> Result<Sample, Refusal> {
 pub(super) async fn summary(
     State(nodes): State<Nodes>,
     headers: HeaderMap,
+    uri: Uri,
 ) -> Result<Json<Value>, Refusal> {
     let node = nodes.addressed(&headers)?;
     let mut now = Arc::new(sample(node).await?);
@@ -35,7 +38,29 @@ pub(super) async fn summary(
         tokio::time::sleep(WINDOW).await;
         now = Arc::new(sample(node).await?);
     }
-    Ok(Json(summarize(&node.name, &before, &now)))
+    let mut summary = summarize(&node.name, &before, &now);
+    let skips_disk = uri.query().is_some_and(|query| query.contains("only_cpu_and_memory=true"));
+    if !skips_disk && !node.runtime.pretends() {
+        add_disk_usage(node, &now, &mut summary).await;
+    }
+    Ok(Json(summary))
+}
+
+/// The figures by which pods are evicted.
+async fn add_disk_usage(node: &NodeHandle, sample: &Sample, summary: &mut Value) {
+    let time = Time::from_nanos(sample.time);
+    if let Some(disk) = Signal::Disk.measure(node.layout.root()) {
+        summary["node"]["fs"] =
+            json!({"time": time, "availableBytes": disk.available, "capacityBytes": disk.capacity});
+    }
+    for (index, PodSample { sandbox, .. }) in sample.pods.iter().enumerate() {
+        let Some(handle) = node.pods.get(&sandbox.uid) else { continue };
+        let usage = PodUsage::measure(&node.layout, &*node.runtime, &handle.pod()).await;
+        let volume = |(name, bytes)| json!({"time": time, "name": name, "usedBytes": bytes});
+        summary["pods"][index]["volume"] = usage.volumes.iter().map(volume).collect();
+        summary["pods"][index]["ephemeral-storage"] =
+            json!({"time": time, "usedBytes": usage.total()});
+    }
 }
 
 fn summarize(name: &str, before: &Sample, now: &Sample) -> Value {
@@ -113,4 +138,35 @@ fn prometheus_text(sample: &Sample) -> String {
         );
     }
     text
+}
+
+/// The series of cAdvisor on which the usual dashboards of processor and memory rest.
+pub(super) async fn cadvisor_metrics(
+    State(nodes): State<Nodes>,
+    headers: HeaderMap,
+) -> Result<String, Refusal> {
+    let node = nodes.addressed(&headers)?;
+    let sample = sample(node).await?;
+    let mut rows = vec![("id=\"/\"".to_owned(), Sample::NODE)];
+    for PodSample { sandbox, containers } in &sample.pods {
+        let own = containers.iter().map(|one| (&*one.name, &*one.image, &*one.id));
+        for (name, image, id) in own.chain([("", "", &*sandbox.id)]) {
+            let (namespace, pod) = (&sandbox.namespace, &sandbox.name);
+            rows.push((format!("container={name:?},id={id:?},image={image:?},namespace={namespace:?},pod={pod:?}"), id));
+        }
+    }
+    let (cores, bytes) = (node.capacity.milli_cpu / 1000, node.capacity.memory_bytes);
+    let mut text = format!("machine_cpu_cores {cores}\nmachine_memory_bytes {bytes}\n");
+    let mut family = |name: &str, kind: &str, read: fn(&Usage) -> f64| {
+        let _ = writeln!(text, "# TYPE {name} {kind}");
+        for (labels, id) in &rows {
+            text.extend(
+                sample.usage.get(*id).map(|usage| format!("{name}{{{labels}}} {}\n", read(usage))),
+            );
+        }
+    };
+    family("container_cpu_usage_seconds_total", "counter", |usage| usage.cpu_nanos as f64 / 1e9);
+    family("container_memory_usage_bytes", "gauge", |usage| usage.memory_bytes as f64);
+    family("container_memory_working_set_bytes", "gauge", |usage| usage.working_set_bytes as f64);
+    Ok(text)
 }

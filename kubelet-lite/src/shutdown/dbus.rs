@@ -32,7 +32,12 @@ pub fn call(serial: u32, service: &str, method: &str, arguments: &[&str]) -> Vec
     let (interface, member) = method.rsplit_once('.').unwrap_or_default();
     let path = format!("/{}", service.replace('.', "/"));
     let (mut fields, mut body) = (Vec::new(), Vec::new());
-    for (code, kind, value) in [(PATH, b'o', path.as_str()), (INTERFACE, b's', interface), (MEMBER, b's', member), (DESTINATION, b's', service)] {
+    for (code, kind, value) in [
+        (PATH, b'o', path.as_str()),
+        (INTERFACE, b's', interface),
+        (MEMBER, b's', member),
+        (DESTINATION, b's', service),
+    ] {
         fields.extend([code, 1, kind, 0]);
         put_string(&mut fields, value);
         pad(&mut fields, 8);
@@ -57,7 +62,9 @@ fn pad(bytes: &mut Vec<u8>, alignment: usize) {
 
 /// Takes the first message off the buffer, if it is complete.
 pub fn take(buffer: &mut Vec<u8>) -> io::Result<Option<Message>> {
-    let (Some(body), Some(fields)) = (number(buffer, 4), number(buffer, 12)) else { return Ok(None) };
+    let (Some(body), Some(fields)) = (number(buffer, 4), number(buffer, 12)) else {
+        return Ok(None);
+    };
     let invalid = || io::Error::other("a D-Bus message cannot be read");
     if buffer[0] != b'l' || body.max(fields) > MAX_MESSAGE_BYTES {
         return Err(invalid());

@@ -32,15 +32,19 @@ impl Logind {
     pub async fn connect(bus: &Path) -> io::Result<Self> {
         let mut stream = UnixStream::connect(bus).await?;
         tokio::time::timeout(TIMEOUT, authenticate(&mut stream)).await??;
-        let mut this = Self { stream, buffer: Vec::new(), serial: 0, descriptor: None, signal: None };
+        let mut this =
+            Self { stream, buffer: Vec::new(), serial: 0, descriptor: None, signal: None };
         this.call(BUS, &format!("{BUS}.Hello"), &[]).await?;
-        let rule = format!("type='signal',sender='{LOGIND}',interface='{MANAGER}',member='{SIGNAL}'");
+        let rule =
+            format!("type='signal',sender='{LOGIND}',interface='{MANAGER}',member='{SIGNAL}'");
         this.call(BUS, &format!("{BUS}.AddMatch"), &[&rule]).await?;
         Ok(this)
     }
 
     pub async fn max_delay(&mut self) -> io::Result<Duration> {
-        let variant = self.call(LOGIND, &format!("{BUS}.Properties.Get"), &[MANAGER, "InhibitDelayMaxUSec"]).await?;
+        let variant = self
+            .call(LOGIND, &format!("{BUS}.Properties.Get"), &[MANAGER, "InhibitDelayMaxUSec"])
+            .await?;
         Ok(Duration::from_micros(variant.last_chunk().copied().map_or(0, u64::from_le_bytes)))
     }
 
@@ -61,14 +65,25 @@ impl Logind {
         }
     }
 
-    async fn call(&mut self, service: &str, method: &str, arguments: &[&str]) -> io::Result<Vec<u8>> {
+    async fn call(
+        &mut self,
+        service: &str,
+        method: &str,
+        arguments: &[&str],
+    ) -> io::Result<Vec<u8>> {
         self.serial += 1;
         self.stream.write_all(&dbus::call(self.serial, service, method, arguments)).await?;
         loop {
-            let Message { kind, body, .. } = tokio::time::timeout(TIMEOUT, self.receive()).await??;
+            let Message { kind, body, .. } =
+                tokio::time::timeout(TIMEOUT, self.receive()).await??;
             match kind {
                 dbus::RETURN => return Ok(body),
-                dbus::ERROR => return Err(io::Error::other(format!("{method}: {}", dbus::string(&body).unwrap_or_default()))),
+                dbus::ERROR => {
+                    return Err(io::Error::other(format!(
+                        "{method}: {}",
+                        dbus::string(&body).unwrap_or_default()
+                    )));
+                }
                 _ => {}
             }
         }
@@ -78,7 +93,10 @@ impl Logind {
         loop {
             if let Some(message) = dbus::take(&mut self.buffer)? {
                 // The bus checks the sender of broadcasts only; any user can address a signal to us.
-                if message.kind == dbus::SIGNAL && message.member == SIGNAL && message.destination.is_empty() {
+                if message.kind == dbus::SIGNAL
+                    && message.member == SIGNAL
+                    && message.destination.is_empty()
+                {
                     self.signal = Some(message.body.starts_with(&[1]));
                 }
                 return Ok(message);
@@ -105,11 +123,20 @@ async fn authenticate(stream: &mut UnixStream) -> io::Result<()> {
     stream.write_all(b"BEGIN\r\n").await
 }
 
-fn read(stream: &UnixStream, buffer: &mut Vec<u8>, descriptor: &mut Option<OwnedFd>) -> io::Result<()> {
+fn read(
+    stream: &UnixStream,
+    buffer: &mut Vec<u8>,
+    descriptor: &mut Option<OwnedFd>,
+) -> io::Result<()> {
     // Room for the kernel's maximum: descriptors of a truncated message could not be closed.
     let (mut chunk, mut control) = ([0; 1024], nix::cmsg_space!([RawFd; 253]));
     let mut slices = [IoSliceMut::new(&mut chunk)];
-    let received = recvmsg::<()>(stream.as_raw_fd(), &mut slices, Some(&mut control), MsgFlags::MSG_CMSG_CLOEXEC)?;
+    let received = recvmsg::<()>(
+        stream.as_raw_fd(),
+        &mut slices,
+        Some(&mut control),
+        MsgFlags::MSG_CMSG_CLOEXEC,
+    )?;
     for message in received.cmsgs()? {
         let ControlMessageOwned::ScmRights(descriptors) = message else { continue };
         for raw in descriptors {

@@ -39,7 +39,9 @@ async fn follow(shared: &Shared, policy: &Policy) -> io::Result<()> {
     let needed: u64 = policy.stages.values().copied().map(u64::from).sum();
     let granted = logind.max_delay().await?.as_secs();
     if granted < needed {
-        tracing::warn!("logind delays a shutdown by {granted} s only: set InhibitDelayMaxSec={needed} in logind.conf");
+        tracing::warn!(
+            "logind delays a shutdown by {granted} s only: set InhibitDelayMaxSec={needed} in logind.conf"
+        );
     }
     loop {
         let lock = logind.inhibit().await?;
@@ -81,6 +83,9 @@ mod tests {
     #[test]
     fn every_priority_has_a_stage() {
         let stages = [(0, 20), (100, 10)].into();
-        assert_eq!([-1, 99, 100, 101].map(|one| stage_of(&stages, one)), [0, 0, 100, 100].map(Some));
+        assert_eq!(
+            [-1, 99, 100, 101].map(|one| stage_of(&stages, one)),
+            [0, 0, 100, 100].map(Some)
+        );
     }
 }

@@ -99,7 +99,7 @@ fn parse(file: &Path, content: &str, node: &str) -> Result<Manifest, String> {
     let mut pod = Pod::deserialize(&object).map_err(|error| error.to_string())?;
     if !referenced_by(&pod).is_empty()
         || pod.spec.service_account_name.is_some()
-        || pod.spec.volumes.iter().any(|volume| volume.is_claimed())
+        || pod.spec.volumes.iter().any(|volume| volume.is_external() && volume.nfs.is_none())
     {
         return Err(
             "static pods may not reference ConfigMaps, Secrets, claims or accounts".to_owned()

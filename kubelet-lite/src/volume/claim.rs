@@ -28,7 +28,8 @@ pub async fn resolve(client: &Client, pod: &Pod, volume: &Volume) -> Result<Boun
     let owner = volume.ephemeral.map(|_| pod.uid());
     let bound = bound_volume(&claim, owner).map_err(|fault| format!("PVC {name} {fault}"))?;
     let object = rest::object(client, &format!("/api/v1/persistentvolumes/{bound}")).await?;
-    check(pod, &volume.name, &claim, &object).map_err(|fault| format!("PersistentVolume {bound} {fault}"))?;
+    check(pod, &volume.name, &claim, &object)
+        .map_err(|fault| format!("PersistentVolume {bound} {fault}"))?;
     Ok(Bound { claim, volume: object })
 }
 
@@ -81,7 +82,9 @@ mod tests {
         assert_eq!(bound_volume(&json!({}), None), Err("is not bound"));
         let pod = json!({"spec": {"containers": [{"volumeMounts": [{"name": "v"}]}]}});
         let pod = serde_json::from_value(pod).expect("a pod");
-        for (uid, mode, is_used) in [("c", "Filesystem", true), ("c", "Block", false), ("x", "Filesystem", false)] {
+        for (uid, mode, is_used) in
+            [("c", "Filesystem", true), ("c", "Block", false), ("x", "Filesystem", false)]
+        {
             let volume = json!({"spec": {"claimRef": {"uid": uid}, "volumeMode": mode}});
             assert_eq!(check(&pod, "v", &claim, &volume).is_ok(), is_used, "{uid} {mode}");
         }

@@ -70,7 +70,9 @@ async fn provide(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<(PathBuf
         return csi::set_up(shared, pod, Source::persistent(bound, volume.is_read_only())).await;
     }
     if let Ok(export) = nfs::Export::deserialize(&spec["nfs"]) {
-        return nfs::mount(&export, claim::mount_options(spec), &mount).await.map(|()| (mount, Upkeep::None));
+        return nfs::mount(&export, claim::mount_options(spec), &mount)
+            .await
+            .map(|()| (mount, Upkeep::None));
     }
     let name = text(&bound.volume, "metadata.name");
     let source = on_host(spec).map_err(|fault| format!("PersistentVolume {name} {fault}"))?;
@@ -86,7 +88,9 @@ async fn provide(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<(PathBuf
 
 fn on_host(spec: &serde_json::Value) -> Result<HostPath, &'static str> {
     let (path, kind) = match (text(spec, "hostPath.path"), text(spec, "local.path")) {
-        ("", "") => return Err("has a source that is not supported: use csi, nfs, local or hostPath"),
+        ("", "") => {
+            return Err("has a source that is not supported: use csi, nfs, local or hostPath");
+        }
         ("", path) => (path, "Directory"),
         (path, _) => (path, text(spec, "hostPath.type")),
     };
@@ -133,7 +137,11 @@ mod tests {
             (json!({"local": path, "mountOptions": ["ro"]}), None),
             (json!({"iscsi": path}), None),
         ] {
-            assert_eq!(on_host(&spec).ok().and_then(|source| source.kind).as_deref(), kind, "{spec}");
+            assert_eq!(
+                on_host(&spec).ok().and_then(|source| source.kind).as_deref(),
+                kind,
+                "{spec}"
+            );
         }
     }
 }

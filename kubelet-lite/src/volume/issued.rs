@@ -98,7 +98,12 @@ pub(super) fn account_path(pod: &Pod) -> String {
 }
 
 /// The answered TokenRequest for a token that is bound to the pod.
-pub(super) async fn request_token(client: &Client, pod: &Pod, audience: &str, seconds: Option<i64>) -> Result<Value, String> {
+pub(super) async fn request_token(
+    client: &Client,
+    pod: &Pod,
+    audience: &str,
+    seconds: Option<i64>,
+) -> Result<Value, String> {
     let audience = Some(audience).filter(|audience| !audience.is_empty());
     let request = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {
         "audiences": audience.as_slice(),
@@ -106,7 +111,7 @@ pub(super) async fn request_token(client: &Client, pod: &Pod, audience: &str, se
         "boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()},
     }});
     let answer = rest::create(client, &format!("{}/token", account_path(pod)), &request).await;
-answer.map_err(|error| format!("failed to fetch token: {}", rest::message(error)))
+    answer.map_err(|error| format!("failed to fetch token: {}", rest::message(error)))
 }
 
 async fn token(

@@ -42,7 +42,8 @@ pub async fn mount(export: &Export, options: Vec<String>, target: &Path) -> Resu
         Ok(Err(error)) => error.to_string(),
         Err(_) => {
             // The helper too, or it might mount into a directory that is being removed.
-            let _ = group.map(|id| rustix::process::kill_process_group(id, rustix::process::Signal::KILL));
+            let _ = group
+                .map(|id| rustix::process::kill_process_group(id, rustix::process::Signal::KILL));
             format!("no answer from the server within {TIMEOUT:?}")
         }
     };

@@ -14,7 +14,9 @@ pub fn group(pod: &Pod) -> Option<u32> {
 
 /// Lets the pod's group read and write a tree.
 pub async fn apply(pod: &Pod, root: PathBuf) -> Result<(), String> {
-    let (Some(group), Some(context)) = (group(pod), &pod.spec.security_context) else { return Ok(()) };
+    let (Some(group), Some(context)) = (group(pod), &pod.spec.security_context) else {
+        return Ok(());
+    };
     let trusts_root = context.fs_group_change_policy == "OnRootMismatch";
     blocking(move || {
         let is_shared = |file: Metadata| file.gid() == group && file.mode() == shared_mode(&file);
@@ -26,7 +28,9 @@ pub async fn apply(pod: &Pod, root: PathBuf) -> Result<(), String> {
             match share(&path, group) {
                 Ok(file) if file.is_dir() => open.extend(entries(&path)),
                 // Another pod may be at work in the volume.
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(failed(&path)(error)),
+                Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                    return Err(failed(&path)(error));
+                }
                 Ok(_) | Err(_) => {}
             }
         }

@@ -41,13 +41,20 @@ impl Volume {
             || self.projected.is_some()
             || self.image.is_some()
             || self.persistent_volume_claim.as_ref().is_some_and(|claim| claim.read_only)
-|| self.nfs.as_ref().is_some_and(|export| export.read_only)
-|| self.csi.as_ref().and_then(|csi| csi.get("readOnly")).is_some_and(|flag| flag == true)
+            || self.nfs.as_ref().is_some_and(|export| export.read_only)
+            || self
+                .csi
+                .as_ref()
+                .and_then(|csi| csi.get("readOnly"))
+                .is_some_and(|flag| flag == true)
     }
 
     /// True if its data lies outside of the pod's directory, other than by hostPath.
     pub fn is_external(&self) -> bool {
-        self.persistent_volume_claim.is_some() || self.ephemeral.is_some() || self.csi.is_some() || self.nfs.is_some()
+        self.persistent_volume_claim.is_some()
+            || self.ephemeral.is_some()
+            || self.csi.is_some()
+            || self.nfs.is_some()
     }
 
     /// Upstream's plug-in name, which is also the name of the directory of its volumes.

@@ -1,10 +1,14 @@
 //! Tests of the kubelet with the real apiserver over an in-memory store, in one process.
 
 mod cluster;
+mod csi;
+mod devices;
+mod eviction;
 mod files;
 mod images;
 mod lifecycle;
 mod logs;
+mod mock_plugin;
 mod node;
 mod real;
 mod recorder;

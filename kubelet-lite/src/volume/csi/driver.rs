@@ -29,7 +29,11 @@ pub struct Driver {
 }
 
 impl Driver {
-    pub async fn connect(client: Client, versions: &[String], layout: &Layout) -> Result<Self, String> {
+    pub async fn connect(
+        client: Client,
+        versions: &[String],
+        layout: &Layout,
+    ) -> Result<Self, String> {
         if !versions.iter().any(|version| version.trim_start_matches('v').starts_with("1.")) {
             return Err(format!("none of the CSI versions {versions:?} is supported, only 1.x"));
         }

@@ -19,7 +19,9 @@ impl Operation<'_> {
     pub async fn expand(&self) -> Result<(), String> {
         let (shared, size) = (self.shared, text(&self.source.spec, "capacity.storage"));
         let Some(claim) = &self.source.claim else { return Ok(()) };
-        let Some(bytes) = due(claim, size).filter(|_| !self.source.read_only) else { return Ok(()) };
+        let Some(bytes) = due(claim, size).filter(|_| !self.source.read_only) else {
+            return Ok(());
+        };
         let request = Expand {
             volume_id: self.record.volume_handle.clone(),
             volume_path: self.driver.path(&self.record.target()),
@@ -45,7 +47,9 @@ impl Operation<'_> {
         let path = format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims/{name}/status");
         let version = text(claim, "metadata.resourceVersion");
         let patch = json!({"metadata": {"resourceVersion": version}, "status": status});
-        rest::patch(&self.shared.client, &path, PatchKind::Strategic, &patch).await.map_err(rest::message)
+        rest::patch(&self.shared.client, &path, PatchKind::Strategic, &patch)
+            .await
+            .map_err(rest::message)
     }
 }
 
@@ -53,7 +57,9 @@ impl Operation<'_> {
 fn due(claim: &Value, size: &str) -> Option<i64> {
     let is_turn = match text(claim, "status.allocatedResourceStatuses.storage") {
         // Older resizers only set the condition.
-        "" => items(claim, "status.conditions").iter().any(|condition| condition["type"] == PENDING),
+        "" => {
+            items(claim, "status.conditions").iter().any(|condition| condition["type"] == PENDING)
+        }
         state => matches!(state, "NodeResizePending" | "NodeResizeInProgress"),
     };
     Quantity::parse(size).ok().filter(|_| is_turn).map(|size| size.value())

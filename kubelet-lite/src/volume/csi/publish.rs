@@ -37,7 +37,11 @@ pub(super) struct Operation<'a> {
 }
 
 /// Publishes the volume unless it is, and expands it if that is due. Returns its path on the host.
-pub async fn set_up(shared: &Shared, pod: &Pod, source: Source) -> Result<(PathBuf, Upkeep), String> {
+pub async fn set_up(
+    shared: &Shared,
+    pod: &Pod,
+    source: Source,
+) -> Result<(PathBuf, Upkeep), String> {
     let mut operation = Operation::new(shared, pod, source).await?;
     let republishes = flag(&operation.settings, "requiresRepublish");
     if !operation.record.is_published(&shared.layout) {
@@ -45,7 +49,11 @@ pub async fn set_up(shared: &Shared, pod: &Pod, source: Source) -> Result<(PathB
     } else if republishes {
         let request = operation.publish_request(operation.attachment().await?).await?;
         let _turn = shared.csi.lock(operation.record.unique_name()).await;
-        operation.driver.call("NodePublishVolume", &request).await.map_err(|error| error.to_string())?;
+        operation
+            .driver
+            .call("NodePublishVolume", &request)
+            .await
+            .map_err(|error| error.to_string())?;
     }
     let expands = operation.source.claim.is_some() && operation.driver.can(Capability::Expand);
     if expands && let Err(error) = operation.expand().await {
@@ -76,7 +84,10 @@ impl<'a> Operation<'a> {
         };
         let record = match checkpoint::read::<Record>(&new.file(&shared.layout))? {
             Some(old) if old.unique_name() != new.unique_name() => {
-                return Err(format!("{} names both an inline volume and a PersistentVolume", new.name));
+                return Err(format!(
+                    "{} names both an inline volume and a PersistentVolume",
+                    new.name
+                ));
             }
             Some(old) if old.progress > Progress::Wanted => old,
             Some(_) | None => new,
@@ -112,8 +123,12 @@ impl<'a> Operation<'a> {
                 Ok(found) if flag(&found, "status.attached") => {
                     return Ok(strings(&found["status"]["attachmentMetadata"]));
                 }
-                Ok(found) => text_or(&found, "status.attachError.message", "not attached yet").into(),
-                Err(error) if matches!(rest::code(&error), Some(403 | 404)) => "not created yet".into(),
+                Ok(found) => {
+                    text_or(&found, "status.attachError.message", "not attached yet").into()
+                }
+                Err(error) if matches!(rest::code(&error), Some(403 | 404)) => {
+                    "not created yet".into()
+                }
                 Err(error) => rest::message(error),
             };
         }
@@ -124,7 +139,10 @@ impl<'a> Operation<'a> {
         let Shared { layout, client, .. } = self.shared;
         let Some(staging) = self.record.staging() else { return Ok(()) };
         let siblings = self.record.siblings(layout).await?;
-        if siblings.iter().any(|other| other.progress == Progress::Mounted && other.is_published(layout)) {
+        if siblings
+            .iter()
+            .any(|other| other.progress == Progress::Mounted && other.is_published(layout))
+        {
             return Ok(());
         }
         let request = Stage {

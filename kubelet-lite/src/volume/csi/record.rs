@@ -54,7 +54,8 @@ impl Record {
 
     pub fn target(&self) -> PathBuf {
         match self.is_block {
-            true => format!("{SHARED_MOUNTS}/volumeDevices/publish/{}/{}", self.name, self.pod_uid).into(),
+            true => format!("{SHARED_MOUNTS}/volumeDevices/publish/{}/{}", self.name, self.pod_uid)
+                .into(),
             false => self.directory().join("mount"),
         }
     }
@@ -85,7 +86,9 @@ impl Record {
     /// The other users of the same staged volume.
     pub async fn siblings(&self, layout: &Layout) -> Result<Vec<Self>, String> {
         let mut all = of_node(layout).await?;
-        all.retain(|other| other.staging() == self.staging() && other.directory() != self.directory());
+        all.retain(|other| {
+            other.staging() == self.staging() && other.directory() != self.directory()
+        });
         Ok(all)
     }
 }

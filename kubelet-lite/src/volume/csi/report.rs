@@ -47,7 +47,12 @@ pub(super) async fn volumes_in_use(shared: &Shared) -> Result<(), String> {
     if items(&node, "status.volumesInUse") == names {
         return Ok(());
     }
-    patch(shared, &format!("{}/status", node_path(shared)), json!({"status": {"volumesInUse": names}})).await
+    patch(
+        shared,
+        &format!("{}/status", node_path(shared)),
+        json!({"status": {"volumesInUse": names}}),
+    )
+    .await
 }
 
 pub async fn drivers(shared: &Shared) -> Result<(), String> {
@@ -74,7 +79,10 @@ async fn write_csi_node(shared: &Shared, node: &Value, drivers: Vec<Value>) -> R
     let new = json!({"apiVersion": "storage.k8s.io/v1", "kind": "CSINode",
         "metadata": {"name": name, "ownerReferences": owners}, "spec": {"drivers": drivers}});
     if old.is_null() {
-        return rest::create::<Value>(&shared.client, CSI_NODES, &new).await.map(drop).map_err(rest::message);
+        return rest::create::<Value>(&shared.client, CSI_NODES, &new)
+            .await
+            .map(drop)
+            .map_err(rest::message);
     }
     // An entry cannot be changed, only removed and added.
     let kept: Vec<_> = known.iter().filter(|driver| drivers.contains(driver)).collect();
@@ -86,7 +94,8 @@ async fn write_csi_node(shared: &Shared, node: &Value, drivers: Vec<Value>) -> R
 
 fn listed((name, info): (&String, &NodeInfo)) -> Value {
     let mut driver = json!({"name": name, "nodeID": info.node_id});
-    if let Some(topology) = info.topology.as_ref().filter(|topology| !topology.segments.is_empty()) {
+    if let Some(topology) = info.topology.as_ref().filter(|topology| !topology.segments.is_empty())
+    {
         driver["topologyKeys"] = topology.segments.keys().cloned().collect();
     }
     if info.max_volumes > 0 {
@@ -98,11 +107,17 @@ fn listed((name, info): (&String, &NodeInfo)) -> Value {
 /// Labels and annotations that the Node lacks.
 fn node_patch(node: &Value, drivers: &Drivers) -> Result<Option<Value>, String> {
     let mut metadata = Value::Null;
-    for (key, value) in drivers.values().flat_map(|info| &info.topology).flat_map(|one| &one.segments) {
+    for (key, value) in
+        drivers.values().flat_map(|info| &info.topology).flat_map(|one| &one.segments)
+    {
         match entry(node, "metadata.labels", key) {
             None => metadata["labels"][key] = json!(value),
             Some(old) if old == value => {}
-            Some(old) => return Err(format!("topology {key}={value} of a driver collides with the node's label {key}={old}")),
+            Some(old) => {
+                return Err(format!(
+                    "topology {key}={value} of a driver collides with the node's label {key}={old}"
+                ));
+            }
         }
     }
     let ids: Value = drivers.iter().map(|(name, info)| (name, info.node_id.as_str())).collect();
@@ -118,7 +133,10 @@ fn node_path(shared: &Shared) -> String {
 }
 
 async fn patch(shared: &Shared, path: &str, body: Value) -> Result<(), String> {
-    rest::patch::<Value>(&shared.client, path, PatchKind::Merge, &body).await.map(drop).map_err(rest::message)
+    rest::patch::<Value>(&shared.client, path, PatchKind::Merge, &body)
+        .await
+        .map(drop)
+        .map_err(rest::message)
 }
 
 #[cfg(test)]
@@ -129,7 +147,8 @@ mod tests {
     #[test]
     fn a_driver_adds_labels_and_changes_none() {
         let topology = Some(Topology { segments: [("zone".into(), "a".into())].into() });
-        let drivers = [("d".into(), NodeInfo { node_id: "i".into(), max_volumes: 0, topology })].into();
+        let drivers =
+            [("d".into(), NodeInfo { node_id: "i".into(), max_volumes: 0, topology })].into();
         assert_eq!(node_patch(&json!({}), &Drivers::new()), Ok(None));
         let mut node = json!({"metadata": node_patch(&json!({}), &drivers).expect("no collision")});
         assert_eq!(node["metadata"]["annotations"][NODE_IDS], r#"{"d":"i"}"#);

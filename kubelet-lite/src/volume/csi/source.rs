@@ -92,7 +92,11 @@ impl Source {
             flags: mount_options(&self.spec),
             group: group.map(|group| group.to_string()).unwrap_or_default(),
         });
-        VolumeCapability { block: self.is_block().then_some(()), mount, access_mode: Some(access_mode as i32) }
+        VolumeCapability {
+            block: self.is_block().then_some(()),
+            mount,
+            access_mode: Some(access_mode as i32),
+        }
     }
 
     pub(super) fn attributes(&self) -> Strings {
@@ -118,13 +122,15 @@ impl Source {
         if name.is_empty() {
             return Ok(Strings::new());
         }
-        let secret = rest::object(client, &format!("/api/v1/namespaces/{namespace}/secrets/{name}")).await;
+        let secret =
+            rest::object(client, &format!("/api/v1/namespaces/{namespace}/secrets/{name}")).await;
         let secret = secret.map_err(|error| format!("{field}: {error}"))?;
-        let decode = |(key, value): (String, String)| {
-            match BASE64_STANDARD.decode(value).map(String::from_utf8) {
-                Ok(Ok(text)) => Ok((key, text)),
-                _ => Err(format!("{field}: key {key} of Secret {name} is not UTF-8")),
-            }
+        let decode = |(key, value): (String, String)| match BASE64_STANDARD
+            .decode(value)
+            .map(String::from_utf8)
+        {
+            Ok(Ok(text)) => Ok((key, text)),
+            _ => Err(format!("{field}: key {key} of Secret {name} is not UTF-8")),
         };
         strings(&secret["data"]).into_iter().map(decode).collect()
     }
@@ -139,10 +145,15 @@ enum AccessMode {
 }
 
 /// The entry with the pod's tokens, for a driver with `tokenRequests`.
-pub async fn tokens(client: &Client, pod: &Pod, settings: &Value) -> Result<Option<(String, String)>, String> {
+pub async fn tokens(
+    client: &Client,
+    pod: &Pod,
+    settings: &Value,
+) -> Result<Option<(String, String)>, String> {
     let mut tokens = Value::Null;
     for request in items(settings, "tokenRequests") {
-        let (audience, seconds) = (text(request, "audience"), request["expirationSeconds"].as_i64());
+        let (audience, seconds) =
+            (text(request, "audience"), request["expirationSeconds"].as_i64());
         tokens[audience] = request_token(client, pod, audience, seconds).await?["status"].take();
     }
     let key = "csi.storage.k8s.io/serviceAccount.tokens";

@@ -20,7 +20,8 @@ pub struct Csi {
 
 impl Csi {
     pub(super) fn driver(&self, name: &str) -> Result<Arc<Driver>, String> {
-        let missing = || format!("driver name {name} not found in the list of registered CSI drivers");
+        let missing =
+            || format!("driver name {name} not found in the list of registered CSI drivers");
         self.drivers.get(name).ok_or_else(missing)
     }
 

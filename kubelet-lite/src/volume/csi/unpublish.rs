@@ -13,7 +13,10 @@ pub async fn tear_down(shared: &Shared, uid: &str) -> Result<(), String> {
     let mut outcome = Ok(());
     for mut record in record::of_pod(&shared.layout.pod(uid))? {
         if let Err(error) = release(shared, &mut record).await {
-            outcome = Err(format!("UnmountVolume.TearDown failed for volume {:?} : {error}", record.name));
+            outcome = Err(format!(
+                "UnmountVolume.TearDown failed for volume {:?} : {error}",
+                record.name
+            ));
         }
     }
     outcome
