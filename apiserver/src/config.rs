@@ -32,6 +32,8 @@ pub struct Config {
     pub node_ports: RangeInclusive<u16>,
     /// Address of this apiserver in the endpoints of the Service `kubernetes`.
     pub advertise: SocketAddr,
+    /// True if other apiservers may use the store. [`Peers`](crate::Peers) keeps the endpoints then.
+    pub shares_store: bool,
     /// Client certificate for requests to kubelets; without it logs cannot be read.
     pub kubelet_client_tls: Option<LiveClient>,
     /// Client certificate by which aggregated APIs know their front proxy. Each APIService says whom to trust.
@@ -61,6 +63,7 @@ impl Config {
             service_cidr,
             node_ports: DEFAULT_NODE_PORTS,
             advertise,
+            shares_store: false,
             kubelet_client_tls: None,
             proxy_client_tls: None,
             token_keys: None,

@@ -50,7 +50,7 @@ mod watch;
 mod websocket;
 
 pub use aggregation::proxy_client;
-pub use bootstrap::BootstrapError;
+pub use bootstrap::{BootstrapError, Peers};
 pub use cache::ReflectorError;
 pub use chain::{Attributes, Authorizer, Path, ResourcePath};
 pub use clock::{SharedSources, Sources, SystemSources};

@@ -13,7 +13,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::aggregation::Aggregator;
 use crate::authz::Authorizers;
-use crate::bootstrap::{self, BootstrapError};
+use crate::bootstrap::{self, BootstrapError, Existing, Peers};
 use crate::cache::ReflectorError;
 use crate::chain::{Gate, handle};
 use crate::config::Config;
@@ -51,6 +51,7 @@ pub enum Error {
 pub struct ApiServer {
     state: Arc<State>,
     tasks: TaskTracker,
+    peers: Peers,
 }
 
 impl ApiServer {
@@ -105,11 +106,13 @@ impl ApiServer {
             tasks: tasks.clone(),
             stopping,
         });
-        let server = Self { state, tasks };
+        let peers = Peers { registry: state.registry.clone(), store: config.store.clone(), own: config.advertise, serving: Default::default() };
+        let endpoints = if config.shares_store { Existing::Keep } else { Existing::Replace };
+        let server = Self { state, tasks, peers };
         let (registry, stopping) = (&server.state.registry, server.state.stopping.clone());
         tokio::try_join!(
             bootstrap::reconcile_roles(registry, &*config.store, config.access.default_roles),
-            bootstrap::run(registry, config.advertise, &network),
+            bootstrap::run(registry, config.advertise, &network, endpoints),
         )?;
         let keep = bootstrap::keep(registry.clone(), config.advertise, network, stopping.clone());
         server.tasks.spawn(keep);
@@ -149,6 +152,11 @@ impl ApiServer {
         Router::new().fallback(move |request: Request<Body>| handle(state.clone(), request))
     }
 
+    /// To be run while this apiserver serves, if it shares its store.
+    pub fn peers(&self) -> Peers {
+        self.peers.clone()
+    }
+
     /// Serves these resources from now on, and no others; discovery and OpenAPI follow.
     pub async fn set_resources(&self, rows: Vec<Arc<Resource>>) -> Result<(), Error> {
         Ok(self.state.registry.serve(rows).await?)
@@ -162,9 +170,15 @@ impl ApiServer {
         tls: impl Into<LiveServer>,
         cancel: CancellationToken,
     ) {
+        self.serve_router(listener, tls.into(), self.router(), cancel).await;
+    }
+
+    /// As [`ApiServer::serve`], with a router around [`ApiServer::router`]. Dropping the future closes the
+    /// listener and all its connections, and leaves the apiserver running.
+    pub async fn serve_router(&self, listener: TcpListener, tls: LiveServer, router: Router, cancel: CancellationToken) {
         let settings = self.state.gate.authentication.clone();
         let serving =
-            listener::serve(listener, tls.into(), self.router(), settings, cancel.clone());
+            listener::serve(listener, tls, router, settings, cancel.clone());
         self.serve_until(serving, cancel).await;
     }
 

@@ -4,13 +4,16 @@ mod addresses;
 mod api_services;
 mod authentication;
 mod objects;
+mod peers;
 mod policy;
 mod run;
 mod write;
 
 pub use api_services::{keep as keep_api_services, report_availability};
 pub use authentication::publish as publish_authentication;
+pub use peers::Peers;
 #[cfg(test)]
 pub use policy::parse_rule;
 pub use policy::{DefaultRoles, default_rules, reconcile as reconcile_roles};
 pub use run::{BootstrapError, keep, run};
+pub use write::Existing;

@@ -32,7 +32,10 @@ pub fn service(address: Ipv4Addr, target: u16) -> Value {
     })
 }
 
-pub fn endpoints(advertise: SocketAddr) -> Value {
+/// All `servers` have the same port.
+pub fn endpoints(servers: &[SocketAddr]) -> Value {
+    let addresses: Vec<Value> = servers.iter().map(|server| json!({ "ip": server.ip() })).collect();
+    let subset = servers.first().map(|first| json!({ "addresses": addresses, "ports": ports(first) }));
     json!({
         "apiVersion": "v1",
         "kind": "Endpoints",
@@ -42,14 +45,17 @@ pub fn endpoints(advertise: SocketAddr) -> Value {
             // Upstream's label against a mirrored EndpointSlice: there is one below.
             "labels": { "endpointslice.kubernetes.io/skip-mirror": "true" },
         },
-        "subsets": [{
-            "addresses": [{ "ip": advertise.ip().to_string() }],
-            "ports": [{ "name": "https", "port": advertise.port(), "protocol": "TCP" }],
-        }],
+        "subsets": subset.as_slice(),
     })
 }
 
-pub fn endpoint_slice(advertise: SocketAddr) -> Value {
+fn ports(server: &SocketAddr) -> Value {
+    json!([{ "name": "https", "port": server.port(), "protocol": "TCP" }])
+}
+
+/// All `servers` have the same port and family.
+pub fn endpoint_slice(servers: &[SocketAddr]) -> Value {
+    let endpoint = |server: &SocketAddr| json!({ "addresses": [server.ip()], "conditions": { "ready": true } });
     json!({
         "apiVersion": "discovery.k8s.io/v1",
         "kind": "EndpointSlice",
@@ -58,15 +64,9 @@ pub fn endpoint_slice(advertise: SocketAddr) -> Value {
             "namespace": "default",
             "labels": { "kubernetes.io/service-name": "kubernetes" },
         },
-        "addressType": match advertise.ip() {
-            IpAddr::V4(_) => "IPv4",
-            IpAddr::V6(_) => "IPv6",
-        },
-        "endpoints": [{
-            "addresses": [advertise.ip().to_string()],
-            "conditions": { "ready": true },
-        }],
-        "ports": [{ "name": "https", "port": advertise.port(), "protocol": "TCP" }],
+        "addressType": if servers.iter().all(SocketAddr::is_ipv4) { "IPv4" } else { "IPv6" },
+        "endpoints": servers.iter().map(endpoint).collect::<Value>(),
+        "ports": servers.first().map(ports),
     })
 }
 

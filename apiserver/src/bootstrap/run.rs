@@ -27,16 +27,6 @@ pub enum BootstrapError {
     NoResource(String),
 }
 
-/// Creates missing objects and updates those with the apiserver's address. Namespaces come first,
-/// all at once, so that they share a write to disk; then the objects in them.
-pub async fn run(
-    registry: &Arc<Registry>,
-    advertise: SocketAddr,
-    network: &ServiceNetwork,
-) -> Result<(), BootstrapError> {
-    ensure_objects(registry, advertise, network, Existing::Replace).await
-}
-
 /// Repairs deleted objects until `stopping`.
 pub async fn keep(
     registry: Arc<Registry>,
@@ -47,15 +37,16 @@ pub async fn keep(
     let mut looks = tokio::time::interval_at(Instant::now() + REPAIR_EVERY, REPAIR_EVERY);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     while stopping.run_until_cancelled(looks.tick()).await.is_some() {
-        let repaired = ensure_objects(&registry, advertise, &network, Existing::Keep).await;
+        let repaired = run(&registry, advertise, &network, Existing::Keep).await;
         if let Err(error) = repaired {
             tracing::warn!(%error, "the cluster's own objects are not complete");
         }
     }
 }
 
+/// Creates missing objects. Namespaces come first, all at once, so that they share a write to disk.
 /// `endpoints` is the policy for existing objects with the apiserver's address.
-async fn ensure_objects(
+pub async fn run(
     registry: &Arc<Registry>,
     advertise: SocketAddr,
     network: &ServiceNetwork,
@@ -85,12 +76,12 @@ async fn ensure_objects(
     }
     tokio::try_join!(
         ensure(registry, "", "services", service, Existing::Keep),
-        ensure(registry, "", "endpoints", objects::endpoints(advertise), endpoints),
+        ensure(registry, "", "endpoints", objects::endpoints(&[advertise]), endpoints),
         ensure(
             registry,
             "discovery.k8s.io",
             "endpointslices",
-            objects::endpoint_slice(advertise),
+            objects::endpoint_slice(&[advertise]),
             endpoints
         ),
     )?;

@@ -198,7 +198,15 @@ impl Pass<'_> {
     }
 
     fn leaf(&mut self, spec: &'static LeafSpec, path: &'static str) -> Result<(), Error> {
-        let leaf = spec.leaf(self.host);
+        let mut leaf = spec.leaf(self.host);
+        if spec.names == super::leaves::Names::Apiserver {
+            for name in &self.settings.api_names {
+                match name.parse() {
+                    Ok(address) => leaf.ip_addresses.push(address),
+                    Err(_) => leaf.dns_names.push(name.clone()),
+                }
+            }
+        }
         let authority = self.authority(spec.authority);
         let former = self.former.and_then(|former| former.pair(spec.name)).cloned();
         if let Some(former) = former.clone()

@@ -14,6 +14,11 @@ pub struct Settings {
     pub authority_lifetime: Duration,
     /// Name of the cluster in kubeconfigs; in the administrator's also of user and context.
     pub cluster_name: String,
+    /// Further DNS names and addresses in the API's certificate, as kubeadm's `certSANs`.
+    pub api_names: Vec<String>,
+    /// True if other hosts may have the same authorities. No rollover begins by itself then: each host
+    /// would make another successor.
+    pub shares_authorities: bool,
 }
 
 impl Default for Settings {
@@ -23,6 +28,8 @@ impl Default for Settings {
             leaf_lifetime: Duration::days(365),
             authority_lifetime: Duration::days(3650),
             cluster_name: "coracle".to_owned(),
+            api_names: Vec::new(),
+            shares_authorities: false,
         }
     }
 }

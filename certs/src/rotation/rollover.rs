@@ -64,7 +64,8 @@ impl<'a> Rollover<'a> {
     }
 
     pub fn next(&self, now: OffsetDateTime) -> Next {
-        next(self.phase, &self.authority.validity(), self.is_renewable(), now)
+        let begins = self.is_renewable() && !self.settings.shares_authorities;
+        next(self.phase, &self.authority.validity(), begins, now)
     }
 
     /// Default pace: the lifetime of a leaf, or less if the authority expires before.

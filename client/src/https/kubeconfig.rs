@@ -140,7 +140,10 @@ impl Kubeconfig {
             Credentials::Token(token) => Some(token.as_str()),
             Credentials::Nobody | Credentials::Files(_) | Credentials::Inline(_) => None,
         };
-        super::client(&self.server, self.tls()?, token, component)
+        // Commands leave no file beside a user's kubeconfig.
+        let beside = (component != "coracle").then_some(self.path.as_path());
+        let servers = super::servers::Servers::open(&self.server, beside);
+        super::service::client_of(&self.server, servers, self.tls()?, token, component)
             .map_err(|reason| KubeconfigError::Wrong { path: self.path.clone(), reason })
     }
 

@@ -4,7 +4,9 @@
 //! new requests use new connections; requests on the former ones finish.
 
 mod kubeconfig;
+mod servers;
 mod service;
 
 pub use kubeconfig::{Credentials, Kubeconfig, KubeconfigError};
+pub use servers::SERVERS_HEADER;
 pub use service::client;

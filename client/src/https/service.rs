@@ -1,4 +1,4 @@
-//! HTTP client for one server, with new connections when the certificates change.
+//! HTTP client for one cluster, with new connections when the certificates change.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
@@ -11,7 +11,7 @@ use http::header::{AUTHORIZATION, HeaderValue, USER_AGENT};
 use http::uri::{Authority, Scheme};
 use http::{Request, Response, Uri};
 use hyper::body::Incoming;
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_rustls::HttpsConnectorBuilder;
 use hyper_util::client::legacy::Client as Pool;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
@@ -19,6 +19,7 @@ use kube::client::Body;
 use rustls::ClientConfig;
 use tower::{BoxError, Service};
 
+use super::servers::{AnyServer, SERVERS_HEADER, Servers};
 use crate::connect::agent;
 
 /// Timeout for establishing a connection.
@@ -26,11 +27,13 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval of HTTP/2 pings, as in client-go, and timeout for the response.
 const PING_INTERVAL: Duration = Duration::from_secs(30);
 const PING_TIMEOUT: Duration = Duration::from_secs(15);
+/// Both of them where a silent server can be left for another.
+const FAILOVER_PING: Duration = Duration::from_secs(3);
 
-type Connections = Pool<HttpsConnector<HttpConnector>, Body>;
+type Connections = Pool<AnyServer, Body>;
 
-/// Connections with the TLS configuration that they use.
-type Current = (Arc<ClientConfig>, Connections);
+/// Connections with the TLS configuration that they use, and true if they ping for failover.
+type Current = (Arc<ClientConfig>, bool, Connections);
 
 /// A kube client of `server` (`https://host:port`) for a component, such as `kubelet`. Must be called
 /// within a tokio runtime.
@@ -40,6 +43,10 @@ pub fn client(
     token: Option<&str>,
     component: &'static str,
 ) -> Result<kube::Client, String> {
+    client_of(server, Servers::open(server, None), tls, token, component)
+}
+
+pub(super) fn client_of(server: &str, servers: Servers, tls: LiveClient, token: Option<&str>, component: &'static str) -> Result<kube::Client, String> {
     let uri: Uri = server.parse().map_err(|error| format!("the server {server:?}: {error}"))?;
     let authority = uri.authority().cloned();
     let authority = authority.ok_or_else(|| format!("the server {server:?} names no host"))?;
@@ -53,7 +60,7 @@ pub fn client(
         .transpose()?;
     let prefix = uri.path().trim_end_matches('/').into();
     let agent = agent(component);
-    let https = Https { authority, prefix, bearer, agent, tls, connections: Arc::default() };
+    let https = Https { authority, prefix, bearer, agent, tls, servers: servers.into(), connections: Arc::default() };
     Ok(kube::Client::new(https, "default"))
 }
 
@@ -65,6 +72,7 @@ struct Https {
     bearer: Option<HeaderValue>,
     agent: HeaderValue,
     tls: LiveClient,
+    servers: Arc<Servers>,
     connections: Arc<Mutex<Option<Current>>>,
 }
 
@@ -72,15 +80,15 @@ impl Https {
     /// The connection pool for a new request. A pool with former certificates only finishes its
     /// requests.
     fn connections(&self) -> Connections {
-        let current = self.tls.current();
+        let (current, fails_over) = (self.tls.current(), !self.servers.is_empty());
         let mut held = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((made_with, connections)) = &*held
+        if let Some((made_with, pings, connections)) = &*held && *pings == fails_over
             && Arc::ptr_eq(made_with, &current)
         {
             return connections.clone();
         }
-        let connections = pool(&current);
-        *held = Some((current, connections.clone()));
+        let connections = pool(&current, self.servers.clone());
+        *held = Some((current, fails_over, connections.clone()));
         connections
     }
 
@@ -94,6 +102,7 @@ impl Https {
         *request.uri_mut() = uri;
         let headers = request.headers_mut();
         headers.entry(USER_AGENT).or_insert_with(|| self.agent.clone());
+        headers.insert(SERVERS_HEADER, HeaderValue::from_static("?"));
         if let Some(bearer) = &self.bearer {
             headers.insert(AUTHORIZATION, bearer.clone());
         }
@@ -101,7 +110,8 @@ impl Https {
     }
 }
 
-fn pool(tls: &ClientConfig) -> Connections {
+fn pool(tls: &ClientConfig, servers: Arc<Servers>) -> Connections {
+    let (interval, timeout) = if servers.is_empty() { (PING_INTERVAL, PING_TIMEOUT) } else { (FAILOVER_PING, FAILOVER_PING) };
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
@@ -117,10 +127,10 @@ fn pool(tls: &ClientConfig) -> Connections {
         .wrap_connector(tcp);
     Pool::builder(TokioExecutor::new())
         .timer(TokioTimer::new())
-        .http2_keep_alive_interval(PING_INTERVAL)
-        .http2_keep_alive_timeout(PING_TIMEOUT)
+        .http2_keep_alive_interval(interval)
+        .http2_keep_alive_timeout(timeout)
         .http2_keep_alive_while_idle(true)
-        .build(https)
+        .build(AnyServer { direct: https, servers })
 }
 
 impl Service<Request<Body>> for Https {
@@ -134,7 +144,13 @@ impl Service<Request<Body>> for Https {
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let addressed = self.address(request);
-        let connections = self.connections();
-        async move { Ok(connections.request(addressed?).await?) }.boxed()
+        let (connections, servers) = (self.connections(), self.servers.clone());
+        async move {
+            let response = connections.request(addressed?).await?;
+            if let Some(Ok(list)) = response.headers().get(SERVERS_HEADER).map(HeaderValue::to_str) {
+                servers.learn(list);
+            }
+            Ok(response)
+        }.boxed()
     }
 }

@@ -60,6 +60,7 @@ async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
     let listeners = Group::default();
     let (serving, token) = (server.clone(), listeners.token());
     listeners.spawn(async move { serving.serve(listener, tls, token).await });
+    listeners.spawn(server.peers().run(listeners.token()));
     if let Some(insecure) = insecure {
         listeners.spawn(insecure_port::serve(server.clone(), insecure, listeners.token()));
     }
@@ -99,6 +100,7 @@ async fn start(
         kubelet_client_tls: kubelets,
         proxy_client_tls,
         token_keys,
+        shares_store: true,
         min_request_timeout: Duration::from_secs(options.min_request_timeout.into()),
         compaction_interval: options.etcd_compaction_interval,
         ..apiserver::Config::new(store, options.service_cluster_ip_range, advertised)

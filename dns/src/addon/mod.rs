@@ -5,4 +5,4 @@ mod objects;
 mod run;
 
 pub use objects::HOST_LOCAL_ANNOTATION;
-pub use run::{Config, DOMAIN, run};
+pub use run::{Config, DOMAIN, Replicas, run};

@@ -42,6 +42,9 @@ pub fn service(config: &Config) -> Value {
 }
 
 pub fn slice(config: &Config, dns: Option<u16>, metrics: Option<u16>) -> Value {
+    let conditions = json!({"ready": true, "serving": true, "terminating": false});
+    let replicas = config.replicas.borrow();
+    let endpoints = replicas.iter().map(|(node, address)| json!({"addresses": [address], "conditions": conditions, "nodeName": node}));
     json!({
         "apiVersion": "discovery.k8s.io/v1",
         "kind": "EndpointSlice",
@@ -53,11 +56,7 @@ pub fn slice(config: &Config, dns: Option<u16>, metrics: Option<u16>) -> Value {
             },
         },
         "addressType": "IPv4",
-        "endpoints": [{
-            "addresses": [config.address],
-            "conditions": {"ready": true, "serving": true, "terminating": false},
-            "nodeName": config.node_name,
-        }],
+        "endpoints": endpoints.collect::<Value>(),
         "ports": ports(dns, metrics),
     })
 }

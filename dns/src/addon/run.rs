@@ -24,6 +24,9 @@ pub const DOMAIN: &str = "cluster.local";
 const SYNC_NOTICE: Duration = Duration::from_secs(20);
 const RETRY: Bounds = Bounds { base: Duration::from_millis(200), max: Duration::from_secs(60) };
 
+/// Node and address of each server behind the Service. The first writes the EndpointSlice.
+pub type Replicas = tokio::sync::watch::Receiver<Vec<(String, Ipv4Addr)>>;
+
 pub struct Config {
     /// Reads what the role `system:coredns` allows, and the ConfigMap.
     pub reader: Client,
@@ -36,6 +39,7 @@ pub struct Config {
     /// True if other hosts cannot reach `address`, as without root.
     pub is_host_local: bool,
     pub open_socket: OpenSocket,
+    pub replicas: Replicas,
 }
 
 struct Addon {
@@ -96,7 +100,10 @@ impl Addon {
                     tokio::time::timeout(backoff.next(rand::random()), changed.notified()).await;
             } else {
                 backoff.reset();
-                changed.notified().await;
+                tokio::select! {
+                    () = changed.notified() => {}
+                    Ok(()) = self.config.replicas.changed() => {}
+                }
             }
         }
     }
@@ -147,6 +154,9 @@ impl Addon {
 
     /// A selector hands the Service over to pods, such as those of a stock CoreDNS.
     async fn ensure_slice(&self) -> kube::Result<()> {
+        if self.config.replicas.borrow().first().is_none_or(|(node, _)| *node != self.config.node_name) {
+            return Ok(());
+        }
         let service = self.cluster.services.find(NAMESPACE, SERVICE_NAME);
         let is_handed_over = service.is_some_and(|service| service.spec.selector.is_some());
         let slice =

@@ -33,6 +33,29 @@ impl Embedded {
         membership.nodes().map(member).collect()
     }
 
+    /// The voters of the last membership in this member's log, committed or not; `None` during a change
+    /// of voters. Final after [`Embedded::shutdown`].
+    pub fn logged_voters(&self) -> Option<Vec<u64>> {
+        let (_, logged) = self.log.last_membership();
+        let applied = self.published.membership.load();
+        let membership = logged.as_ref().unwrap_or(applied.membership());
+        (membership.get_joint_config().len() == 1).then(|| membership.voter_ids().collect())
+    }
+
+    pub fn member_id(&self) -> u64 {
+        self.published.identity.member_id
+    }
+
+    /// True once this member has learnt of its removal from the cluster.
+    pub fn is_removed(&self) -> bool {
+        *self.links.removed().borrow()
+    }
+
+    /// True if `data_dir` belongs to a member already, so that opening it neither founds nor joins.
+    pub fn exists_in(data_dir: &std::path::Path) -> bool {
+        crate::data_dir::DataDir::is_known(data_dir)
+    }
+
     /// Adds a member. Returns it and the new member list. It must start with
     /// `--initial-cluster-state existing`.
     pub async fn member_add(
