@@ -5,7 +5,6 @@ use std::net::{IpAddr, SocketAddr};
 
 use network::Protocol;
 use nix::errno::Errno;
-use nix::sys::socket::SockProtocol;
 
 use crate::model::{Family, Frontend, octets};
 use crate::netlink::{DUMP, Message, Socket, attribute, tolerate};
@@ -62,15 +61,7 @@ pub struct RealServer {
 
 impl Control {
     pub fn open() -> io::Result<Self> {
-        const CONTROLLER: u16 = 16;
-        const GET_FAMILY: u8 = 3;
-        const ID: u16 = 1;
-        const NAME: u16 = 2;
-        let controller =
-            Self { socket: Socket::open(SockProtocol::NetlinkGeneric)?, id: CONTROLLER };
-        let request = controller.message(GET_FAMILY, 0).string(NAME, "IPVS");
-        let ids = controller.list(request, |answer| field(answer, ID).map(u16::from_ne_bytes))?;
-        Ok(Self { id: *ids.first().ok_or(Errno::ENOENT)?, ..controller })
+        Socket::generic("IPVS").map(|(socket, id)| Self { socket, id })
     }
 
     fn message(&self, command: u8, flags: u16) -> Message {

@@ -2,6 +2,5 @@
 
 pub mod conntrack;
 pub mod link;
-mod socket;
 
-pub use socket::{APPEND, CREATE, DUMP, Message, Socket, attribute, string, tolerate};
+pub use network::netlink::{APPEND, CREATE, DUMP, Message, Socket, attribute, string, tolerate};

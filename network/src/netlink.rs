@@ -1,6 +1,7 @@
 //! Netlink's framing. The kernel answers within `send`, so nothing here waits.
 
 use std::io;
+use std::net::IpAddr;
 use std::os::fd::{AsRawFd, OwnedFd};
 
 use nix::errno::Errno;
@@ -10,6 +11,8 @@ use nix::sys::socket::{
 };
 
 const REQUEST: u16 = 1;
+pub const REPLACE: u16 = 0x100;
+pub const EXCLUSIVE: u16 = 0x200;
 pub const DUMP: u16 = 0x300;
 pub const CREATE: u16 = 0x400;
 pub const APPEND: u16 = 0x800;
@@ -36,6 +39,17 @@ impl Message {
 
     pub fn string(self, kind: u16, value: &str) -> Self {
         self.attribute(kind, |message| message.raw(value.as_bytes()).raw(&[0]))
+    }
+
+    pub fn number(self, kind: u16, value: u32) -> Self {
+        self.bytes(kind, &value.to_ne_bytes())
+    }
+
+    pub fn address(self, kind: u16, value: IpAddr) -> Self {
+        match value {
+            IpAddr::V4(value) => self.bytes(kind, &value.octets()),
+            IpAddr::V6(value) => self.bytes(kind, &value.octets()),
+        }
     }
 
     pub fn nested(self, kind: u16, fill: impl FnOnce(Self) -> Self) -> Self {
@@ -69,6 +83,20 @@ impl Socket {
     /// In the calling thread's network namespace.
     pub fn open(protocol: SockProtocol) -> io::Result<Self> {
         Ok(Self(socket(AddressFamily::Netlink, SockType::Raw, SockFlag::SOCK_CLOEXEC, protocol)?))
+    }
+
+    /// A socket of generic netlink, and the message type of a family. The kernel loads the family's module.
+    pub fn generic(family: &str) -> io::Result<(Self, u16)> {
+        const CONTROLLER: u16 = 16;
+        const GET_FAMILY: u8 = 3;
+        const ID: u16 = 1;
+        const NAME: u16 = 2;
+        let (socket, mut id) = (Self::open(SockProtocol::NetlinkGeneric)?, None);
+        let request = Message::new(CONTROLLER, 0, &[GET_FAMILY, 1, 0, 0]).string(NAME, family);
+        socket.exchange(&request.finish(), &mut |answer| {
+            id = answer.get(4..).and_then(|all| attribute(all, ID)?.try_into().ok());
+        })?;
+        Ok((socket, u16::from_ne_bytes(id.ok_or(Errno::ENOENT)?)))
     }
 
     /// Asks for room to send `size` bytes at once, and returns the room granted. Only the host's root gets
@@ -115,17 +143,35 @@ fn read(mut rest: &[u8], each: &mut dyn FnMut(&[u8])) -> io::Result<()> {
     Ok(())
 }
 
-/// The value of the first attribute of a kind.
-pub fn attribute(mut attributes: &[u8], kind: u16) -> Option<&[u8]> {
-    loop {
-        let [a, b, c, d] = *attributes.first_chunk()?;
+/// Kinds and values of a list of attributes.
+pub fn attributes(mut rest: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
+    std::iter::from_fn(move || {
+        let [a, b, c, d] = *rest.first_chunk()?;
         let length = usize::from(u16::from_ne_bytes([a, b]));
-        let value = attributes.get(4..length)?;
-        if u16::from_ne_bytes([c, d]) & TYPE_MASK == kind {
-            return Some(value);
-        }
-        attributes = attributes.get(length.next_multiple_of(4)..)?;
-    }
+        let value = rest.get(4..length)?;
+        rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
+        Some((u16::from_ne_bytes([c, d]) & TYPE_MASK, value))
+    })
+}
+
+/// The value of the first attribute of a kind.
+pub fn attribute(all: &[u8], kind: u16) -> Option<&[u8]> {
+    attributes(all).find_map(|(other, value)| (other == kind).then_some(value))
+}
+
+pub fn number(attributes: &[u8], kind: u16) -> Option<u32> {
+    attribute(attributes, kind)?.try_into().ok().map(u32::from_ne_bytes)
+}
+
+pub fn address(attributes: &[u8], kind: u16) -> Option<IpAddr> {
+    let bytes = attribute(attributes, kind)?;
+    let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+    v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+}
+
+/// The kernel's number for the family of an address.
+pub fn family(address: IpAddr) -> u8 {
+    (if address.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 }) as u8
 }
 
 pub fn string(attributes: &[u8], kind: u16) -> Option<&str> {
