@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use crate::certificates::Signing;
 use crate::clock::{Clock, SystemClock};
 
+#[derive(Clone)]
 pub struct Config {
     /// Makes the client for each controller's identity.
     pub connector: Connector,

@@ -26,6 +26,17 @@ pub enum Command {
     /// Prints `ready in …` and an `export KUBECONFIG=…` line once kubectl can use it. The data
     /// directory keeps everything: the same directory brings the same cluster back.
     Up(Box<up::Options>),
+    /// Run one of several servers: a member of the store, the control plane and a node
+    ///
+    /// The first founds the cluster, or goes on with the data directory of `up`. Others join with --server
+    /// and --token. Three servers, or two and a witness, survive the loss of one.
+    Server(Box<up::server::Arguments>),
+    /// Run a node that joins a cluster of servers, by a URL and a token
+    Agent(Box<up::server::agent::Arguments>),
+    /// Decide which of two servers goes on alone when they lose each other
+    ///
+    /// It stores no objects and has no keys of the cluster. Both servers name it with --witness.
+    Witness(up::server::witness::Arguments),
     /// Run one member of the store alone, with etcd's flags
     ///
     /// Also under the name `etcd`, by a link to this binary. `coracle store --help` lists every flag.

@@ -81,6 +81,9 @@ fn dispatch(cli: Cli) -> ExitCode {
     logging::start(&cli.log);
     let result = match cli.command {
         Command::Up(options) => up::run(*options),
+        Command::Server(arguments) => up::server::run(*arguments),
+        Command::Agent(arguments) => up::server::agent::run(*arguments),
+        Command::Witness(arguments) => up::server::witness::run(arguments),
         // Reached only if options precede the command, as in `coracle --log-level debug store`.
         Command::Store(_) => Err(exit::Usage(
             "put the options after `store`: it takes etcd's, which include --log-level and \

@@ -19,6 +19,7 @@ mod pods;
 mod readme;
 mod rootless;
 mod security;
+mod servers;
 mod services;
 mod streams;
 mod survival;

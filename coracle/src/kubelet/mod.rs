@@ -10,7 +10,8 @@ use clap::Parser;
 
 use crate::logging::LogOptions;
 
-pub use self::options::Options;
+pub use self::network::ranges;
+pub use self::options::{Options, label, taint};
 pub use self::run::run;
 pub use self::unsupported::refuse as refuse_unsupported;
 

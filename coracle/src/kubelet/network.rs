@@ -25,11 +25,11 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 pub async fn ranges(
     client: &Client,
     name: &str,
-    options: &Options,
+    taints: &[Value],
     kept: Option<Ipv4Net>,
 ) -> AssignedRanges {
     let mut ranges = AssignedRanges::default();
-    let reason = match timeout(RANGE_TIMEOUT, ask(client, name, options, kept, &mut ranges)).await {
+    let reason = match timeout(RANGE_TIMEOUT, ask(client, name, taints, kept, &mut ranges)).await {
         Ok(Ok(())) => return ranges,
         Ok(Err(error)) => error.to_string(),
         Err(_) => "is the controller manager allocating node CIDRs?".to_owned(),
@@ -43,7 +43,7 @@ pub async fn ranges(
 async fn ask(
     client: &Client,
     name: &str,
-    options: &Options,
+    taints: &[Value],
     kept: Option<Ipv4Net>,
     ranges: &mut AssignedRanges,
 ) -> kube::Result<()> {
@@ -57,7 +57,7 @@ async fn ask(
         if kept.as_ref().is_some_and(is_free) {
             return Ok(());
         }
-        create(client, name, options).await?;
+        create(client, name, taints).await?;
     }
     loop {
         let node = nodes.get(name).await?;
@@ -72,8 +72,8 @@ async fn ask(
 }
 
 /// Without a status, so that no pod comes before the kubelet runs. Taints can be set only now.
-async fn create(client: &Client, name: &str, options: &Options) -> kube::Result<()> {
-    let spec = json!({"taints": options.register_with_taints});
+async fn create(client: &Client, name: &str, taints: &[Value]) -> kube::Result<()> {
+    let spec = json!({"taints": taints});
     let node =
         json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "spec": spec});
     let request =

@@ -149,14 +149,14 @@ fn absolute(text: &str) -> Result<PathBuf, String> {
     std::path::absolute(text).map_err(|error| error.to_string())
 }
 
-fn label(text: &str) -> Result<(String, String), String> {
+pub fn label(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         _ => Err("a label such as tier=gold is expected".to_owned()),
     }
 }
 
-fn taint(text: &str) -> Result<Value, String> {
+pub fn taint(text: &str) -> Result<Value, String> {
     const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
     let expected =
         || format!("a taint such as key=value:NoSchedule is expected, with one of {EFFECTS:?}");

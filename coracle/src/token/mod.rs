@@ -2,7 +2,8 @@
 
 mod arguments;
 mod run;
-mod secret;
+pub mod secret;
 
 pub use arguments::Arguments;
 pub use run::run;
+pub use secret::Token;

@@ -21,6 +21,8 @@ pub struct Announcement<'a> {
     pub has_nodes: bool,
     /// True if the data outlives the process.
     pub persistent: bool,
+    /// The next steps on a server, instead of those for a new user.
+    pub invitation: Option<String>,
 }
 
 impl Announcement<'_> {
@@ -36,6 +38,9 @@ impl Announcement<'_> {
         let _ = writeln!(text, "export KUBECONFIG={}", self.kubeconfig.display());
         for note in &self.notes {
             let _ = writeln!(text, "note: {note}");
+        }
+        if let Some(invitation) = &self.invitation {
+            return text + invitation;
         }
         text.push_str("\nPaste the export line into another terminal, then try:\n");
         text.push_str(match self.has_nodes {
@@ -99,6 +104,7 @@ mod tests {
             notes: vec!["port 6443 is in use".to_owned()],
             has_nodes: true,
             persistent: false,
+            invitation: None,
         };
         let text = announcement.text();
         let lines: Vec<&str> = text.lines().collect();

@@ -13,13 +13,16 @@ const SERVICE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
 
 /// Serves DNS on a node with real containers, and returns what its kubelet tells pods. The server starts
 /// after the cluster is ready, which does not wait for it.
-pub fn start(group: &Group, cluster: &ControlPlane, node: &NodePlan) -> Option<ClusterDns> {
+pub fn start(group: &Group, cluster: &ControlPlane, node: &NodePlan, replicas: Option<dns::addon::Replicas>) -> Option<ClusterDns> {
     let pod_cidr = node.pod_cidr.parse().ok().filter(|_| !node.runtime.pretends())?;
+    let address = network::ipam::gateway(pod_cidr);
+    let alone = || tokio::sync::watch::channel(vec![(node.name.clone(), address)]).1;
     let config = dns::addon::Config {
         reader: (cluster.connector)(Identity::service_account("kube-system", "coredns")),
         writer: (cluster.connector)(Identity::new("system:apiserver", &["system:masters"])),
         node_name: node.name.clone(),
-        address: network::ipam::gateway(pod_cidr),
+        address,
+        replicas: replicas.unwrap_or_else(alone),
         service_address: SERVICE_ADDRESS,
         is_host_local: network::node_netns::is_separate(),
         open_socket: network::node_netns::open,

@@ -23,15 +23,13 @@ impl ClusterStore {
         if options.etcd.is_external() {
             return options.etcd.connect().await.map(Self::External);
         }
-        let config = store::Config {
-            data_dir: (!options.memory).then(|| data_dir.store()),
-            name: host_name(),
-            client_urls: urls.client.clone().into_iter().collect(),
-            peer_urls: urls.peer.clone().into_iter().collect(),
-            max_request_bytes: MAX_REQUEST_BYTES,
-            ..store::Config::default()
-        };
-        Embedded::open(config).await.map(Self::Member).context("cannot open the store")
+        let config = member_config(options, data_dir, urls.client.clone(), urls.peer.clone());
+        let store = Embedded::open(config).await.context("cannot open the store")?;
+        if !*store.ready().borrow() && store.logged_voters() != Some(vec![store.member_id()]) {
+            store.shutdown().await;
+            anyhow::bail!("{} belongs to one of several servers: start it with `coracle server`", data_dir.path().display());
+        }
+        Ok(Self::Member(store))
     }
 
     pub fn shared(&self) -> Arc<dyn Store> {
@@ -56,5 +54,16 @@ impl ClusterStore {
         if let Self::Member(store) = self {
             store.shutdown().await;
         }
+    }
+}
+
+pub fn member_config(options: &Options, data_dir: &DataDir, client_url: Option<String>, peer_url: Option<String>) -> store::Config {
+    store::Config {
+        data_dir: (!options.memory).then(|| data_dir.store()),
+        name: host_name(),
+        client_urls: client_url.into_iter().collect(),
+        peer_urls: peer_url.into_iter().collect(),
+        max_request_bytes: MAX_REQUEST_BYTES,
+        ..store::Config::default()
     }
 }

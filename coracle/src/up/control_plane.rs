@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use anyhow::Context;
+use api::Identity;
 use apiserver::ApiServer;
 use certs::LiveTokenKeys;
 use certs::rotation::Expiry;
@@ -22,6 +23,7 @@ use super::cluster_store::ClusterStore;
 use super::data_dir::DataDir;
 use super::listeners::EtcdListeners;
 use super::rotation::PkiStatus;
+use super::server::{Work, lead};
 use super::tls::Tls;
 use crate::insecure_port;
 
@@ -37,7 +39,9 @@ pub fn first_service_address() -> Option<IpAddr> {
 pub struct Sockets {
     /// Address at which other hosts reach this one.
     pub node_address: IpAddr,
-    pub apiserver: TcpListener,
+    pub port: u16,
+    /// `None` for a server, which opens and closes the port itself.
+    pub apiserver: Option<TcpListener>,
     pub insecure: Option<TcpListener>,
     pub etcd: Option<EtcdListeners>,
 }
@@ -52,11 +56,11 @@ pub struct ControlPlane {
     pub ready: CancellationToken,
     /// Range of all pods, for the controller manager.
     pub cluster_cidr: watch::Sender<Option<Ipv4Net>>,
-    apiserver: Arc<ApiServer>,
-    store: ClusterStore,
+    pub(super) apiserver: Arc<ApiServer>,
+    pub(super) store: ClusterStore,
     /// Controllers and scheduler, which stop before the listeners.
     components: Group,
-    listeners: Group,
+    pub(super) listeners: Group,
 }
 
 impl ControlPlane {
@@ -68,8 +72,7 @@ impl ControlPlane {
         tls: &Tls,
         pki: PkiStatus,
     ) -> anyhow::Result<Self> {
-        let Sockets { node_address, apiserver: listener, insecure, etcd } = sockets;
-        let port = listener.local_addr()?.port();
+        let Sockets { node_address, port, apiserver: listener, insecure, etcd } = sockets;
         let prefix = &options.etcd.etcd_prefix;
         let config = apiserver::Config {
             plugins: options.admission.chosen()?,
@@ -77,6 +80,7 @@ impl ControlPlane {
             kubelet_client_tls: Some(tls.kubelet_client.clone()),
             proxy_client_tls: Some(tls.proxy_client.clone()),
             resource_metrics: !matches!(options.runtime, RuntimeKind::Hollow | RuntimeKind::None),
+            shares_store: options.host.is_server,
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
             certificate_ends: Some(certificate_ends(pki.endings)),
             ..apiserver::Config::new(
@@ -89,20 +93,29 @@ impl ControlPlane {
         let connector = client::connector(apiserver.router());
 
         let components = Group::default();
-        let mut controllers = controller_manager::Config::new(connector.clone());
-        let cluster_cidr = controllers.cluster_cidr.clone();
-        controllers.root_ca = Some(pki.roots);
-        controllers.signing = Some(controller_manager::Signing {
-            authority: Arc::new(FilesAuthority::new(&data_dir.pki())),
-            duration: options.cluster_signing_duration,
-        });
-        controllers.local_volumes = options.workloads.local_volumes(data_dir);
+        let cluster_cidr = watch::Sender::default();
+        let start = |name: &'static str, work: Work| match options.host.is_server {
+            true => {
+                let client = connector(Identity::new(format!("system:{name}"), &["system:authenticated"]));
+                components.spawn(lead(client, name, work, components.token()));
+            }
+            false => components.spawn(work(components.token())),
+        };
         if !options.workloads.no_controller_manager {
-            components.spawn(controller_manager::run(controllers, components.token()));
+            let mut controllers = controller_manager::Config::new(connector.clone());
+            controllers.cluster_cidr = cluster_cidr.clone();
+            controllers.root_ca = Some(pki.roots);
+            controllers.signing = Some(controller_manager::Signing {
+                authority: Arc::new(FilesAuthority::new(&data_dir.pki())),
+                duration: options.cluster_signing_duration,
+            });
+            // A server's provisioner stays with its data, wherever the Lease goes.
+            controllers.local_volumes = options.workloads.local_volumes(data_dir).filter(|_| !options.host.is_server);
+            start("kube-controller-manager", Box::new(move |stop| Box::pin(controller_manager::run(controllers.clone(), stop))));
         }
         if !options.workloads.no_scheduler {
-            let scheduler = scheduler::Config::new(connector.clone());
-            components.spawn(scheduler::run(scheduler, components.token()));
+            let connector = connector.clone();
+            start("kube-scheduler", Box::new(move |stop| Box::pin(scheduler::run(scheduler::Config::new(connector.clone()), stop))));
         }
 
         let listeners = Group::default();
@@ -125,8 +138,13 @@ impl ControlPlane {
             components,
             listeners,
         };
-        started.serve_on(listener, tls);
+        if let Some(listener) = listener { started.serve_on(listener, tls); }
         Ok(started)
+    }
+
+    /// A client with all rights.
+    pub fn admin(&self) -> kube::Client {
+        (self.connector)(Identity::new("system:apiserver", &["system:masters"]))
     }
 
     /// Serves the API on a listener.
@@ -148,7 +166,7 @@ impl ControlPlane {
     }
 }
 
-fn serve_etcd(group: &Group, listeners: EtcdListeners, store: &Arc<Embedded>, tls: &Tls) {
+pub fn serve_etcd(group: &Group, listeners: EtcdListeners, store: &Arc<Embedded>, tls: &Tls) {
     let (clients, peers) = (tls.etcd_clients.clone(), tls.etcd_peers.clone());
     group.spawn(store::server::serve_clients(
         store.clone(),

@@ -17,6 +17,8 @@ use crate::clean::Reaper;
 const FORMAT_FILE: &str = "format";
 const FORMAT: &str = "coracle data directory, layout 1\n";
 const LOCK_FILE: &str = "lock";
+/// File that marks the directory of an agent.
+pub const AGENT_KUBECONFIG: &str = "bootstrap.kubeconfig";
 /// File that marks a directory which is removed with its cluster.
 const TEMPORARY_FILE: &str = "temporary";
 /// Entries allowed before the first start: the lock of a process that was killed early, a restored store,
@@ -46,9 +48,10 @@ impl DataDir {
         };
         let path = std::path::absolute(&path)
             .with_context(|| format!("cannot use data directory {}", path.display()))?;
-        prepare(&path)?;
-        let lock = lock(&path)?;
-        check_format(&path)?;
+        if path.join(AGENT_KUBECONFIG).exists() && !store_path(&path).exists() {
+            bail!("{} belongs to `coracle agent`; choose another --data-dir", path.display());
+        }
+        let lock = claim(&path)?;
         let marker = path.join(TEMPORARY_FILE);
         let reaper = match temporary {
             Some(temporary) => {
@@ -107,6 +110,14 @@ impl DataDir {
     pub fn close_at_exit(self) {
         std::mem::forget(self.lock);
     }
+}
+
+/// Creates the data directory `path` if it is missing, marks it, and returns its lock.
+pub fn claim(path: &Path) -> anyhow::Result<File> {
+    prepare(path)?;
+    let lock = lock(path)?;
+    check_format(path)?;
+    Ok(lock)
 }
 
 /// True if the data directory `path` is to be removed with its cluster.

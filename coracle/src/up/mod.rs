@@ -17,6 +17,7 @@ mod pod_network;
 mod ready;
 mod rotation;
 mod run_file;
+pub mod server;
 pub mod services;
 mod signals;
 mod sudo_user;
@@ -28,10 +29,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::Context;
-use api::Identity;
 use certs::HostNames;
 use certs::cluster::Settings;
 use client::{EventRecorder, EventType};
+use futures::future::OptionFuture;
 
 use self::announce::Announcement;
 use self::cluster_store::ClusterStore;
@@ -39,8 +40,9 @@ use self::control_plane::ControlPlane;
 use self::data_dir::DataDir;
 use self::listeners::Listeners;
 use self::node::Nodes;
-use self::rotation::Rotation;
+use self::rotation::{PkiStatus, Rotation};
 use self::run_file::RunFile;
+use self::server::Server;
 use self::tls::Tls;
 use crate::rootless;
 
@@ -66,12 +68,7 @@ pub fn run(options: Options) -> anyhow::Result<()> {
     options.check()?;
     let data_dir = DataDir::open(&options)?;
     rootless::enter(&options, &data_dir.runtime());
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build()
-        .context("cannot start the async runtime")?;
-    let result = runtime.block_on(serve(&options, &data_dir, started));
-    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+    let result = run_in(&options, &data_dir, None, started);
     if result.as_ref().is_err_and(|error| error.is::<StoppedAtOnce>()) {
         data_dir.close_at_exit();
         return result;
@@ -79,18 +76,31 @@ pub fn run(options: Options) -> anyhow::Result<()> {
     data_dir.close().and(result)
 }
 
+fn run_in(options: &Options, data_dir: &DataDir, server: Option<&Server>, started: Instant) -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()
+        .context("cannot start the async runtime")?;
+    let result = runtime.block_on(serve(options, data_dir, server, started));
+    if let Some(server) = server {
+        runtime.block_on(server.close());
+    }
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+    result
+}
+
 /// The end of a cluster that did not wait for its parts.
 #[derive(Debug, thiserror::Error)]
 #[error("stopped at once by a second {0}")]
 struct StoppedAtOnce(StopSignal);
 
-async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyhow::Result<()> {
+async fn serve(options: &Options, data_dir: &DataDir, server: Option<&Server<'_>>, started: Instant) -> anyhow::Result<()> {
     // Installed first: Ctrl-C during the start must also stop in order.
     let mut signals = signals::Signals::install()?;
     let listeners = Listeners::bind(options).await?;
     let mut services = services::Services::bind(options).await?;
     let mut notes = listeners.notes.clone();
-    let node_address = advertised_address(options.bind_address);
+    let node_address = options.node_address();
     let urls = Urls::of(&listeners)?;
     let kubeconfig_copy = KubeconfigCopy::for_sudo_user(data_dir.path());
     let pki = rotation::PkiConfig {
@@ -101,25 +111,31 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
         kubeconfig_copy: kubeconfig_copy.clone(),
         server: urls.apiserver.clone(),
     };
-    let rotation = tokio::task::spawn_blocking(move || Rotation::start(pki));
-    let opening = ClusterStore::open(options, data_dir, &urls);
-    let store = if options.etcd.is_external() {
-        // It may keep us waiting.
-        tokio::select! {
-            store = opening => store?,
-            signal = signals.next() => anyhow::bail!("stopped by {signal} before it was ready"),
+    let Listeners { apiserver, kubelet, insecure, mut etcd, .. } = listeners;
+    let port = apiserver.local_addr()?.port();
+    let apiserver = server.is_none().then_some(apiserver);
+    let (store, (rotation, pki_status, tls)) = match server {
+        Some(server) => {
+            signals.or_stop(Box::pin(server.fetch_keys())).await?;
+            let (rotation, status, tls) = start_pki(pki).await?;
+            let opening = Box::pin(server.open_store(port, etcd.take(), &tls));
+            (signals.or_stop(opening).await?, (rotation, status, tls))
         }
-    } else {
-        opening.await?
+        None => {
+            let (pki, opening) = (start_pki(pki), ClusterStore::open(options, data_dir, &urls));
+            // An external one may keep us waiting.
+            let store = if options.etcd.is_external() { signals.or_stop(opening).await } else { opening.await };
+            (store?, pki.await?)
+        }
     };
-    let rotation = rotation.await.context("the creation of certificates was interrupted")?;
-    let (rotation, pki_status) = rotation.context("cannot prepare the certificates")?;
-    let tls = Arc::new(Tls::open(&data_dir.pki()).context("cannot use the certificates")?);
 
-    let Listeners { apiserver, kubelet, insecure, etcd, .. } = listeners;
-    let sockets = control_plane::Sockets { node_address, apiserver, insecure, etcd };
+    let sockets = control_plane::Sockets { node_address, port, apiserver, insecure, etcd };
     let cluster =
         ControlPlane::start(options, data_dir, sockets, store.clone(), &tls, pki_status).await?;
+    let options = match server {
+        Some(server) => &signals.or_stop(server.node_options(&cluster)).await?,
+        None => options,
+    };
     let nodes = Nodes::start(options, data_dir, &cluster, kubelet, &tls).await?;
     if nodes.run_containers() {
         services.attach(&data_dir.runtime(), &cluster, &tls).await;
@@ -133,7 +149,9 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
         notes.push(note);
     }
     notes.extend(nodes.note());
-    if nodes.run_containers() {
+    if let Some(server) = server {
+        signals.or_stop(Box::pin(server.serve(options, &cluster, &nodes, &tls))).await?;
+    } else if nodes.run_containers() {
         options.workloads.install_class(data_dir, &cluster, &maintenance);
     }
     maintain_pki(&maintenance, rotation, &tls, events);
@@ -153,6 +171,7 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
                 notes,
                 has_nodes: nodes.names().next().is_some(),
                 persistent: options.etcd.is_external() || !options.ephemeral && !options.memory,
+                invitation: server.map(|server| server.invitation(&cluster)),
             };
             services.start(&cluster);
             announcement.print();
@@ -162,6 +181,7 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
                     tracing::info!("received {signal}: stopping; repeat it to stop at once");
                     Ok(())
                 }
+                Some(()) = OptionFuture::from(server.map(Server::removed)) => Ok(()),
                 failure = cluster.failed() => Err(failure),
             }
         }
@@ -169,9 +189,15 @@ async fn serve(options: &Options, data_dir: &DataDir, started: Instant) -> anyho
     };
     let stop = async {
         maintenance.stop().await;
-        services.stop().await;
-        nodes.stop().await;
-        pod_network::forget(&data_dir.runtime()).await;
+        OptionFuture::from(server.map(Server::withdraw)).await;
+        if server.is_none_or(Server::is_removed) {
+            services.stop().await;
+            nodes.stop().await;
+            pod_network::forget(&data_dir.runtime()).await;
+        } else {
+            services.detach().await;
+            nodes.detach().await;
+        }
         cluster.stop().await;
         store.shutdown().await;
     };
@@ -221,14 +247,25 @@ fn settings(options: &Options) -> Settings {
         key_algorithm: options.key_algorithm,
         leaf_lifetime: span(options.cert_lifetime),
         authority_lifetime: span(options.ca_lifetime),
+        api_names: options.host.api_names.clone(),
+        shares_authorities: options.host.is_server,
         ..Settings::default()
     }
 }
 
 /// Records events of the cluster as a whole.
 fn event_recorder(cluster: &ControlPlane, group: &Group) -> EventRecorder {
-    let client = (cluster.connector)(Identity::new("system:apiserver", &["system:masters"]));
-    EventRecorder::start(client, "coracle", &node::host_name(), group.token())
+    EventRecorder::start(cluster.admin(), "coracle", &node::host_name(), group.token())
+}
+
+/// Completes the PKI on another thread, which begins before the result is awaited.
+fn start_pki(config: rotation::PkiConfig) -> impl Future<Output = anyhow::Result<(Rotation, PkiStatus, Arc<Tls>)>> {
+    let preparing = tokio::task::spawn_blocking(move || {
+        let pki = config.pki.clone();
+        let (rotation, status) = Rotation::start(config).context("cannot prepare the certificates")?;
+        Ok((rotation, status, Arc::new(Tls::open(&pki).context("cannot use the certificates")?)))
+    });
+    async { preparing.await.context("the creation of certificates was interrupted")? }
 }
 
 /// Starts the tasks that renew certificates and follow the revocation lists.

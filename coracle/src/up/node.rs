@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::Context;
 use ipnet::Ipv4Net;
@@ -25,8 +25,18 @@ use crate::rootless;
 /// Address range of simulated pods. It is never routed, so any private range works.
 const HOLLOW_NETWORK: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 128, 0, 0), 10);
 
+static GIVEN_NAME: OnceLock<String> = OnceLock::new();
+
+/// Fixes [`host_name`] for the life of the process.
+pub fn set_host_name(name: &str) {
+    GIVEN_NAME.get_or_init(|| name.to_owned());
+}
+
 /// This host's name as a valid node name: RFC 1123, lower case.
 pub fn host_name() -> String {
+    if let Some(name) = GIVEN_NAME.get() {
+        return name.clone();
+    }
     let name = nix::unistd::gethostname().unwrap_or_default();
     node_name(&name.to_string_lossy())
 }
@@ -83,7 +93,9 @@ impl Nodes {
                 port,
             );
             config.pod_cidr = plan.pod_cidr.clone();
-            config.cluster_dns = super::cluster_dns::start(&kubelets, cluster, plan);
+            config.cluster_dns = super::cluster_dns::start(&kubelets, cluster, plan, options.host.dns_replicas.clone());
+            config.labels.extend(options.host.labels.clone());
+            config.taints.clone_from(&options.host.taints);
             let kubelet = Kubelet::new(config);
             let handle = kubelet.handle();
             layouts.push(handle.layout.clone());
@@ -124,10 +136,15 @@ impl Nodes {
         (self.run_containers() && rootless::is_entered()).then(announce::rootless_note)
     }
 
-    /// Stops kubelets first, so that none restarts what its runtime ends; unmounts volumes last.
-    pub async fn stop(self) {
+    /// Stops the kubelets and leaves the pods to the next start.
+    pub async fn detach(&self) {
         self.kubelets.stop().await;
         self.server.stop().await;
+    }
+
+    /// Stops kubelets first, so that none restarts what its runtime ends; unmounts volumes last.
+    pub async fn stop(self) {
+        self.detach().await;
         for runtime in self.runtimes {
             if let Err(error) = runtime.shutdown().await {
                 tracing::error!(%error, "cannot stop all pods");
@@ -172,9 +189,13 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
         RuntimeKind::Containers => {
             // The first node of its cluster has no others to respect.
             let ranges = AssignedRanges { cluster: options.cluster_cidr, ..Default::default() };
+            let ranges = options.host.ranges.clone().unwrap_or(ranges);
             Ok(vec![containers_node(&data_dir.runtime(), &ranges, &options.network).await?])
         }
-        RuntimeKind::Hollow => Ok(hollow_nodes(options.nodes)),
+        RuntimeKind::Hollow => Ok(match options.host.ranges.as_ref().and_then(|ranges| ranges.own) {
+            Some(range) => vec![hollow_node(host_name(), range)],
+            None => hollow_nodes(options.nodes),
+        }),
         kind @ (RuntimeKind::Auto | RuntimeKind::Cri) => {
             anyhow::bail!("runtime {kind} is not supported here")
         }
@@ -226,12 +247,16 @@ fn hollow_nodes(count: u32) -> Vec<NodePlan> {
     let ranges = all.subnets(24).into_iter().flatten();
     (0..count)
         .zip(ranges)
-        .map(|(number, range)| NodePlan {
-            name: if count == 1 { host_name() } else { format!("hollow-{}", number + 1) },
-            runtime: Arc::new(Hollow::new(range.network(), range.prefix_len())),
-            pod_cidr: range.to_string(),
+        .map(|(number, range)| {
+            let name = if count == 1 { host_name() } else { format!("hollow-{}", number + 1) };
+            hollow_node(name, range)
         })
         .collect()
+}
+
+fn hollow_node(name: String, range: Ipv4Net) -> NodePlan {
+    let runtime = Arc::new(Hollow::new(range.network(), range.prefix_len()));
+    NodePlan { name, runtime, pod_cidr: range.to_string() }
 }
 
 #[cfg(test)]

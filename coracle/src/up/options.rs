@@ -89,9 +89,16 @@ pub struct Options {
     /// Encrypt Secrets in the store from now on, with a key in <data-dir>/pki/encryption.yaml
     #[arg(long, conflicts_with = "encryption_provider_config")]
     pub encrypt_secrets: bool,
+    #[arg(skip)]
+    pub host: super::server::Host,
 }
 
 impl Options {
+    /// Address at which other hosts reach this one.
+    pub fn node_address(&self) -> IpAddr {
+        self.host.address.unwrap_or_else(|| super::advertised_address(self.bind_address))
+    }
+
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
         self.admission.chosen()?;

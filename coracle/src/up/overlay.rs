@@ -111,11 +111,14 @@ pub fn start(
     let (flags, address, stop) = (options.network.clone(), cluster.node_address, group.token());
     // Thousands of simulated nodes are not worth another cache of them.
     let expects_hosts = plans.len() <= 1 && flags.cni_conf_dir.is_none();
+    let is_first = own.is_none() || options.host.ranges.is_none();
     group.spawn(async move {
         stop.run_until_cancelled(ready.cancelled()).await?;
         ranges.send_replace(Some(range));
         let admin = expects_hosts.then(|| connector(Identity::new("system:apiserver", &["system:masters"])))?;
-        stop.run_until_cancelled(bootstrap::second_node(&admin, own.clone())).await?;
+        if is_first {
+            stop.run_until_cancelled(bootstrap::second_node(&admin, own.clone())).await?;
+        }
         if let Err(error) = stop.run_until_cancelled(bootstrap::create_config_map(&admin, range)).await? {
             tracing::warn!(%error, "cannot create the ConfigMap kube-flannel-cfg; nodes use vxlan without it");
         }

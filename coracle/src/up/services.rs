@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::control_plane::{ControlPlane, Group, SERVICE_CIDR};
 use super::tls::Tls;
-use super::{Options, PodNetwork, advertised_address, host_name};
+use super::{Options, PodNetwork, host_name};
 use crate::exit::Usage;
 use crate::rootless;
 
@@ -31,7 +31,7 @@ pub struct ServiceOptions {
     load_balancer_pool: Option<load_balancer::Pool>,
     /// Serve Ingress objects
     #[arg(long)]
-    ingress: bool,
+    pub ingress: bool,
     /// Port of Ingresses for HTTP
     #[arg(long, value_name = "P", default_value = "80", requires = "ingress")]
     ingress_http_port: std::num::NonZeroU16,
@@ -62,7 +62,7 @@ impl Services {
             true => Some(ingress::Listeners {
                 http: bind(options.ingress_http_port.get(), "--ingress-http-port").await?,
                 https: bind(options.ingress_https_port.get(), "--ingress-https-port").await?,
-                address: advertised_address(bind_address),
+                address: all.host.vip.unwrap_or_else(|| all.node_address()),
             }),
         };
         Ok(Self { options, bind_address, ingress, embedding: None, tasks: Group::default() })
@@ -132,6 +132,11 @@ impl Services {
             ));
         }
         tasks.spawn(proxy::policy::run(controller, notices, embedding, tasks.token()));
+    }
+
+    /// Leaves the rules in place, for pods that go on running.
+    pub async fn detach(self) {
+        self.tasks.stop().await;
     }
 
     /// Before the node stops: the bridge tells which rules are this cluster's.

@@ -67,6 +67,13 @@ impl Tls {
     }
 }
 
+/// Client configuration of the store for its peers.
+pub fn peer_client(pki: &Path) -> Result<LiveClient, Error> {
+    let trust = Trust::Authorities(Authorities::Signers(authority(pki, AuthorityKind::Etcd)));
+    let pair = Some(files(pki, "etcd/peer"));
+    Ok(ClientConfigFiles::open("calls to peers", pair, trust, Protocol::default())?.into())
+}
+
 fn authority(pki: &Path, kind: AuthorityKind) -> std::path::PathBuf {
     pki.join(format!("{}.crt", kind.path()))
 }

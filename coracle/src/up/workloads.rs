@@ -1,7 +1,7 @@
 //! The choice of controllers, scheduler and volume provisioner in `coracle up`.
 
-use api::Identity;
 use controller_manager::LocalVolumes;
+use tokio_util::sync::CancellationToken;
 
 use super::control_plane::{ControlPlane, Group};
 use super::data_dir::DataDir;
@@ -30,12 +30,12 @@ impl Workloads {
     /// In the background: a claim that comes first gets the class afterwards.
     pub fn install_class(self, data_dir: &DataDir, cluster: &ControlPlane, group: &Group) {
         let Some(volumes) = self.local_volumes(data_dir) else { return };
-        let admin = (cluster.connector)(Identity::new("system:apiserver", &["system:masters"]));
-        let token = group.token();
-        group.spawn(async move {
-            if let Some(Err(error)) = token.run_until_cancelled(volumes.install_class(&admin)).await {
-                tracing::warn!(%error, "cannot create the StorageClass; the next start tries again");
-            }
-        });
+        group.spawn(install_class(volumes, cluster.admin(), group.token()));
+    }
+}
+
+pub async fn install_class(volumes: LocalVolumes, admin: kube::Client, stop: CancellationToken) {
+    if let Some(Err(error)) = stop.run_until_cancelled(volumes.install_class(&admin)).await {
+        tracing::warn!(%error, "cannot create the StorageClass; the next start tries again");
     }
 }

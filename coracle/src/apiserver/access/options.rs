@@ -27,7 +27,7 @@ pub struct AccessOptions {
     audit: Box<AuditOptions>,
     /// EncryptionConfiguration: the resources that are encrypted in the store, and their keys
     #[arg(long, value_name = "FILE")]
-    encryption_provider_config: Option<PathBuf>,
+    pub encryption_provider_config: Option<PathBuf>,
     /// Read the EncryptionConfiguration again when it changes
     #[arg(long, value_name = "BOOL", hide_short_help = true, action = ArgAction::Set, num_args = 0..=1)]
     #[arg(default_value = "false", default_missing_value = "true")]

@@ -1,0 +1,93 @@
+//! `coracle agent`: `coracle kubelet` with a data directory, which joins by a URL and a token.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{bail, ensure};
+use certs::{Credentials, Kubeconfig};
+
+use super::join;
+use super::options::{node_name, server_url};
+use super::token::TokenFlags;
+use crate::exit::Usage;
+use crate::kubelet;
+use crate::up::data_dir::{self, AGENT_KUBECONFIG};
+use crate::up::{default_data_dir, host_name};
+
+const NAME_FILE: &str = "node-name";
+
+#[derive(Debug, clap::Args)]
+#[command(mut_args(for_agent))]
+pub struct Arguments {
+    /// Any server of the cluster; the agent learns of the others. Needed at the first start
+    #[arg(long, value_name = "URL", value_parser = server_url)]
+    server: Option<String>,
+    #[command(flatten)]
+    token: TokenFlags,
+    /// Data directory of the node [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
+    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
+    data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    kubelet: kubelet::Options,
+}
+
+/// Gives the kubelet's flags the names of `coracle server`, and withdraws those that `--data-dir` decides.
+fn for_agent(flag: clap::Arg) -> clap::Arg {
+    const UNSET: &str = "\0";
+    let withdrawn = |text: &str| (text == UNSET).then(PathBuf::new).ok_or("an agent keeps this in --data-dir; `coracle kubelet` has the flag");
+    match flag.get_id().as_str() {
+        "kubeconfig" | "bootstrap_kubeconfig" | "root_dir" => flag.required(false).hide(true).default_value(UNSET).value_parser(withdrawn),
+        "hostname_override" => flag.long("node-name").alias("hostname-override").value_parser(node_name),
+        "register_with_taints" => flag.long("node-taints").alias("register-with-taints"),
+        _ => flag,
+    }
+}
+
+pub fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let Arguments { server, token, data_dir, kubelet: mut options } = arguments;
+    let path = std::path::absolute(data_dir.map_or_else(default_data_dir, Ok)?)?;
+    ensure!(!path.join("admin.kubeconfig").exists(), "{} belongs to a server, which is a node already; choose another --data-dir", path.display());
+    let _lock = data_dir::claim(&path)?;
+    let (bootstrap, kubeconfig) = (path.join(AGENT_KUBECONFIG), path.join("kubelet.kubeconfig"));
+    let has_joined = kubeconfig.exists();
+    options.hostname_override = Some(name(&path, options.hostname_override.take(), has_joined)?);
+    if !has_joined {
+        let (Some(server), Some(token)) = (server, token.read()?) else {
+            bail!(Usage("the first start needs --server, and --token or --token-file: the file agent-token of a server".to_owned()));
+        };
+        let (token, servers) = (token.for_agents(), [server]);
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let authorities = runtime.block_on(join::retry(&servers, async |server| join::discover(server, &token).await))?;
+        let file = Kubeconfig {
+            cluster: "coracle", user: "bootstrap", context: "bootstrap", server: &servers[0], authorities: &authorities,
+            credentials: Credentials::Token(&token.secret),
+        };
+        certs::write_private(&bootstrap, file.render().as_bytes())?;
+    } else if let Some(server) = server {
+        redirect(&kubeconfig, &server)?;
+        redirect(&bootstrap, &server)?;
+    }
+    (options.kubeconfig, options.bootstrap_kubeconfig, options.root_dir) = (kubeconfig, Some(bootstrap), path);
+    kubelet::run(&options)
+}
+
+/// The node's name. It is in the certificate, so it stays once the node has joined.
+fn name(data_dir: &Path, given: Option<String>, has_joined: bool) -> anyhow::Result<String> {
+    let path = data_dir.join(NAME_FILE);
+    if has_joined {
+        let kept = textfile::read(&path)?.trim().to_owned();
+        ensure!(given.is_none_or(|name| name == kept), "this node has joined as {kept}: leave out --node-name");
+        return Ok(kept);
+    }
+    let name = given.unwrap_or_else(host_name);
+    certs::write_public(&path, name.as_bytes())?;
+    Ok(name)
+}
+
+/// Follows a new `--server`, as after a restore on other hosts. The authority stays.
+fn redirect(kubeconfig: &Path, server: &str) -> anyhow::Result<()> {
+    let former = client::https::Kubeconfig::read(kubeconfig)?.server;
+    if former != server {
+        certs::write_private(kubeconfig, textfile::read(kubeconfig)?.replace(&former, server).as_bytes())?;
+    }
+    Ok(())
+}

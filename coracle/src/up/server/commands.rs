@@ -1,0 +1,148 @@
+//! `coracle server` and its commands.
+
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use anyhow::{Context, bail, ensure};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use client::https::{Credentials, Kubeconfig};
+use serde_json::{Value, json};
+use store::Embedded;
+
+use super::options::{Arguments, ClusterFlags, Command};
+use super::protocol::{Listed, call};
+use super::roster::Roster;
+use super::state::State;
+use super::{Server, member, witness};
+use crate::up::data_dir::DataDir;
+use crate::up::{default_data_dir, lock_data_dir, run_in, store_path};
+
+pub fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let Arguments { command, flags, up: mut options } = arguments;
+    if let Some(command) = command {
+        return tokio::runtime::Runtime::new()?.block_on(perform(command));
+    }
+    let started = Instant::now();
+    flags.apply(&mut options)?;
+    let data_dir = DataDir::open(&options)?;
+    let server = Server::new(flags, &options, &data_dir)?;
+    let result = run_in(&options, &data_dir, Some(&server), started);
+    if server.is_outvoted() {
+        return witness::join_again(data_dir.path());
+    }
+    if !server.is_removed() {
+        return result;
+    }
+    State::update(data_dir.path(), |state| state.is_removed = true)?;
+    let path = data_dir.path().display();
+    tracing::warn!("this server was removed from its cluster; run `coracle clean --data-dir {path}` and delete the directory, which has the cluster's keys");
+    Ok(())
+}
+
+async fn perform(command: Command) -> anyhow::Result<()> {
+    match command {
+        Command::List { output, cluster } => {
+            let (_, servers) = list(&cluster).await?;
+            println!("{}", if output == "json" { serde_json::to_string_pretty(&servers)? } else { table(&servers) });
+            Ok(())
+        }
+        Command::Remove { name, cluster } => remove(&cluster, &name).await,
+        Command::Leave(cluster) => remove(&cluster, &own_name(&directory(&cluster.data_dir)?)?).await,
+        Command::Kubeconfig(cluster) => {
+            let (admin, servers) = list(&cluster).await?;
+            println!("{:#}", kubeconfig(&admin, &servers)?);
+            Ok(())
+        }
+        Command::Recover { data_dir } => recover(&directory(&data_dir)?).await,
+    }
+}
+
+fn directory(given: &Option<PathBuf>) -> anyhow::Result<PathBuf> {
+    given.clone().map_or_else(default_data_dir, Ok)
+}
+
+fn own_name(data_dir: &Path) -> anyhow::Result<String> {
+    let name = State::read(data_dir)?.name;
+    ensure!(!name.is_empty(), "{} is no server's directory; name one with --data-dir", data_dir.display());
+    Ok(name)
+}
+
+/// Asks the kubeconfig's server, then the others that the data directory knows.
+async fn list(cluster: &ClusterFlags) -> anyhow::Result<(Kubeconfig, Vec<Listed>)> {
+    let (path, others) = match &cluster.kubeconfig {
+        Some(path) => (path.clone(), Vec::new()),
+        None => {
+            let data_dir = directory(&cluster.data_dir)?;
+            own_name(&data_dir)?;
+            (data_dir.join("admin.kubeconfig"), State::read(&data_dir)?.others)
+        }
+    };
+    let (mut admin, mut failures) = (Kubeconfig::read(&path)?, Vec::new());
+    for server in [admin.server.clone()].into_iter().chain(others) {
+        admin.server = server;
+        match call(&admin.client("coracle")?, "GET", "servers", Vec::new()).await {
+            Ok(answer) => return Ok((admin, serde_json::from_str(&answer)?)),
+            Err(error) => failures.push(format!("{}: {error:#}", admin.server)),
+        }
+    }
+    bail!("cannot list the servers (one without a quorum closes its port): {}", failures.join("; "))
+}
+
+/// Another server does it, because a removed one cannot finish.
+async fn remove(cluster: &ClusterFlags, name: &str) -> anyhow::Result<()> {
+    let (mut admin, servers) = list(cluster).await?;
+    let others = servers.into_iter().filter(|server| server.serving && server.name != name);
+    let other = others.min_by_key(|server| server.role != "leader");
+    admin.server = other.with_context(|| format!("{name} is the only server that serves; join another first"))?.url;
+    let client = admin.client("coracle")?;
+    let removed = call(&client, "DELETE", &format!("servers/{name}"), Vec::new()).await;
+    removed.with_context(|| format!("cannot remove {name}"))?;
+    println!("server {name} removed");
+    Ok(())
+}
+
+async fn recover(data_dir: &Path) -> anyhow::Result<()> {
+    let name = own_name(data_dir)?;
+    let _lock = lock_data_dir(data_dir)?;
+    ensure!(Embedded::exists_in(&store_path(data_dir)), "{} has no store to recover", data_dir.display());
+    let store = member::open_alone(data_dir, &name).await?;
+    let forgotten = Roster(store.clone()).keep_only(&name).await;
+    store.shutdown().await;
+    forgotten?;
+    State::update(data_dir, |state| (state.others, state.is_removed) = (Vec::new(), false))?;
+    println!("{name} is the only server now; start it, and join the others with empty data directories");
+    Ok(())
+}
+
+fn table(servers: &[Listed]) -> String {
+    let mut table = comfy_table::Table::new();
+    table.load_preset(comfy_table::presets::NOTHING).set_header(["NAME", "URL", "STORE", "API"]);
+    for Listed { name, url, role, serving, .. } in servers {
+        table.add_row([name.as_str(), url, role, if *serving { "serving" } else { "down" }]);
+    }
+    table.trim_fmt()
+}
+
+/// The current context leads to the virtual address, or else to the oldest server that serves.
+fn kubeconfig(admin: &Kubeconfig, servers: &[Listed]) -> anyhow::Result<Value> {
+    let Credentials::Inline(pair) = &admin.credentials else {
+        bail!("--kubeconfig must have client-certificate-data and client-key-data");
+    };
+    let first = servers.iter().find(|server| server.serving).context("no server serves")?;
+    let mut address: std::net::SocketAddr = first.url.trim_start_matches("https://").parse()?;
+    address.set_ip(first.vip.unwrap_or(address.ip()));
+    let each = servers.iter().filter(|server| !server.url.is_empty());
+    let each = each.map(|server| (format!("coracle-{}", server.name), server.url.clone()));
+    let authority = STANDARD.encode(admin.authority_pem()?);
+    let (mut clusters, mut contexts) = (Vec::new(), Vec::new());
+    for (name, url) in [("coracle".to_owned(), format!("https://{address}"))].into_iter().chain(each) {
+        clusters.push(json!({"name": name, "cluster": {"server": url, "certificate-authority-data": authority}}));
+        contexts.push(json!({"name": name, "context": {"cluster": name, "user": "coracle"}}));
+    }
+    let user = json!({"client-certificate-data": STANDARD.encode(&pair.certificate), "client-key-data": STANDARD.encode(&pair.key)});
+    Ok(json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": "coracle",
+        "clusters": clusters, "contexts": contexts, "users": [{"name": "coracle", "user": user}],
+    }))
+}

@@ -1,0 +1,77 @@
+//! Duties that follow from the roster: DNS endpoints, local volumes, the list of the other servers.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::Context;
+use controller_manager::LocalVolumes;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::leading::Work;
+use super::roster::{Record, Roster};
+use super::state::State;
+use crate::up::control_plane::ControlPlane;
+use crate::up::host_name;
+
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Default)]
+pub struct Duties {
+    pub dns_replicas: watch::Sender<Vec<(String, Ipv4Addr)>>,
+    /// True on the oldest server that can provision local volumes. No Lease decides that: the data is there.
+    pub provisions: watch::Sender<bool>,
+    /// Names of the other servers that serve.
+    pub others: watch::Sender<Vec<String>>,
+    /// Cancelled when this server's record is deleted.
+    pub removed: CancellationToken,
+}
+
+impl Duties {
+    pub async fn run(self, roster: Roster, mut serving: watch::Receiver<Vec<SocketAddr>>, data_dir: PathBuf) {
+        loop {
+            let following = async {
+                let mut changes = roster.watch().await?;
+                loop {
+                    let records = roster.list().await?;
+                    let others = self.assign(&host_name(), &records, &serving.borrow_and_update());
+                    State::update(&data_dir, |state| state.others = others)?;
+                    tokio::select! {
+                        change = changes.items.recv() => drop(change.context("the watch has ended")?),
+                        changed = serving.changed() => changed?,
+                    }
+                }
+            };
+            let Err(error): anyhow::Result<std::convert::Infallible> = following.await;
+            tracing::warn!("cannot follow the list of servers: {error:#}");
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Returns the URLs of the other servers.
+    fn assign(&self, own: &str, records: &[Record], serving: &[SocketAddr]) -> Vec<String> {
+        if records.iter().all(|record| record.name != own) {
+            self.removed.cancel();
+        }
+        let live = records.iter().filter(|record| serving.contains(&record.address));
+        let replicas = live.clone().filter_map(|record| Some((record.name.clone(), record.dns?)));
+        self.dns_replicas.send_replace(replicas.collect());
+        self.others.send_replace(live.map(|record| record.name.clone()).filter(|name| name != own).collect());
+        let provisioner = records.iter().find(|record| record.has_volumes);
+        self.provisions.send_replace(provisioner.is_some_and(|record| record.name == own));
+        records.iter().filter(|record| record.name != own).map(Record::url).collect()
+    }
+}
+
+/// The provisioner of local volumes, without the other controllers.
+pub fn provisioner(cluster: &ControlPlane, volumes: LocalVolumes) -> anyhow::Result<Work> {
+    let disabled = controller_manager::unselected(&["local-path".to_owned()]).map_err(anyhow::Error::msg)?;
+    let (connector, admin) = (cluster.connector.clone(), cluster.admin());
+    Ok(Box::new(move |stop| {
+        let mut config = controller_manager::Config::new(connector.clone());
+        (config.local_volumes, config.disabled) = (Some(volumes.clone()), disabled.clone());
+        let class = crate::up::workloads::install_class(volumes.clone(), admin.clone(), stop.clone());
+        Box::pin(async move { _ = tokio::join!(class, controller_manager::run(config, stop)) })
+    }))
+}

@@ -1,0 +1,326 @@
+//! The steps that `up` takes for a server, in their order.
+
+use std::cell::OnceCell;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use k8s_openapi::api::core::v1::Secret;
+use kubelet_lite::RuntimeKind;
+use store::Embedded;
+use tokio::net::TcpListener;
+
+use super::duties::{Duties, provisioner};
+use super::leading::{lead, whenever};
+use super::listener::Listener;
+use super::membership::Membership;
+use super::options::ServerFlags;
+use super::protocol::Applicant;
+use super::roster::{Record, Roster};
+use super::routes::Routes;
+use super::state::State;
+use super::token::{AGENT_FILE, SERVER_FILE, Token, WITNESS_FILE};
+use super::{join, member, vip, witness};
+use crate::exit::Usage;
+use crate::up::cluster_store::{ClusterStore, member_config};
+use crate::up::control_plane::{ControlPlane, serve_etcd};
+use crate::up::data_dir::DataDir;
+use crate::up::listeners::EtcdListeners;
+use crate::up::node::{Nodes, set_host_name};
+use crate::up::tls::{Tls, peer_client};
+use crate::up::{Group, Options, PodNetwork, host_name};
+
+/// Time for the proxies of all nodes to stop sending pods here, before the port closes.
+const DRAIN_DELAY: Duration = Duration::from_millis(500);
+
+pub struct Server<'a> {
+    flags: ServerFlags,
+    options: &'a Options,
+    data_dir: &'a DataDir,
+    /// As it was before this start.
+    state: State,
+    /// `None` for a new server without `--token`.
+    token: Option<Token>,
+    vip_interface: Option<u32>,
+    member: OnceCell<Arc<Embedded>>,
+    duties: Duties,
+    /// Tasks that draw clients and work to this server.
+    presence: Group,
+    /// The store's listeners, which last longest.
+    store_listeners: Group,
+}
+
+impl<'a> Server<'a> {
+    /// Checks the flags against the data directory.
+    pub fn new(flags: ServerFlags, options: &'a Options, data_dir: &'a DataDir) -> anyhow::Result<Self> {
+        let (state, path) = (State::read(data_dir.path())?, data_dir.path().display());
+        ensure!(!state.is_removed, "the server of {path} was removed from its cluster; join again with an empty --data-dir");
+        match (&flags.node_name, state.name.as_str()) {
+            (None, "") => set_host_name(&host_name()),
+            (Some(name), "") => set_host_name(name),
+            (Some(name), kept) if name != kept => bail!("the server of {path} is called {kept}: leave out --node-name"),
+            (_, kept) => set_host_name(kept),
+        }
+        let token = token(&flags, &state, data_dir)?;
+        let vip_interface = flags.vip.map(|address| vip::interface(address, options.node_address())).transpose()?;
+        let (member, duties, presence, store_listeners) = Default::default();
+        Ok(Self { flags, options, data_dir, state, token, vip_interface, member, duties, presence, store_listeners })
+    }
+
+    fn contacts(&self) -> Vec<String> {
+        self.flags.server.iter().chain(&self.state.others).cloned().collect()
+    }
+
+    /// Gets the cluster's keys, before certificates are issued with them.
+    pub async fn fetch_keys(&self) -> anyhow::Result<()> {
+        let (contacts, pki) = (self.contacts(), self.data_dir.pki());
+        if contacts.is_empty() {
+            return Ok(());
+        }
+        if !pki.join("ca.crt").exists() {
+            let missing = || Usage("--server needs --token or --token-file: the file server-token of a server".to_owned());
+            let token = self.token.as_ref().ok_or_else(missing)?;
+            join::retry(&contacts, async |server| join::fetch_keys(server, token, &pki).await).await?;
+        }
+        ensure!(
+            !self.options.encrypt_secrets || pki.join("encryption.yaml").exists(),
+            "--encrypt-secrets would make a key that the other servers lack; give all of them one --encryption-provider-config"
+        );
+        Ok(())
+    }
+
+    fn applicant(&self, port: u16, peer_url: Option<String>) -> Applicant {
+        let Options { etcd, access, .. } = self.options;
+        let given = |is_given: bool| is_given.then(|| "given".to_owned());
+        let flags = [
+            ("--etcd-servers", given(etcd.is_external())),
+            ("--etcd-prefix", Some(etcd.etcd_prefix.clone())),
+            ("--encryption-provider-config", given(access.encryption_provider_config.is_some())),
+            ("--vip", self.flags.vip.map(|vip| vip.to_string())),
+        ];
+        Applicant {
+            name: host_name(),
+            address: SocketAddr::new(self.options.node_address(), port),
+            peer_url,
+            replaces: self.flags.replace.clone(),
+            flags: flags.map(|(flag, value)| (flag.to_owned(), value.unwrap_or("not given".into()))).into(),
+        }
+    }
+
+    /// Returns once the store answers. `port` is the API's; `listeners` are `None` with an external etcd.
+    pub async fn open_store(&self, port: u16, listeners: Option<EtcdListeners>, tls: &Tls) -> anyhow::Result<ClusterStore> {
+        let Some(listeners) = listeners else { return self.open_external(port).await };
+        let url = |listener: &TcpListener| {
+            let port = listener.local_addr()?.port();
+            anyhow::Ok(format!("https://{}", SocketAddr::new(self.options.node_address(), port)))
+        };
+        let peer_url = url(&listeners.peer)?;
+        let mut config = member_config(self.options, self.data_dir, Some(url(&listeners.client)?), Some(peer_url.clone()));
+        config.cluster.peer_tls = Some(peer_client(&self.data_dir.pki())?);
+        let own = self.applicant(port, Some(peer_url.clone()));
+        let member = member::open(config, self.data_dir, &own, &self.contacts()).await?;
+        let member = self.member.get_or_init(|| member);
+        let token = self.remember(peer_url)?;
+        serve_etcd(&self.store_listeners, listeners, member, tls);
+        if let Some(address) = self.flags.witness.clone() {
+            let data_dir = self.data_dir.path().to_owned();
+            let takeover = witness::Takeover { address, token: token.for_witness(), store: member.clone(), data_dir };
+            self.presence.spawn(takeover.run(self.presence.token()));
+        }
+        let store = ClusterStore::Member(member.clone());
+        tokio::select! {
+            () = member::become_voter(member) => Ok(store),
+            failure = store.failed() => Err(failure),
+        }
+    }
+
+    async fn open_external(&self, port: u16) -> anyhow::Result<ClusterStore> {
+        let store = self.options.etcd.connect().await?;
+        if self.state.name.is_empty() {
+            let is_used = !Roster(store.clone()).list().await?.is_empty();
+            match (is_used, &self.flags.server) {
+                (false, None) => {}
+                (true, None) => bail!("the etcd of --etcd-servers has a cluster already: join it with --server, --token and an empty --data-dir, or choose another --etcd-prefix"),
+                (false, Some(server)) => bail!("--etcd-servers and --etcd-prefix are not those of {server}"),
+                (true, Some(_)) => {
+                    let (own, admin) = (self.applicant(port, None), self.data_dir.kubeconfig());
+                    join::retry(&self.contacts(), async |server| join::apply(server, &admin, &own).await).await?;
+                }
+            }
+        }
+        self.remember(String::new())?;
+        Ok(ClusterStore::External(store))
+    }
+
+    /// Writes the files that make the directory a server's. Returns the server token.
+    fn remember(&self, peer_url: String) -> anyhow::Result<Token> {
+        State::update(self.data_dir.path(), |state| (state.name, state.peer_url) = (host_name(), peer_url))?;
+        let token = self.token.clone().unwrap_or_else(Token::random);
+        self.write_token(SERVER_FILE, &token)?;
+        self.write_token(WITNESS_FILE, &token.for_witness())?;
+        Ok(token)
+    }
+
+    fn write_token(&self, file: &str, token: &Token) -> anyhow::Result<()> {
+        token.write(&self.data_dir.path().join(file), &textfile::read(&self.data_dir.pki().join("ca.crt"))?)
+    }
+
+    /// The options for the node, completed by what the cluster has decided.
+    pub async fn node_options(&self, cluster: &ControlPlane) -> anyhow::Result<Options> {
+        let mut options = self.options.clone();
+        options.host.dns_replicas = Some(self.duties.dns_replicas.subscribe());
+        let records = Roster(cluster.store.shared()).list().await?;
+        let other = records.iter().find(|record| record.name != host_name());
+        let Some(known) = other.or(records.first().filter(|_| self.state.has_joined)) else { return Ok(options) };
+        let range = known.cluster_cidr;
+        ensure!(*options.cluster_cidr.get_or_insert(range) == range, "this cluster's pods have {range}: leave out --cluster-cidr");
+        if known.vip != self.flags.vip {
+            tracing::warn!("server {} has another --vip; the address is only reliable if all have it", known.name);
+        }
+        cluster.cluster_cidr.send_replace(Some(range));
+        if options.runtime != RuntimeKind::None {
+            let kept = PodNetwork::read(&self.data_dir.runtime())?.map(|kept| kept.pod_cidr);
+            options.host.ranges = Some(crate::kubelet::ranges(&cluster.admin(), &host_name(), &options.host.taints, kept).await);
+        }
+        Ok(options)
+    }
+
+    /// Enters the roster and opens the API's port. `options` are those of [`Server::node_options`].
+    pub async fn serve(&self, options: &Options, cluster: &ControlPlane, nodes: &Nodes, tls: &Tls) -> anyhow::Result<()> {
+        let (roster, peers) = (Roster(cluster.store.shared()), cluster.apiserver.peers());
+        let network = PodNetwork::read(&self.data_dir.runtime())?.filter(|_| nodes.run_containers());
+        let volumes = options.workloads.local_volumes(self.data_dir).filter(|_| network.is_some());
+        let own = self.applicant(cluster.port, None);
+        let range = options.cluster_cidr.or(network.as_ref().map(|network| network.cluster_cidr));
+        let record = Record {
+            name: host_name(),
+            address: own.address,
+            cluster_cidr: range.unwrap_or(network::cidr::DEFAULT_CLUSTER_CIDR),
+            vip: self.flags.vip,
+            dns: network.map(|own| network::ipam::gateway(own.pod_cidr)),
+            has_volumes: volumes.is_some(),
+        };
+        tokio::try_join!(roster.put(&record), self.create_agent_token(cluster))?;
+        let (store, serving) = (self.member.get().cloned(), peers.serving());
+        self.listen(cluster, tls, Membership { own, store, roster: roster.clone(), serving, admin: cluster.admin() }).await?;
+
+        let (tasks, mut serving) = (&self.presence, peers.serving());
+        let duties = self.duties.clone().run(roster, peers.serving(), self.data_dir.path().to_owned());
+        tasks.spawn(tasks.token().run_until_cancelled_owned(duties));
+        tasks.spawn(peers.run(tasks.token()));
+        if let Some(volumes) = volumes {
+            let work = provisioner(cluster, volumes)?;
+            tasks.spawn(whenever(self.duties.provisions.subscribe(), |is_due| *is_due, work, tasks.token()));
+        }
+        self.offer_vip(cluster);
+        serving.wait_for(|all| all.contains(&record.address)).await?;
+        Ok(())
+    }
+
+    /// Only once, so that a deleted token stays deleted.
+    async fn create_agent_token(&self, cluster: &ControlPlane) -> anyhow::Result<()> {
+        let token = Token::read(&self.data_dir.path().join(SERVER_FILE))?.for_agents();
+        let is_created = match Token::read(&self.data_dir.path().join(AGENT_FILE)) {
+            Ok(former) => former.secret == token.secret,
+            Err(_) => self.flags.server.is_some() && self.token.is_some(),
+        };
+        if let Some(bootstrap) = token.bootstrap().filter(|_| !is_created) {
+            let secret = serde_json::from_value(bootstrap.to_secret(None, &[], Some("The servers' file agent-token")))?;
+            match kube::Api::<Secret>::namespaced(cluster.admin(), "kube-system").create(&Default::default(), &secret).await {
+                Err(kube::Error::Api(status)) if status.code == 409 => {}
+                created => drop(created.context("cannot create the token of agents")?),
+            }
+        }
+        self.write_token(AGENT_FILE, &token)
+    }
+
+    async fn listen(&self, cluster: &ControlPlane, tls: &Tls, membership: Membership) -> anyhow::Result<()> {
+        let address = SocketAddr::new(self.options.bind_address, cluster.port);
+        let socket = TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))?;
+        let (apiserver, data_dir) = (cluster.apiserver.clone(), self.data_dir.path().to_owned());
+        let router = Routes { api: apiserver.router(), data_dir, membership }.into_router();
+        let listener = Listener { address, apiserver, router, tls: tls.apiserver.clone(), store: cluster.store.clone() };
+        cluster.listeners.spawn(listener.run(socket, cluster.listeners.token()));
+        Ok(())
+    }
+
+    /// The address follows Raft's leader, which is replaced much sooner than a Lease expires.
+    fn offer_vip(&self, cluster: &ControlPlane) {
+        let Some((address, interface)) = self.flags.vip.zip(self.vip_interface) else { return };
+        let (work, stop) = (vip::work(address, interface), self.presence.token());
+        match self.member.get() {
+            Some(store) => self.presence.spawn(whenever(store.leadership(), |now| now.leads, work, stop)),
+            None => self.presence.spawn(lead(cluster.admin(), "coracle-vip", work, stop)),
+        }
+    }
+
+    /// The text after `ready`. It names the tokens' files, because standard output often is a log.
+    pub fn invitation(&self, cluster: &ControlPlane) -> String {
+        let address = SocketAddr::new(self.flags.vip.unwrap_or(cluster.node_address), cluster.port);
+        let vip = self.flags.vip.map(|vip| format!(" --vip {vip}")).unwrap_or_default();
+        format!(
+            "\nOther hosts join with a copy of a token file in {}:\n  \
+             coracle server --server https://{address} --token-file {SERVER_FILE}{vip}\n  \
+             coracle agent --server https://{address} --token-file {AGENT_FILE}\n\
+             Ctrl-C stops this server; its pods keep running.\n",
+            self.data_dir.path().display()
+        )
+    }
+
+    /// Returns when the server's record is deleted.
+    pub async fn removed(&self) {
+        self.duties.removed.cancelled().await;
+    }
+
+    pub fn is_removed(&self) -> bool {
+        self.duties.removed.is_cancelled() || self.member.get().is_some_and(|store| store.is_removed()) && !self.is_outvoted()
+    }
+
+    /// True if the other of two servers has gone on alone. A removal by command would be in the log.
+    pub fn is_outvoted(&self) -> bool {
+        let member = self.member.get().filter(|_| self.flags.witness.is_some());
+        member.is_some_and(|store| store.is_removed() && witness::pair_of(store).is_some())
+    }
+
+    /// First step of the stop: sends clients to the other servers, while this one still answers.
+    pub async fn withdraw(&self) {
+        let others = self.duties.others.borrow().clone();
+        if let Some(store) = self.member.get() {
+            member::hand_over(store, &others).await;
+        }
+        self.presence.stop().await;
+        if !others.is_empty() {
+            tokio::time::sleep(DRAIN_DELAY).await;
+        }
+    }
+
+    /// Last step, also after a failed start.
+    pub async fn close(&self) {
+        self.presence.stop().await;
+        if let Some(store) = self.member.get() {
+            store.shutdown().await;
+        }
+        self.store_listeners.stop().await;
+    }
+}
+
+/// The server token: that of the data directory, or else that of the flags.
+fn token(flags: &ServerFlags, state: &State, data_dir: &DataDir) -> anyhow::Result<Option<Token>> {
+    let (given, path) = (flags.token.read()?, data_dir.path().join(SERVER_FILE));
+    let kept = path.exists().then(|| Token::read(&path)).transpose()?;
+    if given.iter().chain(&kept).any(|token| token.bootstrap().is_some() || token.is_of_witness()) {
+        bail!(Usage("this is the token of an agent or a witness; a server needs the file server-token of another server".to_owned()));
+    }
+    let differs = given.as_ref().zip(kept.as_ref()).is_some_and(|(given, kept)| given.secret != kept.secret);
+    let has_founded = Embedded::exists_in(&data_dir.store()) && !state.has_joined;
+    ensure!(
+        !(flags.server.is_some() && has_founded && state.others.is_empty() && (differs || kept.is_none())),
+        "{} has a cluster of its own: join with an empty --data-dir, or leave out --server",
+        data_dir.path().display()
+    );
+    if differs {
+        tracing::warn!("the token of the command line is not used: {} has another", path.display());
+    }
+    Ok(kept.or(given))
+}

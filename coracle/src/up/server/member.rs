@@ -1,0 +1,96 @@
+//! The server's member of the store: joining as a learner, promotion, handing over, going on alone.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use store::{Config, Embedded, InitialMember, InitialState};
+
+use super::protocol::Applicant;
+use super::roster::{Roster, catch_up};
+use super::state::State;
+use super::join;
+use crate::up::data_dir::DataDir;
+use crate::up::store_path;
+
+/// Servers that can join at the same time, abandoned attempts included.
+const MAX_LEARNERS: usize = 8;
+const PROMOTION_PAUSE: Duration = Duration::from_millis(100);
+/// Interval of the log's reminder that the start is waiting.
+const WAITING_NOTICE: Duration = Duration::from_secs(10);
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Opens the member. A new one joins through `contacts`, if there are any.
+pub async fn open(mut config: Config, data_dir: &DataDir, own: &Applicant, contacts: &[String]) -> anyhow::Result<Arc<Embedded>> {
+    config.cluster.max_learners = MAX_LEARNERS;
+    let state = State::read(data_dir.path())?;
+    let joins = !Embedded::exists_in(&data_dir.store()) && !contacts.is_empty();
+    if joins || state.has_joined {
+        // Also at later starts: a member that was killed before its first entry must not found a cluster.
+        config.cluster.state = InitialState::Existing;
+        config.cluster.initial = vec![InitialMember { name: own.name.clone(), peer_urls: config.peer_urls.clone() }];
+    }
+    if joins {
+        return join::retry(contacts, async |server| add(config.clone(), data_dir, own, server).await).await;
+    }
+    let urls = config.peer_urls.clone();
+    let store = Embedded::open(config).await.context("cannot open the store")?;
+    let is_alone = *store.ready().borrow() && store.known_members().len() == 1;
+    if !is_alone {
+        ensure!(
+            state.peer_url.is_empty() || urls.contains(&state.peer_url),
+            "the other servers know this one as {}: start it with that --advertise-address and --peer-port, or join with an empty --data-dir and --replace {}",
+            state.peer_url, own.name
+        );
+    } else if store.known_members()[0].peer_urls != urls {
+        // `up` advertises loopback, and a restored member another host.
+        store.member_update(store.member_id(), &urls).await?;
+    }
+    if is_alone && state.name.is_empty() {
+        // The servers of a backup are not part of the restored cluster.
+        Roster(store.clone()).keep_only(&own.name).await?;
+    }
+    Ok(store)
+}
+
+async fn add(mut config: Config, data_dir: &DataDir, own: &Applicant, server: &str) -> anyhow::Result<Arc<Embedded>> {
+    if !Embedded::exists_in(&data_dir.store()) {
+        let peers = join::apply(server, &data_dir.kubeconfig(), own).await?.peers;
+        State::update(data_dir.path(), |state| state.has_joined = true)?;
+        let others = peers.into_iter().map(|peer_urls| InitialMember { name: String::new(), peer_urls });
+        config.cluster.initial.extend(others);
+    }
+    Ok(Embedded::open(config).await?)
+}
+
+/// Returns once the member votes and has a quorum. Unbounded: other servers may start at any time.
+pub async fn become_voter(store: &Embedded) {
+    let voting = async {
+        let _ = store.ready().wait_for(|is_ready| *is_ready).await;
+        while store.is_learner() || !catch_up(store).await {
+            if !store.is_learner() || store.member_promote(store.member_id()).await.is_err() {
+                tokio::time::sleep(PROMOTION_PAUSE).await;
+            }
+        }
+    };
+    let mut voting = std::pin::pin!(voting);
+    while tokio::time::timeout(WAITING_NOTICE, &mut voting).await.is_err() {
+        tracing::warn!("waiting for a majority of the servers, which must reach this one's --peer-port; if they are lost for good, see `coracle server recover --help`");
+    }
+}
+
+/// Gives Raft's leadership, and the virtual address with it, to one of the servers `to`.
+pub async fn hand_over(store: &Embedded, to: &[String]) {
+    if let Some(next) = store.known_members().iter().find(|member| to.contains(&member.name)) {
+        // A follower is refused at once; after a timeout the others elect a leader.
+        let _ = tokio::time::timeout(HANDOVER_TIMEOUT, store.move_leader(next.id)).await;
+    }
+}
+
+/// Opens the stopped member of a data directory as the only one.
+pub async fn open_alone(data_dir: &Path, name: &str) -> anyhow::Result<Arc<Embedded>> {
+    let mut config = Config { data_dir: Some(store_path(data_dir)), name: name.to_owned(), ..Config::default() };
+    config.cluster.force_new = true;
+    Embedded::open(config).await.context("cannot open the store as its only member")
+}

@@ -1,0 +1,27 @@
+//! `coracle server`, `agent` and `witness`: a cluster on several hosts.
+//!
+//! A server is `coracle up` with three differences: its store has other members, work that must happen
+//! once runs under a Lease, and its pods outlive it. [`life`] has the steps that `up` takes for it.
+
+pub mod agent;
+mod commands;
+mod duties;
+mod join;
+mod leading;
+mod life;
+mod listener;
+mod member;
+mod membership;
+mod options;
+mod protocol;
+mod roster;
+mod routes;
+mod state;
+mod token;
+mod vip;
+pub mod witness;
+
+pub use self::commands::run;
+pub use self::leading::{Work, lead};
+pub use self::life::Server;
+pub use self::options::{Arguments, Host};

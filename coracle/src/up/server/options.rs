@@ -1,0 +1,222 @@
+//! The flags and commands of `coracle server`.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use serde_json::Value;
+
+use super::token::TokenFlags;
+use crate::exit::Usage;
+use crate::up::{AssignedRanges, Options};
+
+/// Longest node name: it is also the value of a label.
+const MAX_NAME: usize = 63;
+const MAX_DNS_NAME: usize = 253;
+
+#[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct Arguments {
+    #[command(subcommand)]
+    pub command: Option<Command>,
+    #[command(flatten)]
+    pub flags: ServerFlags,
+    #[command(flatten)]
+    pub up: Options,
+}
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// List the servers of the cluster
+    List {
+        /// Output format
+        #[arg(short, long, value_parser = ["table", "json"], default_value = "table")]
+        output: String,
+        #[command(flatten)]
+        cluster: ClusterFlags,
+    },
+    /// Remove a server, running or lost, with its Node
+    Remove {
+        #[arg(value_parser = node_name)]
+        name: String,
+        #[command(flatten)]
+        cluster: ClusterFlags,
+    },
+    /// Remove the server of this data directory; it stops its pods and ends
+    Leave(ClusterFlags),
+    /// Print an administrator's kubeconfig for other hosts, with a context for each server
+    Kubeconfig(ClusterFlags),
+    /// Make this stopped server the only one, after the majority is lost for good
+    ///
+    /// Writes that had not reached it are lost. The others must not start again with their data.
+    Recover {
+        /// Data directory of the server [default: that of `coracle server`]
+        #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
+        data_dir: Option<PathBuf>,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+pub struct ClusterFlags {
+    /// Data directory of a server [default: that of `coracle server`]
+    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
+    pub data_dir: Option<PathBuf>,
+    /// Kubeconfig with a certificate in system:masters [default: admin.kubeconfig in the data directory]
+    #[arg(long, value_name = "FILE")]
+    pub kubeconfig: Option<PathBuf>,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct ServerFlags {
+    /// Any server of the cluster to join; without it, the first start founds a cluster
+    #[arg(long, value_name = "URL", value_parser = server_url)]
+    pub server: Option<String>,
+    #[command(flatten)]
+    pub token: TokenFlags,
+    /// Remove this lost server before joining
+    #[arg(long, value_name = "NAME", requires = "server", value_parser = node_name)]
+    pub replace: Option<String>,
+    /// Name of this server and of its node [default: that of the first start, or this host's]
+    #[arg(long, value_name = "NAME", value_parser = node_name)]
+    pub node_name: Option<String>,
+    /// Address at which other hosts reach this one [default: --bind-address, or that of the default route]
+    #[arg(long, alias = "node-ip", value_name = "IP", value_parser = unicast)]
+    advertise_address: Option<IpAddr>,
+    /// Further names and addresses in the API's certificate, separated by commas
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = alternative_name)]
+    tls_san: Vec<String>,
+    /// A free address of the servers' link, which one of them holds for the API; the same on all
+    #[arg(long, value_name = "IP", value_parser = unicast)]
+    pub vip: Option<IpAddr>,
+    /// Address of the `coracle witness` with which either of two servers goes on alone; the same on both
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "etcd_servers", value_parser = host_and_port)]
+    pub witness: Option<String>,
+    /// Labels to register the node with: a=b,c=d
+    #[arg(long, value_name = "LABELS", value_delimiter = ',', value_parser = crate::kubelet::label)]
+    node_labels: Vec<(String, String)>,
+    /// Taints to register the node with: key=value:effect, separated by commas
+    #[arg(long, value_name = "TAINTS", value_delimiter = ',', value_parser = crate::kubelet::taint)]
+    node_taints: Vec<Value>,
+}
+
+/// Settings by which a server differs from `coracle up`, which has the default.
+#[derive(Clone, Debug, Default)]
+pub struct Host {
+    pub is_server: bool,
+    pub address: Option<IpAddr>,
+    pub vip: Option<IpAddr>,
+    pub api_names: Vec<String>,
+    pub labels: Vec<(String, String)>,
+    pub taints: Vec<Value>,
+    /// The node's pod range if there are other servers; the first chooses its own.
+    pub ranges: Option<AssignedRanges>,
+    pub dns_replicas: Option<dns::addon::Replicas>,
+}
+
+impl ServerFlags {
+    /// Checks the flags of `up`, and makes them a server's.
+    pub fn apply(&self, up: &mut Options) -> Result<(), Usage> {
+        let of_one_host = [
+            ("--ephemeral", up.ephemeral),
+            ("--memory", up.memory),
+            ("--nodes", up.nodes > 1),
+            ("--no-etcd-listener", up.no_etcd_listener),
+        ];
+        if let Some((flag, _)) = of_one_host.iter().find(|(_, is_given)| *is_given) {
+            return Err(Usage(format!("{flag} is for a cluster of one process: use `coracle up`")));
+        }
+        let is_heard = |vip: IpAddr| up.bind_address.is_unspecified() && (vip.is_ipv4() || up.bind_address.is_ipv6());
+        if self.vip.is_some_and(|vip| !is_heard(vip)) {
+            return Err(Usage("--vip needs --bind-address 0.0.0.0, or :: for IPv6; name this host's own address with --advertise-address".to_owned()));
+        }
+        if up.services.ingress && self.server.is_some() && self.vip.is_none() {
+            return Err(Usage("--ingress on a further server needs --vip: an Ingress has one address".to_owned()));
+        }
+        // Other hosts rely on the ports, so no free one is taken instead.
+        up.secure_port.get_or_insert(6443);
+        if !up.etcd.is_external() {
+            up.client_port.get_or_insert(2379);
+            up.peer_port.get_or_insert(2380);
+        }
+        let role = ("node-role.kubernetes.io/control-plane".to_owned(), String::new());
+        up.host = Host {
+            is_server: true,
+            address: self.advertise_address,
+            vip: self.vip,
+            api_names: self.tls_san.iter().cloned().chain(self.vip.map(|vip| vip.to_string())).collect(),
+            labels: [&[role], &self.node_labels[..]].concat(),
+            taints: self.node_taints.clone(),
+            ..Host::default()
+        };
+        up.check()
+    }
+}
+
+pub fn server_url(text: &str) -> Result<String, &'static str> {
+    let url = crate::etcd::endpoint(text).ok();
+    let url = url.filter(|url| url.starts_with("https://") && !url.contains(['@', '?']));
+    url.ok_or("a URL such as https://10.0.0.1:6443 is expected")
+}
+
+pub fn node_name(text: &str) -> Result<String, &'static str> {
+    let is_valid = text.len() <= MAX_NAME && is_dns_name(text);
+    is_valid.then(|| text.to_owned()).ok_or("a lower-case DNS name of at most 63 characters is expected")
+}
+
+fn alternative_name(text: &str) -> Result<String, &'static str> {
+    let name = text.to_ascii_lowercase();
+    let is_valid = name.parse::<IpAddr>().is_ok() || is_dns_name(name.strip_prefix("*.").unwrap_or(&name));
+    is_valid.then_some(name).ok_or("a DNS name or an IP address is expected")
+}
+
+fn is_dns_name(text: &str) -> bool {
+    let is_label = |label: &str| {
+        !label.is_empty() && label.trim_matches('-') == label && label.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+    };
+    text.len() <= MAX_DNS_NAME && text.split('.').all(is_label)
+}
+
+fn unicast(text: &str) -> Result<IpAddr, &'static str> {
+    let address = text.parse().ok().filter(|ip: &IpAddr| !ip.is_unspecified() && !ip.is_multicast());
+    address.ok_or("the address of one host, such as 10.0.0.1, is expected")
+}
+
+fn host_and_port(text: &str) -> Result<String, &'static str> {
+    let authority = text.parse::<axum::http::uri::Authority>().ok();
+    let port = authority.filter(|authority| !authority.host().is_empty()).and_then(|authority| authority.port_u16());
+    port.map(|_| text.to_owned()).ok_or("an address such as 10.0.0.3:2381 is expected")
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use crate::cli::{Cli, Command};
+
+    fn refusal(line: &str) -> String {
+        match Cli::try_parse_from(format!("coracle server {line}").split(' ')) {
+            Ok(Cli { command: Command::Server(mut all), .. }) => {
+                all.flags.apply(&mut all.up).err().map(|usage| usage.0).unwrap_or_default()
+            }
+            other => other.expect_err("no other command").to_string(),
+        }
+    }
+
+    #[test]
+    fn refusals_name_the_way_out() {
+        assert_eq!(refusal("--server https://a:1 --replace b --tls-san *.A.org,::1 --witness w:1"), "");
+        for (line, part) in [
+            ("--memory", "coracle up"),
+            ("--server http://a:1", "https://10.0.0.1:6443"),
+            ("--replace b", "--server"),
+            ("--node-name a/b", "DNS name"),
+            ("--tls-san a..b", "DNS name"),
+            ("--vip 0.0.0.0", "one host"),
+            ("--vip 10.0.0.9 --bind-address 10.0.0.1", "--advertise-address"),
+            ("--witness w", "2381"),
+            ("--witness w:1 --etcd-servers http://a:1", "--etcd-servers"),
+            ("--secure-port 2380", "--peer-port"),
+        ] {
+            assert!(refusal(line).contains(part), "{line}: {}", refusal(line));
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Messages of the routes under `/coracle/v1`, and their client.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use axum::http::Request;
+use serde::{Deserialize, Serialize};
+
+pub const ROOT: &str = "/coracle/v1/";
+/// Purpose of the signature of [`Authority`].
+pub const AUTHORITY: &str = "authority";
+/// Longer than the two changes of members that a replacement takes.
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Files of `pki/` that all servers share. `ca.crt` is last: a directory that has it has all.
+pub const SHARED_FILES: [&str; 10] = [
+    "encryption.yaml", certs::rotation::REVOCATION_LISTS, "sa.key", "sa.pub", "etcd/ca.key", "etcd/ca.crt",
+    "front-proxy-ca.key", "front-proxy-ca.crt", "ca.key", "ca.crt",
+];
+
+/// Those of [`SHARED_FILES`] that exist, by name.
+pub type Keys = BTreeMap<String, String>;
+
+#[derive(Deserialize, Serialize)]
+pub struct Authority {
+    pub pem: String,
+    pub signature: String,
+}
+
+/// A server that asks to join.
+#[derive(Clone, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Applicant {
+    pub name: String,
+    pub address: SocketAddr,
+    /// `None` with an external etcd.
+    pub peer_url: Option<String>,
+    pub replaces: Option<String>,
+    /// Values of the flags that must be equal on all servers.
+    pub flags: BTreeMap<String, String>,
+}
+
+#[derive(Default, Deserialize, Serialize)]
+pub struct Accepted {
+    /// Peer URLs of the other members. The first has applied the addition.
+    pub peers: Vec<Vec<String>>,
+}
+
+#[derive(Deserialize, Serialize)]
+pub struct Listed {
+    pub name: String,
+    pub url: String,
+    pub role: String,
+    pub serving: bool,
+    pub vip: Option<IpAddr>,
+}
+
+/// A server's answer that no repetition changes.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct Refused {
+    pub code: u16,
+    pub message: String,
+}
+
+pub fn refused(code: u16, message: impl Into<String>) -> anyhow::Error {
+    Refused { code, message: message.into() }.into()
+}
+
+pub async fn call(client: &kube::Client, method: &str, route: &str, body: Vec<u8>) -> anyhow::Result<String> {
+    let request = Request::builder().method(method).uri(format!("{ROOT}{route}")).body(body)?;
+    let answer = tokio::time::timeout(TIMEOUT, client.request_text(request)).await;
+    answer.ok().context("the server does not answer")?.map_err(|error| match error {
+        kube::Error::Api(status) if status.code >= 500 => anyhow!("{}", status.message),
+        // Only the API itself gives reasons.
+        kube::Error::Api(status) if !status.reason.is_empty() => refused(status.code, format!(
+            "it is no `coracle server` ({}); start a cluster of `coracle up` again as one, with the same --data-dir", status.code
+        )),
+        kube::Error::Api(status) => refused(status.code, status.message),
+        other => anyhow!("{}", anyhow::Error::from(other).root_cause()),
+    })
+}

@@ -1,0 +1,73 @@
+//! The servers' records in the store, beside the API's objects. A record lasts until its server is removed.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use ipnet::Ipv4Net;
+use serde::{Deserialize, Serialize};
+use store::{DeleteRangeRequest, KeyRange, PutRequest, RangeRequest, Store, WatchRequest, Watcher};
+
+const PREFIX: &str = "/registry/coracle/servers/";
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Record {
+    pub name: String,
+    /// Address of the API.
+    pub address: SocketAddr,
+    pub cluster_cidr: Ipv4Net,
+    pub vip: Option<IpAddr>,
+    /// Address of its DNS server.
+    pub dns: Option<Ipv4Addr>,
+    /// True if it can provision local volumes.
+    pub has_volumes: bool,
+}
+
+impl Record {
+    pub fn url(&self) -> String {
+        format!("https://{}", self.address)
+    }
+}
+
+#[derive(Clone)]
+pub struct Roster(pub Arc<dyn Store>);
+
+impl Roster {
+    /// The oldest server first.
+    pub async fn list(&self) -> anyhow::Result<Vec<Record>> {
+        let request = RangeRequest { range: KeyRange::prefix(PREFIX), ..Default::default() };
+        let mut found = self.0.range(request).await?.kvs;
+        found.sort_by_key(|kv| kv.create_revision);
+        Ok(found.iter().filter_map(|kv| serde_json::from_slice(&kv.value).ok()).collect())
+    }
+
+    pub async fn watch(&self) -> anyhow::Result<Watcher> {
+        Ok(self.0.watch(WatchRequest { range: KeyRange::prefix(PREFIX), start_revision: 0 }).await?)
+    }
+
+    pub async fn put(&self, record: &Record) -> anyhow::Result<()> {
+        let (key, value) = (format!("{PREFIX}{}", record.name), serde_json::to_vec(record)?);
+        self.0.put(PutRequest { key: key.into(), value: value.into(), ..Default::default() }).await?;
+        Ok(())
+    }
+
+    pub async fn delete(&self, name: &str) -> anyhow::Result<()> {
+        let range = KeyRange::single(format!("{PREFIX}{name}"));
+        self.0.delete_range(DeleteRangeRequest { range, prev_kv: false }).await?;
+        Ok(())
+    }
+
+    pub async fn keep_only(&self, name: &str) -> anyhow::Result<()> {
+        for other in self.list().await?.iter().filter(|record| record.name != name) {
+            self.delete(&other.name).await?;
+        }
+        Ok(())
+    }
+}
+
+/// A linearizable read: true once this process knows every write that any server has acknowledged.
+pub async fn catch_up(store: &dyn Store) -> bool {
+    const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+    let request = RangeRequest { range: KeyRange::single(PREFIX), count_only: true, ..Default::default() };
+    matches!(tokio::time::timeout(TIMEOUT, store.range(request)).await, Ok(Ok(_)))
+}

@@ -1,0 +1,122 @@
+//! The routes of a server in front of the API.
+//!
+//! They do not ask the API's authorizers: no role, and no `AlwaysAllow`, may lead to the authorities' keys.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use api::Identity;
+use axum::body::{Body, to_bytes};
+use axum::http::header::AUTHORIZATION;
+use axum::http::{HeaderValue, Request, StatusCode};
+use axum::response::{IntoResponse, Response};
+use axum::{Json, Router};
+use certs::cluster::leaves::MASTERS;
+use client::https::SERVERS_HEADER;
+use k8s_openapi::api::core::v1::Secret;
+use serde_json::{Value, json};
+use tower::ServiceExt;
+
+use super::membership::Membership;
+use super::protocol::{AUTHORITY, Authority, Keys, ROOT, Refused, SHARED_FILES, refused};
+use super::roster::catch_up;
+use super::token::{SERVER_FILE, Token, is_same};
+use crate::token::{Token as BootstrapToken, secret};
+
+const MAX_BODY_BYTES: usize = 16 * 1024;
+
+pub struct Routes {
+    pub api: Router,
+    pub data_dir: PathBuf,
+    pub membership: Membership,
+}
+
+impl Routes {
+    pub fn into_router(self) -> Router {
+        let routes = Arc::new(self);
+        Router::new().fallback(move |request: Request<Body>| routes.clone().answer(request))
+    }
+
+    async fn answer(self: Arc<Self>, request: Request<Body>) -> Response {
+        let Some(route) = request.uri().path().strip_prefix(ROOT).map(str::to_owned) else {
+            return self.pass_on(request).await;
+        };
+        match Box::pin(self.own(&route, request)).await {
+            Ok(answer) => Json(answer).into_response(),
+            Err(error) => {
+                let code = error.downcast_ref::<Refused>().map_or(503, |refused| refused.code);
+                let status = json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": code, "message": format!("{error:#}")});
+                (StatusCode::from_u16(code).unwrap_or(StatusCode::BAD_REQUEST), Json(status)).into_response()
+            }
+        }
+    }
+
+    async fn pass_on(&self, request: Request<Body>) -> Response {
+        let is_for_objects = request.uri().path().starts_with("/api");
+        let asks = is_for_objects && request.headers().contains_key(SERVERS_HEADER);
+        if is_for_objects {
+            // Authorization and admission read caches: a namespace or a role that another server has
+            // just acknowledged must be in them. Without a quorum, the API gives its own errors.
+            catch_up(&*self.membership.roster.0).await;
+        }
+        let Ok(mut response) = self.api.clone().oneshot(request).await;
+        if asks && response.status().is_success() {
+            let all: Vec<String> = self.membership.serving.borrow().iter().map(ToString::to_string).collect();
+            if let Ok(list) = HeaderValue::try_from(all.join(",")) {
+                response.headers_mut().insert(SERVERS_HEADER, list);
+            }
+        }
+        response
+    }
+
+    async fn own(&self, route: &str, request: Request<Body>) -> anyhow::Result<Value> {
+        let (head, body) = request.into_parts();
+        let is_admin = head.extensions.get::<Identity>().is_some_and(|user| user.is_in(MASTERS));
+        match (head.method.as_str(), route.split_once('/').unwrap_or((route, ""))) {
+            ("GET", ("authority", id)) => Ok(json!(self.authority(id).await?)),
+            ("GET", ("keys", "")) => Ok(json!(self.keys(head.headers.get(AUTHORIZATION))?)),
+            _ if !is_admin => Err(refused(403, format!("a client certificate in {MASTERS} is needed"))),
+            ("GET", ("servers", "")) => Ok(json!(self.membership.list().await?)),
+            ("POST", ("servers", "")) => {
+                let body = to_bytes(body, MAX_BODY_BYTES).await.map_err(|error| refused(413, error.to_string()))?;
+                let applicant = serde_json::from_slice(&body).map_err(|error| refused(400, error.to_string()))?;
+                Ok(json!(self.membership.add(&applicant).await?))
+            }
+            ("DELETE", ("servers", name)) => self.membership.remove(name).await.map(|()| json!({})),
+            _ => Err(refused(404, "there is no such route")),
+        }
+    }
+
+    /// Read for each request, so that a change of the file counts at once.
+    fn server_token(&self) -> Option<Token> {
+        Token::read(&self.data_dir.join(SERVER_FILE)).ok()
+    }
+
+    async fn authority(&self, id: &str) -> anyhow::Result<Authority> {
+        let token = match BootstrapToken::id(id) {
+            Some(id) => self.bootstrap_token(id).await?,
+            None => self.server_token().filter(|token| is_same(&token.id(), id)),
+        };
+        let token = token.ok_or_else(|| refused(401, "it does not know this token; a server's data directory has the files server-token and agent-token"))?;
+        let pem = textfile::read(&self.data_dir.join("pki/ca.crt"))?;
+        Ok(Authority { signature: token.sign(AUTHORITY, &pem), pem })
+    }
+
+    async fn bootstrap_token(&self, id: &str) -> anyhow::Result<Option<Token>> {
+        let secrets = kube::Api::<Secret>::namespaced(self.membership.admin.clone(), "kube-system");
+        let found = secrets.get_opt(&secret::name(id)).await?;
+        let found = found.filter(|found| found.type_.as_deref() == Some(secret::TYPE));
+        Ok(found.and_then(|found| Token::parse(&format!("{id}.{}", secret::field(&found, "token-secret"))).ok()))
+    }
+
+    fn keys(&self, authorization: Option<&HeaderValue>) -> anyhow::Result<Keys> {
+        let bearer = authorization.and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
+        if !self.server_token().zip(bearer).is_some_and(|(own, given)| is_same(&own.secret, given)) {
+            return Err(refused(401, "the server token is needed"));
+        }
+        let pki = self.data_dir.join("pki");
+        let present = SHARED_FILES.into_iter().filter(|name| pki.join(name).exists());
+        tracing::info!("sending the cluster's keys to a holder of the server token");
+        present.map(|name| Ok((name.to_owned(), textfile::read(&pki.join(name))?))).collect()
+    }
+}

@@ -1,0 +1,42 @@
+//! `server.json`: facts that a server needs before its store is open.
+
+use std::path::Path;
+
+use anyhow::Context;
+use serde::{Deserialize, Serialize};
+
+const FILE: &str = "server.json";
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct State {
+    /// Empty until the server has a store.
+    pub name: String,
+    pub peer_url: String,
+    /// URLs of the other servers. With them, a server that has lost its store joins again and does not
+    /// found an empty cluster that its agents would believe.
+    pub others: Vec<String>,
+    pub has_joined: bool,
+    pub is_removed: bool,
+}
+
+impl State {
+    pub fn read(data_dir: &Path) -> anyhow::Result<Self> {
+        let path = data_dir.join(FILE);
+        if !path.exists() {
+            return Ok(Self::default());
+        }
+        let state = serde_json::from_str(&textfile::read(&path)?);
+        state.with_context(|| format!("{} is damaged; remove it, and start with the server's --node-name", path.display()))
+    }
+
+    pub fn update(data_dir: &Path, change: impl FnOnce(&mut Self)) -> anyhow::Result<()> {
+        let old = Self::read(data_dir)?;
+        let mut new = old.clone();
+        change(&mut new);
+        if new != old {
+            certs::write_public(&data_dir.join(FILE), &serde_json::to_vec_pretty(&new)?)?;
+        }
+        Ok(())
+    }
+}
