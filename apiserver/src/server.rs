@@ -106,7 +106,12 @@ impl ApiServer {
             tasks: tasks.clone(),
             stopping,
         });
-        let peers = Peers { registry: state.registry.clone(), store: config.store.clone(), own: config.advertise, serving: Default::default() };
+        let peers = Peers {
+            registry: state.registry.clone(),
+            store: config.store.clone(),
+            own: config.advertise,
+            serving: Default::default(),
+        };
         let endpoints = if config.shares_store { Existing::Keep } else { Existing::Replace };
         let server = Self { state, tasks, peers };
         let (registry, stopping) = (&server.state.registry, server.state.stopping.clone());
@@ -175,10 +180,15 @@ impl ApiServer {
 
     /// As [`ApiServer::serve`], with a router around [`ApiServer::router`]. Dropping the future closes the
     /// listener and all its connections, and leaves the apiserver running.
-    pub async fn serve_router(&self, listener: TcpListener, tls: LiveServer, router: Router, cancel: CancellationToken) {
+    pub async fn serve_router(
+        &self,
+        listener: TcpListener,
+        tls: LiveServer,
+        router: Router,
+        cancel: CancellationToken,
+    ) {
         let settings = self.state.gate.authentication.clone();
-        let serving =
-            listener::serve(listener, tls, router, settings, cancel.clone());
+        let serving = listener::serve(listener, tls, router, settings, cancel.clone());
         self.serve_until(serving, cancel).await;
     }
 

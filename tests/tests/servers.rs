@@ -21,7 +21,10 @@ fn url(host: usize) -> String {
 
 impl Hosts {
     fn up_to(last: u8) -> Self {
-        Self { hosts: (2..=last).map(Namespace::host).collect(), directory: tempfile::tempdir().expect("a directory") }
+        Self {
+            hosts: (2..=last).map(Namespace::host).collect(),
+            directory: tempfile::tempdir().expect("a directory"),
+        }
     }
 
     fn command(&self, host: usize, line: &str) -> Command {
@@ -47,8 +50,16 @@ impl Hosts {
     }
 
     fn kubectl(&self, server: &str, line: &str) -> Answer {
-        let (line, path) = (format!("--server={server} --request-timeout=10s {line}"), self.directory.path());
-        run(&mut kubectl(&path.join("h2/admin.kubeconfig"), path, &line.split(' ').collect::<Vec<_>>()), "")
+        let (line, path) =
+            (format!("--server={server} --request-timeout=10s {line}"), self.directory.path());
+        run(
+            &mut kubectl(
+                &path.join("h2/admin.kubeconfig"),
+                path,
+                &line.split(' ').collect::<Vec<_>>(),
+            ),
+            "",
+        )
     }
 
     /// Repeats kubectl until it prints `part`, as its result or its error.
@@ -64,7 +75,9 @@ impl Hosts {
     fn create(&self, server: &str, what: &str) {
         until(what, || match self.kubectl(server, &format!("create {what}")) {
             answer if answer.succeeded() => Ok(()),
-            answer => Some(answer.err()).filter(|text| !text.contains("already exists")).map_or(Ok(()), Err),
+            answer => Some(answer.err())
+                .filter(|text| !text.contains("already exists"))
+                .map_or(Ok(()), Err),
         });
     }
 }
@@ -80,21 +93,40 @@ fn a_cluster_of_up_grows_to_three_servers_and_outlives_the_first() {
     let first = hosts.node(2, &server);
     let (_second, third) = (hosts.node(3, &join(2)), hosts.node(4, &join(3)));
     let _agent = hosts.node(5, &format!("agent --server={} --token-file=h3/agent-token", url(2)));
-    assert!(hosts.run(6, &join(2).replace("server-token", "agent-token")).err().contains("token of an agent"));
+    assert!(
+        hosts
+            .run(6, &join(2).replace("server-token", "agent-token"))
+            .err()
+            .contains("token of an agent")
+    );
     // Neither an administrator nor an agent gets the keys.
     let token = fs::read_to_string(hosts.directory.path().join("h2/agent-token")).expect("written");
-    hosts.shows(&url(3), &format!("--token={} get --raw /coracle/v1/keys", &token[..23]), "server token is needed");
+    hosts.shows(
+        &url(3),
+        &format!("--token={} get --raw /coracle/v1/keys", &token[..23]),
+        "server token is needed",
+    );
     let endpoints = "get endpointslice kubernetes -o jsonpath=<{.endpoints[*].addresses[0]}>";
     hosts.shows(&vip, endpoints, "<198.51.100.2 198.51.100.3 198.51.100.4>");
     let known = hosts.directory.path().join("h5/kubelet.kubeconfig.servers");
-    eventually("the agent's list", || fs::read_to_string(&known).is_ok_and(|list| list.contains(".3:")));
+    eventually("the agent's list", || {
+        fs::read_to_string(&known).is_ok_and(|list| list.contains(".3:"))
+    });
 
     drop(first);
     hosts.create(&url(3), "deployment after --image=coracle/hello:1");
     assert!(hosts.run(2, "up --runtime=none").err().contains("coracle server"));
     let _fourth = hosts.node(6, &format!("{} --replace=h2", join(3)));
-    hosts.shows(&url(6), "--tls-server-name=api.test get configmap before -o name", "configmap/before");
-    hosts.shows(&vip, "get pods -o jsonpath={.items[*].spec.nodeName}:{.items[*].status.phase}", "h5:Running");
+    hosts.shows(
+        &url(6),
+        "--tls-server-name=api.test get configmap before -o name",
+        "configmap/before",
+    );
+    hosts.shows(
+        &vip,
+        "get pods -o jsonpath={.items[*].spec.nodeName}:{.items[*].status.phase}",
+        "h5:Running",
+    );
     eventually("the removal", || {
         let answer = hosts.run(4, "server leave");
         answer.succeeded() || answer.err().contains("no such server")

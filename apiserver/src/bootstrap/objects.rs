@@ -35,7 +35,8 @@ pub fn service(address: Ipv4Addr, target: u16) -> Value {
 /// All `servers` have the same port.
 pub fn endpoints(servers: &[SocketAddr]) -> Value {
     let addresses: Vec<Value> = servers.iter().map(|server| json!({ "ip": server.ip() })).collect();
-    let subset = servers.first().map(|first| json!({ "addresses": addresses, "ports": ports(first) }));
+    let subset =
+        servers.first().map(|first| json!({ "addresses": addresses, "ports": ports(first) }));
     json!({
         "apiVersion": "v1",
         "kind": "Endpoints",

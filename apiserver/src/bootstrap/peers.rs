@@ -53,7 +53,8 @@ impl Peers {
 
     async fn follow(&self, lease: &mut Option<i64>) -> Result<Infallible, store::Error> {
         let range = KeyRange::prefix(PREFIX);
-        let mut changes = self.store.watch(WatchRequest { range: range.clone(), start_revision: 0 }).await?;
+        let mut changes =
+            self.store.watch(WatchRequest { range: range.clone(), start_revision: 0 }).await?;
         let id = *lease.insert(self.store.lease_grant(0, TTL_SECONDS).await?.id);
         let key = format!("{PREFIX}{}", self.own).into();
         let value = objects::endpoints(&endpoints_among(&[self.own])).to_string().into();
@@ -90,8 +91,10 @@ impl Peers {
                 serde_json::from_slice::<serde_json::Value>(&entry.value).ok()
             });
             let fields = ["subsets", "endpoints", "ports"];
-            if present.is_none_or(|present| fields.iter().any(|field| present[field] != wanted[field]))
-                && let Err(error) = ensure(&self.registry, group, plural, wanted, Existing::Replace).await
+            if present
+                .is_none_or(|present| fields.iter().any(|field| present[field] != wanted[field]))
+                && let Err(error) =
+                    ensure(&self.registry, group, plural, wanted, Existing::Replace).await
             {
                 tracing::warn!(%error, "the endpoints of the Service kubernetes are out of date");
             }
@@ -123,7 +126,8 @@ mod tests {
 
     #[test]
     fn endpoints_are_the_reachable_servers_of_one_port() {
-        let keys = ["10.0.0.2:1", "10.0.0.2", "10.0.0.10", "10.0.0.3:2", "127.0.0.1:1", "fd00::1", "x"];
+        let keys =
+            ["10.0.0.2:1", "10.0.0.2", "10.0.0.10", "10.0.0.3:2", "127.0.0.1:1", "fd00::1", "x"];
         let address = |key| address_of(format!("{PREFIX}{key}").as_bytes(), 1);
         let serving: Vec<_> = keys.iter().filter_map(address).collect();
         assert_eq!(format!("{:?}", endpoints_among(&serving)), "[10.0.0.10:1, 10.0.0.2:1]");

@@ -39,7 +39,8 @@ impl Servers {
             PathBuf::from(name)
         });
         let text = file.as_ref().and_then(|file| std::fs::read_to_string(file).ok());
-        let kept = text.as_deref().and_then(|text| text.strip_prefix(configured)?.strip_prefix('\n'));
+        let kept =
+            text.as_deref().and_then(|text| text.strip_prefix(configured)?.strip_prefix('\n'));
         let list = Mutex::new(kept.unwrap_or_default().trim().to_owned());
         Self { configured: configured.to_owned(), file, list }
     }
@@ -55,7 +56,8 @@ impl Servers {
         }
         told.clone_into(&mut list);
         if let Some(file) = &self.file
-            && let Err(error) = certs::write_public(file, format!("{}\n{told}\n", self.configured).as_bytes())
+            && let Err(error) =
+                certs::write_public(file, format!("{}\n{told}\n", self.configured).as_bytes())
         {
             tracing::warn!(%error, "after a restart, only the kubeconfig's own server is known");
         }

@@ -46,7 +46,13 @@ pub fn client(
     client_of(server, Servers::open(server, None), tls, token, component)
 }
 
-pub(super) fn client_of(server: &str, servers: Servers, tls: LiveClient, token: Option<&str>, component: &'static str) -> Result<kube::Client, String> {
+pub(super) fn client_of(
+    server: &str,
+    servers: Servers,
+    tls: LiveClient,
+    token: Option<&str>,
+    component: &'static str,
+) -> Result<kube::Client, String> {
     let uri: Uri = server.parse().map_err(|error| format!("the server {server:?}: {error}"))?;
     let authority = uri.authority().cloned();
     let authority = authority.ok_or_else(|| format!("the server {server:?} names no host"))?;
@@ -60,7 +66,15 @@ pub(super) fn client_of(server: &str, servers: Servers, tls: LiveClient, token: 
         .transpose()?;
     let prefix = uri.path().trim_end_matches('/').into();
     let agent = agent(component);
-    let https = Https { authority, prefix, bearer, agent, tls, servers: servers.into(), connections: Arc::default() };
+    let https = Https {
+        authority,
+        prefix,
+        bearer,
+        agent,
+        tls,
+        servers: servers.into(),
+        connections: Arc::default(),
+    };
     Ok(kube::Client::new(https, "default"))
 }
 
@@ -82,7 +96,8 @@ impl Https {
     fn connections(&self) -> Connections {
         let (current, fails_over) = (self.tls.current(), !self.servers.is_empty());
         let mut held = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((made_with, pings, connections)) = &*held && *pings == fails_over
+        if let Some((made_with, pings, connections)) = &*held
+            && *pings == fails_over
             && Arc::ptr_eq(made_with, &current)
         {
             return connections.clone();
@@ -111,7 +126,11 @@ impl Https {
 }
 
 fn pool(tls: &ClientConfig, servers: Arc<Servers>) -> Connections {
-    let (interval, timeout) = if servers.is_empty() { (PING_INTERVAL, PING_TIMEOUT) } else { (FAILOVER_PING, FAILOVER_PING) };
+    let (interval, timeout) = if servers.is_empty() {
+        (PING_INTERVAL, PING_TIMEOUT)
+    } else {
+        (FAILOVER_PING, FAILOVER_PING)
+    };
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
@@ -147,10 +166,12 @@ impl Service<Request<Body>> for Https {
         let (connections, servers) = (self.connections(), self.servers.clone());
         async move {
             let response = connections.request(addressed?).await?;
-            if let Some(Ok(list)) = response.headers().get(SERVERS_HEADER).map(HeaderValue::to_str) {
+            if let Some(Ok(list)) = response.headers().get(SERVERS_HEADER).map(HeaderValue::to_str)
+            {
                 servers.learn(list);
             }
             Ok(response)
-        }.boxed()
+        }
+        .boxed()
     }
 }

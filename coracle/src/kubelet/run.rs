@@ -149,7 +149,13 @@ impl Node<'_> {
             RuntimeKind::Containers => {
                 let runtime_dir = self.options.root_dir.join("runtime");
                 let kept = PodNetwork::read(&runtime_dir)?.map(|kept| kept.pod_cidr);
-                let assigned = super::network::ranges(client, &self.name, &self.options.register_with_taints, kept).await;
+                let assigned = super::network::ranges(
+                    client,
+                    &self.name,
+                    &self.options.register_with_taints,
+                    kept,
+                )
+                .await;
                 containers_node(&runtime_dir, &assigned, &self.options.network).await
             }
             RuntimeKind::Hollow => {

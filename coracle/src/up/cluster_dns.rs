@@ -13,7 +13,12 @@ const SERVICE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
 
 /// Serves DNS on a node with real containers, and returns what its kubelet tells pods. The server starts
 /// after the cluster is ready, which does not wait for it.
-pub fn start(group: &Group, cluster: &ControlPlane, node: &NodePlan, replicas: Option<dns::addon::Replicas>) -> Option<ClusterDns> {
+pub fn start(
+    group: &Group,
+    cluster: &ControlPlane,
+    node: &NodePlan,
+    replicas: Option<dns::addon::Replicas>,
+) -> Option<ClusterDns> {
     let pod_cidr = node.pod_cidr.parse().ok().filter(|_| !node.runtime.pretends())?;
     let address = network::ipam::gateway(pod_cidr);
     let alone = || tokio::sync::watch::channel(vec![(node.name.clone(), address)]).1;

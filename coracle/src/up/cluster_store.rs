@@ -27,7 +27,10 @@ impl ClusterStore {
         let store = Embedded::open(config).await.context("cannot open the store")?;
         if !*store.ready().borrow() && store.logged_voters() != Some(vec![store.member_id()]) {
             store.shutdown().await;
-            anyhow::bail!("{} belongs to one of several servers: start it with `coracle server`", data_dir.path().display());
+            anyhow::bail!(
+                "{} belongs to one of several servers: start it with `coracle server`",
+                data_dir.path().display()
+            );
         }
         Ok(Self::Member(store))
     }
@@ -57,7 +60,12 @@ impl ClusterStore {
     }
 }
 
-pub fn member_config(options: &Options, data_dir: &DataDir, client_url: Option<String>, peer_url: Option<String>) -> store::Config {
+pub fn member_config(
+    options: &Options,
+    data_dir: &DataDir,
+    client_url: Option<String>,
+    peer_url: Option<String>,
+) -> store::Config {
     store::Config {
         data_dir: (!options.memory).then(|| data_dir.store()),
         name: host_name(),

@@ -96,7 +96,8 @@ impl ControlPlane {
         let cluster_cidr = watch::Sender::default();
         let start = |name: &'static str, work: Work| match options.host.is_server {
             true => {
-                let client = connector(Identity::new(format!("system:{name}"), &["system:authenticated"]));
+                let client =
+                    connector(Identity::new(format!("system:{name}"), &["system:authenticated"]));
                 components.spawn(lead(client, name, work, components.token()));
             }
             false => components.spawn(work(components.token())),
@@ -110,12 +111,21 @@ impl ControlPlane {
                 duration: options.cluster_signing_duration,
             });
             // A server's provisioner stays with its data, wherever the Lease goes.
-            controllers.local_volumes = options.workloads.local_volumes(data_dir).filter(|_| !options.host.is_server);
-            start("kube-controller-manager", Box::new(move |stop| Box::pin(controller_manager::run(controllers.clone(), stop))));
+            controllers.local_volumes =
+                options.workloads.local_volumes(data_dir).filter(|_| !options.host.is_server);
+            start(
+                "kube-controller-manager",
+                Box::new(move |stop| Box::pin(controller_manager::run(controllers.clone(), stop))),
+            );
         }
         if !options.workloads.no_scheduler {
             let connector = connector.clone();
-            start("kube-scheduler", Box::new(move |stop| Box::pin(scheduler::run(scheduler::Config::new(connector.clone()), stop))));
+            start(
+                "kube-scheduler",
+                Box::new(move |stop| {
+                    Box::pin(scheduler::run(scheduler::Config::new(connector.clone()), stop))
+                }),
+            );
         }
 
         let listeners = Group::default();
@@ -138,7 +148,9 @@ impl ControlPlane {
             components,
             listeners,
         };
-        if let Some(listener) = listener { started.serve_on(listener, tls); }
+        if let Some(listener) = listener {
+            started.serve_on(listener, tls);
+        }
         Ok(started)
     }
 

@@ -76,7 +76,12 @@ pub fn run(options: Options) -> anyhow::Result<()> {
     data_dir.close().and(result)
 }
 
-fn run_in(options: &Options, data_dir: &DataDir, server: Option<&Server>, started: Instant) -> anyhow::Result<()> {
+fn run_in(
+    options: &Options,
+    data_dir: &DataDir,
+    server: Option<&Server>,
+    started: Instant,
+) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
@@ -94,7 +99,12 @@ fn run_in(options: &Options, data_dir: &DataDir, server: Option<&Server>, starte
 #[error("stopped at once by a second {0}")]
 struct StoppedAtOnce(StopSignal);
 
-async fn serve(options: &Options, data_dir: &DataDir, server: Option<&Server<'_>>, started: Instant) -> anyhow::Result<()> {
+async fn serve(
+    options: &Options,
+    data_dir: &DataDir,
+    server: Option<&Server<'_>>,
+    started: Instant,
+) -> anyhow::Result<()> {
     // Installed first: Ctrl-C during the start must also stop in order.
     let mut signals = signals::Signals::install()?;
     let listeners = Listeners::bind(options).await?;
@@ -124,7 +134,11 @@ async fn serve(options: &Options, data_dir: &DataDir, server: Option<&Server<'_>
         None => {
             let (pki, opening) = (start_pki(pki), ClusterStore::open(options, data_dir, &urls));
             // An external one may keep us waiting.
-            let store = if options.etcd.is_external() { signals.or_stop(opening).await } else { opening.await };
+            let store = if options.etcd.is_external() {
+                signals.or_stop(opening).await
+            } else {
+                opening.await
+            };
             (store?, pki.await?)
         }
     };
@@ -259,10 +273,13 @@ fn event_recorder(cluster: &ControlPlane, group: &Group) -> EventRecorder {
 }
 
 /// Completes the PKI on another thread, which begins before the result is awaited.
-fn start_pki(config: rotation::PkiConfig) -> impl Future<Output = anyhow::Result<(Rotation, PkiStatus, Arc<Tls>)>> {
+fn start_pki(
+    config: rotation::PkiConfig,
+) -> impl Future<Output = anyhow::Result<(Rotation, PkiStatus, Arc<Tls>)>> {
     let preparing = tokio::task::spawn_blocking(move || {
         let pki = config.pki.clone();
-        let (rotation, status) = Rotation::start(config).context("cannot prepare the certificates")?;
+        let (rotation, status) =
+            Rotation::start(config).context("cannot prepare the certificates")?;
         Ok((rotation, status, Arc::new(Tls::open(&pki).context("cannot use the certificates")?)))
     });
     async { preparing.await.context("the creation of certificates was interrupted")? }

@@ -93,7 +93,12 @@ impl Nodes {
                 port,
             );
             config.pod_cidr = plan.pod_cidr.clone();
-            config.cluster_dns = super::cluster_dns::start(&kubelets, cluster, plan, options.host.dns_replicas.clone());
+            config.cluster_dns = super::cluster_dns::start(
+                &kubelets,
+                cluster,
+                plan,
+                options.host.dns_replicas.clone(),
+            );
             config.labels.extend(options.host.labels.clone());
             config.taints.clone_from(&options.host.taints);
             let kubelet = Kubelet::new(config);
@@ -192,10 +197,12 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
             let ranges = options.host.ranges.clone().unwrap_or(ranges);
             Ok(vec![containers_node(&data_dir.runtime(), &ranges, &options.network).await?])
         }
-        RuntimeKind::Hollow => Ok(match options.host.ranges.as_ref().and_then(|ranges| ranges.own) {
-            Some(range) => vec![hollow_node(host_name(), range)],
-            None => hollow_nodes(options.nodes),
-        }),
+        RuntimeKind::Hollow => {
+            Ok(match options.host.ranges.as_ref().and_then(|ranges| ranges.own) {
+                Some(range) => vec![hollow_node(host_name(), range)],
+                None => hollow_nodes(options.nodes),
+            })
+        }
         kind @ (RuntimeKind::Auto | RuntimeKind::Cri) => {
             anyhow::bail!("runtime {kind} is not supported here")
         }

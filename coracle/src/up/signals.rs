@@ -45,7 +45,10 @@ impl fmt::Display for StopSignal {
 
 impl Signals {
     /// Runs a step of the start that may wait for other hosts, unless a signal comes first.
-    pub async fn or_stop<T>(&mut self, step: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    pub async fn or_stop<T>(
+        &mut self,
+        step: impl Future<Output = anyhow::Result<T>>,
+    ) -> anyhow::Result<T> {
         tokio::select! {
             outcome = step => outcome,
             signal = self.next() => anyhow::bail!("stopped by {signal} before it was ready"),

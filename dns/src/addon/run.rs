@@ -154,7 +154,13 @@ impl Addon {
 
     /// A selector hands the Service over to pods, such as those of a stock CoreDNS.
     async fn ensure_slice(&self) -> kube::Result<()> {
-        if self.config.replicas.borrow().first().is_none_or(|(node, _)| *node != self.config.node_name) {
+        if self
+            .config
+            .replicas
+            .borrow()
+            .first()
+            .is_none_or(|(node, _)| *node != self.config.node_name)
+        {
             return Ok(());
         }
         let service = self.cluster.services.find(NAMESPACE, SERVICE_NAME);

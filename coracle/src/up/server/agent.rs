@@ -33,10 +33,18 @@ pub struct Arguments {
 /// Gives the kubelet's flags the names of `coracle server`, and withdraws those that `--data-dir` decides.
 fn for_agent(flag: clap::Arg) -> clap::Arg {
     const UNSET: &str = "\0";
-    let withdrawn = |text: &str| (text == UNSET).then(PathBuf::new).ok_or("an agent keeps this in --data-dir; `coracle kubelet` has the flag");
+    let withdrawn = |text: &str| {
+        (text == UNSET)
+            .then(PathBuf::new)
+            .ok_or("an agent keeps this in --data-dir; `coracle kubelet` has the flag")
+    };
     match flag.get_id().as_str() {
-        "kubeconfig" | "bootstrap_kubeconfig" | "root_dir" => flag.required(false).hide(true).default_value(UNSET).value_parser(withdrawn),
-        "hostname_override" => flag.long("node-name").alias("hostname-override").value_parser(node_name),
+        "kubeconfig" | "bootstrap_kubeconfig" | "root_dir" => {
+            flag.required(false).hide(true).default_value(UNSET).value_parser(withdrawn)
+        }
+        "hostname_override" => {
+            flag.long("node-name").alias("hostname-override").value_parser(node_name)
+        }
         "register_with_taints" => flag.long("node-taints").alias("register-with-taints"),
         _ => flag,
     }
@@ -45,7 +53,11 @@ fn for_agent(flag: clap::Arg) -> clap::Arg {
 pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let Arguments { server, token, data_dir, kubelet: mut options } = arguments;
     let path = std::path::absolute(data_dir.map_or_else(default_data_dir, Ok)?)?;
-    ensure!(!path.join("admin.kubeconfig").exists(), "{} belongs to a server, which is a node already; choose another --data-dir", path.display());
+    ensure!(
+        !path.join("admin.kubeconfig").exists(),
+        "{} belongs to a server, which is a node already; choose another --data-dir",
+        path.display()
+    );
     let _lock = data_dir::claim(&path)?;
     let (bootstrap, kubeconfig) = (path.join(AGENT_KUBECONFIG), path.join("kubelet.kubeconfig"));
     let has_joined = kubeconfig.exists();
@@ -56,9 +68,14 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         };
         let (token, servers) = (token.for_agents(), [server]);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let authorities = runtime.block_on(join::retry(&servers, async |server| join::discover(server, &token).await))?;
+        let authorities = runtime
+            .block_on(join::retry(&servers, async |server| join::discover(server, &token).await))?;
         let file = Kubeconfig {
-            cluster: "coracle", user: "bootstrap", context: "bootstrap", server: &servers[0], authorities: &authorities,
+            cluster: "coracle",
+            user: "bootstrap",
+            context: "bootstrap",
+            server: &servers[0],
+            authorities: &authorities,
             credentials: Credentials::Token(&token.secret),
         };
         certs::write_private(&bootstrap, file.render().as_bytes())?;
@@ -66,7 +83,8 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         redirect(&kubeconfig, &server)?;
         redirect(&bootstrap, &server)?;
     }
-    (options.kubeconfig, options.bootstrap_kubeconfig, options.root_dir) = (kubeconfig, Some(bootstrap), path);
+    (options.kubeconfig, options.bootstrap_kubeconfig, options.root_dir) =
+        (kubeconfig, Some(bootstrap), path);
     kubelet::run(&options)
 }
 
@@ -75,7 +93,10 @@ fn name(data_dir: &Path, given: Option<String>, has_joined: bool) -> anyhow::Res
     let path = data_dir.join(NAME_FILE);
     if has_joined {
         let kept = textfile::read(&path)?.trim().to_owned();
-        ensure!(given.is_none_or(|name| name == kept), "this node has joined as {kept}: leave out --node-name");
+        ensure!(
+            given.is_none_or(|name| name == kept),
+            "this node has joined as {kept}: leave out --node-name"
+        );
         return Ok(kept);
     }
     let name = given.unwrap_or_else(host_name);
@@ -87,7 +108,10 @@ fn name(data_dir: &Path, given: Option<String>, has_joined: bool) -> anyhow::Res
 fn redirect(kubeconfig: &Path, server: &str) -> anyhow::Result<()> {
     let former = client::https::Kubeconfig::read(kubeconfig)?.server;
     if former != server {
-        certs::write_private(kubeconfig, textfile::read(kubeconfig)?.replace(&former, server).as_bytes())?;
+        certs::write_private(
+            kubeconfig,
+            textfile::read(kubeconfig)?.replace(&former, server).as_bytes(),
+        )?;
     }
     Ok(())
 }

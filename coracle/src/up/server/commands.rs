@@ -36,7 +36,9 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     }
     State::update(data_dir.path(), |state| state.is_removed = true)?;
     let path = data_dir.path().display();
-    tracing::warn!("this server was removed from its cluster; run `coracle clean --data-dir {path}` and delete the directory, which has the cluster's keys");
+    tracing::warn!(
+        "this server was removed from its cluster; run `coracle clean --data-dir {path}` and delete the directory, which has the cluster's keys"
+    );
     Ok(())
 }
 
@@ -44,11 +46,20 @@ async fn perform(command: Command) -> anyhow::Result<()> {
     match command {
         Command::List { output, cluster } => {
             let (_, servers) = list(&cluster).await?;
-            println!("{}", if output == "json" { serde_json::to_string_pretty(&servers)? } else { table(&servers) });
+            println!(
+                "{}",
+                if output == "json" {
+                    serde_json::to_string_pretty(&servers)?
+                } else {
+                    table(&servers)
+                }
+            );
             Ok(())
         }
         Command::Remove { name, cluster } => remove(&cluster, &name).await,
-        Command::Leave(cluster) => remove(&cluster, &own_name(&directory(&cluster.data_dir)?)?).await,
+        Command::Leave(cluster) => {
+            remove(&cluster, &own_name(&directory(&cluster.data_dir)?)?).await
+        }
         Command::Kubeconfig(cluster) => {
             let (admin, servers) = list(&cluster).await?;
             println!("{:#}", kubeconfig(&admin, &servers)?);
@@ -64,7 +75,11 @@ fn directory(given: &Option<PathBuf>) -> anyhow::Result<PathBuf> {
 
 fn own_name(data_dir: &Path) -> anyhow::Result<String> {
     let name = State::read(data_dir)?.name;
-    ensure!(!name.is_empty(), "{} is no server's directory; name one with --data-dir", data_dir.display());
+    ensure!(
+        !name.is_empty(),
+        "{} is no server's directory; name one with --data-dir",
+        data_dir.display()
+    );
     Ok(name)
 }
 
@@ -94,7 +109,9 @@ async fn remove(cluster: &ClusterFlags, name: &str) -> anyhow::Result<()> {
     let (mut admin, servers) = list(cluster).await?;
     let others = servers.into_iter().filter(|server| server.serving && server.name != name);
     let other = others.min_by_key(|server| server.role != "leader");
-    admin.server = other.with_context(|| format!("{name} is the only server that serves; join another first"))?.url;
+    admin.server = other
+        .with_context(|| format!("{name} is the only server that serves; join another first"))?
+        .url;
     let client = admin.client("coracle")?;
     let removed = call(&client, "DELETE", &format!("servers/{name}"), Vec::new()).await;
     removed.with_context(|| format!("cannot remove {name}"))?;
@@ -105,13 +122,19 @@ async fn remove(cluster: &ClusterFlags, name: &str) -> anyhow::Result<()> {
 async fn recover(data_dir: &Path) -> anyhow::Result<()> {
     let name = own_name(data_dir)?;
     let _lock = lock_data_dir(data_dir)?;
-    ensure!(Embedded::exists_in(&store_path(data_dir)), "{} has no store to recover", data_dir.display());
+    ensure!(
+        Embedded::exists_in(&store_path(data_dir)),
+        "{} has no store to recover",
+        data_dir.display()
+    );
     let store = member::open_alone(data_dir, &name).await?;
     let forgotten = Roster(store.clone()).keep_only(&name).await;
     store.shutdown().await;
     forgotten?;
     State::update(data_dir, |state| (state.others, state.is_removed) = (Vec::new(), false))?;
-    println!("{name} is the only server now; start it, and join the others with empty data directories");
+    println!(
+        "{name} is the only server now; start it, and join the others with empty data directories"
+    );
     Ok(())
 }
 
@@ -136,7 +159,9 @@ fn kubeconfig(admin: &Kubeconfig, servers: &[Listed]) -> anyhow::Result<Value> {
     let each = each.map(|server| (format!("coracle-{}", server.name), server.url.clone()));
     let authority = STANDARD.encode(admin.authority_pem()?);
     let (mut clusters, mut contexts) = (Vec::new(), Vec::new());
-    for (name, url) in [("coracle".to_owned(), format!("https://{address}"))].into_iter().chain(each) {
+    for (name, url) in
+        [("coracle".to_owned(), format!("https://{address}"))].into_iter().chain(each)
+    {
         clusters.push(json!({"name": name, "cluster": {"server": url, "certificate-authority-data": authority}}));
         contexts.push(json!({"name": name, "context": {"cluster": name, "user": "coracle"}}));
     }

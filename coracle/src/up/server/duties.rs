@@ -29,7 +29,12 @@ pub struct Duties {
 }
 
 impl Duties {
-    pub async fn run(self, roster: Roster, mut serving: watch::Receiver<Vec<SocketAddr>>, data_dir: PathBuf) {
+    pub async fn run(
+        self,
+        roster: Roster,
+        mut serving: watch::Receiver<Vec<SocketAddr>>,
+        data_dir: PathBuf,
+    ) {
         loop {
             let following = async {
                 let mut changes = roster.watch().await?;
@@ -57,7 +62,9 @@ impl Duties {
         let live = records.iter().filter(|record| serving.contains(&record.address));
         let replicas = live.clone().filter_map(|record| Some((record.name.clone(), record.dns?)));
         self.dns_replicas.send_replace(replicas.collect());
-        self.others.send_replace(live.map(|record| record.name.clone()).filter(|name| name != own).collect());
+        self.others.send_replace(
+            live.map(|record| record.name.clone()).filter(|name| name != own).collect(),
+        );
         let provisioner = records.iter().find(|record| record.has_volumes);
         self.provisions.send_replace(provisioner.is_some_and(|record| record.name == own));
         records.iter().filter(|record| record.name != own).map(Record::url).collect()
@@ -66,12 +73,14 @@ impl Duties {
 
 /// The provisioner of local volumes, without the other controllers.
 pub fn provisioner(cluster: &ControlPlane, volumes: LocalVolumes) -> anyhow::Result<Work> {
-    let disabled = controller_manager::unselected(&["local-path".to_owned()]).map_err(anyhow::Error::msg)?;
+    let disabled =
+        controller_manager::unselected(&["local-path".to_owned()]).map_err(anyhow::Error::msg)?;
     let (connector, admin) = (cluster.connector.clone(), cluster.admin());
     Ok(Box::new(move |stop| {
         let mut config = controller_manager::Config::new(connector.clone());
         (config.local_volumes, config.disabled) = (Some(volumes.clone()), disabled.clone());
-        let class = crate::up::workloads::install_class(volumes.clone(), admin.clone(), stop.clone());
+        let class =
+            crate::up::workloads::install_class(volumes.clone(), admin.clone(), stop.clone());
         Box::pin(async move { _ = tokio::join!(class, controller_manager::run(config, stop)) })
     }))
 }

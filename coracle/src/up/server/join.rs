@@ -8,7 +8,9 @@ use anyhow::Context;
 use certs::ServerTrust;
 use client::https::Kubeconfig;
 
-use super::protocol::{AUTHORITY, Accepted, Applicant, Authority, Keys, Refused, SHARED_FILES, call, refused};
+use super::protocol::{
+    AUTHORITY, Accepted, Applicant, Authority, Keys, Refused, SHARED_FILES, call, refused,
+};
 use super::token::Token;
 
 /// Time for the first server to come up, where all hosts start together.
@@ -17,7 +19,10 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(120);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Repeats `attempt` at one server after the other, until it succeeds or is refused.
-pub async fn retry<T>(servers: &[String], attempt: impl AsyncFn(&str) -> anyhow::Result<T>) -> anyhow::Result<T> {
+pub async fn retry<T>(
+    servers: &[String],
+    attempt: impl AsyncFn(&str) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
     let begun = Instant::now();
     for server in servers.iter().cycle() {
         match attempt(server).await {
@@ -55,10 +60,15 @@ pub async fn fetch_keys(server: &str, token: &Token, pki: &Path) -> anyhow::Resu
 }
 
 /// Applies with the administrator's certificate, which this server has issued to itself.
-pub async fn apply(server: &str, kubeconfig: &Path, applicant: &Applicant) -> anyhow::Result<Accepted> {
+pub async fn apply(
+    server: &str,
+    kubeconfig: &Path,
+    applicant: &Applicant,
+) -> anyhow::Result<Accepted> {
     let mut admin = Kubeconfig::read(kubeconfig)?;
     server.clone_into(&mut admin.server);
-    let answer = call(&admin.client("coracle")?, "POST", "servers", serde_json::to_vec(applicant)?).await?;
+    let answer =
+        call(&admin.client("coracle")?, "POST", "servers", serde_json::to_vec(applicant)?).await?;
     Ok(serde_json::from_str(&answer)?)
 }
 

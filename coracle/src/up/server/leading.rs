@@ -38,8 +38,15 @@ pub async fn lead(client: kube::Client, name: &str, work: Work, stop: Cancellati
 }
 
 /// Runs `work` whenever `state` satisfies `is_due`, until `stop`.
-pub async fn whenever<T>(mut state: watch::Receiver<T>, is_due: fn(&T) -> bool, work: Work, stop: CancellationToken) {
-    while stop.run_until_cancelled(async { state.wait_for(is_due).await.is_ok() }).await == Some(true) {
+pub async fn whenever<T>(
+    mut state: watch::Receiver<T>,
+    is_due: fn(&T) -> bool,
+    work: Work,
+    stop: CancellationToken,
+) {
+    while stop.run_until_cancelled(async { state.wait_for(is_due).await.is_ok() }).await
+        == Some(true)
+    {
         let end = async { drop(state.wait_for(|now| !is_due(now)).await) };
         work_until(&work, end, &stop).await;
         if state.has_changed().is_err() {

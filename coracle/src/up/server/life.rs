@@ -53,19 +53,40 @@ pub struct Server<'a> {
 
 impl<'a> Server<'a> {
     /// Checks the flags against the data directory.
-    pub fn new(flags: ServerFlags, options: &'a Options, data_dir: &'a DataDir) -> anyhow::Result<Self> {
+    pub fn new(
+        flags: ServerFlags,
+        options: &'a Options,
+        data_dir: &'a DataDir,
+    ) -> anyhow::Result<Self> {
         let (state, path) = (State::read(data_dir.path())?, data_dir.path().display());
-        ensure!(!state.is_removed, "the server of {path} was removed from its cluster; join again with an empty --data-dir");
+        ensure!(
+            !state.is_removed,
+            "the server of {path} was removed from its cluster; join again with an empty --data-dir"
+        );
         match (&flags.node_name, state.name.as_str()) {
             (None, "") => set_host_name(&host_name()),
             (Some(name), "") => set_host_name(name),
-            (Some(name), kept) if name != kept => bail!("the server of {path} is called {kept}: leave out --node-name"),
+            (Some(name), kept) if name != kept => {
+                bail!("the server of {path} is called {kept}: leave out --node-name")
+            }
             (_, kept) => set_host_name(kept),
         }
         let token = token(&flags, &state, data_dir)?;
-        let vip_interface = flags.vip.map(|address| vip::interface(address, options.node_address())).transpose()?;
+        let vip_interface =
+            flags.vip.map(|address| vip::interface(address, options.node_address())).transpose()?;
         let (member, duties, presence, store_listeners) = Default::default();
-        Ok(Self { flags, options, data_dir, state, token, vip_interface, member, duties, presence, store_listeners })
+        Ok(Self {
+            flags,
+            options,
+            data_dir,
+            state,
+            token,
+            vip_interface,
+            member,
+            duties,
+            presence,
+            store_listeners,
+        })
     }
 
     fn contacts(&self) -> Vec<String> {
@@ -79,9 +100,15 @@ impl<'a> Server<'a> {
             return Ok(());
         }
         if !pki.join("ca.crt").exists() {
-            let missing = || Usage("--server needs --token or --token-file: the file server-token of a server".to_owned());
+            let missing = || {
+                Usage(
+                    "--server needs --token or --token-file: the file server-token of a server"
+                        .to_owned(),
+                )
+            };
             let token = self.token.as_ref().ok_or_else(missing)?;
-            join::retry(&contacts, async |server| join::fetch_keys(server, token, &pki).await).await?;
+            join::retry(&contacts, async |server| join::fetch_keys(server, token, &pki).await)
+                .await?;
         }
         ensure!(
             !self.options.encrypt_secrets || pki.join("encryption.yaml").exists(),
@@ -104,19 +131,31 @@ impl<'a> Server<'a> {
             address: SocketAddr::new(self.options.node_address(), port),
             peer_url,
             replaces: self.flags.replace.clone(),
-            flags: flags.map(|(flag, value)| (flag.to_owned(), value.unwrap_or("not given".into()))).into(),
+            flags: flags
+                .map(|(flag, value)| (flag.to_owned(), value.unwrap_or("not given".into())))
+                .into(),
         }
     }
 
     /// Returns once the store answers. `port` is the API's; `listeners` are `None` with an external etcd.
-    pub async fn open_store(&self, port: u16, listeners: Option<EtcdListeners>, tls: &Tls) -> anyhow::Result<ClusterStore> {
+    pub async fn open_store(
+        &self,
+        port: u16,
+        listeners: Option<EtcdListeners>,
+        tls: &Tls,
+    ) -> anyhow::Result<ClusterStore> {
         let Some(listeners) = listeners else { return self.open_external(port).await };
         let url = |listener: &TcpListener| {
             let port = listener.local_addr()?.port();
             anyhow::Ok(format!("https://{}", SocketAddr::new(self.options.node_address(), port)))
         };
         let peer_url = url(&listeners.peer)?;
-        let mut config = member_config(self.options, self.data_dir, Some(url(&listeners.client)?), Some(peer_url.clone()));
+        let mut config = member_config(
+            self.options,
+            self.data_dir,
+            Some(url(&listeners.client)?),
+            Some(peer_url.clone()),
+        );
         config.cluster.peer_tls = Some(peer_client(&self.data_dir.pki())?);
         let own = self.applicant(port, Some(peer_url.clone()));
         let member = member::open(config, self.data_dir, &own, &self.contacts()).await?;
@@ -125,7 +164,12 @@ impl<'a> Server<'a> {
         serve_etcd(&self.store_listeners, listeners, member, tls);
         if let Some(address) = self.flags.witness.clone() {
             let data_dir = self.data_dir.path().to_owned();
-            let takeover = witness::Takeover { address, token: token.for_witness(), store: member.clone(), data_dir };
+            let takeover = witness::Takeover {
+                address,
+                token: token.for_witness(),
+                store: member.clone(),
+                data_dir,
+            };
             self.presence.spawn(takeover.run(self.presence.token()));
         }
         let store = ClusterStore::Member(member.clone());
@@ -141,11 +185,18 @@ impl<'a> Server<'a> {
             let is_used = !Roster(store.clone()).list().await?.is_empty();
             match (is_used, &self.flags.server) {
                 (false, None) => {}
-                (true, None) => bail!("the etcd of --etcd-servers has a cluster already: join it with --server, --token and an empty --data-dir, or choose another --etcd-prefix"),
-                (false, Some(server)) => bail!("--etcd-servers and --etcd-prefix are not those of {server}"),
+                (true, None) => bail!(
+                    "the etcd of --etcd-servers has a cluster already: join it with --server, --token and an empty --data-dir, or choose another --etcd-prefix"
+                ),
+                (false, Some(server)) => {
+                    bail!("--etcd-servers and --etcd-prefix are not those of {server}")
+                }
                 (true, Some(_)) => {
                     let (own, admin) = (self.applicant(port, None), self.data_dir.kubeconfig());
-                    join::retry(&self.contacts(), async |server| join::apply(server, &admin, &own).await).await?;
+                    join::retry(&self.contacts(), async |server| {
+                        join::apply(server, &admin, &own).await
+                    })
+                    .await?;
                 }
             }
         }
@@ -155,7 +206,9 @@ impl<'a> Server<'a> {
 
     /// Writes the files that make the directory a server's. Returns the server token.
     fn remember(&self, peer_url: String) -> anyhow::Result<Token> {
-        State::update(self.data_dir.path(), |state| (state.name, state.peer_url) = (host_name(), peer_url))?;
+        State::update(self.data_dir.path(), |state| {
+            (state.name, state.peer_url) = (host_name(), peer_url)
+        })?;
         let token = self.token.clone().unwrap_or_else(Token::random);
         self.write_token(SERVER_FILE, &token)?;
         self.write_token(WITNESS_FILE, &token.for_witness())?;
@@ -163,7 +216,10 @@ impl<'a> Server<'a> {
     }
 
     fn write_token(&self, file: &str, token: &Token) -> anyhow::Result<()> {
-        token.write(&self.data_dir.path().join(file), &textfile::read(&self.data_dir.pki().join("ca.crt"))?)
+        token.write(
+            &self.data_dir.path().join(file),
+            &textfile::read(&self.data_dir.pki().join("ca.crt"))?,
+        )
     }
 
     /// The options for the node, completed by what the cluster has decided.
@@ -172,24 +228,42 @@ impl<'a> Server<'a> {
         options.host.dns_replicas = Some(self.duties.dns_replicas.subscribe());
         let records = Roster(cluster.store.shared()).list().await?;
         let other = records.iter().find(|record| record.name != host_name());
-        let Some(known) = other.or(records.first().filter(|_| self.state.has_joined)) else { return Ok(options) };
+        let Some(known) = other.or(records.first().filter(|_| self.state.has_joined)) else {
+            return Ok(options);
+        };
         let range = known.cluster_cidr;
-        ensure!(*options.cluster_cidr.get_or_insert(range) == range, "this cluster's pods have {range}: leave out --cluster-cidr");
+        ensure!(
+            *options.cluster_cidr.get_or_insert(range) == range,
+            "this cluster's pods have {range}: leave out --cluster-cidr"
+        );
         if known.vip != self.flags.vip {
-            tracing::warn!("server {} has another --vip; the address is only reliable if all have it", known.name);
+            tracing::warn!(
+                "server {} has another --vip; the address is only reliable if all have it",
+                known.name
+            );
         }
         cluster.cluster_cidr.send_replace(Some(range));
         if options.runtime != RuntimeKind::None {
             let kept = PodNetwork::read(&self.data_dir.runtime())?.map(|kept| kept.pod_cidr);
-            options.host.ranges = Some(crate::kubelet::ranges(&cluster.admin(), &host_name(), &options.host.taints, kept).await);
+            options.host.ranges = Some(
+                crate::kubelet::ranges(&cluster.admin(), &host_name(), &options.host.taints, kept)
+                    .await,
+            );
         }
         Ok(options)
     }
 
     /// Enters the roster and opens the API's port. `options` are those of [`Server::node_options`].
-    pub async fn serve(&self, options: &Options, cluster: &ControlPlane, nodes: &Nodes, tls: &Tls) -> anyhow::Result<()> {
+    pub async fn serve(
+        &self,
+        options: &Options,
+        cluster: &ControlPlane,
+        nodes: &Nodes,
+        tls: &Tls,
+    ) -> anyhow::Result<()> {
         let (roster, peers) = (Roster(cluster.store.shared()), cluster.apiserver.peers());
-        let network = PodNetwork::read(&self.data_dir.runtime())?.filter(|_| nodes.run_containers());
+        let network =
+            PodNetwork::read(&self.data_dir.runtime())?.filter(|_| nodes.run_containers());
         let volumes = options.workloads.local_volumes(self.data_dir).filter(|_| network.is_some());
         let own = self.applicant(cluster.port, None);
         let range = options.cluster_cidr.or(network.as_ref().map(|network| network.cluster_cidr));
@@ -203,15 +277,26 @@ impl<'a> Server<'a> {
         };
         tokio::try_join!(roster.put(&record), self.create_agent_token(cluster))?;
         let (store, serving) = (self.member.get().cloned(), peers.serving());
-        self.listen(cluster, tls, Membership { own, store, roster: roster.clone(), serving, admin: cluster.admin() }).await?;
+        self.listen(
+            cluster,
+            tls,
+            Membership { own, store, roster: roster.clone(), serving, admin: cluster.admin() },
+        )
+        .await?;
 
         let (tasks, mut serving) = (&self.presence, peers.serving());
-        let duties = self.duties.clone().run(roster, peers.serving(), self.data_dir.path().to_owned());
+        let duties =
+            self.duties.clone().run(roster, peers.serving(), self.data_dir.path().to_owned());
         tasks.spawn(tasks.token().run_until_cancelled_owned(duties));
         tasks.spawn(peers.run(tasks.token()));
         if let Some(volumes) = volumes {
             let work = provisioner(cluster, volumes)?;
-            tasks.spawn(whenever(self.duties.provisions.subscribe(), |is_due| *is_due, work, tasks.token()));
+            tasks.spawn(whenever(
+                self.duties.provisions.subscribe(),
+                |is_due| *is_due,
+                work,
+                tasks.token(),
+            ));
         }
         self.offer_vip(cluster);
         serving.wait_for(|all| all.contains(&record.address)).await?;
@@ -226,8 +311,15 @@ impl<'a> Server<'a> {
             Err(_) => self.flags.server.is_some() && self.token.is_some(),
         };
         if let Some(bootstrap) = token.bootstrap().filter(|_| !is_created) {
-            let secret = serde_json::from_value(bootstrap.to_secret(None, &[], Some("The servers' file agent-token")))?;
-            match kube::Api::<Secret>::namespaced(cluster.admin(), "kube-system").create(&Default::default(), &secret).await {
+            let secret = serde_json::from_value(bootstrap.to_secret(
+                None,
+                &[],
+                Some("The servers' file agent-token"),
+            ))?;
+            match kube::Api::<Secret>::namespaced(cluster.admin(), "kube-system")
+                .create(&Default::default(), &secret)
+                .await
+            {
                 Err(kube::Error::Api(status)) if status.code == 409 => {}
                 created => drop(created.context("cannot create the token of agents")?),
             }
@@ -235,12 +327,25 @@ impl<'a> Server<'a> {
         self.write_token(AGENT_FILE, &token)
     }
 
-    async fn listen(&self, cluster: &ControlPlane, tls: &Tls, membership: Membership) -> anyhow::Result<()> {
+    async fn listen(
+        &self,
+        cluster: &ControlPlane,
+        tls: &Tls,
+        membership: Membership,
+    ) -> anyhow::Result<()> {
         let address = SocketAddr::new(self.options.bind_address, cluster.port);
-        let socket = TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))?;
+        let socket = TcpListener::bind(address)
+            .await
+            .with_context(|| format!("cannot listen on {address}"))?;
         let (apiserver, data_dir) = (cluster.apiserver.clone(), self.data_dir.path().to_owned());
         let router = Routes { api: apiserver.router(), data_dir, membership }.into_router();
-        let listener = Listener { address, apiserver, router, tls: tls.apiserver.clone(), store: cluster.store.clone() };
+        let listener = Listener {
+            address,
+            apiserver,
+            router,
+            tls: tls.apiserver.clone(),
+            store: cluster.store.clone(),
+        };
         cluster.listeners.spawn(listener.run(socket, cluster.listeners.token()));
         Ok(())
     }
@@ -250,7 +355,9 @@ impl<'a> Server<'a> {
         let Some((address, interface)) = self.flags.vip.zip(self.vip_interface) else { return };
         let (work, stop) = (vip::work(address, interface), self.presence.token());
         match self.member.get() {
-            Some(store) => self.presence.spawn(whenever(store.leadership(), |now| now.leads, work, stop)),
+            Some(store) => {
+                self.presence.spawn(whenever(store.leadership(), |now| now.leads, work, stop))
+            }
             None => self.presence.spawn(lead(cluster.admin(), "coracle-vip", work, stop)),
         }
     }
@@ -274,7 +381,8 @@ impl<'a> Server<'a> {
     }
 
     pub fn is_removed(&self) -> bool {
-        self.duties.removed.is_cancelled() || self.member.get().is_some_and(|store| store.is_removed()) && !self.is_outvoted()
+        self.duties.removed.is_cancelled()
+            || self.member.get().is_some_and(|store| store.is_removed()) && !self.is_outvoted()
     }
 
     /// True if the other of two servers has gone on alone. A removal by command would be in the log.
@@ -312,10 +420,14 @@ fn token(flags: &ServerFlags, state: &State, data_dir: &DataDir) -> anyhow::Resu
     if given.iter().chain(&kept).any(|token| token.bootstrap().is_some() || token.is_of_witness()) {
         bail!(Usage("this is the token of an agent or a witness; a server needs the file server-token of another server".to_owned()));
     }
-    let differs = given.as_ref().zip(kept.as_ref()).is_some_and(|(given, kept)| given.secret != kept.secret);
+    let differs =
+        given.as_ref().zip(kept.as_ref()).is_some_and(|(given, kept)| given.secret != kept.secret);
     let has_founded = Embedded::exists_in(&data_dir.store()) && !state.has_joined;
     ensure!(
-        !(flags.server.is_some() && has_founded && state.others.is_empty() && (differs || kept.is_none())),
+        !(flags.server.is_some()
+            && has_founded
+            && state.others.is_empty()
+            && (differs || kept.is_none())),
         "{} has a cluster of its own: join with an empty --data-dir, or leave out --server",
         data_dir.path().display()
     );

@@ -47,7 +47,8 @@ impl Listener {
                 let mut leadership = store.leadership();
                 while leadership.wait_for(|now| now.leader.is_none()).await.is_ok()
                     && timeout(GRACE, leadership.wait_for(|now| now.leader.is_some())).await.is_ok()
-                {}
+                {
+                }
             }
             ClusterStore::External(store) => {
                 let mut failures = 0;

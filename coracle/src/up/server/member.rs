@@ -7,10 +7,10 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use store::{Config, Embedded, InitialMember, InitialState};
 
+use super::join;
 use super::protocol::Applicant;
 use super::roster::{Roster, catch_up};
 use super::state::State;
-use super::join;
 use crate::up::data_dir::DataDir;
 use crate::up::store_path;
 
@@ -22,17 +22,26 @@ const WAITING_NOTICE: Duration = Duration::from_secs(10);
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Opens the member. A new one joins through `contacts`, if there are any.
-pub async fn open(mut config: Config, data_dir: &DataDir, own: &Applicant, contacts: &[String]) -> anyhow::Result<Arc<Embedded>> {
+pub async fn open(
+    mut config: Config,
+    data_dir: &DataDir,
+    own: &Applicant,
+    contacts: &[String],
+) -> anyhow::Result<Arc<Embedded>> {
     config.cluster.max_learners = MAX_LEARNERS;
     let state = State::read(data_dir.path())?;
     let joins = !Embedded::exists_in(&data_dir.store()) && !contacts.is_empty();
     if joins || state.has_joined {
         // Also at later starts: a member that was killed before its first entry must not found a cluster.
         config.cluster.state = InitialState::Existing;
-        config.cluster.initial = vec![InitialMember { name: own.name.clone(), peer_urls: config.peer_urls.clone() }];
+        config.cluster.initial =
+            vec![InitialMember { name: own.name.clone(), peer_urls: config.peer_urls.clone() }];
     }
     if joins {
-        return join::retry(contacts, async |server| add(config.clone(), data_dir, own, server).await).await;
+        return join::retry(contacts, async |server| {
+            add(config.clone(), data_dir, own, server).await
+        })
+        .await;
     }
     let urls = config.peer_urls.clone();
     let store = Embedded::open(config).await.context("cannot open the store")?;
@@ -41,7 +50,8 @@ pub async fn open(mut config: Config, data_dir: &DataDir, own: &Applicant, conta
         ensure!(
             state.peer_url.is_empty() || urls.contains(&state.peer_url),
             "the other servers know this one as {}: start it with that --advertise-address and --peer-port, or join with an empty --data-dir and --replace {}",
-            state.peer_url, own.name
+            state.peer_url,
+            own.name
         );
     } else if store.known_members()[0].peer_urls != urls {
         // `up` advertises loopback, and a restored member another host.
@@ -54,11 +64,17 @@ pub async fn open(mut config: Config, data_dir: &DataDir, own: &Applicant, conta
     Ok(store)
 }
 
-async fn add(mut config: Config, data_dir: &DataDir, own: &Applicant, server: &str) -> anyhow::Result<Arc<Embedded>> {
+async fn add(
+    mut config: Config,
+    data_dir: &DataDir,
+    own: &Applicant,
+    server: &str,
+) -> anyhow::Result<Arc<Embedded>> {
     if !Embedded::exists_in(&data_dir.store()) {
         let peers = join::apply(server, &data_dir.kubeconfig(), own).await?.peers;
         State::update(data_dir.path(), |state| state.has_joined = true)?;
-        let others = peers.into_iter().map(|peer_urls| InitialMember { name: String::new(), peer_urls });
+        let others =
+            peers.into_iter().map(|peer_urls| InitialMember { name: String::new(), peer_urls });
         config.cluster.initial.extend(others);
     }
     Ok(Embedded::open(config).await?)
@@ -76,7 +92,9 @@ pub async fn become_voter(store: &Embedded) {
     };
     let mut voting = std::pin::pin!(voting);
     while tokio::time::timeout(WAITING_NOTICE, &mut voting).await.is_err() {
-        tracing::warn!("waiting for a majority of the servers, which must reach this one's --peer-port; if they are lost for good, see `coracle server recover --help`");
+        tracing::warn!(
+            "waiting for a majority of the servers, which must reach this one's --peer-port; if they are lost for good, see `coracle server recover --help`"
+        );
     }
 }
 
@@ -90,7 +108,8 @@ pub async fn hand_over(store: &Embedded, to: &[String]) {
 
 /// Opens the stopped member of a data directory as the only one.
 pub async fn open_alone(data_dir: &Path, name: &str) -> anyhow::Result<Arc<Embedded>> {
-    let mut config = Config { data_dir: Some(store_path(data_dir)), name: name.to_owned(), ..Config::default() };
+    let mut config =
+        Config { data_dir: Some(store_path(data_dir)), name: name.to_owned(), ..Config::default() };
     config.cluster.force_new = true;
     Embedded::open(config).await.context("cannot open the store as its only member")
 }

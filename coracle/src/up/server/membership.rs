@@ -43,7 +43,8 @@ impl Membership {
                 (Some(_), Some(member)) if member.is_learner => "learner",
                 (Some(_), Some(_)) => "voter",
             };
-            let (url, vip) = known.record.map(|record| (record.url(), record.vip)).unwrap_or_default();
+            let (url, vip) =
+                known.record.map(|record| (record.url(), record.vip)).unwrap_or_default();
             Listed { name: known.name, url, role: role.to_owned(), serving: known.is_serving, vip }
         };
         Ok(self.known().await?.into_iter().map(listed).collect())
@@ -67,7 +68,9 @@ impl Membership {
         };
         let (added, mut members) = match store.member_add(std::slice::from_ref(url), true).await {
             Err(store::Error::Membership(Refusal::Unhealthy)) => {
-                bail!("a server is down (see `coracle server list`); start it, or join with --replace NAME")
+                bail!(
+                    "a server is down (see `coracle server list`); start it, or join with --replace NAME"
+                )
             }
             added => added?,
         };
@@ -82,7 +85,8 @@ impl Membership {
             return Err(refused(409, "a server cannot remove itself; ask another"));
         }
         let known = self.known().await?.into_iter().find(|known| known.name == name);
-        let known = known.ok_or_else(|| refused(404, "there is no such server; see `coracle server list`"))?;
+        let known = known
+            .ok_or_else(|| refused(404, "there is no such server; see `coracle server list`"))?;
         self.remove_member(&known).await?;
         self.forget(name).await
     }
@@ -111,10 +115,17 @@ impl Membership {
     async fn check_node(&self, applicant: &Applicant) -> anyhow::Result<()> {
         let node = self.node("GET", &applicant.name).await?;
         let items = |name: &str| node["status"][name].as_array().into_iter().flatten();
-        let is_ready = items("conditions").any(|one| one["type"] == "Ready" && one["status"] == "True");
+        let is_ready =
+            items("conditions").any(|one| one["type"] == "Ready" && one["status"] == "True");
         let address = applicant.address.ip().to_string();
         if is_ready && items("addresses").all(|one| one["address"] != address) {
-            return Err(refused(409, format!("another host is the Node {}; choose a name with --node-name, or delete that Node", applicant.name)));
+            return Err(refused(
+                409,
+                format!(
+                    "another host is the Node {}; choose a name with --node-name, or delete that Node",
+                    applicant.name
+                ),
+            ));
         }
         Ok(())
     }
@@ -142,7 +153,8 @@ fn combine(records: Vec<Record>, mut members: Vec<Member>, serving: &[SocketAddr
         all.push(Known { name: record.name.clone(), record: Some(record), member, is_serving });
     }
     for member in members {
-        let name = if member.name.is_empty() { format!("{:x}", member.id) } else { member.name.clone() };
+        let name =
+            if member.name.is_empty() { format!("{:x}", member.id) } else { member.name.clone() };
         all.push(Known { name, record: None, member: Some(member), is_serving: false });
     }
     all
@@ -150,13 +162,23 @@ fn combine(records: Vec<Record>, mut members: Vec<Member>, serving: &[SocketAddr
 
 fn check(own: &Applicant, applicant: &Applicant) -> Result<(), String> {
     node_name(&applicant.name).map_err(|fault| format!("name: {fault}"))?;
-    applicant.peer_url.as_deref().map(server_url).transpose().map_err(|fault| format!("peerUrl: {fault}"))?;
+    applicant
+        .peer_url
+        .as_deref()
+        .map(server_url)
+        .transpose()
+        .map_err(|fault| format!("peerUrl: {fault}"))?;
     if own.address.ip().is_loopback() != applicant.address.ip().is_loopback() {
-        return Err(format!("{} and {} cannot reach each other; give both an --advertise-address", own.address, applicant.address));
+        return Err(format!(
+            "{} and {} cannot reach each other; give both an --advertise-address",
+            own.address, applicant.address
+        ));
     }
     for (flag, value) in &own.flags {
         if let Some(other) = applicant.flags.get(flag).filter(|other| *other != value) {
-            return Err(format!("{flag} must be the same on all servers: it is {value} there and {other} here"));
+            return Err(format!(
+                "{flag} must be the same on all servers: it is {value} there and {other} here"
+            ));
         }
     }
     Ok(())
@@ -175,12 +197,19 @@ fn superseded<'a>(known: &'a [Known], applicant: &Applicant) -> anyhow::Result<V
         if applicant.replaces.as_ref() == Some(name) || has_address && (has_name || never_voted) {
             if *is_serving {
                 // No refusal: the lease of a server that was just lost is about to expire.
-                bail!("server {name} is still serving; stop it, or use `coracle server remove {name}`");
+                bail!(
+                    "server {name} is still serving; stop it, or use `coracle server remove {name}`"
+                );
             }
             found.push(server);
         } else if has_name || has_address {
             let flag = if has_name { "--node-name" } else { "--advertise-address" };
-            return Err(refused(409, format!("server {name} has this {flag}; choose another, or take its place with --replace {name}")));
+            return Err(refused(
+                409,
+                format!(
+                    "server {name} has this {flag}; choose another, or take its place with --replace {name}"
+                ),
+            ));
         }
     }
     Ok(found)
@@ -195,13 +224,23 @@ mod tests {
         let address = |host| SocketAddr::from(([10, 0, 0, host], 6443));
         let peer = |host: u8| format!("https://10.0.0.{host}:2380");
         let record = |(name, host): (&str, u8)| Record {
-            name: name.into(), address: address(host), cluster_cidr: Default::default(), vip: None, dns: None, has_volumes: false,
+            name: name.into(),
+            address: address(host),
+            cluster_cidr: Default::default(),
+            vip: None,
+            dns: None,
+            has_volumes: false,
         };
         let member = |(name, host): (&str, u8)| Member {
-            id: host.into(), name: name.into(), peer_urls: vec![peer(host)], is_learner: name.is_empty(), ..Member::default()
+            id: host.into(),
+            name: name.into(),
+            peer_urls: vec![peer(host)],
+            is_learner: name.is_empty(),
+            ..Member::default()
         };
         let members = [("up", 1), ("lost", 2), ("", 3)].map(member);
-        let known = combine([("up", 1), ("lost", 2)].map(record).into(), members.into(), &[address(1)]);
+        let known =
+            combine([("up", 1), ("lost", 2)].map(record).into(), members.into(), &[address(1)]);
         for (name, host, replaces, outcome) in [
             ("new", 9, None, "[]"),
             ("new", 9, Some("lost"), "[\"lost\"]"),
@@ -213,7 +252,11 @@ mod tests {
             ("up", 1, None, "still serving"),
         ] {
             let applicant = Applicant {
-                name: name.into(), address: address(host), peer_url: Some(peer(host)), replaces: replaces.map(String::from), flags: Default::default(),
+                name: name.into(),
+                address: address(host),
+                peer_url: Some(peer(host)),
+                replaces: replaces.map(String::from),
+                flags: Default::default(),
             };
             let text = match superseded(&known, &applicant) {
                 Ok(found) => format!("{:?}", found.iter().map(|one| &one.name).collect::<Vec<_>>()),

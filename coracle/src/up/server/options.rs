@@ -124,12 +124,16 @@ impl ServerFlags {
         if let Some((flag, _)) = of_one_host.iter().find(|(_, is_given)| *is_given) {
             return Err(Usage(format!("{flag} is for a cluster of one process: use `coracle up`")));
         }
-        let is_heard = |vip: IpAddr| up.bind_address.is_unspecified() && (vip.is_ipv4() || up.bind_address.is_ipv6());
+        let is_heard = |vip: IpAddr| {
+            up.bind_address.is_unspecified() && (vip.is_ipv4() || up.bind_address.is_ipv6())
+        };
         if self.vip.is_some_and(|vip| !is_heard(vip)) {
             return Err(Usage("--vip needs --bind-address 0.0.0.0, or :: for IPv6; name this host's own address with --advertise-address".to_owned()));
         }
         if up.services.ingress && self.server.is_some() && self.vip.is_none() {
-            return Err(Usage("--ingress on a further server needs --vip: an Ingress has one address".to_owned()));
+            return Err(Usage(
+                "--ingress on a further server needs --vip: an Ingress has one address".to_owned(),
+            ));
         }
         // Other hosts rely on the ports, so no free one is taken instead.
         up.secure_port.get_or_insert(6443);
@@ -142,7 +146,12 @@ impl ServerFlags {
             is_server: true,
             address: self.advertise_address,
             vip: self.vip,
-            api_names: self.tls_san.iter().cloned().chain(self.vip.map(|vip| vip.to_string())).collect(),
+            api_names: self
+                .tls_san
+                .iter()
+                .cloned()
+                .chain(self.vip.map(|vip| vip.to_string()))
+                .collect(),
             labels: [&[role], &self.node_labels[..]].concat(),
             taints: self.node_taints.clone(),
             ..Host::default()
@@ -159,30 +168,38 @@ pub fn server_url(text: &str) -> Result<String, &'static str> {
 
 pub fn node_name(text: &str) -> Result<String, &'static str> {
     let is_valid = text.len() <= MAX_NAME && is_dns_name(text);
-    is_valid.then(|| text.to_owned()).ok_or("a lower-case DNS name of at most 63 characters is expected")
+    is_valid
+        .then(|| text.to_owned())
+        .ok_or("a lower-case DNS name of at most 63 characters is expected")
 }
 
 fn alternative_name(text: &str) -> Result<String, &'static str> {
     let name = text.to_ascii_lowercase();
-    let is_valid = name.parse::<IpAddr>().is_ok() || is_dns_name(name.strip_prefix("*.").unwrap_or(&name));
+    let is_valid =
+        name.parse::<IpAddr>().is_ok() || is_dns_name(name.strip_prefix("*.").unwrap_or(&name));
     is_valid.then_some(name).ok_or("a DNS name or an IP address is expected")
 }
 
 fn is_dns_name(text: &str) -> bool {
     let is_label = |label: &str| {
-        !label.is_empty() && label.trim_matches('-') == label && label.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+        !label.is_empty()
+            && label.trim_matches('-') == label
+            && label.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
     };
     text.len() <= MAX_DNS_NAME && text.split('.').all(is_label)
 }
 
 fn unicast(text: &str) -> Result<IpAddr, &'static str> {
-    let address = text.parse().ok().filter(|ip: &IpAddr| !ip.is_unspecified() && !ip.is_multicast());
+    let address =
+        text.parse().ok().filter(|ip: &IpAddr| !ip.is_unspecified() && !ip.is_multicast());
     address.ok_or("the address of one host, such as 10.0.0.1, is expected")
 }
 
 fn host_and_port(text: &str) -> Result<String, &'static str> {
     let authority = text.parse::<axum::http::uri::Authority>().ok();
-    let port = authority.filter(|authority| !authority.host().is_empty()).and_then(|authority| authority.port_u16());
+    let port = authority
+        .filter(|authority| !authority.host().is_empty())
+        .and_then(|authority| authority.port_u16());
     port.map(|_| text.to_owned()).ok_or("an address such as 10.0.0.3:2381 is expected")
 }
 
@@ -203,7 +220,10 @@ mod tests {
 
     #[test]
     fn refusals_name_the_way_out() {
-        assert_eq!(refusal("--server https://a:1 --replace b --tls-san *.A.org,::1 --witness w:1"), "");
+        assert_eq!(
+            refusal("--server https://a:1 --replace b --tls-san *.A.org,::1 --witness w:1"),
+            ""
+        );
         for (line, part) in [
             ("--memory", "coracle up"),
             ("--server http://a:1", "https://10.0.0.1:6443"),

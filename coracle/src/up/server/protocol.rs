@@ -16,8 +16,16 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Files of `pki/` that all servers share. `ca.crt` is last: a directory that has it has all.
 pub const SHARED_FILES: [&str; 10] = [
-    "encryption.yaml", certs::rotation::REVOCATION_LISTS, "sa.key", "sa.pub", "etcd/ca.key", "etcd/ca.crt",
-    "front-proxy-ca.key", "front-proxy-ca.crt", "ca.key", "ca.crt",
+    "encryption.yaml",
+    certs::rotation::REVOCATION_LISTS,
+    "sa.key",
+    "sa.pub",
+    "etcd/ca.key",
+    "etcd/ca.crt",
+    "front-proxy-ca.key",
+    "front-proxy-ca.crt",
+    "ca.key",
+    "ca.crt",
 ];
 
 /// Those of [`SHARED_FILES`] that exist, by name.
@@ -69,7 +77,12 @@ pub fn refused(code: u16, message: impl Into<String>) -> anyhow::Error {
     Refused { code, message: message.into() }.into()
 }
 
-pub async fn call(client: &kube::Client, method: &str, route: &str, body: Vec<u8>) -> anyhow::Result<String> {
+pub async fn call(
+    client: &kube::Client,
+    method: &str,
+    route: &str,
+    body: Vec<u8>,
+) -> anyhow::Result<String> {
     let request = Request::builder().method(method).uri(format!("{ROOT}{route}")).body(body)?;
     let answer = tokio::time::timeout(TIMEOUT, client.request_text(request)).await;
     answer.ok().context("the server does not answer")?.map_err(|error| match error {

@@ -42,12 +42,17 @@ impl Roster {
     }
 
     pub async fn watch(&self) -> anyhow::Result<Watcher> {
-        Ok(self.0.watch(WatchRequest { range: KeyRange::prefix(PREFIX), start_revision: 0 }).await?)
+        Ok(self
+            .0
+            .watch(WatchRequest { range: KeyRange::prefix(PREFIX), start_revision: 0 })
+            .await?)
     }
 
     pub async fn put(&self, record: &Record) -> anyhow::Result<()> {
         let (key, value) = (format!("{PREFIX}{}", record.name), serde_json::to_vec(record)?);
-        self.0.put(PutRequest { key: key.into(), value: value.into(), ..Default::default() }).await?;
+        self.0
+            .put(PutRequest { key: key.into(), value: value.into(), ..Default::default() })
+            .await?;
         Ok(())
     }
 
@@ -68,6 +73,7 @@ impl Roster {
 /// A linearizable read: true once this process knows every write that any server has acknowledged.
 pub async fn catch_up(store: &dyn Store) -> bool {
     const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
-    let request = RangeRequest { range: KeyRange::single(PREFIX), count_only: true, ..Default::default() };
+    let request =
+        RangeRequest { range: KeyRange::single(PREFIX), count_only: true, ..Default::default() };
     matches!(tokio::time::timeout(TIMEOUT, store.range(request)).await, Ok(Ok(_)))
 }

@@ -46,7 +46,8 @@ impl Routes {
             Err(error) => {
                 let code = error.downcast_ref::<Refused>().map_or(503, |refused| refused.code);
                 let status = json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": code, "message": format!("{error:#}")});
-                (StatusCode::from_u16(code).unwrap_or(StatusCode::BAD_REQUEST), Json(status)).into_response()
+                (StatusCode::from_u16(code).unwrap_or(StatusCode::BAD_REQUEST), Json(status))
+                    .into_response()
             }
         }
     }
@@ -61,7 +62,8 @@ impl Routes {
         }
         let Ok(mut response) = self.api.clone().oneshot(request).await;
         if asks && response.status().is_success() {
-            let all: Vec<String> = self.membership.serving.borrow().iter().map(ToString::to_string).collect();
+            let all: Vec<String> =
+                self.membership.serving.borrow().iter().map(ToString::to_string).collect();
             if let Ok(list) = HeaderValue::try_from(all.join(",")) {
                 response.headers_mut().insert(SERVERS_HEADER, list);
             }
@@ -75,11 +77,16 @@ impl Routes {
         match (head.method.as_str(), route.split_once('/').unwrap_or((route, ""))) {
             ("GET", ("authority", id)) => Ok(json!(self.authority(id).await?)),
             ("GET", ("keys", "")) => Ok(json!(self.keys(head.headers.get(AUTHORIZATION))?)),
-            _ if !is_admin => Err(refused(403, format!("a client certificate in {MASTERS} is needed"))),
+            _ if !is_admin => {
+                Err(refused(403, format!("a client certificate in {MASTERS} is needed")))
+            }
             ("GET", ("servers", "")) => Ok(json!(self.membership.list().await?)),
             ("POST", ("servers", "")) => {
-                let body = to_bytes(body, MAX_BODY_BYTES).await.map_err(|error| refused(413, error.to_string()))?;
-                let applicant = serde_json::from_slice(&body).map_err(|error| refused(400, error.to_string()))?;
+                let body = to_bytes(body, MAX_BODY_BYTES)
+                    .await
+                    .map_err(|error| refused(413, error.to_string()))?;
+                let applicant = serde_json::from_slice(&body)
+                    .map_err(|error| refused(400, error.to_string()))?;
                 Ok(json!(self.membership.add(&applicant).await?))
             }
             ("DELETE", ("servers", name)) => self.membership.remove(name).await.map(|()| json!({})),
@@ -106,12 +113,15 @@ impl Routes {
         let secrets = kube::Api::<Secret>::namespaced(self.membership.admin.clone(), "kube-system");
         let found = secrets.get_opt(&secret::name(id)).await?;
         let found = found.filter(|found| found.type_.as_deref() == Some(secret::TYPE));
-        Ok(found.and_then(|found| Token::parse(&format!("{id}.{}", secret::field(&found, "token-secret"))).ok()))
+        Ok(found.and_then(|found| {
+            Token::parse(&format!("{id}.{}", secret::field(&found, "token-secret"))).ok()
+        }))
     }
 
     fn keys(&self, authorization: Option<&HeaderValue>) -> anyhow::Result<Keys> {
         let bearer = authorization.and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
-        if !self.server_token().zip(bearer).is_some_and(|(own, given)| is_same(&own.secret, given)) {
+        if !self.server_token().zip(bearer).is_some_and(|(own, given)| is_same(&own.secret, given))
+        {
             return Err(refused(401, "the server token is needed"));
         }
         let pki = self.data_dir.join("pki");

@@ -27,7 +27,12 @@ impl State {
             return Ok(Self::default());
         }
         let state = serde_json::from_str(&textfile::read(&path)?);
-        state.with_context(|| format!("{} is damaged; remove it, and start with the server's --node-name", path.display()))
+        state.with_context(|| {
+            format!(
+                "{} is damaged; remove it, and start with the server's --node-name",
+                path.display()
+            )
+        })
     }
 
     pub fn update(data_dir: &Path, change: impl FnOnce(&mut Self)) -> anyhow::Result<()> {

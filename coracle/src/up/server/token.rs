@@ -40,7 +40,9 @@ impl TokenFlags {
     /// Not a parser for clap, which would print a refused token.
     pub fn read(&self) -> anyhow::Result<Option<Token>> {
         match (&self.token, &self.token_file) {
-            (Some(text), _) => Ok(Some(Token::parse(text).map_err(|fault| Usage(format!("--token: {fault}")))?)),
+            (Some(text), _) => {
+                Ok(Some(Token::parse(text).map_err(|fault| Usage(format!("--token: {fault}")))?))
+            }
             (None, Some(path)) => Token::read(path).map(Some).context("--token-file"),
             (None, None) => Ok(None),
         }
@@ -56,18 +58,24 @@ pub struct Token {
 impl Token {
     pub fn parse(text: &str) -> Result<Self, &'static str> {
         let text = text.trim();
-        let (secret, pin) = text.split_once(PIN).map_or((text, None), |(secret, pin)| (secret, Some(pin)));
-        if !SECRET_LENGTH.contains(&secret.len()) || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
+        let (secret, pin) =
+            text.split_once(PIN).map_or((text, None), |(secret, pin)| (secret, Some(pin)));
+        if !SECRET_LENGTH.contains(&secret.len())
+            || !secret.bytes().all(|byte| byte.is_ascii_graphic())
+        {
             return Err("a token has 16 to 256 ASCII characters and no spaces");
         }
-        if pin.is_some_and(|pin| pin.len() != 64 || !pin.bytes().all(|byte| byte.is_ascii_hexdigit())) {
+        if pin
+            .is_some_and(|pin| pin.len() != 64 || !pin.bytes().all(|byte| byte.is_ascii_hexdigit()))
+        {
             return Err("64 hexadecimal digits are expected after @sha256:");
         }
         Ok(Self { secret: secret.to_owned(), pin: pin.map(str::to_ascii_lowercase) })
     }
 
     pub fn read(path: &Path) -> anyhow::Result<Self> {
-        Self::parse(&textfile::read(path)?).map_err(|fault| anyhow::anyhow!("{}: {fault}", path.display()))
+        Self::parse(&textfile::read(path)?)
+            .map_err(|fault| anyhow::anyhow!("{}: {fault}", path.display()))
     }
 
     pub fn random() -> Self {
@@ -76,7 +84,8 @@ impl Token {
 
     /// Writes the token with the pin of the newest authority in `authorities`.
     pub fn write(&self, path: &Path, authorities: &str) -> anyhow::Result<()> {
-        let newest = Certificate::all_from_pem(authorities)?.pop().context("there is no authority")?;
+        let newest =
+            Certificate::all_from_pem(authorities)?.pop().context("there is no authority")?;
         let text = format!("{}{PIN}{}\n", self.secret, pin_of(&newest));
         if std::fs::read_to_string(path).ok().as_ref() != Some(&text) {
             certs::write_private(path, text.as_bytes())?;
@@ -104,7 +113,10 @@ impl Token {
     pub fn for_witness(&self) -> Self {
         match self.is_of_witness() {
             true => self.clone(),
-            false => Self { secret: format!("{WITNESS_PREFIX}{}", &self.sign("witness", "")[..40]), pin: None },
+            false => Self {
+                secret: format!("{WITNESS_PREFIX}{}", &self.sign("witness", "")[..40]),
+                pin: None,
+            },
         }
     }
 
@@ -164,7 +176,9 @@ mod tests {
         assert_eq!(agent.for_agents().secret, agent.secret);
         assert_eq!(witness.for_witness().secret, witness.secret);
         assert!(server.has_signed("a", "b", &server.sign("a", "b")));
-        for signature in [agent.sign("a", "b"), witness.sign("a", "b"), server.sign("c", "b"), String::new()] {
+        for signature in
+            [agent.sign("a", "b"), witness.sign("a", "b"), server.sign("c", "b"), String::new()]
+        {
             assert!(!server.has_signed("a", "b", &signature));
         }
         for bad in ["", "short", "with some spaces in it", "abcdef.0123456789abcdef@sha256:12"] {
@@ -174,7 +188,8 @@ mod tests {
 
     #[test]
     fn a_pin_admits_one_authority() {
-        let [own, other] = ["a", "b"].map(|name| certs::Authority::generate(name).unwrap().certificate_pem().to_owned());
+        let [own, other] = ["a", "b"]
+            .map(|name| certs::Authority::generate(name).unwrap().certificate_pem().to_owned());
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join(SERVER_FILE);
         Token::random().write(&path, &own).unwrap();

@@ -16,11 +16,14 @@ const RENEW_EVERY: Duration = Duration::from_secs(1);
 pub fn interface(vip: IpAddr, own: IpAddr) -> anyhow::Result<u32> {
     ensure!(crate::rootless::is_root(), "--vip needs root");
     ensure!(vip != own, "--vip {vip} is this host's own address; choose a free one");
-    network::interfaces::on_link(vip).with_context(|| format!("--vip {vip} is in no subnet of this host (see `ip address`)"))
+    network::interfaces::on_link(vip)
+        .with_context(|| format!("--vip {vip} is in no subnet of this host (see `ip address`)"))
 }
 
 pub fn work(vip: IpAddr, interface: u32) -> Work {
-    Box::new(move |stop| Box::pin(async move { _ = stop.run_until_cancelled(hold(vip, interface)).await }))
+    Box::new(move |stop| {
+        Box::pin(async move { _ = stop.run_until_cancelled(hold(vip, interface)).await })
+    })
 }
 
 async fn hold(vip: IpAddr, interface: u32) {

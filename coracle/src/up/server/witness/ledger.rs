@@ -72,11 +72,13 @@ mod tests {
         for order in 0..5_u32.pow(7) {
             let (mut ledger, mut has_won) = (Ledger::default(), [false; 2]);
             for step in (0..7).map(|place| order / 5_u32.pow(place) % 5) {
-                let (member, intent) = (step % 2, if step < 2 { Intent::Enlist } else { Intent::Claim });
+                let (member, intent) =
+                    (step % 2, if step < 2 { Intent::Enlist } else { Intent::Claim });
                 if step == 4 {
                     ledger = Ledger::default();
                 } else if !has_won[member as usize] {
-                    has_won[member as usize] = ledger.decide([0, 1], member.into(), intent) == Verdict::Won;
+                    has_won[member as usize] =
+                        ledger.decide([0, 1], member.into(), intent) == Verdict::Won;
                 }
             }
             assert_ne!(has_won, [true; 2], "order {order}");

@@ -38,25 +38,36 @@ struct Witness {
 
 pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let token = arguments.token.read()?.filter(|token| token.bootstrap().is_none());
-    let token = token.ok_or_else(|| Usage("--token or --token-file is needed: the file witness-token of a server".to_owned()))?;
+    let token = token.ok_or_else(|| {
+        Usage("--token or --token-file is needed: the file witness-token of a server".to_owned())
+    })?;
     let directory = arguments.data_dir.map_or_else(default_data_dir, Ok)?;
-    ensure!(!directory.join("pki").exists(), "{} belongs to a server or an agent; choose another --data-dir", directory.display());
+    ensure!(
+        !directory.join("pki").exists(),
+        "{} belongs to a server or an agent; choose another --data-dir",
+        directory.display()
+    );
     let _lock = data_dir::claim(&directory)?;
     let path = directory.join(FILE);
     let ledger = match path.exists() {
-        true => serde_json::from_str(&textfile::read(&path)?)
-            .with_context(|| format!("{} is damaged; remove it, and never put back an older copy", path.display()))?,
+        true => serde_json::from_str(&textfile::read(&path)?).with_context(|| {
+            format!("{} is damaged; remove it, and never put back an older copy", path.display())
+        })?,
         false => Ledger::default(),
     };
     let witness = Witness { token: token.for_witness(), path, ledger: RefCell::new(ledger) };
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(witness.serve(arguments.listen))
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?
+        .block_on(witness.serve(arguments.listen))
 }
 
 impl Witness {
     async fn serve(&self, address: SocketAddr) -> anyhow::Result<()> {
         let mut signals = Signals::install()?;
         let listener = TcpListener::bind(address).await;
-        let listener = listener.with_context(|| format!("cannot listen on {address}; choose with --listen"))?;
+        let listener = listener
+            .with_context(|| format!("cannot listen on {address}; choose with --listen"))?;
         println!("witness listens on {}", listener.local_addr()?);
         let mut exchanges = FuturesUnordered::new();
         loop {
@@ -74,7 +85,9 @@ impl Witness {
         let mut exchange = Exchange::new(stream, &self.token);
         exchange.send(rand::random::<u64>()).await?;
         let verdict = self.decide(&exchange.receive().await?);
-        exchange.send(verdict.inspect_err(|error| tracing::error!("cannot decide: {error:#}"))?).await
+        exchange
+            .send(verdict.inspect_err(|error| tracing::error!("cannot decide: {error:#}"))?)
+            .await
     }
 
     fn decide(&self, request: &Request) -> anyhow::Result<Verdict> {
@@ -84,7 +97,9 @@ impl Witness {
             certs::write_public(&self.path, &serde_json::to_vec(&ledger)?)?;
             self.ledger.replace(ledger);
             match verdict {
-                Verdict::Undecided => tracing::info!("both servers have enlisted: either may be lost"),
+                Verdict::Undecided => {
+                    tracing::info!("both servers have enlisted: either may be lost")
+                }
                 Verdict::Won => tracing::warn!("server {:?} goes on alone", request.name),
                 Verdict::Incomplete | Verdict::Lost => {}
             }

@@ -62,11 +62,15 @@ impl Takeover {
     async fn win(&self) -> Pair {
         let (mut leadership, mut grace, mut logged) = (self.store.leadership(), START_GRACE, None);
         loop {
-            let is_led = timeout(grace, leadership.wait_for(|now| now.leader.is_some())).await.is_ok();
+            let is_led =
+                timeout(grace, leadership.wait_for(|now| now.leader.is_some())).await.is_ok();
             grace = GRACE;
             if let Some(pair) = pair_of(&self.store).filter(|_| !self.store.is_removed()) {
                 let intent = if is_led { Intent::Enlist } else { Intent::Claim };
-                let verdict = timeout(TIMEOUT, self.ask(pair, intent)).await.context("it does not answer").flatten();
+                let verdict = timeout(TIMEOUT, self.ask(pair, intent))
+                    .await
+                    .context("it does not answer")
+                    .flatten();
                 let verdict = verdict.map_err(|error| format!("{error:#}"));
                 if logged.replace(verdict.clone()).as_ref() != Some(&verdict) {
                     self.log(&verdict);
@@ -85,19 +89,32 @@ impl Takeover {
         exchange.receive::<u64>().await?;
         if intent == Intent::Enlist {
             // After the challenge, so that the quorum is more recent than the witness's state.
-            ensure!(catch_up(&*self.store).await && pair_of(&self.store) == Some(pair), "the other server does not answer");
+            ensure!(
+                catch_up(&*self.store).await && pair_of(&self.store) == Some(pair),
+                "the other server does not answer"
+            );
         }
         let member = self.store.member_id();
-        exchange.send(Request { pair, member, name: host_name(), intent, nonce: rand::random() }).await?;
+        exchange
+            .send(Request { pair, member, name: host_name(), intent, nonce: rand::random() })
+            .await?;
         exchange.receive().await
     }
 
     fn log(&self, verdict: &Result<Verdict, String>) {
         match verdict {
-            Ok(Verdict::Undecided) => tracing::info!("the witness knows both servers: either may be lost"),
-            Ok(Verdict::Incomplete) => tracing::warn!("the witness does not know both servers yet: neither can go on alone"),
-            Ok(Verdict::Won) => tracing::warn!("the witness has chosen this server: going on alone"),
-            Ok(Verdict::Lost) => tracing::warn!("the witness has chosen the other server, which has newer data; waiting for it"),
+            Ok(Verdict::Undecided) => {
+                tracing::info!("the witness knows both servers: either may be lost")
+            }
+            Ok(Verdict::Incomplete) => tracing::warn!(
+                "the witness does not know both servers yet: neither can go on alone"
+            ),
+            Ok(Verdict::Won) => {
+                tracing::warn!("the witness has chosen this server: going on alone")
+            }
+            Ok(Verdict::Lost) => tracing::warn!(
+                "the witness has chosen the other server, which has newer data; waiting for it"
+            ),
             Err(error) => tracing::warn!("no verdict from --witness {}: {error}", self.address),
         }
     }
@@ -111,7 +128,8 @@ pub fn join_again(data_dir: &Path) -> anyhow::Result<()> {
     let former = data_dir.join(FORMER_STORE);
     // If that fails, so does the rename.
     let _ = std::fs::remove_dir_all(&former);
-    std::fs::rename(store_path(data_dir), &former).with_context(|| format!("cannot move the store to {}", former.display()))?;
+    std::fs::rename(store_path(data_dir), &former)
+        .with_context(|| format!("cannot move the store to {}", former.display()))?;
     Err(restart())
 }
 
@@ -120,6 +138,9 @@ fn restart() -> anyhow::Error {
     let name = arguments.next().unwrap_or_default();
     // The file may have been replaced by an upgrade.
     let program = std::env::current_exe().ok().filter(|path| path.exists());
-    let error = std::process::Command::new(program.unwrap_or_else(|| (&name).into())).arg0(name).args(arguments).exec();
+    let error = std::process::Command::new(program.unwrap_or_else(|| (&name).into()))
+        .arg0(name)
+        .args(arguments)
+        .exec();
     anyhow::Error::from(error).context("cannot start this program again; start the server by hand")
 }

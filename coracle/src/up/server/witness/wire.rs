@@ -36,7 +36,11 @@ pub struct Exchange<'a> {
 
 impl<'a> Exchange<'a> {
     pub fn new(stream: TcpStream, token: &'a Token) -> Self {
-        Self { stream: BufReader::with_capacity(MAX_LINE_BYTES, stream), token, last: "witness 1".to_owned() }
+        Self {
+            stream: BufReader::with_capacity(MAX_LINE_BYTES, stream),
+            token,
+            last: "witness 1".to_owned(),
+        }
     }
 
     pub async fn send(&mut self, message: impl Serialize) -> anyhow::Result<()> {
@@ -48,8 +52,12 @@ impl<'a> Exchange<'a> {
     pub async fn receive<T: DeserializeOwned>(&mut self) -> anyhow::Result<T> {
         let mut line = String::new();
         (&mut self.stream).take(MAX_LINE_BYTES as u64).read_line(&mut line).await?;
-        let (signature, text) = line.trim_end().split_once(' ').context("it has ended the exchange")?;
-        ensure!(self.token.has_signed(&self.last, text, signature), "it has another token than this server's witness-token");
+        let (signature, text) =
+            line.trim_end().split_once(' ').context("it has ended the exchange")?;
+        ensure!(
+            self.token.has_signed(&self.last, text, signature),
+            "it has another token than this server's witness-token"
+        );
         signature.clone_into(&mut self.last);
         Ok(serde_json::from_str(text)?)
     }
