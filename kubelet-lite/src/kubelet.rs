@@ -15,7 +15,8 @@ use std::time::Duration;
 
 use api::Identity;
 use client::EventRecorder;
-use futures::StreamExt;
+use futures::future::{BoxFuture, join_all};
+use futures::{FutureExt, StreamExt};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
@@ -196,22 +197,22 @@ async fn keep_up(
     };
     let host = async {
         if !shared.config.runtime.pretends() {
-            Box::pin(tend_host(shared, registered)).await;
+            join_all(host_tasks(shared, registered)).await;
         }
     };
     tokio::join!(files, host, mirror::run(shared, manifests.subscribe()), image_gc::run(shared));
 }
 
 /// Resources, shutdown and plug-ins, of which a hollow node has none.
-async fn tend_host(shared: &Shared, registered: watch::Receiver<bool>) {
-    tokio::join!(
-        eviction::run(shared),
-        shutdown::run(shared),
-        plugin::run(shared),
-        csi::report::run(shared, registered),
-        device::server::run(shared),
-        device::inventory::report(shared),
-    );
+fn host_tasks(shared: &Shared, registered: watch::Receiver<bool>) -> Vec<BoxFuture<'_, ()>> {
+    vec![
+        eviction::run(shared).boxed(),
+        shutdown::run(shared).boxed(),
+        plugin::run(shared).boxed(),
+        csi::report::run(shared, registered).boxed(),
+        device::server::run(shared).boxed(),
+        device::inventory::report(shared).boxed(),
+    ]
 }
 
 struct Pods {

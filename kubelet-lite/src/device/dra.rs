@@ -150,7 +150,9 @@ pub async fn withdraw_slices(shared: &Shared, name: &str) {
 }
 
 /// By ResourceClaim, its containers with the request that each names; an empty one stands for all.
-fn users(pod: &Value) -> Result<BTreeMap<&str, Vec<(&str, &str)>>, String> {
+type Users<'a> = BTreeMap<&'a str, Vec<(&'a str, &'a str)>>;
+
+fn users(pod: &Value) -> Result<Users<'_>, String> {
     let mut users = BTreeMap::<_, Vec<_>>::new();
     for entry in items(pod, "spec.resourceClaims") {
         let is_entry = |other: &&Value| other["name"] == entry["name"];

@@ -51,16 +51,15 @@ pub async fn run(shared: &Shared) {
             tracing::warn!(resource = plugin.resource, error, "device plug-in lost");
         }
     };
-    tokio::join!(
-        http_server::serve(
-            listener,
-            Security::Plain,
-            Limits::DEFAULT,
-            move |_| router.clone(),
-            stop
-        ),
-        ReceiverStream::new(registrations).for_each_concurrent(MAX_PLUGINS, follow),
-    );
+    // Ends with `_stop`.
+    tokio::spawn(http_server::serve(
+        listener,
+        Security::Plain,
+        Limits::DEFAULT,
+        move |_| router.clone(),
+        stop,
+    ));
+    ReceiverStream::new(registrations).for_each_concurrent(MAX_PLUGINS, follow).await;
 }
 
 struct RemoveOnDrop(PathBuf);

@@ -32,10 +32,12 @@ pub fn entry(number: u32, key: &str, value: impl AsRef<[u8]>) -> Vec<u8> {
     field(number, [field(1, key), field(2, value)].concat())
 }
 
+type Answer = Option<Vec<u8>>;
+
 #[derive(Clone, Default)]
 pub struct Plugin {
     /// By method; `None` fails the call, and other methods have empty answers.
-    answers: Arc<Mutex<HashMap<&'static str, Option<Vec<u8>>>>>,
+    answers: Arc<Mutex<HashMap<&'static str, Answer>>>,
     calls: watch::Sender<Vec<(String, Bytes)>>,
 }
 
@@ -46,7 +48,7 @@ impl Plugin {
         plugin
     }
 
-    pub fn answer(&self, method: &'static str, message: impl Into<Option<Vec<u8>>>) {
+    pub fn answer(&self, method: &'static str, message: impl Into<Answer>) {
         self.answers.lock().expect("not poisoned").insert(method, message.into());
     }
 
