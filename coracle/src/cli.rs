@@ -89,6 +89,8 @@ pub enum Command {
     /// mounts, interfaces, network namespaces and cgroups, and prints one line for each. Every start of a node
     /// does the same. Clusters that run, or can be started again, are left alone.
     Clean(clean::Arguments),
+    #[command(flatten)]
+    Lifecycle(lifecycle::Command),
     /// Print a completion script for a shell
     ///
     /// For bash: `source <(coracle completion bash)`.

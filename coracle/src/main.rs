@@ -21,6 +21,7 @@ mod insecure_port;
 mod kube_proxy;
 mod kubelet;
 mod logging;
+mod operate;
 mod program;
 mod rootless;
 mod snapshots;

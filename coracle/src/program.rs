@@ -23,6 +23,9 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
             Err(error) => ctl::refuse(name, &error),
         };
     }
+    if name == "ezctl" {
+        return crate::operate::run_ezctl(arguments);
+    }
     if name == "etcd" {
         return store::run(store::ProgramName::Etcd, arguments.into_iter().skip(1).collect());
     }
@@ -105,6 +108,7 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::Network(options) => crate::flanneld::run(&options),
         Command::Image(arguments) => image::run(arguments),
         Command::Clean(arguments) => clean::run(arguments),
+        Command::Lifecycle(command) => crate::operate::run(&command),
         Command::Completion(arguments) => completion::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),
     };

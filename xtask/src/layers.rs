@@ -32,6 +32,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
     ("proxy", &["api", "certs", "client", "http-server", "network"]),
     ("ctl", &["certs", "store-proto", "textfile"]),
+    ("lifecycle", &["api", "certs", "client", "store", "textfile"]),
     (
         "coracle",
         &[
@@ -45,6 +46,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "dns",
             "http-server",
             "kubelet-lite",
+            "lifecycle",
             "network",
             "pod-network",
             "proxy",

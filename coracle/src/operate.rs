@@ -1,0 +1,36 @@
+//! Composition of the commands of the crate `lifecycle`.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use clap::Parser;
+
+use crate::cli::Cli;
+use crate::exit::{self, Usage};
+use crate::{program, rootless, up};
+
+pub fn run(command: &lifecycle::Command) -> anyhow::Result<()> {
+    let host = lifecycle::Host {
+        node_name: up::host_name(),
+        default_data_dir: up::default_data_dir,
+        check_arguments,
+        enter_user_namespace: |data_dir| {
+            rootless::enter_for_files(&up::runtime_path(data_dir));
+        },
+    };
+    lifecycle::run(command, &host)
+}
+
+pub fn run_ezctl(arguments: Vec<OsString>) -> ExitCode {
+    match lifecycle::ezctl::translate(arguments) {
+        Ok(arguments) => program::run(arguments),
+        Err(refusal) => exit::of_result(Err(Usage(refusal).into())),
+    }
+}
+
+fn check_arguments(words: &[String]) -> anyhow::Result<()> {
+    let line = std::iter::once("coracle").chain(words.iter().map(String::as_str));
+    Cli::try_parse_from(line).map(drop).map_err(|error| {
+        Usage(error.to_string().trim_start_matches("error: ").trim_end().to_owned()).into()
+    })
+}

@@ -1,0 +1,128 @@
+//! The command line of `coracle backup`.
+
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+
+use super::Source;
+use super::create::{Backup, Extras};
+use crate::repository::{Location, Repository};
+use crate::{Host, files, output};
+
+/// Longest pause after a scheduled backup has failed.
+const RETRY_PAUSE: Duration = Duration::from_secs(60);
+
+#[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct Arguments {
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// File to write [default: coracle-TIME.tar.gz]
+    #[arg(conflicts_with_all = ["repository", "keep", "every"])]
+    file: Option<PathBuf>,
+    /// Data directory of the cluster [default: that of `coracle up`]
+    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
+    data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    extras: Extras,
+    #[command(flatten)]
+    location: Location,
+    /// Afterwards remove all but the N latest backups of the repository
+    #[arg(long, value_name = "N", requires = "repository")]
+    keep: Option<NonZeroUsize>,
+    /// Back up now, and then at this interval until stopped
+    #[arg(long, value_name = "DURATION", requires = "repository", value_parser = crate::command::duration)]
+    every: Option<Duration>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// List the backups of a repository, the latest last
+    List(Location),
+    /// Read a whole backup and check its checksums
+    Verify(Source),
+    /// Remove old backups of a repository, and the data that only they use
+    Prune {
+        #[command(flatten)]
+        location: Location,
+        /// Number of latest backups to keep
+        #[arg(long, value_name = "N")]
+        keep: NonZeroUsize,
+    },
+}
+
+pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
+    match &arguments.command {
+        Some(Command::List(location)) => list(&location.open()?),
+        Some(Command::Verify(source)) => source.verify().map(|found| println!("intact: {found}")),
+        Some(Command::Prune { location, keep }) => prune(&location.open()?, *keep),
+        None => create(arguments, host),
+    }
+}
+
+fn create(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
+    let data_dir = host.data_dir(arguments.data_dir.as_deref())?;
+    if arguments.extras.volumes {
+        (host.enter_user_namespace)(&data_dir);
+    }
+    let begin = || Backup::begin(&data_dir, arguments.extras, host);
+    if !arguments.location.is_given() {
+        let default = PathBuf::from(format!("coracle-{}.tar.gz", output::stamp()));
+        return to_file(&begin()?, arguments.file.as_ref().unwrap_or(&default));
+    }
+    // Opened each time, because credentials may have been renewed.
+    let once = || to_repository(&arguments.location.open()?, &begin()?, arguments.keep);
+    let Some(interval) = arguments.every else { return once() };
+    arguments.location.open()?;
+    loop {
+        let (started, mut pause) = (Instant::now(), interval);
+        if let Err(error) = once() {
+            pause = interval.min(RETRY_PAUSE);
+            tracing::error!("the backup failed, next attempt in {pause:?}: {error:#}");
+        }
+        std::thread::sleep(pause.saturating_sub(started.elapsed()));
+    }
+}
+
+fn to_file(backup: &Backup, path: &Path) -> anyhow::Result<()> {
+    anyhow::ensure!(!path.is_dir(), "{} is a directory; use --repository for one", path.display());
+    files::replace(path, files::PRIVATE, &mut |file| {
+        let mut gzip = GzEncoder::new(file, Compression::fast());
+        backup.write(&mut gzip)?;
+        Ok(gzip.try_finish()?)
+    })?;
+    let size = output::size(path.metadata()?.len());
+    println!("saved {} ({size}): {}", path.display(), backup.manifest);
+    Ok(())
+}
+
+fn to_repository(
+    repository: &Repository,
+    backup: &Backup,
+    keep: Option<NonZeroUsize>,
+) -> anyhow::Result<()> {
+    let (name, content) = (output::stamp(), backup.manifest.to_string());
+    let index = repository.save(&name, &content, &|output| backup.write(output))?;
+    println!("saved {name} ({} added): {content}", output::size(index.added));
+    keep.map_or(Ok(()), |keep| prune(repository, keep))
+}
+
+fn prune(repository: &Repository, keep: NonZeroUsize) -> anyhow::Result<()> {
+    for name in repository.prune(keep)? {
+        println!("removed {name}");
+    }
+    Ok(())
+}
+
+fn list(repository: &Repository) -> anyhow::Result<()> {
+    let mut rows = Vec::new();
+    for name in repository.names()? {
+        let index = repository.index(&name)?;
+        rows.push(vec![name, output::size(index.size), output::size(index.added), index.content]);
+    }
+    output::table(&["NAME", "SIZE", "ADDED", "CONTENT"], rows);
+    Ok(())
+}

@@ -1,0 +1,117 @@
+//! File operations with errors that name the file.
+
+use std::fs::{self, File, Permissions};
+use std::io::{self, ErrorKind, Read, Write};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::Path;
+
+use anyhow::{Context, ensure};
+use aws_lc_rs::digest;
+use data_encoding::HEXLOWER;
+use tempfile::TempDir;
+
+pub const PRIVATE: u32 = 0o600;
+pub const EXECUTABLE: u32 = 0o755;
+
+/// Context for an error of `verb` on `path`.
+pub fn cannot<'a>(verb: &'a str, path: &'a Path) -> impl FnOnce() -> String + 'a {
+    move || format!("cannot {verb} {}", path.display())
+}
+
+/// Turns "not found" into `None`.
+pub fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+pub fn open(path: &Path) -> anyhow::Result<File> {
+    File::open(path).with_context(cannot("read", path))
+}
+
+pub fn parent(path: &Path) -> &Path {
+    path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."))
+}
+
+pub fn private_directory(path: &Path) -> anyhow::Result<()> {
+    let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+    made.with_context(cannot("create", path))
+}
+
+/// A private directory for the time of one command.
+pub fn scratch() -> anyhow::Result<TempDir> {
+    let mode = Permissions::from_mode(0o700);
+    let made = tempfile::Builder::new().prefix("coracle-backup-").permissions(mode).tempdir();
+    made.context("cannot create a temporary directory; choose another place with $TMPDIR")
+}
+
+/// Sorted names in a directory; none if it is missing.
+pub fn names(directory: &Path) -> anyhow::Result<Vec<String>> {
+    let entries = optional(fs::read_dir(directory)).with_context(cannot("read", directory))?;
+    let mut names = Vec::new();
+    for entry in entries.into_iter().flatten() {
+        names.push(entry?.file_name().to_string_lossy().into_owned());
+    }
+    names.sort();
+    Ok(names)
+}
+
+/// Replaces `path` atomically and durably with the output of `fill`.
+pub fn replace(
+    path: &Path,
+    mode: u32,
+    fill: &mut dyn FnMut(&mut File) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    ensure!(path.is_file() || !path.exists(), "{} is not a regular file", path.display());
+    let directory = open(parent(path))?;
+    let mut file =
+        tempfile::NamedTempFile::new_in(parent(path)).with_context(cannot("write", path))?;
+    fill(file.as_file_mut()).with_context(cannot("write", path))?;
+    let finish = || -> io::Result<()> {
+        file.as_file().set_permissions(Permissions::from_mode(mode))?;
+        file.as_file().sync_all()?;
+        file.into_temp_path().persist(path)?;
+        directory.sync_all()
+    };
+    finish().with_context(cannot("write", path))
+}
+
+pub fn write(path: &Path, mode: u32, content: &[u8]) -> anyhow::Result<()> {
+    replace(path, mode, &mut |file| Ok(file.write_all(content)?))
+}
+
+pub fn copy(from: &Path, to: &Path, mode: u32) -> anyhow::Result<()> {
+    let mut source = open(from)?;
+    replace(to, mode, &mut |file| Ok(io::copy(&mut source, file).map(drop)?))
+}
+
+pub fn rename(from: &Path, to: &Path) -> anyhow::Result<()> {
+    private_directory(parent(to))?;
+    fs::rename(from, to).with_context(cannot("move", from))
+}
+
+/// Removes a file or a tree, if it is there.
+pub fn remove(path: &Path) -> anyhow::Result<()> {
+    let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    optional(removed).map(drop).with_context(cannot("remove", path))
+}
+
+pub fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
+    serde_json::from_str(&textfile::read(path)?).with_context(cannot("parse", path))
+}
+
+pub fn sha256(bytes: &[u8]) -> String {
+    HEXLOWER.encode(digest::digest(&digest::SHA256, bytes).as_ref())
+}
+
+pub fn sha256_of_file(path: &Path) -> anyhow::Result<String> {
+    let (mut file, mut hash) = (open(path)?, digest::Context::new(&digest::SHA256));
+    let mut buffer = vec![0; 1 << 16];
+    loop {
+        match file.read(&mut buffer).with_context(cannot("read", path))? {
+            0 => return Ok(HEXLOWER.encode(hash.finish().as_ref())),
+            read => hash.update(&buffer[..read]),
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Blocking calls of the Kubernetes API, with the credentials of a data directory.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context;
+use client::https::Kubeconfig;
+use serde_json::{Value, json};
+
+use crate::{data_dir, wait};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub struct Api {
+    client: kube::Client,
+    runtime: tokio::runtime::Runtime,
+}
+
+impl Api {
+    pub fn of_server(path: &Path) -> anyhow::Result<Self> {
+        Self::open(&path.join(data_dir::KUBECONFIG))
+    }
+
+    pub fn of_agent(path: &Path) -> anyhow::Result<Self> {
+        Self::open(&path.join(data_dir::AGENT_KUBECONFIG))
+    }
+
+    fn open(kubeconfig: &Path) -> anyhow::Result<Self> {
+        let (runtime, kubeconfig) = (wait::runtime()?, Kubeconfig::read(kubeconfig)?);
+        let client = runtime.block_on(async { kubeconfig.client("coracle") })?;
+        Ok(Self { client, runtime })
+    }
+
+    pub fn get(&self, path: &str) -> anyhow::Result<Value> {
+        self.send(http::Request::get(path).body(Vec::new())?)
+    }
+
+    pub fn post(&self, path: &str, object: &Value) -> anyhow::Result<Value> {
+        let request = http::Request::post(path).header("content-type", "application/json");
+        self.send(request.body(object.to_string().into())?)
+    }
+
+    pub fn patch(&self, path: &str, change: &Value) -> anyhow::Result<Value> {
+        let kind = "application/merge-patch+json";
+        let request = http::Request::patch(path).header("content-type", kind);
+        self.send(request.body(change.to_string().into())?)
+    }
+
+    fn send(&self, request: http::Request<Vec<u8>>) -> anyhow::Result<Value> {
+        let answer = self.runtime.block_on(async {
+            tokio::time::timeout(REQUEST_TIMEOUT, self.client.request_text(request)).await
+        });
+        match answer.context("the API does not answer")? {
+            Err(kube::Error::Api(status)) => anyhow::bail!("{}", status.message),
+            other => Ok(serde_json::from_str(&other?)?),
+        }
+    }
+
+    /// The name of an agent's node.
+    pub fn own_node(&self) -> anyhow::Result<String> {
+        let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"});
+        let review = self.post("/apis/authentication.k8s.io/v1/selfsubjectreviews", &review)?;
+        let user = text(&review, "/status/userInfo/username");
+        Ok(user.strip_prefix("system:node:").context("the agent is not a node")?.to_owned())
+    }
+
+    /// The last renewal of an agent's Lease.
+    pub fn heartbeat(&self) -> anyhow::Result<String> {
+        let leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+        let lease = self.get(&format!("{leases}/{}", self.own_node()?))?;
+        Ok(text(&lease, "/spec/renewTime").to_owned())
+    }
+}
+
+/// The string at a JSON pointer; empty if there is none.
+pub fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
+    object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// The elements of an array; none if it is missing.
+pub fn elements(array: &Value) -> &[Value] {
+    array.as_array().map_or(&[], Vec::as_slice)
+}

@@ -1,0 +1,25 @@
+//! Commands that operate a cluster from outside of its process: backup and restore, named clusters,
+//! systemd units, upgrades.
+//!
+//! They know a cluster by its data directory and the command line of its process, so they also work on
+//! clusters that an earlier release runs. The code is sequential; network calls block.
+
+mod backup;
+mod cluster;
+mod command;
+mod command_line;
+mod data_dir;
+pub mod ezctl;
+mod files;
+mod install;
+mod instance;
+mod kubernetes;
+mod output;
+pub mod process;
+mod repository;
+mod restore;
+pub mod systemd;
+mod upgrade;
+mod wait;
+
+pub use command::{Command, Host, run};

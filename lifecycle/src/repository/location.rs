@@ -1,0 +1,30 @@
+//! The flags that name a repository.
+
+use anyhow::{Context, bail};
+
+use super::storage::Directory;
+use super::{Repository, s3};
+
+#[derive(Debug, clap::Args)]
+pub struct Location {
+    /// Repository of incremental backups: a directory, or s3://BUCKET/PREFIX
+    #[arg(long, value_name = "DIR|URL", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    repository: Option<String>,
+    #[command(flatten)]
+    s3: s3::Options,
+}
+
+impl Location {
+    pub fn is_given(&self) -> bool {
+        self.repository.is_some()
+    }
+
+    pub fn open(&self) -> anyhow::Result<Repository> {
+        let place = self.repository.as_ref().context("name the repository with --repository")?;
+        Ok(Repository(match place.split_once("://") {
+            None => Box::new(Directory(place.into())),
+            Some(("s3", path)) => Box::new(s3::Bucket::open(path, &self.s3)?),
+            Some(_) => bail!("--repository is a directory or s3://BUCKET/PREFIX; see --s3-endpoint"),
+        }))
+    }
+}

@@ -1,0 +1,38 @@
+//! Calls of `systemctl`.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::ensure;
+
+use crate::{process, wait};
+
+/// True if systemd manages this host, by the test of sd_booted(3).
+pub fn is_running() -> bool {
+    Path::new("/run/systemd/system").is_dir()
+}
+
+pub(crate) fn systemctl(words: &[&str]) -> anyhow::Result<String> {
+    process::output(Command::new("systemctl").args(words))
+}
+
+fn main_pid(unit: &str) -> anyhow::Result<String> {
+    systemctl(&["show", "--property=MainPID", "--value", "--", unit])
+}
+
+/// The system service whose main process is `pid`.
+pub(crate) fn unit_of(pid: u32) -> Option<String> {
+    let groups = std::fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
+    let unit = groups.rsplit(['/', '\n']).find(|name| name.ends_with(".service"))?;
+    (is_running() && main_pid(unit).ok()? == pid.to_string()).then(|| unit.to_owned())
+}
+
+/// Starts a service anew and waits until `is_ready`.
+pub(crate) fn restart(unit: &str, is_ready: &dyn Fn() -> bool) -> anyhow::Result<()> {
+    systemctl(&["restart", "--", unit])?;
+    let hint = format!("see `journalctl -u {unit}`");
+    wait::until(&format!("the start of {unit}; {hint}"), process::START_TIMEOUT, &mut || {
+        ensure!(main_pid(unit)? != "0", "{unit} has ended; {hint}");
+        Ok(is_ready())
+    })
+}
