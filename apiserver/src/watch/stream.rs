@@ -23,7 +23,7 @@ const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 /// Time before the end of a watch at which it gets a last bookmark, as upstream.
 const LAST_BOOKMARK: Duration = Duration::from_secs(2);
 
-/// Where a watch begins.
+/// The starting point of a watch.
 pub struct Beginning {
     /// The existing objects, which are sent first.
     pub initial: Vec<Arc<Entry>>,
@@ -175,6 +175,9 @@ impl Running {
 
     async fn wait(&mut self) {
         let watch = &self.watch;
+        if let Some(pause) = watch.subscription.take_pause() {
+            tokio::time::sleep(pause).await;
+        }
         let next_bookmark = self.next_bookmark.filter(|_| watch.bookmarks);
         let bookmark_due = async {
             match next_bookmark {
