@@ -42,6 +42,12 @@ pub fn is_agent(path: &Path) -> bool {
     path.join(AGENT_KUBECONFIG).exists() && !path.join(KUBECONFIG).exists()
 }
 
+/// The name that a server has kept from its first start.
+pub fn server_name(path: &Path) -> Option<String> {
+    let state: serde_json::Value = files::read_json(&path.join(SERVER)).ok()?;
+    state["name"].as_str().filter(|name| !name.is_empty()).map(str::to_owned)
+}
+
 /// The pid of the cluster's process, if it runs.
 pub fn holder(path: &Path) -> Option<u32> {
     let lock = File::open(path.join(LOCK)).ok()?;

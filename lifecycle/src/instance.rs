@@ -32,7 +32,11 @@ enum Launcher {
 impl Instance {
     /// Refuses a process that would not come back as it was.
     pub fn of_process(pid: u32, data_dir: &Path) -> anyhow::Result<Self> {
-        let arguments = CommandLine::of_process(pid)?;
+        let mut arguments = CommandLine::of_process(pid)?;
+        // A restored server remembers no name.
+        if let Some(name) = data_dir::server_name(data_dir).filter(|_| arguments.has("server")) {
+            arguments.set("--node-name", name);
+        }
         ensure!(
             !arguments.has("--memory") && !arguments.has("--ephemeral"),
             "a restart would delete the data of a cluster with --memory or --ephemeral"

@@ -13,6 +13,7 @@ mod kubectl;
 mod lifecycle;
 mod links;
 mod node_features;
+mod operations;
 mod own_authority;
 mod pod_network;
 mod pods;

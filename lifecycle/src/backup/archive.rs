@@ -47,7 +47,8 @@ impl<'a> Archive<'a> {
         let opened = files::optional(fcntl::open(path, flags, Mode::empty()).map_err(Into::into));
         let Some(handle) = opened.with_context(cannot("back up", name))? else { return Ok(()) };
         let handle = File::from(handle);
-        let mut children = self.entry(&handle, name, owner).with_context(cannot("back up", name))?;
+        let mut children =
+            self.entry(&handle, name, owner).with_context(cannot("back up", name))?;
         // A fixed order lets a repository recognize what has not changed.
         children.sort();
         for child in children {

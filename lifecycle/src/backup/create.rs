@@ -47,7 +47,10 @@ impl Backup {
         snapshot::save(path, &file, SnapshotFormat::Coracle)?;
         let status = store::snapshot::status(&file)?;
         let pid = data_dir::holder(path);
-        let arguments = arguments(path, pid)?;
+        let mut arguments = arguments(path, pid)?;
+        if let Some(name) = data_dir::server_name(path).filter(|name| *name != host.node_name) {
+            arguments.set("--node-name", name);
+        }
         let config = pid.map(|pid| config_files(&arguments, pid)).unwrap_or_default();
         let manifest = Manifest {
             format: manifest::FORMAT,

@@ -119,7 +119,8 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
         }
         Command::Start { name, merge } => with(name, &|cluster| {
             let settings = cluster.settings()?;
-            cluster.start(Settings { kubeconfig: merge.file()?.or(settings.kubeconfig), ..settings })
+            cluster
+                .start(Settings { kubeconfig: merge.file()?.or(settings.kubeconfig), ..settings })
         }),
         Command::Delete(name) => with(name, &|cluster| cluster.delete(host))
             .map(|()| println!("deleted cluster {}", name.name)),

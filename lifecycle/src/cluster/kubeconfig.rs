@@ -129,7 +129,10 @@ mod tests {
     #[test]
     fn other_files_are_refused_without_their_content() {
         for text in ["- secret", "kind: Pod", "users: secret", "token: secret\n  a: ["] {
-            assert!(parse(text).is_err_and(|error| !error.to_string().contains("secret")), "{text}");
+            assert!(
+                parse(text).is_err_and(|error| !error.to_string().contains("secret")),
+                "{text}"
+            );
         }
         assert!(parse("# empty\n").is_ok());
     }

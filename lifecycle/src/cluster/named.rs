@@ -3,7 +3,6 @@
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
@@ -94,13 +93,13 @@ impl Cluster {
         let (path, log) = (self.data_dir(), self.directory.join("log"));
         if data_dir::holder(&path).is_none() {
             files::optional(fs::rename(&log, log.with_extension("1")))?;
-            let mut command = Command::new(std::env::current_exe()?);
-            std::os::unix::process::CommandExt::arg0(&mut command, "coracle");
+            let mut command = process::coracle(&std::env::current_exe()?, &[]);
             command.args(self.arguments(&settings).0).current_dir("/");
             process::start(&mut command, &log, &|| !announcement(&log).is_empty())
                 .with_context(|| format!("cannot start cluster {}", self.name))?;
         }
-        let url = data_dir::running(&path).context("the cluster is not ready; try again")?.apiserver;
+        let url =
+            data_dir::running(&path).context("the cluster is not ready; try again")?.apiserver;
         settings.port = url.parse::<http::Uri>()?.port_u16().unwrap_or_default();
         let mut lines = announcement(&log);
         if let Some(file) = &settings.kubeconfig {

@@ -109,7 +109,7 @@ impl Install {
         let service = Service::new(root, role);
         self.check(&service)?;
         let binary = under(root, binary);
-        if binary != own {
+        if binary.canonicalize().ok() != Some(own) {
             create_parent(&binary)?;
             files::copy(&process::own_binary(), &binary, files::EXECUTABLE)?;
         }
@@ -143,10 +143,15 @@ impl Install {
         let inherited = [
             ("--data-dir", "CORACLE_DATA_DIR", role != "kubelet"),
             ("--s3-region", "AWS_REGION", role == "backup"),
-            ("--token", "CORACLE_TOKEN", matches!(role, "server" | "agent") && !line.has("--token-file")),
+            (
+                "--token",
+                "CORACLE_TOKEN",
+                matches!(role, "server" | "agent" | "witness") && !line.has("--token-file"),
+            ),
         ];
         for (flag, variable, applies) in inherited {
-            if let Some(value) = std::env::var(variable).ok().filter(|_| applies && !line.has(flag)) {
+            if let Some(value) = std::env::var(variable).ok().filter(|_| applies && !line.has(flag))
+            {
                 line.set(flag, value);
             }
         }
@@ -196,7 +201,8 @@ fn start(unit: &str, role: &str, path: &Path) -> anyhow::Result<()> {
 
 impl Uninstall {
     pub fn run(&self) -> anyhow::Result<()> {
-        let roles = ROLES.into_iter().filter(|role| self.role.as_ref().is_none_or(|only| only == role));
+        let roles =
+            ROLES.into_iter().filter(|role| self.role.as_ref().is_none_or(|only| only == role));
         let services = roles.map(|role| Service::new(self.root.as_deref(), role));
         let services: Vec<Service> = services.filter(Service::is_ours).collect();
         if services.is_empty() {

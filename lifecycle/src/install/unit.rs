@@ -17,7 +17,7 @@ TimeoutStopSec=180
 pub fn render(role: &str, binary: &str, arguments: &CommandLine) -> String {
     let words = arguments.0.iter().map(|word| quote(word)).collect::<Vec<_>>().join(" ");
     let special = match role {
-        "backup" => "Nice=10\nPrivateTmp=yes\n",
+        "backup" => "Nice=10\n",
         "witness" => "",
         _ => NODE,
     };

@@ -24,7 +24,9 @@ impl Location {
         Ok(Repository(match place.split_once("://") {
             None => Box::new(Directory(place.into())),
             Some(("s3", path)) => Box::new(s3::Bucket::open(path, &self.s3)?),
-            Some(_) => bail!("--repository is a directory or s3://BUCKET/PREFIX; see --s3-endpoint"),
+            Some(_) => {
+                bail!("--repository is a directory or s3://BUCKET/PREFIX; see --s3-endpoint")
+            }
         }))
     }
 }

@@ -47,7 +47,10 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
     let snapshot = source.read(|stream| staging.unpack(stream))?;
     if manifest.arguments.has("--etcd-servers") {
         files::rename(&snapshot, &staging.entry(ETCD_SNAPSHOT))?;
-        println!("the store is an external etcd: restore it from {}/{ETCD_SNAPSHOT}", path.display());
+        println!(
+            "the store is an external etcd: restore it from {}/{ETCD_SNAPSHOT}",
+            path.display()
+        );
     } else {
         staging.create_store(&snapshot, &process::own_binary())?;
         let node = manifest.arguments.value("--node-name").unwrap_or(&host.node_name);

@@ -29,7 +29,8 @@ impl Relocation<'_> {
         }
         let (data_dir, name) = (Some(store_dir.to_owned()), self.node.to_owned());
         crate::wait::runtime()?.block_on(async {
-            let store = Embedded::open(store::Config { data_dir, name, ..Default::default() }).await?;
+            let store =
+                Embedded::open(store::Config { data_dir, name, ..Default::default() }).await?;
             let outcome = self.edit(&*store).await;
             store.shutdown().await;
             outcome

@@ -67,7 +67,8 @@ impl Staging {
         let names = self.names()?;
         let (marker, directory) = (self.data_dir.join(FORMAT), files::open(&self.data_dir)?);
         let format = fs::read(self.entry(FORMAT)).or_else(|_| fs::read(&marker)).ok();
-        let format = format.map(|text| text.strip_prefix(UNFINISHED.as_bytes()).unwrap_or(&text).to_vec());
+        let format =
+            format.map(|text| text.strip_prefix(UNFINISHED.as_bytes()).unwrap_or(&text).to_vec());
         let format = format.unwrap_or_default();
         nix::unistd::syncfs(&directory).with_context(files::cannot("sync", &self.data_dir))?;
         directory.set_permissions(fs::Permissions::from_mode(0o700))?;

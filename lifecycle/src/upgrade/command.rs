@@ -68,7 +68,8 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
         Command::Rollback { data } => {
             let targets = hosts.connect(&process::own_binary())?;
             let reports = survey(&targets, &Step::ReportForRollback, None)?;
-            let plan = if *data { plan::rollback_with_data(&reports)? } else { plan::rollback(&reports) };
+            let plan =
+                if *data { plan::rollback_with_data(&reports)? } else { plan::rollback(&reports) };
             (targets, plan)
         }
     };
@@ -83,7 +84,10 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn plan_upgrade<'a>(upgrade: &Upgrade, hosts: &'a Hosts) -> anyhow::Result<(Vec<Target<'a>>, Plan)> {
+fn plan_upgrade<'a>(
+    upgrade: &Upgrade,
+    hosts: &'a Hosts,
+) -> anyhow::Result<(Vec<Target<'a>>, Plan)> {
     let binary = std::path::absolute(upgrade.binary.clone().unwrap_or_else(process::own_binary))?;
     let release = Release::of(&binary)?;
     if let Some(expected) = &upgrade.expected {

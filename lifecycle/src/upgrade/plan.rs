@@ -27,7 +27,8 @@ pub fn upgrade(hosts: &[Report], target: &Release, drain: Option<u64>) -> anyhow
             continue;
         };
         let server = hosts.iter().position(|host| host.role != Role::Agent);
-        let server = server.context("--drain needs a server among the hosts; add one with --host")?;
+        let server =
+            server.context("--drain needs a server among the hosts; add one with --host")?;
         let node = hosts[at].node.clone();
         plan.push((server, Step::Drain { node: node.clone(), seconds }));
         plan.extend([(at, Step::Switch), (server, Step::Uncordon { node })]);
@@ -44,25 +45,22 @@ pub fn rollback(hosts: &[Report]) -> Plan {
     due.into_iter().map(|at| (at, Step::Revert)).collect()
 }
 
-/// All hosts stop, the first server gets its snapshot back, and the others join it anew.
+/// All hosts stop, the server with the earliest snapshot gets it back, and the others join it anew.
 pub fn rollback_with_data(hosts: &[Report]) -> anyhow::Result<Plan> {
-    let firsts: Vec<_> = hosts.iter().filter(|host| host.role == Role::FirstServer).collect();
-    let [first] = firsts[..] else {
-        bail!(
-            "--data needs one server that runs without --server, and all others with it; else use \
-             `coracle restore --force` with upgrade/store.db of a server's data directory"
-        );
-    };
+    let mut order = by_role(hosts);
+    order.sort_by_key(|at| (hosts[*at].role, hosts[*at].time));
+    let first = order.first().map(|at| &hosts[*at]).filter(|host| host.role == Role::Server);
+    let first = first.context("--data needs the servers; add them with --host")?;
     ensure!(first.has_store, "the store is an external etcd; restore it from upgrade/store.db");
     for server in &first.servers {
         let is_named = hosts.iter().any(|host| host.node == server.name);
         ensure!(is_named, "--data needs all servers; add {} with --host", server.name);
     }
-    let order = by_role(hosts);
+
     let mut plan: Plan = order.iter().rev().map(|at| (*at, Step::Stop)).collect();
     plan.extend(order.iter().filter_map(|at| match hosts[*at].role {
-        Role::FirstServer => Some((*at, Step::RestoreStore)),
-        Role::JoinedServer => Some((*at, Step::DropStore)),
+        Role::Server if *at == order[0] => Some((*at, Step::RestoreStore)),
+        Role::Server => Some((*at, Step::DropStore)),
         Role::Agent => None,
     }));
     plan.extend(order.iter().map(|at| (*at, Step::Revert)));
@@ -84,7 +82,7 @@ pub fn numbers(version: &str) -> Vec<u64> {
 #[cfg(test)]
 mod tests {
     use super::super::report::Server;
-    use super::Step::*;
+    use super::Step::{Drain, DropStore, RestoreStore, Revert, Save, Stop, Switch, Uncordon};
     use super::*;
 
     fn release(version: &str) -> Release {
@@ -92,13 +90,14 @@ mod tests {
     }
 
     fn hosts() -> [Report; 3] {
-        let roles = [("agent", Role::Agent), ("b", Role::JoinedServer), ("a", Role::FirstServer)];
+        let roles = [("agent", Role::Agent), ("b", Role::Server), ("a", Role::Server)];
         roles.map(|(node, role)| Report {
             node: node.into(),
             role,
             running: Some(release("0.9.0")),
             saved: Some(release("0.8.0")),
             has_store: true,
+            time: if node == "a" { 1 } else { 2 },
             servers: ["a", "b"].map(|name| Server { name: name.into(), serving: true }).into(),
         })
     }
@@ -109,7 +108,8 @@ mod tests {
         hosts[2].running = Some(new.clone());
         assert_eq!(upgrade(&hosts, &new, None)?, [(1, Save), (0, Save), (1, Switch), (0, Switch)]);
         let node = || "agent".to_owned();
-        let drained = [(1, Drain { node: node(), seconds: 5 }), (0, Switch), (1, Uncordon { node: node() })];
+        let drained =
+            [(1, Drain { node: node(), seconds: 5 }), (0, Switch), (1, Uncordon { node: node() })];
         assert!(upgrade(&hosts, &new, Some(5))?.ends_with(&drained));
         Ok(())
     }
@@ -119,7 +119,8 @@ mod tests {
         let mut hosts = hosts();
         hosts[2].running = None;
         assert_eq!(rollback(&hosts), [(2, Revert), (0, Revert), (1, Revert)]);
-        let expected = [(0, Stop), (1, Stop), (1, RestoreStore), (0, DropStore), (1, Revert), (0, Revert)];
+        let expected =
+            [(0, Stop), (1, Stop), (1, RestoreStore), (0, DropStore), (1, Revert), (0, Revert)];
         assert_eq!(rollback_with_data(&hosts[1..])?, expected);
         Ok(())
     }
@@ -133,7 +134,7 @@ mod tests {
             (upgrade(&healthy, &release("0.8.9"), None), "is older"),
             (upgrade(&healthy[..1], &new, Some(5)), "needs a server"),
             (rollback_with_data(&healthy[2..]), "add b"),
-            (rollback_with_data(&healthy[..2]), "without --server"),
+            (rollback_with_data(&healthy[..1]), "needs the servers"),
         ] {
             assert!(plan.is_err_and(|error| error.to_string().contains(words)), "{words}");
         }

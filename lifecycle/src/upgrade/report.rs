@@ -63,10 +63,8 @@ impl std::fmt::Display for Release {
 /// In the order of an upgrade: no node may be newer than a server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 pub enum Role {
-    /// Started without `--server`.
     #[default]
-    FirstServer,
-    JoinedServer,
+    Server,
     Agent,
 }
 
@@ -81,6 +79,8 @@ pub struct Server {
 pub struct Report {
     pub node: String,
     pub role: Role,
+    /// Milliseconds since 1970, on a server.
+    pub time: i64,
     pub running: Option<Release>,
     /// The release that a rollback brings back.
     pub saved: Option<Release>,
@@ -103,7 +103,8 @@ impl Report {
         ensure!(data_dir::running(path).is_some(), "no server is ready in {}", path.display());
         Ok(Self {
             node: arguments.value("--node-name").unwrap_or(&host.node_name).to_owned(),
-            role: if arguments.has("--server") { Role::JoinedServer } else { Role::FirstServer },
+            role: Role::Server,
+            time: jiff::Timestamp::now().as_millisecond(),
             running,
             saved: None,
             has_store: !arguments.has("--etcd-servers"),
@@ -127,7 +128,7 @@ pub fn running_process(path: &Path) -> anyhow::Result<u32> {
     })
 }
 
-pub fn servers(path: &Path) -> anyhow::Result<Vec<Server>> {
+fn servers(path: &Path) -> anyhow::Result<Vec<Server>> {
     let words = ["server", "list", "-o", "json", "--data-dir"];
     let mut list = process::coracle(&process::own_binary(), &words);
     Ok(serde_json::from_str(&process::output(list.arg(path).env_remove("KUBECONFIG"))?)?)

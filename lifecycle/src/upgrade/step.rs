@@ -66,6 +66,13 @@ impl Step {
                 let (staging, saved) = (Staging::begin(path)?, Saved::of(path));
                 if *self == Self::RestoreStore {
                     staging.create_store(&saved.snapshot, &saved.binary)?;
+                } else {
+                    // It names the servers to join.
+                    files::copy(
+                        &path.join(data_dir::SERVER),
+                        &staging.entry(data_dir::SERVER),
+                        PRIVATE,
+                    )?;
                 }
                 files::copy(&saved.format, &staging.entry(data_dir::FORMAT), PRIVATE)?;
                 staging.commit()

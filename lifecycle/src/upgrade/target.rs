@@ -37,20 +37,27 @@ pub struct Target<'a> {
 impl Hosts {
     pub fn connect(&self, binary: &Path) -> anyhow::Result<Vec<Target<'_>>> {
         if self.host.is_empty() {
-            return Ok(vec![Target { hosts: self, remote: None, binary: binary.display().to_string() }]);
+            return Ok(vec![Target {
+                hosts: self,
+                remote: None,
+                binary: binary.display().to_string(),
+            }]);
         }
         let mut targets = Vec::new();
         for (at, host) in self.host.iter().enumerate() {
             ensure!(!host.is_empty() && !host.starts_with('-'), "--host {host:?} is not a host");
             ensure!(!self.host[..at].contains(host), "--host names {host} twice");
-            let binary = self.upload(host, binary).context(format!("{host}: cannot copy the binary"))?;
+            let binary =
+                self.upload(host, binary).context(format!("{host}: cannot copy the binary"))?;
             targets.push(Target { hosts: self, remote: Some(host), binary });
         }
         Ok(targets)
     }
 
     fn upload(&self, host: &str, binary: &Path) -> anyhow::Result<String> {
-        let script = format!(r#"f=$(mktemp {COPY_PREFIX}XXXXXX) && cat >"$f" && chmod 700 "$f" && echo "$f""#);
+        let script = format!(
+            r#"f=$(mktemp {COPY_PREFIX}XXXXXX) && cat >"$f" && chmod 700 "$f" && echo "$f""#
+        );
         let answer = process::output(self.shell(host, &script).stdin(files::open(binary)?))?;
         let path = answer.lines().rfind(|line| line.starts_with(COPY_PREFIX));
         Ok(path.context("--ssh did not run the command")?.to_owned())
@@ -78,9 +85,9 @@ impl Target<'_> {
             line.set("--data-dir", path.display());
         }
         let outcome = match self.remote {
-            Some(host) => {
-                process::output(&mut self.hosts.shell(host, &format!("{} {line}", quote(&self.binary))))
-            }
+            Some(host) => process::output(
+                &mut self.hosts.shell(host, &format!("{} {line}", quote(&self.binary))),
+            ),
             None => process::output(process::coracle(&process::own_binary(), &[]).args(line.0)),
         };
         outcome.with_context(|| format!("{}: cannot {step}", self.name()))

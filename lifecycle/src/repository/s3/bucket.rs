@@ -81,9 +81,11 @@ impl Bucket {
     fn call(&self, method: Method, url: &str, body: Bytes) -> anyhow::Result<Bytes> {
         let mut pauses = RETRY_PAUSES.iter();
         loop {
-            let mut request = http::Request::builder().method(&method).uri(url).body(body.clone())?;
+            let mut request =
+                http::Request::builder().method(&method).uri(url).body(body.clone())?;
             sign(&mut request, &self.credentials, &self.region, jiff::Timestamp::now())?;
-            let exchange = async { tokio::time::timeout(REQUEST_TIMEOUT, self.send(request)).await? };
+            let exchange =
+                async { tokio::time::timeout(REQUEST_TIMEOUT, self.send(request)).await? };
             let (error, may_pass) = match self.runtime.block_on(exchange) {
                 Ok((status, body)) if status.is_success() => return Ok(body),
                 Ok((status, body)) => {
@@ -125,7 +127,9 @@ impl Storage for Bucket {
             let is_whole = page.contains("</ListBucketResult>");
             ensure!(is_whole, "{} does not answer as a bucket; check --s3-endpoint", self.url);
             let own = |key: &String| key.strip_prefix(&prefix).map(str::to_owned);
-            names.extend(texts(&page, "Key").iter().filter_map(own).filter(|name| !name.contains('/')));
+            names.extend(
+                texts(&page, "Key").iter().filter_map(own).filter(|name| !name.contains('/')),
+            );
             if texts(&page, "IsTruncated") != ["true"] {
                 return Ok(names);
             }
@@ -220,7 +224,9 @@ mod tests {
         let server = std::thread::spawn(move || answers.map(serve));
         let bucket = Bucket::open("b/p&/", &options)?;
         assert_eq!(bucket.list("f")?, ["a", "b"]);
-        assert!(bucket.get("f", "a").is_err_and(|error| format!("{error:#}").contains("AccessDenied")));
+        assert!(
+            bucket.get("f", "a").is_err_and(|error| format!("{error:#}").contains("AccessDenied"))
+        );
         let [_, _, continued, get] = server.join().expect("four requests");
         assert!(continued.contains("/b?continuation-token=t%3D&list-type=2&prefix=p%26%2Ff%2F "));
         assert_eq!(get, "GET /b/p%26/f/a HTTP/1.1");

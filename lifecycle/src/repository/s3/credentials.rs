@@ -68,6 +68,8 @@ mod tests {
             let read = Credentials::parse(text, "a").expect(text);
             assert_eq!([read.id, read.secret], ["i", "s="]);
         }
-        assert!(Credentials::parse("[b]\naws_access_key_id=i\naws_secret_access_key=s", "a").is_err());
+        assert!(
+            Credentials::parse("[b]\naws_access_key_id=i\naws_secret_access_key=s", "a").is_err()
+        );
     }
 }

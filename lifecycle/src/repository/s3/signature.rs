@@ -30,7 +30,8 @@ pub fn sign(
         ("x-amz-content-sha256", &payload),
         ("x-amz-date", &time),
     ]);
-    headers.extend(credentials.session_token.as_deref().map(|token| ("x-amz-security-token", token)));
+    headers
+        .extend(credentials.session_token.as_deref().map(|token| ("x-amz-security-token", token)));
     let names = headers.keys().copied().collect::<Vec<_>>().join(";");
     let lines: String = headers.iter().flat_map(|(name, value)| [name, ":", value, "\n"]).collect();
     let (method, query) = (request.method().as_str(), uri.query().unwrap_or_default());
@@ -63,10 +64,14 @@ mod tests {
     fn a_listing_is_signed_as_by_the_sdk() -> anyhow::Result<()> {
         let url = format!("http://127.0.0.1:9000/b?list-type=2&prefix={}", encode("a b/"));
         let mut request = http::Request::get(url).body(Bytes::new())?;
-        let keys = Credentials { id: "i".into(), secret: "s".into(), session_token: Some("t".into()) };
+        let keys =
+            Credentials { id: "i".into(), secret: "s".into(), session_token: Some("t".into()) };
         sign(&mut request, &keys, "r", "2026-01-02T03:04:05Z".parse()?)?;
         let signature = request.headers()["authorization"].to_str()?.rsplit('=').next();
-        assert_eq!(signature, Some("BOTOSIG"));
+        assert_eq!(
+            signature,
+            Some("8a73b43ef5f3132cddae70205206acac52ffd45563077eccdb52de16c8aa62da")
+        );
         Ok(())
     }
 }

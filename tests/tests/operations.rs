@@ -1,0 +1,159 @@
+//! Runs the commands of `docs/operations.md` that need one host.
+
+use std::os::unix::fs::symlink;
+use std::process::Command;
+
+use serde_json::json;
+use tests::{Answer, Cluster, Up, built, eventually, isolate_network, require_tool, run};
+
+const PAGE: &str = include_str!("../../docs/operations.md");
+
+/// The first block of commands below a heading.
+fn commands(title: &str) -> Vec<&'static str> {
+    let (_, section) = PAGE.split_once(&format!("# {title}\n")).expect(title);
+    section.split("```\n").nth(1).expect("a block").lines().collect()
+}
+
+/// A user's shell, in a home directory and a network of its own.
+struct Shell(tempfile::TempDir);
+
+impl Shell {
+    fn new() -> Self {
+        isolate_network();
+        let home = tempfile::tempdir().expect("a temporary directory");
+        let (coracle, kubectl) = (built("coracle"), require_tool("kubectl"));
+        for (name, program) in [("coracle", &coracle), ("ezctl", &coracle), ("kubectl", &kubectl)] {
+            symlink(program, home.path().join(name)).expect("a new name");
+        }
+        Self(home)
+    }
+
+    fn run(&self, line: &str) -> Answer {
+        let (mut bash, home) = (Command::new("bash"), self.0.path());
+        bash.args(["-ec", line]).current_dir(home).env_clear().env("HOME", home);
+        bash.env("PATH", format!("{}:/usr/sbin:/usr/bin:/bin", home.display()));
+        bash.env("CORACLE_DATA_DIR", home.join("clusters/dev/data"));
+        run(bash.env("CORACLE_CLUSTERS_DIR", home.join("clusters")), "")
+    }
+
+    #[track_caller]
+    fn ok(&self, line: &str) -> String {
+        self.run(line).ok().trim().to_owned()
+    }
+
+    #[track_caller]
+    fn refuses(&self, line: &str, reason: &str) {
+        let message = self.run(line).err();
+        assert!(message.contains(reason), "{line}: {message}");
+    }
+}
+
+impl Drop for Shell {
+    fn drop(&mut self) {
+        self.run("for name in dev scale; do coracle cluster delete $name || :; done");
+    }
+}
+
+/// Runs a job on the claim `data` and returns its output.
+fn job(cluster: &Cluster, name: &str, args: &[&str]) -> String {
+    let mounts = [json!({"name": "d", "mountPath": "/d"})];
+    let pod = json!({"spec": {
+        "restartPolicy": "Never",
+        "securityContext": {"runAsUser": 1000},
+        "volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}],
+        "containers": [{"name": "c", "image": "coracle/hello:1", "args": args, "volumeMounts": mounts}],
+    }});
+    let job = json!({
+        "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": {"template": pod},
+    });
+    cluster.kubectl_with(&["create", "--validate=false", "-f-"], &job.to_string()).ok();
+    eventually(name, || cluster.field(&["job", name], "{.status.succeeded}") == "1");
+    cluster.kubectl(&["logs", &format!("job/{name}")]).ok().trim().to_owned()
+}
+
+#[test]
+fn a_backup_brings_back_objects_keys_and_volumes_in_another_directory() {
+    let shell = Shell::new();
+    let up = Up::containers().arg("--encrypt-secrets");
+    let mut cluster = up.start_in(&shell.0.path().join("clusters/dev/data"));
+    let claim = json!({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
+    });
+    cluster.kubectl_with(&["create", "--validate=false", "-f-"], &claim.to_string()).ok();
+    cluster.kubectl(&["create", "secret", "generic", "s", "--from-literal=k=v"]).ok();
+    job(&cluster, "writer", &["write", "/d/f", "kept"]);
+    shell.ok(&commands("Backup").join("\n"));
+    shell.refuses("coracle restore cluster.tar.gz --force", "stop it first");
+    cluster.stop();
+    shell.ok(&commands("Repositories").join("\n"));
+
+    shell.refuses("coracle restore cluster.tar.gz", "--force");
+    shell.refuses("head -c -4 cluster.tar.gz >cut; coracle restore cut --force", "the backup cut");
+    shell.ok("rm -r $CORACLE_DATA_DIR/{volumes,store,pki}");
+    shell.ok(&commands("Restore").join("\n"));
+    assert_eq!(shell.ok("stat -c %a cluster.tar.gz restored/pki/ca.key"), "600\n600");
+    assert_eq!(shell.ok("stat -c %u restored/volumes/*/f"), "1000");
+    let restored = up.start_in(&shell.0.path().join("restored"));
+    assert_eq!(job(&restored, "reader", &["cat", "/d/f"]), "kept");
+    cluster.restart();
+    for cluster in [&cluster, &restored] {
+        assert_eq!(cluster.field(&["secret", "s"], "{.data.k}"), "dg==");
+    }
+}
+
+#[test]
+fn named_clusters_keep_their_contexts_and_snapshots() {
+    let shell = Shell::new();
+    shell.ok("kubectl config set-context work --cluster=007 --namespace=no");
+    let output = shell.ok(&commands("Clusters by name").join("\n"));
+    assert_eq!(output.matches(" running ").count(), 2, "{output}");
+    shell.refuses("coracle cluster create dev", "exists");
+    shell.refuses("coracle cluster create bad -- --token-auth-file missing", "missing");
+    shell.refuses("coracle cluster delete ..", "lower-case");
+    assert_eq!(shell.ok("ls clusters"), "dev");
+
+    let [backup, restore] = commands("ezctl")[..] else { panic!("two commands") };
+    shell.ok(&format!("kubectl create configmap a; {backup}; kubectl delete configmap a"));
+    shell.ok(&format!("{restore}; kubectl get configmap a; ezctl destroy dev"));
+    assert_eq!(shell.ok("kubectl config get-contexts -o name; ls clusters"), "work");
+}
+
+#[test]
+fn services_are_written_without_their_tokens_and_removed() {
+    let shell = Shell::new();
+    let page = commands("Services").join("\n").replace("install", "install --root host");
+    let (install, uninstall) = page.rsplit_once('\n').expect("several commands");
+    // Run from its place in the host, the binary is not copied there.
+    let bin = shell.0.path().join("host/usr/local/bin");
+    std::fs::create_dir_all(&bin).expect("writable");
+    tests::install(&bin);
+    shell.ok(&format!("PATH={}:$PATH TOKEN=abcdef.0123456789abcdef\n{install}", bin.display()));
+    let unit =
+        shell.ok("cat host/etc/systemd/system/multi-user.target.wants/coracle-agent.service");
+    assert!(unit.contains("--token-file=/etc/coracle/agent.token") && !unit.contains("abcdef"));
+    assert_eq!(shell.ok("stat -c '%a %s' host/etc/coracle/agent.token"), "600 23");
+    shell.refuses("coracle install --print server --typo", "--typo");
+    shell.ok(uninstall);
+    assert_eq!(shell.ok("find host/etc ! -type d"), "");
+}
+
+#[test]
+fn an_upgrade_is_taken_back_with_its_data() {
+    let shell = Shell::new();
+    // One more byte makes another build.
+    shell.ok("cp -L coracle installed; echo >>installed");
+    shell.ok(
+        "./installed cluster create dev --merge-kubeconfig -- --runtime none --secure-port 6443",
+    );
+    let running = || shell.ok("stat -Lc %s /proc/$(<$CORACLE_DATA_DIR/lock)/exe");
+    let old = running();
+    shell.refuses("coracle upgrade rollback", "no upgrade");
+    shell.ok("kubectl create secret generic before");
+    shell.ok(&commands("Upgrade").join("\n"));
+    assert_eq!(running(), shell.ok("stat -Lc %s coracle"));
+    shell.ok("kubectl create secret generic after");
+    shell.ok(commands("The way back")[1]);
+    assert_eq!(running(), old);
+    assert_eq!(shell.ok("kubectl get secrets -o name"), "secret/before");
+}
