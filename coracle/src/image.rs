@@ -28,6 +28,13 @@ enum Command {
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
+    /// Write an image as an OCI archive, such as coracle/hello:1 for another runtime
+    Export {
+        /// Reference or id
+        image: String,
+        /// Archive to create
+        file: PathBuf,
+    },
     /// List the images that pods can use without a registry
     List {
         #[arg(short, long, value_enum, default_value_t)]
@@ -58,6 +65,9 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let store = open(&data_dir)?;
     match arguments.command {
         Command::Import { files } => import(&store, &files),
+        Command::Export { image, file } => {
+            store.export(&image, &file).with_context(|| format!("cannot export {image}"))
+        }
         Command::List { output } => list(&store, output),
         Command::Remove { images } => remove(&store, &images),
     }

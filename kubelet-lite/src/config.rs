@@ -18,6 +18,7 @@ pub struct KubeletConfig {
     pub node_name: String,
     pub connector: Connector,
     pub runtime: Arc<dyn Runtime>,
+    pub policy: crate::pod::policy::Policy,
     /// Holds `pods/` (volumes, etc-hosts) and `logs/`.
     pub root_dir: PathBuf,
     pub node_ip: IpAddr,
@@ -76,6 +77,7 @@ impl KubeletConfig {
             node_name: node_name.into(),
             connector,
             runtime,
+            policy: Default::default(),
             capacity: Capacity::of_machine(&root_dir),
             root_dir,
             node_ip,

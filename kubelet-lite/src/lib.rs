@@ -3,6 +3,7 @@
 pub mod certificate;
 pub mod config;
 pub mod containers;
+pub mod cri;
 pub mod grpc;
 pub mod image;
 pub mod kubelet;

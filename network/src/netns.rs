@@ -36,6 +36,22 @@ pub fn create(name: &str) -> Result<(), Error> {
     })
 }
 
+/// Gives a name to the namespace of another process.
+pub fn adopt(name: &str, namespace: &Path) -> Result<(), Error> {
+    let owned = name.to_owned();
+    within(&namespace.to_string_lossy(), move || bind_current(&owned))?
+}
+
+/// Moves the calling thread into the named namespace, for good. Creates it unless it was adopted.
+pub(crate) fn enter_or_create(name: &str) -> Result<(), Error> {
+    let Ok(file) = File::open(path(name)) else {
+        return enter_new().and_then(|()| bind_current(name));
+    };
+    setns(file, CloneFlags::CLONE_NEWNET)
+        .map_err(io::Error::from)
+        .map_err(Error::io("enter namespace", name))
+}
+
 /// Runs `work` on a thread inside the named namespace and returns its result.
 pub fn within<T: Send + 'static>(
     name: &str,

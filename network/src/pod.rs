@@ -47,8 +47,7 @@ pub fn attach_pod(link: PodLink) -> Result<(), Error> {
 /// that it was opened in, so the node's is opened before.
 async fn attach(link: PodLink) -> Result<(), Error> {
     let host = Netlink::open()?;
-    netns::enter_new()?;
-    netns::bind_current(&link.netns)?;
+    netns::enter_or_create(&link.netns)?;
     let here = File::open("/proc/thread-self/ns/net")
         .map_err(Error::io("open namespace", link.netns.as_str()))?;
     host.veth(&link.veth, link.bridge, POD_INTERFACE, mac_of(link.address), here.as_raw_fd())

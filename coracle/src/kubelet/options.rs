@@ -43,8 +43,10 @@ pub struct Options {
     #[arg(long, value_name = "P", default_value_t = 10250)]
     pub port: u16,
     /// Container runtime; `hollow` simulates pods without running anything
-    #[arg(long, value_name = "auto|containers|hollow", default_value = "auto")]
+    #[arg(long, value_name = "auto|containers|cri|hollow", default_value = "auto")]
     pub runtime: RuntimeKind,
+    #[command(flatten)]
+    pub containers: crate::up::RuntimeOptions,
     /// Addresses of simulated pods [default: a /24 of 10.128.0.0/10 by the node's name]
     #[arg(long, value_name = "CIDR")]
     pub pod_cidr: Option<Ipv4Net>,
@@ -93,6 +95,7 @@ pub struct Options {
 impl Options {
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
+        self.containers.check(self.runtime)?;
         if self.runtime == RuntimeKind::None {
             return Err(Usage(
                 "--runtime none starts no node: use auto, containers or hollow".to_owned(),
@@ -105,7 +108,12 @@ impl Options {
                     .to_owned(),
             ));
         }
-        if self.pod_cidr.is_some() && self.runtime == RuntimeKind::Containers {
+        if self.pod_cidr.is_some()
+            && matches!(
+                self.containers.kind(self.runtime),
+                RuntimeKind::Containers | RuntimeKind::Cri
+            )
+        {
             return Err(Usage(
                 "--pod-cidr is only for --runtime hollow: containers get the range that the \
                  controller manager assigns"

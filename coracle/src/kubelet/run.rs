@@ -134,6 +134,7 @@ impl Node<'_> {
         let mut config =
             KubeletConfig::new(name, connector, plan.runtime, root, self.node_ip, port);
         config.pod_cidr = plan.pod_cidr;
+        config.policy = self.options.containers.policy();
         config.resolv_conf = self.options.resolv_conf.clone();
         config.static_pod_path = self.options.pod_manifest_path.clone();
         config.labels = self.options.labels();
@@ -145,12 +146,16 @@ impl Node<'_> {
     }
 
     async fn plan(&self, client: &Client) -> anyhow::Result<NodePlan> {
-        match runtime_kind(self.options.runtime)? {
-            RuntimeKind::Containers => {
+        let Options { containers, network, .. } = self.options;
+        match runtime_kind(containers.kind(self.options.runtime))? {
+            kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
                 let runtime_dir = self.options.root_dir.join("runtime");
                 let kept = PodNetwork::read(&runtime_dir)?.map(|kept| kept.pod_cidr);
                 let assigned = super::network::ranges(client, &self.name, self.options, kept).await;
-                containers_node(&runtime_dir, &assigned, &self.options.network).await
+                if kind == RuntimeKind::Cri {
+                    return containers.cri_node(&runtime_dir, &assigned, network).await;
+                }
+                containers_node(&runtime_dir, &assigned, network, containers).await
             }
             RuntimeKind::Hollow => {
                 let range = self.options.pod_cidr.unwrap_or_else(|| hollow_range(&self.name));
@@ -160,7 +165,7 @@ impl Node<'_> {
                     pod_cidr: range.to_string(),
                 })
             }
-            kind @ (RuntimeKind::Auto | RuntimeKind::Cri | RuntimeKind::None) => {
+            kind @ (RuntimeKind::Auto | RuntimeKind::None) => {
                 Err(anyhow!("runtime {kind} is not supported here"))
             }
         }

@@ -17,6 +17,7 @@ mod pod_network;
 mod ready;
 mod rotation;
 mod run_file;
+mod runtime;
 pub mod services;
 mod signals;
 mod sudo_user;
@@ -55,6 +56,7 @@ pub use self::node::{NodePlan, containers_node, host_name, runtime_kind};
 pub use self::options::{Options, duration};
 pub use self::overlay::{NetworkOptions, Overlay};
 pub use self::pod_network::{AssignedRanges, PodNetwork, has_pod_network, lock_host};
+pub use self::runtime::RuntimeOptions;
 pub use self::signals::{Signals, StopSignal};
 pub use self::sudo_user::KubeconfigCopy;
 

@@ -84,6 +84,7 @@ impl Nodes {
             );
             config.pod_cidr = plan.pod_cidr.clone();
             config.cluster_dns = super::cluster_dns::start(&kubelets, cluster, plan);
+            config.policy = options.containers.policy();
             let kubelet = Kubelet::new(config);
             let handle = kubelet.handle();
             layouts.push(handle.layout.clone());
@@ -157,7 +158,7 @@ async fn serve_pods(cluster: &ControlPlane, tls: &Tls) -> anyhow::Result<()> {
 }
 
 async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodePlan>> {
-    let requested = match options.runtime {
+    let requested = match options.containers.kind(options.runtime) {
         // Only one node of a host can run real containers.
         RuntimeKind::Auto if options.nodes > 1 => RuntimeKind::Hollow,
         kind => kind,
@@ -172,10 +173,24 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
         RuntimeKind::Containers => {
             // The first node of its cluster has no others to respect.
             let ranges = AssignedRanges { cluster: options.cluster_cidr, ..Default::default() };
-            Ok(vec![containers_node(&data_dir.runtime(), &ranges, &options.network).await?])
+            Ok(vec![
+                containers_node(
+                    &data_dir.runtime(),
+                    &ranges,
+                    &options.network,
+                    &options.containers,
+                )
+                .await?,
+            ])
         }
         RuntimeKind::Hollow => Ok(hollow_nodes(options.nodes)),
-        kind @ (RuntimeKind::Auto | RuntimeKind::Cri) => {
+        RuntimeKind::Cri => {
+            let ranges = AssignedRanges { cluster: options.cluster_cidr, ..Default::default() };
+            Ok(vec![
+                options.containers.cri_node(&data_dir.runtime(), &ranges, &options.network).await?,
+            ])
+        }
+        kind @ RuntimeKind::Auto => {
             anyhow::bail!("runtime {kind} is not supported here")
         }
     }
@@ -199,6 +214,7 @@ pub async fn containers_node(
     runtime_dir: &Path,
     assigned: &AssignedRanges,
     options: &super::NetworkOptions,
+    runtime: &super::RuntimeOptions,
 ) -> anyhow::Result<NodePlan> {
     let network = PodNetwork::claim(runtime_dir, assigned, options).await?;
     let shim = std::env::current_exe().context("cannot find this program's own file")?;
@@ -209,6 +225,7 @@ pub async fn containers_node(
         network.pod_cidr,
         shim,
     );
+    let config = ContainersConfig { handlers: runtime.handlers(), ..config };
     let names = Names::of(&config.cluster_id);
     let runtime = match Containers::open(ContainersConfig { cni: options.cni(), ..config }).await {
         Ok(runtime) => runtime,

@@ -33,6 +33,8 @@ pub struct Options {
     /// Container runtime; `hollow` simulates pods without running anything, `none` starts no node
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     pub runtime: RuntimeKind,
+    #[command(flatten)]
+    pub containers: super::RuntimeOptions,
     /// Addresses of all pods; each node gets a /24 [default: 10.244.0.0/16, or the next that is free here]
     #[arg(long, alias = "pod-network-cidr", value_name = "CIDR", value_parser = super::overlay::cluster_cidr)]
     pub cluster_cidr: Option<ipnet::Ipv4Net>,
@@ -95,7 +97,13 @@ impl Options {
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
         self.admission.chosen()?;
-        if self.nodes > 1 && self.runtime == RuntimeKind::Containers {
+        self.containers.check(self.runtime)?;
+        if self.nodes > 1
+            && matches!(
+                self.containers.kind(self.runtime),
+                RuntimeKind::Containers | RuntimeKind::Cri
+            )
+        {
             return Err(Usage(format!(
                 "--nodes {} needs --runtime hollow: one host runs real containers as one node",
                 self.nodes

@@ -5,7 +5,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 
 use super::cgroup;
@@ -13,8 +12,8 @@ use super::sandbox::remove_tree;
 use super::state::{Containers, blocking, failed};
 use crate::image::{self, Credentials, HELLO_REFERENCE, ImageRecord, Reference, Store};
 use crate::runtime::{
-    Container, ContainerConfig, Error, ExecOutput, Image, Process, PullAuth, Resources, Runtime,
-    RuntimeEvent, Sandbox, SandboxConfig, Stdio, Usage,
+    Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, Process, PullAuth,
+    Resources, Runtime, RuntimeEvent, Sandbox, SandboxConfig, Stdio, Usage,
 };
 
 #[async_trait]
@@ -25,6 +24,16 @@ impl Runtime for Containers {
 
     fn applies_seccomp(&self) -> bool {
         true
+    }
+
+    fn handlers(&self) -> BTreeMap<String, Features> {
+        let features = Features {
+            user_namespaces: self.rootless.is_none(),
+            recursive_readonly: true,
+            strict_groups: true,
+            mount_options: true,
+        };
+        self.config.handlers.names().map(|name| (name.to_owned(), features)).collect()
     }
 
     fn enforces_limits(&self) -> bool {
@@ -108,8 +117,8 @@ impl Runtime for Containers {
         self.follow(id, stdio).await
     }
 
-    async fn connect(&self, sandbox_id: &str, port: u16) -> Result<TcpStream, Error> {
-        self.dial(sandbox_id, port).await
+    async fn connect(&self, sandbox_id: &str, port: u16) -> Result<Box<dyn Connection>, Error> {
+        Ok(Box::new(self.dial(sandbox_id, port).await?))
     }
 
     async fn resize(
@@ -244,6 +253,7 @@ fn describe(store: &Store, record: ImageRecord) -> Result<Image, Error> {
     let user = config.user.split(':').next().unwrap_or("");
     let uid = user.parse().ok();
     Ok(Image {
+        pinned: record.references.iter().any(|name| name == HELLO_REFERENCE),
         id: record.id,
         tags: record.references,
         digests: record.digests,

@@ -24,6 +24,7 @@ pub struct ContainersConfig {
     pub shim_exe: PathBuf,
     /// Arguments before the sandbox's directory on the shim's command line.
     pub shim_args: Vec<OsString>,
+    pub handlers: super::Handlers,
 }
 
 impl ContainersConfig {
@@ -42,6 +43,7 @@ impl ContainersConfig {
             cni: None,
             shim_exe: shim_exe.into(),
             shim_args: vec!["shim".into()],
+            handlers: super::Handlers::default(),
         }
     }
 }

@@ -1,25 +1,21 @@
 //! Creating, starting, stopping and removing containers.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use super::capability::{self, Capabilities};
+use super::bundle::Creation;
+use super::cgroup;
 use super::client::ShimError;
-use super::device;
-use super::directory::{ContainerDirectory, ContainerRecord, SandboxDirectory, SandboxRecord};
-use super::host_namespaces::HostNamespaces;
+use super::directory::{ContainerDirectory, ContainerRecord, SandboxRecord};
 use super::pod::{Pod, PodContainer};
-use super::protocol::{CONFINING_SHIM, Phase, Reply, Request, StartContainer, Status};
-use super::rootfs::{self, MountError};
-use super::rootless::Rootless;
-use super::spec::{ContainerSpec, PodNamespaces, command_line, environment};
+use super::protocol::{
+    CONFINING_SHIM, Phase, Reply, Request, STAGING_SHIM, StartContainer, Status,
+};
 use super::state::{Containers, blocking, failed, now, random_id};
-use super::user::{Accounts, UserRequest};
-use super::{cgroup, seccomp, signal, volume};
-use crate::image::{ImageConfig, ImageRecord, Store};
-use crate::runtime::{ContainerConfig, Error, Mount};
+use crate::image::{ImageRecord, Store};
+use crate::runtime::{ContainerConfig, Error, Mount, Propagation};
 
-const CREATE: &str = "create container";
+pub(super) const CREATE: &str = "create container";
 const START: &str = "start container";
 const STOP: &str = "stop container";
 const REMOVE: &str = "remove container";
@@ -28,20 +24,6 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Exit code of a container that could not be started.
 const START_FAILED: i32 = 128;
 
-/// Everything that creating a container needs, for a blocking thread.
-struct Creation {
-    store: Store,
-    image: ImageRecord,
-    config: ContainerConfig,
-    pod: SandboxRecord,
-    pause: i32,
-    available: Capabilities,
-    rootless: Option<Rootless>,
-    directory: ContainerDirectory,
-    sandbox: SandboxDirectory,
-    record: ContainerRecord,
-}
-
 impl Containers {
     pub(crate) async fn create(
         &self,
@@ -49,7 +31,7 @@ impl Containers {
         config: ContainerConfig,
     ) -> Result<String, Error> {
         let pod = self.find_pod(sandbox_id)?;
-        if pod.state().record.shim_version < CONFINING_SHIM {
+        if pod.state().record.shim_version < oldest_shim(&config) {
             // It would run the container with more privileges than configured.
             self.stop_sandbox(sandbox_id).await?;
             return Err(failed(CREATE)(
@@ -222,9 +204,23 @@ impl Containers {
 }
 
 /// Removes a container's files and its hold on the image. Idempotent.
-fn remove_files(directory: &ContainerDirectory, store: &Store, id: &str) -> Result<(), Error> {
+pub(super) fn remove_files(
+    directory: &ContainerDirectory,
+    store: &Store,
+    id: &str,
+) -> Result<(), Error> {
     super::sandbox::remove_tree(directory.path())?;
     store.release(id).map_err(failed(REMOVE))
+}
+
+fn oldest_shim(config: &ContainerConfig) -> u32 {
+    let is_plain = |mount: &Mount| {
+        mount.propagation == Propagation::None && mount.container_path != Path::new("/dev")
+    };
+    match config.devices.is_empty() && config.mounts.iter().all(is_plain) {
+        true => CONFINING_SHIM,
+        false => STAGING_SHIM,
+    }
 }
 
 fn pid_target(pod: &Pod, name: &str) -> Result<Option<i32>, Error> {
@@ -250,145 +246,6 @@ fn start_request(pod: &Pod, sandbox: &SandboxRecord, record: &ContainerRecord) -
     }
 }
 
-impl Creation {
-    /// Leaves nothing behind when it fails.
-    fn run(mut self) -> Result<ContainerRecord, Error> {
-        match self.create() {
-            Ok(()) => Ok(self.record),
-            Err(error) => {
-                let _ = remove_files(&self.directory, &self.store, &self.record.id);
-                Err(error)
-            }
-        }
-    }
-
-    fn create(&mut self) -> Result<(), Error> {
-        let image_config = self.store.config(&self.image).map_err(failed(CREATE))?;
-        self.record.stop_signal = stop_signal(&self.config.stop_signal, &image_config.stop_signal);
-        std::fs::create_dir_all(self.directory.path()).map_err(failed(CREATE))?;
-        self.directory.save(&self.record).map_err(failed(CREATE))?;
-        let layers = self.store.acquire(&self.image, &self.record.id).map_err(failed(CREATE))?;
-        self.mount_rootfs(&layers)?;
-        let spec = self.spec(&image_config)?;
-        self.directory.save_config(&spec).map_err(failed(CREATE))
-    }
-
-    fn mount_rootfs(&self, layers: &[PathBuf]) -> Result<(), Error> {
-        match rootfs::mount_overlay(&self.directory, layers) {
-            Ok(()) => Ok(()),
-            Err(MountError::OverlayRefused(errno)) => {
-                tracing::warn!(%errno, "no overlayfs: the image is copied for each container");
-                let target = self.directory.rootfs();
-                self.store.copy_tree(&self.image, &target).map_err(failed(CREATE))
-            }
-            Err(error) => Err(failed(CREATE)(error)),
-        }
-    }
-
-    fn spec(&self, image: &ImageConfig) -> Result<serde_json::Value, Error> {
-        let (config, security) = (&self.config, &self.config.security);
-        let rootfs = self.directory.rootfs();
-        let request = UserRequest {
-            image_user: &image.user,
-            run_as_user: security.run_as_user,
-            run_as_group: security.run_as_group,
-            supplemental_groups: &security.supplemental_groups,
-            strict_groups: security.strict_groups,
-        };
-        let mut identity = Accounts::read(&rootfs).resolve(&request).map_err(failed(CREATE))?;
-        if security.run_as_non_root && identity.uid == 0 {
-            return Err(failed(CREATE)("container has runAsNonRoot and image will run as root"));
-        }
-        if let Some(rootless) = &self.rootless {
-            rootless
-                .confine(&mut identity, &security.supplemental_groups)
-                .map_err(failed(CREATE))?;
-        }
-        let args = command_line(&image.entrypoint, &image.cmd, &config.command, &config.args);
-        if args.is_empty() {
-            return Err(failed(CREATE)("no command specified"));
-        }
-        let capabilities = capability::granted(
-            security.privileged,
-            &security.add_capabilities,
-            &security.drop_capabilities,
-            &self.available,
-        )
-        .map_err(failed(CREATE))?;
-        if !security.privileged {
-            let filter = seccomp::filter(&security.seccomp, &capabilities);
-            if let Some(filter) = filter.map_err(failed(CREATE))? {
-                self.directory.save_seccomp(&filter).map_err(failed(CREATE))?;
-            }
-        }
-        let volumes = volume::mounts(&rootfs, image.volumes.keys(), &config.mounts)
-            .map_err(|error| failed(CREATE)(format!("volumes of the image: {error}")))?;
-        let mounts: Vec<Mount> = config.mounts.iter().cloned().chain(volumes).collect();
-        let cwd = [config.working_dir.as_str(), image.working_dir.as_str(), "/"];
-        let cwd = cwd.into_iter().find(|cwd| !cwd.is_empty()).unwrap_or("/");
-        rootfs::create_directory(&rootfs, Path::new(cwd))
-            .map_err(|error| failed(CREATE)(format!("working directory {cwd:?}: {error}")))?;
-        let (shm, resolv_conf) = (self.sandbox.shm(), self.sandbox.resolv_conf());
-        let hostname = self.sandbox.hostname();
-        let devices = match security.privileged {
-            true => device::of_host(),
-            false => vec![],
-        };
-        let spec = ContainerSpec {
-            rootfs: &rootfs,
-            readonly_rootfs: security.readonly_rootfs,
-            env: environment(
-                &image.env,
-                &self.pod.hostname,
-                &identity.home,
-                config.tty,
-                &config.env,
-            ),
-            args,
-            cwd,
-            identity: &identity,
-            capabilities: &capabilities,
-            privileged: security.privileged,
-            no_new_privs: security.no_new_privs,
-            namespaces: PodNamespaces {
-                pause: self.pause,
-                host_network: self.pod.network.is_none(),
-                host_ipc: self.pod.host_ipc,
-                host_pid: self.pod.host_pid,
-                shares_pids: self.pod.shares_pids,
-                pid_target: self.record.pid_target,
-            },
-            shm: match self.pod.host_ipc {
-                true => Path::new("/dev/shm"),
-                false => &shm,
-            },
-            etc: &[("/etc/resolv.conf", &resolv_conf), ("/etc/hostname", &hostname)],
-            mounts: &mounts,
-            resources: &config.resources,
-            cgroup: &self.record.cgroup,
-            unified: cgroup::is_unified(),
-            hierarchies: &cgroup::hierarchy_names(),
-            counts_swap: cgroup::counts_swap(&self.pod.cgroup),
-            devices: &devices,
-        };
-        let mut config = spec.to_json();
-        if let Some(rootless) = &self.rootless {
-            rootless.adapt(&mut config, HostNamespaces::of(&self.pod));
-        }
-        Ok(config)
-    }
-}
-
-/// The pod's stop signal, else the image's. One that is unknown must not keep the image from running.
-fn stop_signal(of_pod: &str, of_image: &str) -> i32 {
-    let requested = [of_pod, of_image].into_iter().find(|signal| !signal.is_empty());
-    let number = requested.and_then(signal::number);
-    if let (Some(signal), None) = (requested, number) {
-        tracing::warn!(signal, "unknown stop signal: the container is stopped with SIGTERM");
-    }
-    number.unwrap_or(nix::libc::SIGTERM)
-}
-
 /// Reads what [`Creation`] and the shim have written.
 pub(crate) fn load_container(directory: &ContainerDirectory) -> Option<PodContainer> {
     let record = directory.load()?;
@@ -396,21 +253,4 @@ pub(crate) fn load_container(directory: &ContainerDirectory) -> Option<PodContai
         .status()
         .unwrap_or_else(|| Status { container: record.id.clone(), ..Status::default() });
     Some(PodContainer { record, status, lost: false })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_pods_stop_signal_comes_first_and_an_unknown_one_is_sigterm() {
-        for (of_pod, of_image, expected) in [
-            ("", "", 15),
-            ("", "SIGRTMIN+3", 37),
-            ("SIGUSR1", "SIGQUIT", 10),
-            ("", "SIGNOTHING", 15),
-        ] {
-            assert_eq!(stop_signal(of_pod, of_image), expected, "{of_pod:?} {of_image:?}");
-        }
-    }
 }

@@ -7,8 +7,10 @@
 //!                      /state/           libcontainer's state
 //!                      /pause/           bundle of the pause process
 //!                      /shm/             the pod's /dev/shm, a tmpfs
+//!                      /userns           its user namespace, if it has one
 //!                      /containers/<id>/container.json   its record
 //!                                      /config.json      OCI runtime configuration
+//!                                      /launch.json      the shim's part in its start
 //!                                      /seccomp.json     its seccomp filter, if it has one
 //!                                      /status.json      state and exit code, by the shim
 //!                                      /rootfs/          overlay over the image's layers
@@ -49,6 +51,9 @@ pub(crate) struct SandboxRecord {
     pub shares_pids: bool,
     pub cgroup: String,
     pub dns: DnsRecord,
+    pub users: Option<crate::runtime::IdRange>,
+    /// The OCI runtime that starts its containers, in place of libcontainer.
+    pub program: Option<PathBuf>,
     /// Version of its shim.
     #[serde(default)]
     pub shim_version: u32,
@@ -114,6 +119,10 @@ impl SandboxDirectory {
 
     pub(crate) fn pause(&self) -> PathBuf {
         self.0.join("pause")
+    }
+
+    pub(crate) fn user_namespace(&self) -> PathBuf {
+        self.0.join("userns")
     }
 
     pub(crate) fn shm(&self) -> PathBuf {

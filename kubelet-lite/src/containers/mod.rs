@@ -21,13 +21,15 @@
 //! runs, and carries on; a pod whose shim is gone too is reported as exited, for the kubelet to
 //! replace.
 //!
-//! **Rejected.** containerd behind CRI: another daemon to install, 180–390 ms per pod against 60.
+//! **Rejected.** containerd as the default: another daemon to install, 180–390 ms per pod against 60.
 //! Containers as children of this process: they would die with it, and libcontainer forks, which a
 //! process with threads must not.
 
+mod app_armor;
 mod backend;
+mod bundle;
 mod capability;
-mod cgroup;
+pub(crate) mod cgroup;
 mod client;
 mod cni;
 mod config;
@@ -36,10 +38,14 @@ mod descriptors;
 mod device;
 mod directory;
 mod exec;
+mod handler;
 mod host_namespaces;
 mod host_ports;
+mod launch;
 pub mod leftovers;
+mod mount_tree;
 mod pod;
+mod pod_users;
 mod port_proxy;
 mod protocol;
 mod recover;
@@ -57,5 +63,7 @@ mod user;
 mod volume;
 
 pub use config::{ContainersConfig, OpenError, check};
+pub use handler::Handlers;
 pub use shim::shim_main;
 pub use state::Containers;
+pub(crate) use state::{blocking, failed};

@@ -109,6 +109,11 @@ pub(crate) fn create_directory(rootfs: &Path, path: &Path) -> io::Result<()> {
         directory = match open(&prefix) {
             Err(rustix::io::Errno::NOENT) => {
                 mkdirat(&directory, component.as_os_str(), Mode::from_raw_mode(0o755))?;
+                // The container's root is another user of the host in a user namespace.
+                let owner = rustix::fs::fstat(&root)?;
+                let (uid, gid) = (Some(owner.st_uid.into()), Some(owner.st_gid.into()));
+                let flags = nix::fcntl::AtFlags::AT_SYMLINK_NOFOLLOW;
+                nix::unistd::fchownat(&directory, component.as_os_str(), uid, gid, flags)?;
                 open(&prefix)?
             }
             other => other?,

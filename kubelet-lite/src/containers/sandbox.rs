@@ -13,6 +13,7 @@ use super::cgroup;
 use super::client::{Listener, ShimClient, ShimError};
 use super::directory::{DnsRecord, NetworkRecord, SandboxDirectory, SandboxRecord, save};
 use super::host_namespaces::HostNamespaces;
+use super::launch::Launch;
 use super::pod::Pod;
 use super::protocol::{Reply, Request, SHIM_VERSION, StartPause};
 use super::rootfs;
@@ -61,6 +62,7 @@ impl Containers {
 
     /// The record, with the names of all resources that are going to be created.
     fn plan_sandbox(&self, id: &str, config: &SandboxConfig) -> Result<SandboxRecord, Error> {
+        let program = self.config.handlers.program(&config.handler).map_err(failed(CREATE))?;
         let network = match config.host_network {
             true => None,
             false if self.config.cni.is_some() => self.plan_cni(id, config)?,
@@ -90,6 +92,8 @@ impl Containers {
                 searches: config.dns.searches.clone(),
                 options: config.dns.options.clone(),
             },
+            users: config.users,
+            program,
             shim_version: SHIM_VERSION,
             ready: false,
             stopped: false,
@@ -100,6 +104,15 @@ impl Containers {
     /// process, which needs all three.
     async fn set_up(&self, pod: &Arc<Pod>, config: &SandboxConfig) -> Result<(), Error> {
         let record = pod.state().record.clone();
+        if let (Some(ids), Some(network)) = (record.users, &record.network) {
+            let pause = self.pause_rootfs().await?.join("hello");
+            let (file, netns) = (pod.directory.user_namespace(), network.netns.clone());
+            let create = move || {
+                super::pod_users::create(ids, &pause, &file, &netns)
+                    .map_err(failed("create user namespace"))
+            };
+            blocking(CREATE, create).await?;
+        }
         let prepared = async {
             let rootfs = self.pause_rootfs().await?;
             let (directory, record) = (pod.directory.clone(), record.clone());
@@ -377,7 +390,10 @@ fn prepare(
 ) -> Result<(), Error> {
     let netns = record.network.as_ref().map(|network| network::netns::path(&network.netns));
     let cgroup = format!("{}/pause", record.cgroup);
-    let gid_map = std::fs::read_to_string("/proc/self/gid_map").unwrap_or_default();
+    let gid_map = match record.users {
+        Some(_) => String::new(),
+        None => std::fs::read_to_string("/proc/self/gid_map").unwrap_or_default(),
+    };
     let spec = PauseSpec {
         rootfs: pause_rootfs,
         hostname: &record.hostname,
@@ -391,8 +407,10 @@ fn prepare(
     if let Some(rootless) = rootless {
         rootless.adapt(&mut config, HostNamespaces::of(record));
     }
+    let launch = Launch::plan(&mut config, record, directory, &Default::default());
     let written = || -> std::io::Result<()> {
         std::fs::create_dir_all(directory.pause())?;
+        launch.save(&directory.pause())?;
         save(&directory.pause().join("config.json"), &config)?;
         std::fs::write(directory.resolv_conf(), resolv_conf(&record.dns))?;
         std::fs::write(directory.hostname(), format!("{}\n", record.hostname))?;

@@ -5,8 +5,9 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::capability::{self, Capabilities};
+use super::device::Devices;
 use super::user::Identity;
-use crate::runtime::{Mount, Resources};
+use crate::runtime::{MASKED_PATHS, Mount, READONLY_PATHS, Resources};
 
 /// The namespaces that a container joins.
 #[derive(Clone, Debug)]
@@ -20,17 +21,6 @@ pub(crate) struct PodNamespaces {
     pub pid_target: Option<i32>,
 }
 
-/// A device node of the host, for privileged containers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Device {
-    pub path: String,
-    /// `c` or `b`.
-    pub kind: char,
-    pub major: u64,
-    pub minor: u64,
-    pub mode: u32,
-}
-
 pub(crate) struct ContainerSpec<'a> {
     pub rootfs: &'a Path,
     pub readonly_rootfs: bool,
@@ -41,6 +31,7 @@ pub(crate) struct ContainerSpec<'a> {
     pub capabilities: &'a Capabilities,
     pub privileged: bool,
     pub no_new_privs: bool,
+    pub unmasked_proc: bool,
     pub namespaces: PodNamespaces,
     /// The pod's `/dev/shm` on the host.
     pub shm: &'a Path,
@@ -54,7 +45,7 @@ pub(crate) struct ContainerSpec<'a> {
     pub hierarchies: &'a [String],
     /// True if a memory limit can include swap.
     pub counts_swap: bool,
-    pub devices: &'a [Device],
+    pub devices: &'a Devices,
 }
 
 pub(crate) struct PauseSpec<'a> {
@@ -73,38 +64,23 @@ pub(crate) struct PauseSpec<'a> {
 /// seccomp filter is installed. `process.capabilities` is left out, so libcontainer drops none.
 pub(crate) const CAPABILITIES_ANNOTATION: &str = "dev.coracle.capabilities";
 
-/// Paths that reveal or change the host's state, as in kubelet's default.
-const MASKED: [&str; 12] = [
-    "/proc/asound",
-    "/proc/acpi",
-    "/proc/interrupts",
-    "/proc/kcore",
-    "/proc/keys",
-    "/proc/latency_stats",
-    "/proc/timer_list",
-    "/proc/timer_stats",
-    "/proc/sched_debug",
-    "/proc/scsi",
-    "/sys/devices/virtual/powercap",
-    "/sys/firmware",
-];
-const READONLY: [&str; 5] =
-    ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"];
-
 impl ContainerSpec<'_> {
     pub(crate) fn to_json(&self) -> Value {
-        let (masked, readonly) = match self.privileged {
+        let (masked, readonly) = match self.privileged || self.unmasked_proc {
             true => (json!([]), json!([])),
-            false => (json!(MASKED), json!(self.readonly_paths())),
+            false => (json!(MASKED_PATHS), json!(self.readonly_paths())),
         };
         let mut resources = resources(self.resources, self.counts_swap);
         if self.unified {
             // Out of memory, all processes of the container are killed, as with kubelet's default
             // `singleProcessOOMKill: false`. v1 does not support it.
             resources["unified"] = json!({ "memory.oom.group": "1" });
+            if let Some(bytes) = self.resources.swap_bytes.filter(|_| self.counts_swap) {
+                resources["unified"]["memory.swap.max"] = json!(bytes.to_string());
+            }
         }
-        resources["devices"] = json!([{ "allow": self.privileged, "access": "rwm" }]);
-        let devices: Vec<Value> = self.devices.iter().map(Device::to_json).collect();
+        let others = json!({ "allow": self.privileged, "access": "rwm" });
+        resources["devices"] = [others].into_iter().chain(self.devices.rules.clone()).collect();
         json!({
             "ociVersion": "1.1.0",
             "root": { "path": self.rootfs, "readonly": self.readonly_rootfs },
@@ -126,7 +102,7 @@ impl ContainerSpec<'_> {
                 "namespaces": self.namespaces(),
                 "resources": resources,
                 "cgroupsPath": self.cgroup,
-                "devices": devices,
+                "devices": self.devices.nodes,
                 "maskedPaths": masked,
                 "readonlyPaths": readonly,
             },
@@ -137,7 +113,7 @@ impl ContainerSpec<'_> {
     /// that can write there could lift its own limits.
     fn readonly_paths(&self) -> Vec<String> {
         let hierarchies = self.hierarchies.iter().map(|name| format!("/sys/fs/cgroup/{name}"));
-        READONLY.iter().map(ToString::to_string).chain(hierarchies).collect()
+        READONLY_PATHS.iter().map(ToString::to_string).chain(hierarchies).collect()
     }
 
     fn namespaces(&self) -> Vec<Value> {
@@ -187,20 +163,16 @@ impl ContainerSpec<'_> {
         ];
         // As in containerd, these are read-only if the root file system is.
         mounts.extend(self.etc.iter().map(|(at, file)| bind(at, file, self.readonly_rootfs)));
-        // A mount of the pod replaces the default at the same path.
+        // A mount of the pod replaces the default at the same path; `/dev` it only covers.
         let replaced = |at: &Value| {
             let path = at["destination"].as_str().map(Path::new);
             self.mounts.iter().any(|own| Some(own.container_path.as_path()) == path)
         };
-        mounts.retain(|mount| !replaced(mount));
+        mounts.retain(|mount| mount["destination"] == "/dev" || !replaced(mount));
         let mut own: Vec<&Mount> = self.mounts.iter().collect();
         // Outer mounts first: they would hide the inner ones.
         own.sort_by_key(|mount| mount.container_path.components().count());
-        mounts.extend(
-            own.iter().map(|own| {
-                bind(&own.container_path.to_string_lossy(), &own.host_path, own.readonly)
-            }),
-        );
+        mounts.extend(own.into_iter().map(volume));
         mounts
     }
 }
@@ -242,23 +214,9 @@ impl PauseSpec<'_> {
                     "cpu": { "shares": 2 },
                 },
                 "cgroupsPath": self.cgroup,
-                "maskedPaths": MASKED,
-                "readonlyPaths": READONLY,
+                "maskedPaths": MASKED_PATHS,
+                "readonlyPaths": READONLY_PATHS,
             },
-        })
-    }
-}
-
-impl Device {
-    fn to_json(&self) -> Value {
-        json!({
-            "path": self.path,
-            "type": self.kind.to_string(),
-            "major": self.major,
-            "minor": self.minor,
-            "fileMode": self.mode,
-            "uid": 0,
-            "gid": 0,
         })
     }
 }
@@ -298,13 +256,16 @@ fn mount(destination: &str, kind: &str, source: &str, options: &[&str]) -> Value
 }
 
 fn bind(destination: &str, source: &Path, readonly: bool) -> Value {
-    let access = if readonly { "ro" } else { "rw" };
-    json!({
-        "destination": destination,
-        "type": "bind",
-        "source": source,
-        "options": ["rbind", "rprivate", access],
-    })
+    let (host_path, container_path) = (source.into(), destination.into());
+    volume(&Mount { host_path, container_path, readonly, ..Mount::default() })
+}
+
+fn volume(own: &Mount) -> Value {
+    let access = if own.readonly { "ro" } else { "rw" };
+    let mut options = vec!["rbind", super::launch::option(own.propagation), access];
+    options.extend(own.recursive_readonly.then_some("rro"));
+    options.extend(own.options.iter().map(String::as_str));
+    mount(&own.container_path.to_string_lossy(), "bind", &own.host_path.to_string_lossy(), &options)
 }
 
 /// The environment: the image's, then the pod's. Later values replace earlier ones.
@@ -421,7 +382,8 @@ mod tests {
             unified,
             hierarchies: &["memory".to_owned()],
             counts_swap: true,
-            devices: &[],
+            devices: &Devices::default(),
+            unmasked_proc: false,
         }
         .to_json()
     }
@@ -484,6 +446,7 @@ mod tests {
             host_path: PathBuf::from("/h"),
             container_path: PathBuf::from(path),
             readonly: true,
+            ..Mount::default()
         };
         let spec = spec(false, false, &[own("/a/b"), own("/a"), own("/etc/resolv.conf")]);
         let mounts = spec["mounts"].as_array().expect("a list");

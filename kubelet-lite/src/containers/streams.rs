@@ -52,8 +52,7 @@ impl Containers {
             Ok(0)
         };
         let mut process = process(ends, Box::pin(exit)).map_err(failed(ATTACH))?;
-        if let (Input::Taken, Some(stdin), Some(_)) = (input, &mut process.stdin, &process.terminal)
-        {
+        if let (Input::Taken, Some(stdin), Some(_)) = (input, &mut process.stdin, &process.resize) {
             stdin.end_terminal_input_on_drop();
         }
         Ok(process)
@@ -97,15 +96,17 @@ async fn open(pod: &Pod, request: Request) -> Result<Ends, String> {
 }
 
 fn process(ends: Ends, exit: Exit) -> io::Result<Process> {
-    let mut process = Process { stdin: None, stdout: None, stderr: None, terminal: None, exit };
+    let mut process = Process { stdin: None, stdout: None, stderr: None, resize: None, exit };
     for (kind, fd) in ends {
-        let slot = match kind {
-            StreamKind::Stdin => &mut process.stdin,
-            StreamKind::Stdout => &mut process.stdout,
-            StreamKind::Stderr => &mut process.stderr,
-            StreamKind::Terminal => &mut process.terminal,
-        };
-        *slot = Some(Pipe::new(fd)?);
+        let pipe = Pipe::new(fd)?;
+        match kind {
+            StreamKind::Stdin => process.stdin = Some(pipe),
+            StreamKind::Stdout => process.stdout = Some(pipe),
+            StreamKind::Stderr => process.stderr = Some(pipe),
+            StreamKind::Terminal => {
+                process.resize = Some(Box::new(move |width, height| pipe.resize(width, height)))
+            }
+        }
     }
     Ok(process)
 }

@@ -23,6 +23,7 @@ mod builtin;
 mod config;
 mod digest;
 mod error;
+mod export;
 mod index;
 mod layer;
 mod platform;

@@ -16,6 +16,17 @@ pub fn generations(log: &Path) -> Vec<PathBuf> {
     std::iter::once(log.to_owned()).chain(older).collect()
 }
 
+/// Makes each file one older, and drops the oldest.
+pub fn shift(log: &Path) -> io::Result<()> {
+    for pair in generations(log).windows(2).rev() {
+        match std::fs::rename(&pair[0], &pair[1]) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
 /// The file that was begun after `file`, or the oldest if that is gone; `None` while `file` is written.
 pub async fn successor(log: &Path, file: &File) -> io::Result<Option<File>> {
     let inode = file.metadata().await?.ino();

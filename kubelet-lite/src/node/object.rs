@@ -255,6 +255,7 @@ mod tests {
             size_bytes,
             uid: None,
             username: None,
+            pinned: false,
         };
         let images: Vec<Image> = (0..60).map(image).collect();
         let list = image_list(&images);

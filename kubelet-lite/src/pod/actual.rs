@@ -1,5 +1,6 @@
 //! Observed state of one pod: its sandboxes and containers in the runtime.
 
+use super::restart_all::Restart;
 use super::status::PodStatus;
 use super::types::{Container as Spec, Pod, RestartPolicy};
 use crate::runtime::{Container, ContainerState, Sandbox, SandboxState};
@@ -9,13 +10,24 @@ use crate::runtime::{Container, ContainerState, Sandbox, SandboxState};
 pub struct Actual {
     pub sandboxes: Vec<Sandbox>,
     pub containers: Vec<Container>,
+    pub restart: Option<Box<Restart>>,
 }
 
 impl Actual {
     pub fn new(mut sandboxes: Vec<Sandbox>, mut containers: Vec<Container>) -> Self {
         sandboxes.sort_by_key(|sandbox| (sandbox.attempt, sandbox.created_at));
         containers.sort_by_key(|container| (container.attempt, container.created_at));
-        Self { sandboxes, containers }
+        Self { sandboxes, containers, restart: None }
+    }
+
+    /// The same in the light of the pod's restart rules.
+    pub fn with_rules_of(self, pod: &Pod) -> Self {
+        Self { restart: Restart::find(pod, &self), ..self }
+    }
+
+    /// True for a record from before a restart of all containers.
+    pub fn is_superseded(&self, record: &Container) -> bool {
+        self.restart.as_ref().is_some_and(|restart| restart.supersedes(record))
     }
 
     pub fn is_empty(&self) -> bool {
@@ -44,7 +56,9 @@ impl Actual {
     /// The newest record of a container in the newest sandbox.
     pub fn current(&self, name: &str) -> Option<&Container> {
         let sandbox = self.newest_sandbox()?;
-        self.newest(name).filter(|container| container.sandbox_id == sandbox.id)
+        self.newest(name).filter(|container| {
+            container.sandbox_id == sandbox.id && !self.is_superseded(container)
+        })
     }
 
     pub fn running(&self) -> impl Iterator<Item = &Container> {

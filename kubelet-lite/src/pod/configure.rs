@@ -9,7 +9,6 @@ use std::path::Path;
 use super::env::{self, References};
 use super::expand::expand;
 use super::field::Facts;
-use super::qos;
 use super::sandbox;
 use super::security;
 use super::services::{self, Service};
@@ -37,13 +36,12 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
     if !spec.volume_devices.is_empty() {
         return Err("volumeDevices are not supported yet".to_owned());
     }
-    if let Some(rule) = spec.restart_policy_rules.iter().find(|rule| rule.action != "Restart") {
-        return Err(format!("restartPolicyRules: action {} is not supported yet", rule.action));
-    }
     let node = security::Node {
         applies_seccomp: shared.config.runtime.applies_seccomp(),
         seccomp_profiles: &shared.layout.seccomp_profiles(),
         enforces_selinux: Path::new("/sys/fs/selinux/enforce").exists(),
+        has_app_armor: libcontainer::apparmor::is_enabled().unwrap_or(false),
+        seccomp_default: shared.config.policy.seccomp_default,
     };
     let security = security::security(pod, spec, input.image, node)?;
     let pod_ips = if pod.spec.host_network {
@@ -59,12 +57,14 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
     };
     let links = pod.spec.enable_service_links.unwrap_or(true);
     let services = services::variables(input.services, pod.namespace(), links);
-    let env = env::environment(pod, spec, &services, input.references, &facts)
+    let with_files = super::env_file::resolve(&shared.layout, pod, spec)?;
+    let env = env::environment(pod, &with_files, &services, input.references, &facts)
         .map_err(|error| error.to_string())?;
     let lookup =
         |name: &str| env.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str());
     let expand_all = |words: &[String]| words.iter().map(|word| expand(word, lookup)).collect();
-    let mut mounts = bind::mounts(&shared.layout, pod, spec, &env)?;
+    let mut mounts =
+        bind::mounts(&shared.layout, pod, spec, &env, shared.config.runtime.features(""))?;
     let files = own_files(shared, input, &mut mounts, &pod_ips);
     files.map_err(|error| format!("files of the container: {error}"))?;
     let memory = i64::try_from(shared.config.capacity.memory_bytes).unwrap_or(i64::MAX);
@@ -88,7 +88,7 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
             .as_ref()
             .and_then(|lifecycle| lifecycle.stop_signal.clone())
             .unwrap_or_default(),
-        resources: qos::container_resources(pod, spec, memory),
+        resources: shared.config.policy.resources(pod, spec, memory),
         security,
         env,
         ..ContainerConfig::default()
@@ -136,7 +136,7 @@ fn own_files(
         mounts.push(Mount {
             host_path: path,
             container_path: "/etc/hosts".into(),
-            readonly: false,
+            ..Mount::default()
         });
     }
     if !has_log {
@@ -150,7 +150,7 @@ fn own_files(
         mounts.push(Mount {
             host_path: path,
             container_path: message_path.into(),
-            readonly: false,
+            ..Mount::default()
         });
     }
     Ok(())

@@ -68,7 +68,7 @@ impl Container {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RestartRule {
-    /// `Restart`, the only one that is supported.
+    /// `Restart` or `RestartAllContainers`.
     pub action: String,
     pub exit_codes: ExitCodes,
 }
@@ -111,7 +111,16 @@ pub struct EnvSource {
     pub resource_field_ref: Option<ResourceFieldRef>,
     pub config_map_key_ref: Option<KeyRef>,
     pub secret_key_ref: Option<KeyRef>,
-    pub file_key_ref: Option<IgnoredAny>,
+    pub file_key_ref: Option<FileKeyRef>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct FileKeyRef {
+    pub volume_name: String,
+    pub path: String,
+    pub key: String,
+    pub optional: bool,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -183,6 +192,16 @@ pub struct VolumeMount {
     pub mount_propagation: Option<String>,
     pub recursive_read_only: Option<String>,
     pub bind_mount_options: Vec<String>,
+}
+
+impl VolumeMount {
+    pub fn is_recursively_read_only(&self, features: crate::runtime::Features) -> bool {
+        match self.recursive_read_only.as_deref() {
+            Some("Enabled") => true,
+            Some("IfPossible") => features.recursive_readonly,
+            _ => false,
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -42,7 +42,7 @@ pub enum Error {
     Resource(String),
     #[error("container {0} not found")]
     NoContainer(String),
-    #[error("environment variable {0}: valueFrom.fileKeyRef is not supported yet")]
+    #[error("environment variable {0}: valueFrom has no known source")]
     Source(String),
     #[error("environment variable {0}: the value is not text")]
     NotText(String),

@@ -135,7 +135,7 @@ pub fn outcome(pod: &Pod, actual: &Actual) -> Option<Phase> {
     for spec in &pod.spec.containers {
         let container = actual.newest(&spec.name)?;
         let ended = container.state == ContainerState::Exited;
-        if !ended || actual::restarts(pod, spec, container) {
+        if !ended || actual.is_superseded(container) || actual::restarts(pod, spec, container) {
             return None;
         }
         if container.exit_code != 0 {
@@ -175,6 +175,9 @@ fn run(input: Input<'_>) -> Plan {
         plan.actions.extend(dead.map(|sandbox| Action::StopSandbox { id: sandbox.id.clone() }));
         let attempt = dead.map_or(0, |sandbox| sandbox.attempt.saturating_add(1));
         plan.actions.push(Action::CreateSandbox { attempt });
+        return plan;
+    }
+    if let Some(plan) = actual.restart.as_ref().and_then(|restart| restart.plan(input)) {
         return plan;
     }
     let initialised = actual::is_initialised(pod, actual);
@@ -233,7 +236,11 @@ fn run_container(input: Input<'_>, spec: &Spec, plan: &mut Plan) {
     let is_init = pod.spec.init_containers.iter().any(|init| init.name == spec.name);
     if actual.current(&spec.name).is_none() {
         // Its sandbox died under it: one that was running counts as killed.
-        if is_init || actual::is_alive(container) || actual::restarts(pod, spec, container) {
+        if is_init
+            || actual.is_superseded(container)
+            || actual::is_alive(container)
+            || actual::restarts(pod, spec, container)
+        {
             plan.actions.push(start());
         }
         return;
@@ -300,6 +307,7 @@ fn tidy(input: Input<'_>, plan: &mut Plan) {
     for spec in pod.spec.all_containers() {
         let records = actual.containers.iter().rev().filter(|record| record.name == spec.name);
         let old = records.skip(2).filter(|record| !actual::is_alive(record));
+        let old = old.filter(|record| !actual.restart.iter().any(|restart| restart.needs(record)));
         plan.actions.extend(old.map(|record| Action::RemoveContainer { id: record.id.clone() }));
     }
     if !pod.spec.containers.iter().all(|spec| actual.current(&spec.name).is_some()) {

@@ -430,3 +430,32 @@ fn perform(actual: &mut Actual, action: &Action) {
         Action::RemoveSandbox { id } => actual.sandboxes.retain(|sandbox| sandbox.id != *id),
     }
 }
+
+#[test]
+fn a_rule_restarts_all_containers_from_the_first() {
+    let rule =
+        json!({"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}});
+    let pod = pod(json!({
+        "restartPolicy": "Never",
+        "initContainers": [{"name": "init", "image": "i"}],
+        "containers": [{"name": "a", "image": "i", "restartPolicyRules": [rule]}, {"name": "b", "image": "i"}],
+    }));
+    let late = |record| Container { created_at: 4 * S, ..record };
+    let again = Container { attempt: 1, created_at: 5 * S, ..exited("init", 0) };
+    for (records, expected) in [
+        (vec![exited("a", 1), running("b")], ""),
+        (vec![exited("a", 42), running("b")], "-b"),
+        (vec![exited("a", 42), late(running("b"))], "-b"),
+        (vec![exited("a", 42), exited("b", 137)], "+init"),
+        (vec![exited("a", 42), exited("b", 137), again], "+a+b"),
+    ] {
+        let actual = within([vec![exited("init", 0)], records].concat()).with_rules_of(&pod);
+        let steps =
+            plan_at(&pod, false, &actual, 9 * S).actions.into_iter().map(|action| match action {
+                Action::StartContainer { name, .. } => format!("+{name}"),
+                Action::StopContainer { name, .. } => format!("-{name}"),
+                other => format!("{other:?}"),
+            });
+        assert_eq!(steps.collect::<String>(), expected);
+    }
+}

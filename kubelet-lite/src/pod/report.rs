@@ -297,6 +297,14 @@ fn set_conditions(input: Input<'_>, status: &mut PodStatus) {
     ];
     status.conditions =
         conditions.into_iter().map(|(kind, state)| condition(input, kind, state)).collect();
+    if super::restart_all::has_rule(pod) {
+        let restarts = actual.restart.as_ref().is_some_and(|restart| restart.began_at.is_none());
+        let state = match restarts && input.plan.stage == Stage::Run {
+            true => ConditionState::reason(true, "RestartAllContainersStarted"),
+            false => ConditionState::plain(false),
+        };
+        status.conditions.push(condition(input, "AllContainersRestarting", state));
+    }
 }
 
 #[derive(Clone)]

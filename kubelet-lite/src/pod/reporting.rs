@@ -60,6 +60,7 @@ impl Worker {
             back_off_seconds: &back_off_seconds,
             now: Time::from_nanos(self.shared.now()),
         });
+        super::mount_status::add(&mut want, pod, &*self.shared.config.runtime);
         want.conditions.extend(self.resize.condition.as_deref().cloned());
         if !publish::differs(&pod.status, &want) {
             return true;

@@ -128,7 +128,7 @@ impl Worker {
         let memory = i64::try_from(config.capacity.memory_bytes).unwrap_or(i64::MAX);
         let containers = pod.spec.all_containers();
         let containers = containers
-            .map(|spec| (spec.name.clone(), qos::container_resources(pod, spec, memory)))
+            .map(|spec| (spec.name.clone(), config.policy.resources(pod, spec, memory)))
             .collect();
         let resized = config.runtime.resize(&sandbox.id, qos::pod_resources(pod), containers).await;
         resized.map_err(|error| (IN_PROGRESS, "Error", error.to_string()))

@@ -14,7 +14,7 @@ use super::time::NANOS_PER_SECOND;
 use super::types::{Pod, PodDnsConfig};
 use super::worker::Worker;
 use crate::rest;
-use crate::runtime::{DnsConfig, HostPort, SandboxConfig};
+use crate::runtime::{DnsConfig, HostPort, IdRange, SandboxConfig};
 
 /// Pauses after a failed sandbox or volume: doubled from the first to the last.
 const RETRY_SECONDS: (i64, i64) = (1, 16);
@@ -22,8 +22,6 @@ const RETRY_SECONDS: (i64, i64) = (1, 16);
 const MAX_HOSTNAME: usize = 63;
 /// Longest hostname that Linux takes.
 const MAX_FQDN: usize = 64;
-/// Handlers of RuntimeClasses that mean an ordinary container.
-const HANDLERS: [&str; 3] = ["coracle", "runc", "crun"];
 
 /// The resolver's limits, as upstream.
 const MAX_NAMESERVERS: usize = 3;
@@ -40,8 +38,11 @@ impl Worker {
             self.shared.event(pod, Warning, "FailedMount", message);
             return self.sandbox_failed();
         }
-        let class = self.check_runtime_class(pod).await;
-        let config = match class.and_then(|()| sandbox_config(&self.shared, pod, attempt)) {
+        let handler = match self.runtime_handler(pod).await {
+            Ok(handler) => handler,
+            Err(reason) => return self.no_sandbox(pod, &reason),
+        };
+        let config = match sandbox_config(&self.shared, pod, attempt, handler) {
             Ok(config) => config,
             Err(reason) => return self.no_sandbox(pod, &reason),
         };
@@ -78,21 +79,15 @@ impl Worker {
         false
     }
 
-    /// There is one runtime. A class that asks for another, which may isolate more, must not get it silently.
-    async fn check_runtime_class(&self, pod: &Pod) -> Result<(), String> {
+    /// Handler of the pod's RuntimeClass. The runtime refuses one that it does not have.
+    async fn runtime_handler(&self, pod: &Pod) -> Result<String, String> {
         let name = pod.spec.runtime_class_name.as_deref().unwrap_or_default();
         if name.is_empty() || self.shared.config.runtime.pretends() {
-            return Ok(());
+            return Ok(String::new());
         }
         let path = format!("/apis/node.k8s.io/v1/runtimeclasses/{name}");
         let class = Box::pin(rest::object(&self.shared.client, &path)).await?;
-        match class["handler"].as_str().unwrap_or_default() {
-            handler if HANDLERS.contains(&handler) => Ok(()),
-            handler => Err(format!(
-                "no runtime for {handler:?} is configured: this node has {}",
-                HANDLERS.join(", ")
-            )),
-        }
+        Ok(class["handler"].as_str().unwrap_or_default().to_owned())
     }
 }
 
@@ -106,11 +101,30 @@ pub fn hostname(pod: &Pod) -> &str {
     cut.trim_end_matches(['-', '.'])
 }
 
-fn sandbox_config(shared: &Shared, pod: &Pod, attempt: u32) -> Result<SandboxConfig, String> {
-    let spec = &pod.spec;
-    if spec.host_users == Some(false) && !shared.config.runtime.pretends() {
-        return Err("hostUsers: false (a user namespace) is not supported yet".to_owned());
+fn user_namespace(shared: &Shared, pod: &Pod, handler: &str) -> Result<Option<IdRange>, String> {
+    let runtime = &shared.config.runtime;
+    if pod.spec.host_users != Some(false) || runtime.pretends() {
+        return Ok(None);
     }
+    if !runtime.features(handler).user_namespaces {
+        return Err(format!(
+            "hostUsers: false: RuntimeClass handler {handler:?} does not support user namespaces"
+        ));
+    }
+    if pod.spec.host_network || pod.spec.host_pid || pod.spec.host_ipc {
+        return Err("hostUsers: false does not go with hostNetwork, hostPID or hostIPC".to_owned());
+    }
+    let range = super::user_ids::allocate(&shared.layout.pods(), pod.uid(), rand::random());
+    range.map(Some).map_err(|error| format!("hostUsers: false: {error}"))
+}
+
+fn sandbox_config(
+    shared: &Shared,
+    pod: &Pod,
+    attempt: u32,
+    handler: String,
+) -> Result<SandboxConfig, String> {
+    let spec = &pod.spec;
     if !spec.resource_claims.is_empty() && !shared.config.runtime.pretends() {
         return Err("resourceClaims (dynamic resource allocation) are not supported yet".to_owned());
     }
@@ -144,6 +158,11 @@ fn sandbox_config(shared: &Shared, pod: &Pod, attempt: u32) -> Result<SandboxCon
         sysctls: sysctls.map(|sysctl| (sysctl.name.clone(), sysctl.value.clone())).collect(),
         log_directory: shared.layout.pod_logs(pod),
         resources: qos::pod_resources(pod),
+        users: user_namespace(shared, pod, &handler)?,
+        handler,
+        privileged: spec.all_containers().any(|container| {
+            container.security_context.as_ref().is_some_and(|own| own.privileged == Some(true))
+        }),
         host_ports: match shared.config.runtime.pretends() {
             true => Vec::new(),
             false => host_ports(pod)?,

@@ -5,7 +5,7 @@
 use std::path::{Component, Path};
 
 use super::types::{Container as Spec, Pod, PodSecurityContext, Profile, SecurityContext};
-use crate::runtime::{Image, SeccompProfile, Security};
+use crate::runtime::{AppArmorProfile, Image, SeccompProfile, Security};
 
 /// Security features that the node can enforce.
 #[derive(Clone, Copy)]
@@ -14,6 +14,8 @@ pub struct Node<'a> {
     /// Directory of `Localhost` profiles.
     pub seccomp_profiles: &'a Path,
     pub enforces_selinux: bool,
+    pub has_app_armor: bool,
+    pub seccomp_default: bool,
 }
 
 /// Errors become the message of `CreateContainerConfigError`.
@@ -25,16 +27,20 @@ pub fn security(pod: &Pod, spec: &Spec, image: &Image, node: Node<'_>) -> Result
     if let Some(profile) = requested(profile).filter(|_| !node.applies_seccomp) {
         return Err(format!("seccomp profile {profile} cannot be applied by this runtime"));
     }
-    let seccomp = seccomp(profile, node.seccomp_profiles)?;
+    let seccomp = match profile {
+        None if node.seccomp_default => SeccompProfile::RuntimeDefault,
+        _ => seccomp(profile, node.seccomp_profiles)?,
+    };
     if node.enforces_selinux && (own.se_linux_options.or(of_pod.se_linux_options)).is_some() {
         return Err("seLinuxOptions are not supported yet, and this node has SELinux".to_owned());
     }
     let app_armor = own.app_armor_profile.as_ref().or(of_pod.app_armor_profile.as_ref());
-    if let Some(profile) = requested(app_armor) {
-        return Err(format!("AppArmor profile {profile} cannot be applied by this runtime"));
+    if requested(app_armor).is_some() && !node.has_app_armor {
+        return Err("Cannot enforce AppArmor: AppArmor is not enabled on the host".to_owned());
     }
-    if let Some(kind) = own.proc_mount.as_deref().filter(|kind| *kind != "Default") {
-        return Err(format!("procMount {kind} is not supported yet"));
+    let unmasked_proc = own.proc_mount.as_deref() == Some("Unmasked");
+    if unmasked_proc && pod.spec.host_users != Some(false) {
+        return Err("procMount: Unmasked needs hostUsers: false".to_owned());
     }
     let run_as_user = own.run_as_user.or(of_pod.run_as_user);
     let run_as_non_root = own.run_as_non_root.or(of_pod.run_as_non_root).unwrap_or(false);
@@ -60,7 +66,19 @@ pub fn security(pod: &Pod, spec: &Spec, image: &Image, node: Node<'_>) -> Result
         add_capabilities: capabilities.add,
         drop_capabilities: capabilities.drop,
         seccomp,
+        app_armor: app_armor.map(app_armor_profile).transpose()?,
+        unmasked_proc,
     })
+}
+
+fn app_armor_profile(profile: &Profile) -> Result<AppArmorProfile, String> {
+    match (profile.kind.as_str(), profile.localhost_profile.as_deref().unwrap_or_default()) {
+        ("" | "Unconfined", _) => Ok(AppArmorProfile::Unconfined),
+        ("RuntimeDefault", _) => Ok(AppArmorProfile::RuntimeDefault),
+        ("Localhost", "") => Err("appArmorProfile.localhostProfile must name a profile".to_owned()),
+        ("Localhost", name) => Ok(AppArmorProfile::Localhost(name.to_owned())),
+        (other, _) => Err(format!("unknown appArmorProfile.type {other:?}")),
+    }
 }
 
 /// A `Localhost` profile is a path below `directory`.
@@ -114,6 +132,7 @@ mod tests {
             tags: vec![],
             digests: vec![],
             size_bytes: 0,
+            pinned: false,
             uid,
             username: username.map(str::to_owned),
         };
@@ -126,6 +145,8 @@ mod tests {
                 applies_seccomp: false,
                 seccomp_profiles: Path::new("/seccomp"),
                 enforces_selinux: true,
+                has_app_armor: false,
+                seccomp_default: false,
             };
             security(&pod, &pod.spec.containers[0], image, node)
         };
@@ -140,7 +161,7 @@ mod tests {
         assert!(got.strict_groups);
         let refused = [
             (json!({"seccompProfile": {"type": "RuntimeDefault"}}), &root, "seccomp profile"),
-            (json!({"appArmorProfile": {"type": "Localhost"}}), &root, "AppArmor profile"),
+            (json!({"appArmorProfile": {"type": "Localhost"}}), &root, "not enabled on the host"),
             (json!({"procMount": "Unmasked"}), &root, "procMount"),
             (json!({"seLinuxOptions": {"level": "s0"}}), &root, "seLinuxOptions"),
             (json!({"runAsNonRoot": true}), &root, "will run as root"),

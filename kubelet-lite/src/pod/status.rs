@@ -123,6 +123,8 @@ pub struct ContainerStatus {
     pub allocated_resources: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub volume_mounts: Vec<super::mount_status::MountStatus>,
 }
 
 /// At most one is set; none if the state is unknown.

@@ -310,7 +310,7 @@ impl Worker {
                 }
             }
         }
-        Ok(Actual::new(sandboxes, containers))
+        Ok(Actual::new(sandboxes, containers).with_rules_of(pod))
     }
 
     /// Deletes the pod in the API. The watch then reports that it is gone.

@@ -7,9 +7,10 @@ use http::header::{CONTENT_TYPE, TE, USER_AGENT};
 use http::{HeaderMap, Request};
 use http_body_util::{BodyExt, Full};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use tokio::net::TcpStream;
 
-use super::http::{PROBE_AGENT, connect};
+use super::http::{PROBE_AGENT, connect, secure_http2};
+use crate::pod::types::GrpcAction;
+use crate::runtime::Connection;
 
 const METHOD: &str = "/grpc.health.v1.Health/Check";
 /// Flag and length before a message.
@@ -19,11 +20,22 @@ const UNIMPLEMENTED: i32 = 12;
 const STATUSES: [&str; 4] = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
 const SERVING: u8 = 1;
 
-/// Asks the server at `ip:port` for the health of `service`; an empty name is the whole server.
-pub async fn check(ip: &str, port: u16, service: &str, timeout: Duration) -> Result<(), String> {
+/// Asks the server at `ip:port` for the health of a service; an empty name is the whole server.
+pub async fn check(
+    ip: &str,
+    port: u16,
+    action: &GrpcAction,
+    timeout: Duration,
+) -> Result<(), String> {
     let deadline = tokio::time::Instant::now() + timeout;
     let address = format!("{ip}:{port}");
-    let stream = match tokio::time::timeout_at(deadline, connect(ip, port)).await {
+    let is_secure = action.mode.as_deref() == Some("TLS");
+    let open = async {
+        let stream = connect(ip, port).await?;
+        if is_secure { secure_http2(ip, stream).await } else { Ok(Box::new(stream) as _) }
+    };
+    let origin = format!("{}://{address}", if is_secure { "https" } else { "http" });
+    let stream = match tokio::time::timeout_at(deadline, open).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(error)) => {
             return Err(format!("error: failed to connect service at {address:?}: {error}"));
@@ -34,15 +46,15 @@ pub async fn check(ip: &str, port: u16, service: &str, timeout: Duration) -> Res
             ));
         }
     };
-    match tokio::time::timeout_at(deadline, call(stream, &address, service)).await {
+    match tokio::time::timeout_at(deadline, call(stream, &origin, &action.service)).await {
         Ok(result) => result,
         Err(_) => Err(format!("timeout: health rpc did not complete within {timeout:?}")),
     }
 }
 
-async fn call(stream: TcpStream, address: &str, service: &str) -> Result<(), String> {
+async fn call(stream: Box<dyn Connection>, origin: &str, service: &str) -> Result<(), String> {
     let failed = |error: &dyn std::fmt::Display| format!("error: health rpc probe failed: {error}");
-    let request = Request::post(format!("http://{address}{METHOD}"))
+    let request = Request::post(format!("{origin}{METHOD}"))
         .header(CONTENT_TYPE, "application/grpc")
         .header(TE, "trailers")
         .header(USER_AGENT, PROBE_AGENT)
@@ -161,8 +173,10 @@ mod tests {
     #[tokio::test]
     async fn the_serving_status_decides() {
         let port = server().await;
-        let check =
-            |service: &'static str| check("127.0.0.1", port, service, Duration::from_secs(60));
+        let check = async |service: &str| {
+            let action = GrpcAction { service: service.to_owned(), ..GrpcAction::default() };
+            check("127.0.0.1", port, &action, Duration::from_secs(60)).await
+        };
         assert_eq!(check("web").await, Ok(()));
         let bad = "service unhealthy (responded with \"NOT_SERVING\")";
         assert_eq!(check("db").await, Err(bad.to_owned()));

@@ -92,14 +92,11 @@ pub async fn run(
         return http_get(target, get, timeout).await;
     }
     if let Some(grpc) = &handler.grpc {
-        if let Some(mode) = grpc.mode.as_deref().filter(|mode| *mode != "Plaintext") {
-            return Outcome::Error(format!("grpc.mode {mode} is not supported yet"));
-        }
         let port = match target.port(&Port::Number(grpc.port)) {
             Ok(port) => port,
             Err(reason) => return Outcome::Error(reason),
         };
-        return grpc::check(&target.ip, port, &grpc.service, timeout).await.into();
+        return grpc::check(&target.ip, port, grpc, timeout).await.into();
     }
     let Some(tcp) = &handler.tcp_socket else {
         return Outcome::Error("missing probe handler".to_owned());

@@ -19,6 +19,7 @@ use tokio::net::TcpStream;
 
 use super::handler::Target;
 use crate::pod::types::HttpGetAction;
+use crate::runtime::Connection;
 
 /// `User-Agent` of probes and of hooks, unless the action sets one.
 pub const PROBE_AGENT: &str = "kube-probe/1.35";
@@ -146,13 +147,12 @@ fn without_dots(path: &str) -> String {
 pub struct Request {
     url: Url,
     headers: HeaderMap,
+    /// HTTP/2 with prior knowledge, where there is no TLS.
+    http2: bool,
 }
 
 impl Request {
     pub fn new(target: &Target, action: &HttpGetAction, agent: &str) -> Result<Self, String> {
-        if let Some(protocol) = action.protocol.as_deref().filter(|name| !name.ends_with("1.1")) {
-            return Err(format!("httpGet.protocol {protocol} is not supported yet"));
-        }
         let host = if action.host.is_empty() { &target.ip } else { &action.host };
         let path = action.path.split('#').next().unwrap_or_default();
         let slash = if path.starts_with('/') { "" } else { "/" };
@@ -182,7 +182,7 @@ impl Request {
             Some(_) => {}
         }
         headers.insert(CONNECTION, HeaderValue::from_static("close"));
-        Ok(Self { url, headers })
+        Ok(Self { url, headers, http2: action.protocol.as_deref() == Some("HTTP2") })
     }
 
     /// The same request without TLS, and so without credentials.
@@ -226,6 +226,9 @@ impl Request {
             request.headers_mut().insert(HOST, host.map_err(|error| error.to_string())?);
         }
         let stream = connect(&self.url.host, self.url.port).await?;
+        if !self.url.secure && self.http2 {
+            return Ok(exchange_http2(stream, request).await?);
+        }
         if !self.url.secure {
             return Ok(exchange(stream, request).await?);
         }
@@ -266,22 +269,7 @@ where
         .map_err(|error| error.to_string())?;
     let response = async {
         let response = sender.send_request(request).await.map_err(|error| error.to_string())?;
-        let status = response.status().as_u16();
-        let location = response.headers().get(LOCATION).filter(|_| is_followed(status));
-        let location = location.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
-        let location = location.filter(|location| !location.is_empty());
-        let mut body = response.into_body();
-        let mut bytes = Vec::new();
-        while let Some(frame) = body.frame().await {
-            let frame = frame.map_err(|error| error.to_string())?;
-            bytes.extend_from_slice(frame.data_ref().map_or(&[][..], |data| data));
-            if bytes.len() >= MAX_BODY {
-                bytes.truncate(MAX_BODY);
-                break;
-            }
-        }
-        let body = String::from_utf8_lossy(&bytes).into_owned();
-        Ok(Response { status, body, location })
+        read(response).await
     };
     let mut connection = std::pin::pin!(connection);
     let mut response = std::pin::pin!(response);
@@ -289,6 +277,50 @@ where
         response = &mut response => response,
         _ = &mut connection => response.await,
     }
+}
+
+async fn exchange_http2(
+    stream: TcpStream,
+    mut request: http::Request<Empty<Bytes>>,
+) -> Result<Response, String> {
+    request.headers_mut().remove(CONNECTION);
+    let host = request.headers_mut().remove(HOST);
+    let host = host.as_ref().and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let uri = Uri::try_from(format!("http://{host}{}", request.uri()));
+    *request.uri_mut() = uri.map_err(|error| error.to_string())?;
+    let executor = hyper_util::rt::TokioExecutor::new();
+    let connected = hyper::client::conn::http2::handshake(executor, TokioIo::new(stream)).await;
+    let (mut sender, connection) = connected.map_err(|error| error.to_string())?;
+    let _connection = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(connection));
+    read(sender.send_request(request).await.map_err(|error| error.to_string())?).await
+}
+
+async fn read(response: http::Response<hyper::body::Incoming>) -> Result<Response, String> {
+    let status = response.status().as_u16();
+    let location = response.headers().get(LOCATION).filter(|_| is_followed(status));
+    let location = location.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
+    let location = location.filter(|location| !location.is_empty());
+    let mut body = response.into_body();
+    let mut bytes = Vec::new();
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|error| error.to_string())?;
+        bytes.extend_from_slice(frame.data_ref().map_or(&[][..], |data| data));
+        if bytes.len() >= MAX_BODY {
+            bytes.truncate(MAX_BODY);
+            break;
+        }
+    }
+    let body = String::from_utf8_lossy(&bytes).into_owned();
+    Ok(Response { status, body, location })
+}
+
+/// Starts TLS for gRPC, whose servers insist on ALPN.
+pub async fn secure_http2(host: &str, stream: TcpStream) -> Result<Box<dyn Connection>, String> {
+    let mut tls = rustls::ClientConfig::clone(&TLS);
+    tls.alpn_protocols = vec![b"h2".to_vec()];
+    let name = ServerName::try_from(host.to_owned()).map_err(|error| error.to_string())?;
+    let stream = tokio_rustls::TlsConnector::from(Arc::new(tls)).connect(name, stream).await;
+    Ok(Box::new(stream.map_err(|error| error.to_string())?))
 }
 
 fn is_followed(status: u16) -> bool {

@@ -4,7 +4,7 @@ use super::RuntimeKind;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
-    /// Never `Auto` and never `Cri`.
+    /// Never `Auto`.
     pub kind: RuntimeKind,
     /// The choice and its reason, for the log.
     pub line: String,
@@ -19,8 +19,6 @@ pub enum Error {
         "runtime containers is not possible here: {check}: {reason}; --runtime hollow needs nothing of the machine"
     )]
     Impossible { check: String, reason: String },
-    #[error("runtime cri is not available in this build yet: use auto, containers, hollow or none")]
-    CriNotAvailable,
 }
 
 /// Selects the runtime. The first check that fails rules out containers: `Auto` then falls back to
@@ -46,8 +44,7 @@ pub fn choose(requested: RuntimeKind, checks: &[Check<'_>]) -> Result<Choice, Er
             None => Ok(given(requested)),
             Some((check, reason)) => Err(Error::Impossible { check: check.to_owned(), reason }),
         },
-        RuntimeKind::Cri => Err(Error::CriNotAvailable),
-        RuntimeKind::Hollow | RuntimeKind::None => Ok(given(requested)),
+        RuntimeKind::Cri | RuntimeKind::Hollow | RuntimeKind::None => Ok(given(requested)),
     }
 }
 
@@ -82,6 +79,6 @@ mod tests {
         assert!(choice.line.contains("cgroups: permission denied") && !choice.line.contains('\n'));
         assert!(choose(RuntimeKind::Containers, &bad).is_err());
         assert_eq!(kind(RuntimeKind::None, &bad), Ok(RuntimeKind::None));
-        assert_eq!(kind(RuntimeKind::Cri, &good), Err(Error::CriNotAvailable));
+        assert_eq!(kind(RuntimeKind::Cri, &bad), Ok(RuntimeKind::Cri));
     }
 }

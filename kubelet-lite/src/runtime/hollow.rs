@@ -200,6 +200,7 @@ fn image(name: &str) -> Image {
         size_bytes: 0,
         uid: None,
         username: None,
+        pinned: false,
     }
 }
 

@@ -17,10 +17,8 @@ pub enum RuntimeKind {
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
-    #[error("unknown runtime {0:?}: use auto, containers, hollow or none")]
+    #[error("unknown runtime {0:?}: use auto, containers, cri, hollow or none")]
     Unknown(String),
-    #[error("runtime cri is not available in this build yet: use auto, containers, hollow or none")]
-    CriNotAvailable,
 }
 
 impl FromStr for RuntimeKind {
@@ -30,7 +28,7 @@ impl FromStr for RuntimeKind {
         match text {
             "auto" => Ok(Self::Auto),
             "containers" => Ok(Self::Containers),
-            "cri" => Err(ParseError::CriNotAvailable),
+            "cri" => Ok(Self::Cri),
             "hollow" => Ok(Self::Hollow),
             "none" => Ok(Self::None),
             other => Err(ParseError::Unknown(other.to_owned())),
@@ -61,7 +59,7 @@ mod tests {
         {
             assert_eq!(kind.to_string().parse(), Ok(kind));
         }
-        assert_eq!("cri".parse::<RuntimeKind>(), Err(ParseError::CriNotAvailable));
+        assert_eq!("cri".parse::<RuntimeKind>(), Ok(RuntimeKind::Cri));
         assert!("docker".parse::<RuntimeKind>().is_err());
     }
 }

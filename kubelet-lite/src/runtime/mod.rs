@@ -1,25 +1,29 @@
 //! The container runtime interface of the kubelet, modelled on CRI v1.
 //!
-//! Implementations: `containers` (libcontainer in a shim per pod) and `hollow` (simulated pods). A CRI
-//! socket would fit the same trait. Times are nanoseconds since the epoch, as in CRI.
+//! Implementations: `containers` (a shim per pod), `cri` (another program's socket) and `hollow`
+//! (simulated pods). Times are nanoseconds since the epoch, as in CRI.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use tokio::net::TcpStream;
+
 use tokio::sync::mpsc;
 
 pub mod detect;
 pub mod events;
 pub mod hollow;
+mod isolation;
 pub mod kind;
+mod mount;
 mod process;
 
+pub use isolation::{AppArmorProfile, Features, IdRange, MASKED_PATHS, READONLY_PATHS};
 pub use kind::RuntimeKind;
+pub use mount::{Device, Mount, Propagation};
 pub use network::HostPort;
-pub use process::{Pipe, Process, Stdio};
+pub use process::{Connection, Pipe, Process, Resize, Stdio};
 
 /// Configuration of a pod sandbox.
 #[derive(Clone, Debug, Default)]
@@ -46,6 +50,12 @@ pub struct SandboxConfig {
     pub resources: Resources,
     /// Ports of the node that are forwarded to the pod.
     pub host_ports: Vec<HostPort>,
+    /// Handler of the pod's RuntimeClass; empty for the default.
+    pub handler: String,
+    /// True if one of its containers is.
+    pub privileged: bool,
+    /// Host ids of the pod's user namespace, if it has one.
+    pub users: Option<IdRange>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -82,24 +92,10 @@ pub struct Resources {
     pub cpu_quota: Option<i64>,
     pub cpu_period: Option<u64>,
     pub memory_limit_bytes: Option<i64>,
+    /// Swap beyond the memory limit, on cgroup v2.
+    pub swap_bytes: Option<i64>,
     pub pids_limit: Option<i64>,
     pub oom_score_adj: Option<i32>,
-}
-
-#[derive(Clone, Debug, Default)]
-pub struct Mount {
-    pub host_path: PathBuf,
-    pub container_path: PathBuf,
-    pub readonly: bool,
-}
-
-/// A device node of the host, or a directory of such, for a container.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Device {
-    pub host_path: PathBuf,
-    pub container_path: PathBuf,
-    /// Some of `rwm`: read, write, mknod.
-    pub permissions: String,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -117,6 +113,10 @@ pub struct Security {
     pub drop_capabilities: Vec<String>,
     /// Not applied to privileged containers, as in upstream.
     pub seccomp: SeccompProfile,
+    /// `None` leaves it to the runtime.
+    pub app_armor: Option<AppArmorProfile>,
+    /// `procMount: Unmasked`.
+    pub unmasked_proc: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -197,7 +197,7 @@ pub struct Container {
     pub log_path: PathBuf,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Image {
     /// `sha256:…` of the image's config.
     pub id: String,
@@ -207,6 +207,8 @@ pub struct Image {
     /// Numeric user from the image's config, if it names one.
     pub uid: Option<i64>,
     pub username: Option<String>,
+    /// True if the runtime needs it, so that it is never collected.
+    pub pinned: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -343,7 +345,7 @@ pub trait Runtime: Send + Sync + 'static {
     }
 
     /// Connects to a port of `localhost` in a sandbox.
-    async fn connect(&self, _sandbox_id: &str, _port: u16) -> Result<TcpStream, Error> {
+    async fn connect(&self, _sandbox_id: &str, _port: u16) -> Result<Box<dyn Connection>, Error> {
         Err(Error::Unsupported("port forwarding"))
     }
 
@@ -375,6 +377,25 @@ pub trait Runtime: Send + Sync + 'static {
     /// True if seccomp profiles are applied. A pod that asks for one is refused otherwise.
     fn applies_seccomp(&self) -> bool {
         false
+    }
+
+    /// Features by runtime handler; the empty name is the default one.
+    fn handlers(&self) -> BTreeMap<String, Features> {
+        BTreeMap::new()
+    }
+
+    fn features(&self, handler: &str) -> Features {
+        self.handlers().remove(handler).unwrap_or_default()
+    }
+
+    /// The reason for which pods cannot be started now, if there is one.
+    fn fault(&self) -> Option<String> {
+        None
+    }
+
+    /// A path on the file system of the images, unless that is the kubelet's.
+    async fn image_directory(&self) -> Option<PathBuf> {
+        None
     }
 
     /// True if the runtime resolves `cdi_devices` itself.

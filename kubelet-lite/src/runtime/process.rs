@@ -24,14 +24,22 @@ pub struct Stdio {
     pub tty: bool,
 }
 
+pub type Resize = Box<dyn Fn(u16, u16) + Send + Sync>;
+
 /// Dropping it closes the streams; the process is not killed.
 pub struct Process {
     pub stdin: Option<Pipe>,
     pub stdout: Option<Pipe>,
     pub stderr: Option<Pipe>,
-    pub terminal: Option<Pipe>,
+    /// Sets the width and height of its terminal.
+    pub resize: Option<Resize>,
     pub exit: BoxFuture<'static, Result<i32, Error>>,
 }
+
+/// A connection to a port in a pod.
+pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 /// One end of a pipe, or the master of a terminal.
 pub struct Pipe {

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::channel::{CHUNK_BYTES, Channel, Channels, deliver};
 use super::session::Service;
 use super::websocket::Planned;
-use crate::runtime::{Error, Pipe, Process, Stdio};
+use crate::runtime::{Error, Pipe, Process, Resize, Stdio};
 
 /// Time for the client to open its streams, as upstream.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -84,7 +84,7 @@ async fn join(process: Process, channels: [Option<Channel>; 4]) -> Result<i32, E
         tokio::join!(exit, stdout, copy_output(process.stderr, stderr, &exited)).0
     };
     let input = async {
-        tokio::join!(copy_input(stdin, process.stdin), copy_sizes(resize, process.terminal));
+        tokio::join!(copy_input(stdin, process.stdin), copy_sizes(resize, process.resize));
         std::future::pending().await
     };
     tokio::select! {
@@ -122,13 +122,13 @@ async fn copy_output(pipe: Option<Pipe>, channel: Option<Channel>, exited: &Canc
     }
 }
 
-async fn copy_sizes(channel: Option<Channel>, terminal: Option<Pipe>) {
-    let (Some(mut channel), Some(terminal)) = (channel, terminal) else { return };
+async fn copy_sizes(channel: Option<Channel>, resize: Option<Resize>) {
+    let (Some(mut channel), Some(resize)) = (channel, resize) else { return };
     let mut text = Vec::new();
     while let Some(bytes) = channel.incoming.recv().await.filter(|_| text.len() < MAX_SIZE_BYTES) {
         text.extend_from_slice(&bytes);
         if let Some(size) = take_size(&mut text) {
-            terminal.resize(size.width, size.height);
+            resize(size.width, size.height);
         }
     }
 }

@@ -4,13 +4,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use tokio::io::AsyncReadExt;
-use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
 use super::channel::{CHUNK_BYTES, Channel, Channels, deliver};
 use super::session::Service;
 use super::websocket::Planned;
-use crate::runtime::Runtime;
+use crate::runtime::{Connection, Runtime};
 
 /// Ports of one WebSocket: in base64 the numbers of their channels have to stay ASCII.
 pub const MAX_PORTS: usize = 40;
@@ -81,8 +80,8 @@ async fn forward(target: Target, mut data: Channel, mut error: Channel) {
 }
 
 /// Ends with the pod's direction. A broken connection is not reported: kubectl would give up all others.
-async fn copy(mut socket: TcpStream, data: &mut Channel) {
-    let (mut reader, mut writer) = socket.split();
+async fn copy(socket: Box<dyn Connection>, data: &mut Channel) {
+    let (mut reader, mut writer) = tokio::io::split(socket);
     let inward = async {
         let _ = deliver(&mut data.incoming, &mut writer).await;
         data.incoming.close();

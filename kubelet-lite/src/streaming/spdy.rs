@@ -17,13 +17,13 @@ use super::spdy_headers::{Decoder, EMPTY_BLOCK, ZLIB_HEADER};
 const MAX_STREAMS: usize = 4096;
 
 pub const FIN: u8 = 1;
-const STREAM_MASK: u32 = 0x7fff_ffff;
+pub const STREAM_MASK: u32 = 0x7fff_ffff;
 const REFUSED_STREAM: u32 = 3;
 
 // The first word of control frames: a flag, the version, the type.
-const SYN_STREAM: u32 = 0x8003_0001;
-const SYN_REPLY: u32 = 0x8003_0002;
-const RST_STREAM: u32 = 0x8003_0003;
+pub const SYN_STREAM: u32 = 0x8003_0001;
+pub const SYN_REPLY: u32 = 0x8003_0002;
+pub const RST_STREAM: u32 = 0x8003_0003;
 const PING: u32 = 0x8003_0006;
 const HEADERS: u32 = 0x8003_0008;
 

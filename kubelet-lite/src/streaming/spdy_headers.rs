@@ -50,6 +50,16 @@ impl Decoder {
     }
 }
 
+/// A block of short headers, stored and flushed.
+pub fn encode(headers: &[(&str, &str)]) -> Vec<u8> {
+    let mut plain = (headers.len() as u32).to_be_bytes().to_vec();
+    for text in headers.iter().flat_map(|(name, value)| [name, value]) {
+        plain.extend((text.len() as u32).to_be_bytes());
+        plain.extend(text.bytes());
+    }
+    [stored(&plain), stored(&[])].concat()
+}
+
 fn dictionary() -> Vec<u8> {
     let words = WORDS.split('|');
     let words =

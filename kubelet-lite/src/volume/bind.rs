@@ -9,7 +9,7 @@ use super::directory;
 use crate::layout::Layout;
 use crate::pod::expand::expand;
 use crate::pod::types::{Container, Pod, VolumeMount};
-use crate::runtime::Mount;
+use crate::runtime::{Features, Mount, Propagation};
 
 /// The container's volume mounts, in its spec's order. `env` serves `subPathExpr`.
 ///
@@ -19,8 +19,9 @@ pub fn mounts(
     pod: &Pod,
     container: &Container,
     env: &[(String, String)],
+    features: Features,
 ) -> Result<Vec<Mount>, String> {
-    container.volume_mounts.iter().map(|mount| bind(layout, pod, mount, env)).collect()
+    container.volume_mounts.iter().map(|mount| bind(layout, pod, mount, env, features)).collect()
 }
 
 fn bind(
@@ -28,27 +29,10 @@ fn bind(
     pod: &Pod,
     mount: &VolumeMount,
     env: &[(String, String)],
+    features: Features,
 ) -> Result<Mount, String> {
     let volume = pod.spec.volumes.iter().find(|volume| volume.name == mount.name);
     let volume = volume.ok_or_else(|| format!("volume {:?} not found", mount.name))?;
-    if let Some(mode) = mount.mount_propagation.as_deref().filter(|mode| *mode != "None") {
-        return Err(format!(
-            "volumeMount {:?}: mountPropagation {mode} is not supported yet",
-            mount.name
-        ));
-    }
-    if mount.recursive_read_only.as_deref() == Some("Enabled") {
-        return Err(format!(
-            "volumeMount {:?}: recursiveReadOnly is not supported yet",
-            mount.name
-        ));
-    }
-    if !mount.bind_mount_options.is_empty() {
-        return Err(format!(
-            "volumeMount {:?}: bindMountOptions are not supported yet",
-            mount.name
-        ));
-    }
     let root = match &volume.host_path {
         Some(source) => {
             // It may have gone since the pod's start.
@@ -70,7 +54,22 @@ fn bind(
     } else {
         Path::new("/").join(&mount.mount_path)
     };
-    Ok(Mount { host_path, container_path, readonly: mount.read_only || volume.is_read_only() })
+    let bound = Mount {
+        host_path,
+        container_path,
+        readonly: mount.read_only || volume.is_read_only(),
+        recursive_readonly: mount.is_recursively_read_only(features),
+        propagation: match mount.mount_propagation.as_deref() {
+            Some("HostToContainer") => Propagation::HostToContainer,
+            Some("Bidirectional") => Propagation::Bidirectional,
+            _ => Propagation::None,
+        },
+        options: mount.bind_mount_options.clone(),
+    };
+    bound
+        .share_source()
+        .map_err(|error| format!("volumeMount {:?}: mountPropagation: {error}", mount.name))?;
+    Ok(bound)
 }
 
 /// A variable without a value is an error: the path would be shared by accident.

@@ -245,6 +245,7 @@ async fn environment_mounts_and_working_directory_are_the_pods() {
         host_path: volume.clone(),
         container_path: "/data/deep".into(),
         readonly,
+        ..Mount::default()
     };
     let mut config = node.container_config("read", &["cat", "/data/deep/in"]);
     config.mounts = vec![mount(true)];

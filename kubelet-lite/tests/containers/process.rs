@@ -204,6 +204,7 @@ async fn devices_of_the_host_are_closed() {
             host_path: volume.clone(),
             container_path: "/volume".into(),
             readonly: false,
+            ..Mount::default()
         }];
         config.security.privileged = privileged;
         let id = node.run(&sandbox, config).await;

@@ -63,7 +63,9 @@ impl Attachment {
     /// Creates the named namespace and runs the plug-ins. Returns the pod's address. After a failure,
     /// [`Self::delete`] undoes what was done.
     pub async fn add(&mut self, netns: &str) -> Result<Ipv4Addr, Error> {
-        netns::create(netns)?;
+        if !netns::path(netns).exists() {
+            netns::create(netns)?;
+        }
         let pod = Netlink::open_in(netns)?;
         pod.up(pod.index(LOOPBACK).await?, LOOPBACK).await?;
         for plugin in &self.list.plugins {

@@ -63,6 +63,9 @@ fn set(group: &str, resources: &Resources) -> io::Result<()> {
         _ => Ok(()), // A controller that the host lacks, or a container that never started.
     };
     if is_unified() {
+        resources
+            .swap_bytes
+            .map_or(Ok(()), |bytes| write("memory.swap.max", &bytes.to_string()))?;
         return unified::limits(resources).iter().try_for_each(|(name, value)| write(name, value));
     }
     let memory = resources.memory_limit_bytes.unwrap_or(-1).to_string();

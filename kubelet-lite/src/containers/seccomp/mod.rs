@@ -9,6 +9,7 @@
 mod compile;
 mod default;
 mod document;
+mod oci;
 mod syscalls;
 
 use std::path::{Path, PathBuf};
@@ -34,7 +35,7 @@ pub(crate) struct Filter {
 
 /// Rules of a profile, independent of its source.
 #[derive(Clone, Debug)]
-struct Profile {
+pub(crate) struct Profile {
     default_action: SeccompAction,
     flags: u64,
     rules: Vec<Rule>,
@@ -67,11 +68,11 @@ pub(crate) enum Error {
     Compile(String),
 }
 
-/// The filter of a profile for a container with these capabilities; `None` if it is unconfined.
-pub(crate) fn filter(
+/// The rules of a profile for a container with these capabilities; `None` if it is unconfined.
+pub(crate) fn load(
     profile: &SeccompProfile,
     capabilities: &Capabilities,
-) -> Result<Option<Filter>, Error> {
+) -> Result<Option<Profile>, Error> {
     let profile = match profile {
         SeccompProfile::Unconfined => return Ok(None),
         SeccompProfile::RuntimeDefault => default::profile(capabilities),
@@ -80,7 +81,13 @@ pub(crate) fn filter(
             document::parse(&read(path)?, capabilities).map_err(invalid)?
         }
     };
-    compile::compile(&profile).map(Some).map_err(Error::Compile)
+    Ok(Some(profile))
+}
+
+impl Profile {
+    pub(crate) fn compile(&self) -> Result<Filter, Error> {
+        compile::compile(self).map_err(Error::Compile)
+    }
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, Error> {

@@ -1,4 +1,4 @@
-//! Starts container processes and exec'd commands through libcontainer.
+//! Starts container processes and exec'd commands through libcontainer or an OCI runtime.
 
 use std::fs::File;
 use std::io::Read;
@@ -16,10 +16,13 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, pipe2};
 
 use super::executor::PodExecutor;
+use super::oci::Oci;
 use super::output::{Output, ShimEnds};
+use super::stage::Stage;
 use super::{device_filter, oom, terminal};
 use crate::containers::cgroup;
 use crate::containers::directory::SECCOMP_FILE;
+use crate::containers::launch::Launch;
 use crate::containers::seccomp::Filter;
 use crate::containers::spec::CAPABILITIES_ANNOTATION;
 use crate::user_namespace::Ids;
@@ -44,9 +47,14 @@ impl Child<'_> {
     /// Creates and starts a container. Returns the pid and the shim's ends of its streams.
     pub(super) fn start(&self, output: Output) -> Result<(i32, ShimEnds), String> {
         let _ = std::fs::remove_dir_all(self.state.join(self.id)); // Left by an earlier attempt.
-        let spec = self.spec()?;
-        self.chown(&output, &spec)?;
-        let (errors, executor, writer) = self.executor(&spec)?;
+        let (spec, launch) = (self.spec()?, Launch::load(self.bundle)?);
+        chown(&output, &spec, &launch)?;
+        let _stage = Stage::enter(&launch, &launch.staged)?;
+        if let Some(program) = &launch.program {
+            return Oci { program, child: self }.start(output).map_err(|error| error.to_string());
+        }
+        let (errors, mut executor, writer) = self.executor(&spec)?;
+        executor.covers_dev = launch.defers_dev;
         let built = self
             .builder(executor, output.child_stdin, output.child_stdout, output.child_stderr)?
             .as_init(self.bundle)
@@ -76,21 +84,55 @@ impl Child<'_> {
         Ok((pid.as_raw(), ends))
     }
 
-    /// Runs a command in a running container, with its user, environment and confinement. Returns the
-    /// pid.
-    pub(super) fn exec(&self, command: Vec<String>, output: Output) -> Result<i32, String> {
-        Container::load(self.state.join(self.id)).map_err(|error| chain(&error))?;
-        let spec = self.spec()?;
-        self.chown(&output, &spec)?;
+    /// Runs a command in a running container, with its user, environment and confinement. With a
+    /// terminal, that replaces `output`.
+    pub(super) fn exec(
+        &self,
+        command: Vec<String>,
+        mut output: Output,
+    ) -> Result<(i32, ShimEnds), String> {
+        let (spec, launch) = (self.spec()?, Launch::load(self.bundle)?);
+        if self.tty && launch.program.is_none() {
+            let container =
+                Container::load(self.state.join(self.id)).map_err(|error| chain(&error))?;
+            let pid = container.pid().ok_or("libcontainer did not return a pid")?;
+            output =
+                Output::terminal(pid.as_raw()).map_err(|error| format!("terminal: {error}"))?;
+        }
+        chown(&output, &spec, &launch)?;
         let process = self.bundle.join("exec.json");
-        self.write_process(&process, &spec, command)?;
-        let (errors, executor, writer) = self.executor(&spec)?;
+        self.write_process(&process, &spec, &launch, command)?;
+        // Runtimes look for the root, which a user namespace has first on the stage.
+        let root = launch.staged.get(..1).filter(|_| launch.users.is_some());
+        let _stage = Stage::enter(&launch, root.unwrap_or_default())?;
+        let started = match &launch.program {
+            Some(program) => Oci { program, child: self }
+                .exec(&process, output)
+                .map_err(|error| error.to_string()),
+            None => self.join(&process, &spec, &launch, output),
+        };
+        let _ = std::fs::remove_file(&process);
+        started
+    }
+
+    fn join(
+        &self,
+        process: &Path,
+        spec: &Spec,
+        launch: &Launch,
+        output: Output,
+    ) -> Result<(i32, ShimEnds), String> {
+        let (errors, mut executor, writer) = self.executor(spec)?;
+        if let Some((_, file)) = &launch.users {
+            let namespace = File::open(file).map_err(|error| format!("user namespace: {error}"))?;
+            executor.user_namespace = Some(Rc::new(namespace));
+        }
         let builder = self
             .builder(executor, output.child_stdin, output.child_stdout, output.child_stderr)?
             .as_tenant()
             .as_sibling(false)
             .with_detach(true)
-            .with_process(Some(&process));
+            .with_process(Some(process));
         // The command inherits this process's score: setting its own would come after the exec.
         let own_score = oom::score("self");
         if let Some(score) = self.oom_score_adj {
@@ -101,11 +143,10 @@ impl Child<'_> {
             oom::adjust_score("self", score);
         }
         drop(writer);
-        let _ = std::fs::remove_file(&process);
         let pid = built.map_err(|error| reported_or(&errors, &error))?;
         match reported_error(&errors) {
             Some(reason) => Err(reason),
-            None => Ok(pid.as_raw()),
+            None => Ok((pid.as_raw(), output.shim)),
         }
     }
 
@@ -114,15 +155,17 @@ impl Child<'_> {
         Spec::load(&path).map_err(|error| format!("{}: {}", path.display(), chain(&error)))
     }
 
-    fn chown(&self, output: &Output, spec: &Spec) -> Result<(), String> {
-        let uid = spec.process().as_ref().map_or(0, |process| process.user().uid());
-        output.chown(uid).map_err(|error| format!("owner of the standard streams: {error}"))
-    }
-
     /// The process of the container with another command.
-    fn write_process(&self, path: &Path, spec: &Spec, command: Vec<String>) -> Result<(), String> {
+    fn write_process(
+        &self,
+        path: &Path,
+        spec: &Spec,
+        launch: &Launch,
+        command: Vec<String>,
+    ) -> Result<(), String> {
         let mut process = spec.process().clone().ok_or("config.json does not have a process")?;
         process.set_args(Some(command));
+        process.set_terminal(Some(self.tty && launch.program.is_some()));
         let mut env = process.env().clone().unwrap_or_default();
         if self.tty && !env.iter().any(|pair| pair.starts_with("TERM=")) {
             env.push("TERM=xterm".to_owned());
@@ -140,6 +183,8 @@ impl Child<'_> {
         let executor = PodExecutor {
             error_pipe: writer.as_raw_fd(),
             tty: self.tty,
+            covers_dev: false,
+            user_namespace: None,
             capabilities: capabilities.ok_or("config.json does not have the capabilities")?,
             ends_with_shim: !Ids::users().is_complete(),
             seccomp: self.seccomp()?.map(Rc::new),
@@ -173,15 +218,21 @@ impl Child<'_> {
     }
 }
 
+fn chown(output: &Output, spec: &Spec, launch: &Launch) -> Result<(), String> {
+    let uid = spec.process().as_ref().map_or(0, |process| process.user().uid());
+    let root = launch.users.as_ref().map_or(0, |(ids, _)| ids.first);
+    output.chown(root + uid).map_err(|error| format!("owner of the standard streams: {error}"))
+}
+
 /// libcontainer does it on v1 alone. Privileged containers may use all devices. Without root there are no
 /// rules: the host's permissions decide.
 fn restrict_devices(spec: &Spec) -> Result<(), String> {
     let linux = spec.linux().as_ref();
     let rules = linux.and_then(|linux| linux.resources().as_ref()?.devices().as_ref());
-    let is_restricted = rules.is_some_and(|rules| !rules.iter().any(|rule| rule.allow()));
+    let Some([others, assigned @ ..]) = rules.map(Vec::as_slice) else { return Ok(()) };
     let group = linux.and_then(|linux| linux.cgroups_path().as_deref());
-    match group.filter(|_| cgroup::is_unified() && is_restricted) {
-        Some(group) => device_filter::attach(&cgroup::directory(group)),
+    match group.filter(|_| cgroup::is_unified() && !others.allow()) {
+        Some(group) => device_filter::attach(&cgroup::directory(group), assigned),
         None => Ok(()),
     }
 }

@@ -7,6 +7,7 @@ use std::fs::File;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::path::Path;
 
+use libcontainer::oci_spec::runtime::{LinuxDeviceCgroup, LinuxDeviceType};
 use nix::errno::Errno;
 use nix::libc;
 
@@ -25,6 +26,9 @@ const ALLOWED: [(i32, Option<i32>); 9] = [
 
 /// Kinds of access and of devices, as the kernel passes them.
 const MKNOD: i32 = 1;
+const READ: i32 = 2;
+const WRITE: i32 = 4;
+const BLOCK: i32 = 1;
 const CHARACTER: i32 = 2;
 
 const PROG_LOAD: libc::c_long = 5;
@@ -33,13 +37,13 @@ const PROG_TYPE_CGROUP_DEVICE: u32 = 15;
 const ATTACH_CGROUP_DEVICE: u32 = 6;
 const ALLOW_MULTI: u32 = 2;
 
-/// Restricts the processes of a cgroup to the devices of every container. The kernel removes the
+/// Restricts the processes of a cgroup to the common devices and its own. The kernel removes the
 /// program with the cgroup.
-pub(super) fn attach(cgroup: &Path) -> Result<(), String> {
+pub(super) fn attach(cgroup: &Path, assigned: &[LinuxDeviceCgroup]) -> Result<(), String> {
     let failed =
         |errno: Errno| format!("restrict devices of {}: {}", cgroup.display(), errno.desc());
     let directory = File::open(cgroup).map_err(|error| format!("{}: {error}", cgroup.display()))?;
-    let instructions = program();
+    let instructions = program(assigned);
     let license = c"";
     let load = Load {
         kind: PROG_TYPE_CGROUP_DEVICE,
@@ -89,7 +93,7 @@ fn bpf<T>(command: libc::c_long, attributes: &T) -> nix::Result<libc::c_long> {
 
 /// Returns 1, which allows the access, or 0. The argument in r1 points to three numbers: access and
 /// kind of device in 16 bits each, major, minor.
-fn program() -> Vec<u64> {
+fn program(assigned: &[LinuxDeviceCgroup]) -> Vec<u64> {
     let tests =
         2 + ALLOWED.iter().map(|(_, minor)| 1 + usize::from(minor.is_some())).sum::<usize>();
     // Instructions from after the test with this index to the one that allows.
@@ -102,9 +106,12 @@ fn program() -> Vec<u64> {
         instruction(0xbf, 5, 2, 0, 0),      // r5 = r2
         instruction(0x57, 5, 0, 0, 0xffff), // r5 &= 0xffff: the kind
         instruction(0x77, 2, 0, 0, 16),     // r2 >>= 16: the access
+    ];
+    program.extend(assigned.iter().flat_map(allow));
+    program.extend([
         instruction(0x15, 2, 0, to_allow(0), MKNOD),
         instruction(0x55, 5, 0, to_deny(1), CHARACTER),
-    ];
+    ]);
     let mut index = 2;
     for (major, minor) in ALLOWED {
         match minor {
@@ -126,6 +133,22 @@ fn program() -> Vec<u64> {
     program
 }
 
+/// Returns 1 for an access that the rule covers, and goes on otherwise.
+fn allow(rule: &LinuxDeviceCgroup) -> [u64; 6] {
+    let kind = if rule.typ() == Some(LinuxDeviceType::B) { BLOCK } else { CHARACTER };
+    let number = |number: Option<i64>| number.and_then(|n| i32::try_from(n).ok()).unwrap_or(-1);
+    let access = rule.access().as_deref().unwrap_or_default();
+    let denied = |letter, bit| if access.contains(letter) { 0 } else { bit };
+    [
+        instruction(0x55, 5, 0, 5, kind),
+        instruction(0x55, 3, 0, 4, number(rule.major())),
+        instruction(0x55, 4, 0, 3, number(rule.minor())),
+        instruction(0x45, 2, 0, 2, denied('r', READ) | denied('w', WRITE)), // Any of these bits.
+        instruction(0xb7, 0, 0, 0, 1),
+        instruction(0x95, 0, 0, 0, 0),
+    ]
+}
+
 fn instruction(code: u8, target: u8, source: u8, offset: i16, operand: i32) -> u64 {
     u64::from(code)
         | u64::from(target | source << 4) << 8
@@ -143,7 +166,9 @@ mod tests {
     /// Interpreter for the instructions used above.
     fn run(access: u32, kind: u32, major: u32, minor: u32) -> u64 {
         let context = [access << 16 | kind, major, minor];
-        let (program, mut at, mut registers) = (program(), 0_usize, [0_u64; 6]);
+        let disk = r#"{"allow": true, "type": "b", "major": 7, "minor": 1, "access": "r"}"#;
+        let assigned = [serde_json::from_str(disk).expect("a rule")];
+        let (program, mut at, mut registers) = (program(&assigned), 0_usize, [0_u64; 6]);
         loop {
             let word = program[at];
             let (target, source) = ((word >> 8 & 15) as usize, (word >> 12 & 15) as usize);
@@ -171,6 +196,7 @@ mod tests {
                     false
                 }
                 0x15 => registers[target] == operand,
+                0x45 => registers[target] & operand != 0,
                 0x55 => registers[target] != operand,
                 0x95 => return registers[0],
                 other => panic!("instruction {other:#x}"),
@@ -182,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_devices_of_every_container_are_open() {
+    fn only_common_and_assigned_devices_are_open() {
         let character = CHARACTER as u32;
         for (access, kind, major, minor, expected) in [
             (READ, character, 1, 3, 1),     // null
@@ -196,6 +222,10 @@ mod tests {
             (READ, BLOCK, 8, 0, 0),         // a disk
             (MKNOD as u32, BLOCK, 8, 0, 1), // its node may be created, not used
             (MKNOD as u32 | READ, BLOCK, 8, 0, 0),
+            (READ, BLOCK, 7, 1, 1),
+            (READ | 4, BLOCK, 7, 1, 0),
+            (READ, BLOCK, 7, 2, 0),
+            (READ, character, 7, 1, 0),
         ] {
             let found = run(access, kind, major, minor);
             assert_eq!(found, expected, "access {access}, kind {kind}, {major}:{minor}");

@@ -12,9 +12,11 @@ use libcontainer::oci_spec::runtime::Spec;
 use libcontainer::workload::{
     Executor, ExecutorError, ExecutorSetEnvsError, ExecutorValidationError,
 };
+use nix::mount::{MsFlags, mount};
 use nix::sys::signal::Signal;
 
 use super::{inherited, privileges, terminal};
+use crate::containers::launch::DEFERRED_DEV;
 use crate::containers::seccomp::Filter;
 
 /// Exit code of a container that could not be started, as in Docker.
@@ -31,6 +33,10 @@ pub(super) struct PodExecutor {
     pub(super) error_pipe: RawFd,
     /// True if the process is to have the container's terminal.
     pub(super) tty: bool,
+    /// True if a volume waits to be mounted at `/dev`.
+    pub(super) covers_dev: bool,
+    /// The pod's, for a command of exec: libcontainer leaves those in the host's.
+    pub(super) user_namespace: Option<Rc<std::fs::File>>,
     pub(super) capabilities: u64,
     /// True without root: there may be no cgroup by which a process without a shim is found and killed.
     pub(super) ends_with_shim: bool,
@@ -64,9 +70,19 @@ impl PodExecutor {
         let args = process.and_then(|process| process.args().as_deref()).unwrap_or_default();
         let env = process.and_then(|process| process.env().as_deref()).unwrap_or_default();
         let no_new_privs = process.and_then(|process| process.no_new_privileges()) == Some(true);
+        if let Some(namespace) = &self.user_namespace {
+            let user = process.ok_or("config.json does not have a process")?.user();
+            privileges::enter_user_namespace(namespace, user)
+                .map_err(|errno| format!("enter the user namespace: {errno}"))?;
+        }
         inherited::reset();
         if self.tty {
             terminal::attach().map_err(|error| format!("terminal: {error}"))?;
+        }
+        if self.covers_dev {
+            let flags = MsFlags::MS_BIND | MsFlags::MS_REC;
+            mount(Some(DEFERRED_DEV), "/dev", None::<&str>, flags, None::<&str>)
+                .map_err(|errno| format!("mount /dev: {errno}"))?;
         }
         let seccomp = self.seccomp.as_deref();
         if let Some(filter) = seccomp.filter(|_| !no_new_privs) {

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use crate::logs::rotation::{MAX_FILE_BYTES, generations};
+use crate::logs::rotation::{MAX_FILE_BYTES, shift};
 
 #[derive(Debug)]
 pub(super) struct LogFile {
@@ -34,12 +34,7 @@ impl LogFile {
     }
 
     fn rotate(&mut self) -> io::Result<()> {
-        for pair in generations(&self.path).windows(2).rev() {
-            match fs::rename(&pair[0], &pair[1]) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
-        }
+        shift(&self.path)?;
         *self = Self::open(&self.path)?;
         Ok(())
     }
@@ -48,6 +43,7 @@ impl LogFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::logs::rotation::generations;
 
     #[test]
     fn the_oldest_file_is_dropped() {

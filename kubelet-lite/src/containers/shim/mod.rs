@@ -11,10 +11,12 @@ mod followers;
 mod inherited;
 mod log_file;
 mod logs;
+mod oci;
 mod oom;
 mod output;
 mod privileges;
 mod server;
+mod stage;
 mod streams;
 mod terminal;
 

@@ -67,6 +67,18 @@ impl Output {
         })
     }
 
+    /// A new terminal in the container of `pid`.
+    pub(super) fn terminal(pid: i32) -> io::Result<Self> {
+        let master = super::terminal::open(pid)?;
+        let peer = super::terminal::open_peer(&master)?;
+        Ok(Self {
+            child_stdin: peer.try_clone()?,
+            child_stdout: peer.try_clone()?,
+            child_stderr: peer,
+            shim: ShimEnds::of_terminal(master)?,
+        })
+    }
+
     pub(super) fn files(stdout: &Path, stderr: &Path) -> io::Result<Self> {
         Ok(Self {
             child_stdin: null()?,

@@ -5,11 +5,23 @@
 //! before it otherwise, so that the filter need not allow the calls that drop them. runc has the same
 //! order.
 
+use libcontainer::oci_spec::runtime::User;
 use nix::errno::Errno;
 use nix::libc;
 use rustix::thread::{CapabilitySet, CapabilitySets};
 
 use crate::containers::seccomp::Filter;
+
+/// Becomes `user` of a user namespace, with all capabilities there and none outside.
+pub(super) fn enter_user_namespace(namespace: &std::fs::File, user: &User) -> std::io::Result<()> {
+    use rustix::thread::{Gid, Uid};
+    nix::sched::setns(namespace, nix::sched::CloneFlags::CLONE_NEWUSER)?;
+    let groups = user.additional_gids().iter().flatten().map(|gid| Gid::from_raw(*gid));
+    rustix::thread::set_thread_groups(&groups.collect::<Vec<_>>())?;
+    rustix::thread::set_thread_gid(Gid::from_raw(user.gid()))?;
+    // The capabilities stay, because the former user was not root of this namespace.
+    Ok(rustix::thread::set_thread_uid(Uid::from_raw(user.uid()))?)
+}
 
 /// Leaves only `capabilities`, in the bounding set too. None is inheritable or ambient.
 pub(super) fn set_capabilities(capabilities: u64) -> Result<(), String> {

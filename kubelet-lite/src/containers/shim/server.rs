@@ -300,13 +300,12 @@ impl Server {
         let Exec { container, command, stdout, stderr, exec } = exec;
         let output = Output::files(&stdout, &stderr).map_err(|error| error.to_string())?;
         self.run_command(Spawn { container, command, stdin: false, tty: false, exec }, output)
+            .map(|_| Reply::Done)
     }
 
     fn spawn(&mut self, spawn: Spawn) -> Result<Ends, String> {
-        let pid = self.running(&spawn.container)?.status.pid;
-        let (output, ends) =
-            streams::for_command(pid, &spawn).map_err(|error| error.to_string())?;
-        self.run_command(spawn, output).map(|_| ends)
+        let output = Output::pipes(if spawn.stdin { Stdin::Open } else { Stdin::Empty });
+        self.run_command(spawn, output.map_err(|error| error.to_string())?)
     }
 
     fn attach(&mut self, id: &str, input: Input) -> Result<Ends, String> {
@@ -315,7 +314,7 @@ impl Server {
         container.streams.attach(input).map_err(|error| error.to_string())
     }
 
-    fn run_command(&mut self, exec: Spawn, output: Output) -> Result<Reply, String> {
+    fn run_command(&mut self, exec: Spawn, output: Output) -> Result<Ends, String> {
         let container = self.running(&exec.container)?;
         let bundle = container.status_file.parent().unwrap_or(Path::new("")).to_owned();
         let state = self.state_directory()?;
@@ -326,9 +325,9 @@ impl Server {
             oom_score_adj: container.oom_score_adj,
             tty: exec.tty,
         };
-        let pid = child.exec(exec.command, output)?;
+        let (pid, ends) = child.exec(exec.command, output)?;
         self.execs.insert(pid, exec.exec);
-        Ok(Reply::Done)
+        Ok(streams::labelled(ends))
     }
 
     /// Kills the command with its children: it leads a process group.

@@ -7,10 +7,9 @@ use std::rc::Rc;
 
 use super::log_file::LogFile;
 use super::logs::Stream;
-use super::output::{Output, ShimEnds, Stdin};
-use super::terminal;
+use super::output::ShimEnds;
 use crate::containers::descriptors::Ends;
-use crate::containers::protocol::{Input, Spawn, StreamKind};
+use crate::containers::protocol::{Input, StreamKind};
 
 /// The shim's side of a container's standard streams.
 #[derive(Default)]
@@ -47,25 +46,7 @@ impl Streams {
     }
 }
 
-/// New streams for a command in the container of `pid`: the command's ends, and the client's.
-pub(super) fn for_command(pid: i32, spawn: &Spawn) -> io::Result<(Output, Ends)> {
-    let mut output = if spawn.tty {
-        let master = terminal::open(pid)?;
-        let peer = terminal::open_peer(&master)?;
-        Output {
-            child_stdin: peer.try_clone()?,
-            child_stdout: peer.try_clone()?,
-            child_stderr: peer,
-            shim: ShimEnds::of_terminal(master)?,
-        }
-    } else {
-        Output::pipes(if spawn.stdin { Stdin::Open } else { Stdin::Empty })?
-    };
-    let ends = labelled(std::mem::take(&mut output.shim));
-    Ok((output, ends))
-}
-
-fn labelled(ends: ShimEnds) -> Ends {
+pub(super) fn labelled(ends: ShimEnds) -> Ends {
     let kind = |name| if name == "stderr" { StreamKind::Stderr } else { StreamKind::Stdout };
     let outputs = ends.streams.into_iter().map(|(fd, name)| (kind(name), fd));
     let stdin = ends.stdin.map(|fd| (StreamKind::Stdin, fd));

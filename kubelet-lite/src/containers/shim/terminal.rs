@@ -22,8 +22,12 @@ const CONSOLE: &str = "/dev/console";
 pub(super) fn open(pid: i32) -> io::Result<OwnedFd> {
     let root = File::open(format!("/proc/{pid}/root"))?;
     let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::NONBLOCK | OFlags::CLOEXEC;
+    // The terminal belongs to its opener, who has to exist in the pod's user namespace.
+    let own = nix::unistd::setfsuid(rustix::fs::fstat(&root)?.st_uid.into());
     // Links of the image must not lead to the host's terminals.
-    let master = openat2(root, "dev/pts/ptmx", flags, Mode::empty(), ResolveFlags::IN_ROOT)?;
+    let master = openat2(root, "dev/pts/ptmx", flags, Mode::empty(), ResolveFlags::IN_ROOT);
+    nix::unistd::setfsuid(own);
+    let master = master?;
     let unlocked: libc::c_int = 0;
     // SAFETY: the call reads one number.
     let result = unsafe { libc::ioctl(master.as_raw_fd(), libc::TIOCSPTLCK, &raw const unlocked) };

@@ -1,0 +1,150 @@
+//! `launch.json`: the shim's part in a start, beside the OCI configuration, which is adapted to it.
+//!
+//! libcontainer sets neither id mappings nor propagation on single mounts, and root of a user
+//! namespace cannot enter the data directory. So the shim prepares such sources on a stage, in a mount
+//! namespace that lasts for the start only. The host never sees these mounts: no crash leaves one.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::capability::Capabilities;
+use super::directory::{SandboxDirectory, SandboxRecord, save};
+use crate::runtime::{IdRange, Propagation};
+
+const FILE: &str = "launch.json";
+/// Covered by the stage: a mount point of every host that all users reach and no start needs.
+pub(crate) const STAGE: &str = "/dev/pts";
+/// Place of a volume for `/dev` until libcontainer, which would write into it, is done.
+pub(crate) const DEFERRED_DEV: &str = "/dev/.volume";
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Launch {
+    /// An OCI runtime, in place of libcontainer.
+    pub program: Option<PathBuf>,
+    /// Ids and file of the pod's user namespace.
+    pub users: Option<(IdRange, PathBuf)>,
+    pub staged: Vec<Staged>,
+    pub defers_dev: bool,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Staged {
+    pub source: PathBuf,
+    pub target: PathBuf,
+    pub propagation: Propagation,
+    pub maps_ids: bool,
+    /// Set outside of the user namespace, so that its root cannot undo it.
+    pub readonly: bool,
+}
+
+impl Launch {
+    /// Pure. Changes `config` to match.
+    pub(crate) fn plan(
+        config: &mut Value,
+        pod: &SandboxRecord,
+        directory: &SandboxDirectory,
+        capabilities: &Capabilities,
+    ) -> Self {
+        let users = pod.users.map(|ids| (ids, directory.user_namespace()));
+        let mut launch = Self { program: pod.program.clone(), users, ..Self::default() };
+        let rootfs = path_of(&config["root"]["path"]);
+        if let Some((ids, file)) = &launch.users {
+            join_user_namespace(&mut config["linux"], *ids, file);
+            launch.stage(&mut config["root"]["path"], Propagation::None, false);
+        }
+        let widest = binds(config).map(|mount| propagation(mount)).max().unwrap_or_default();
+        if pod.users.is_some() || widest != Propagation::None {
+            for mount in binds(config) {
+                let (source, propagation) = (path_of(&mount["source"]), propagation(mount));
+                let keeps_ids = source.starts_with(&rootfs)
+                    || source == directory.shm()
+                    || (source.starts_with("/dev") && !source.starts_with("/dev/shm"));
+                launch.stage(&mut mount["source"], propagation, !keeps_ids).readonly =
+                    has_option(mount, "ro");
+            }
+        }
+        // libcontainer knows the names without `r`, and takes them as recursive.
+        config["linux"]["rootfsPropagation"] = json!(&option(widest)[1..]);
+        if pod.program.is_some() {
+            let names: Vec<String> =
+                capabilities.iter().map(|name| format!("CAP_{name}")).collect();
+            config["process"]["capabilities"] =
+                json!({"bounding": names, "effective": names, "permitted": names});
+            config["linux"]["rootfsPropagation"] = json!(option(widest));
+        } else {
+            launch.defers_dev = defer_dev(config);
+        }
+        launch
+    }
+
+    fn stage(&mut self, path: &mut Value, propagation: Propagation, maps_ids: bool) -> &mut Staged {
+        let target = Path::new(STAGE).join(self.staged.len().to_string());
+        let source = path_of(&std::mem::replace(path, json!(target)));
+        self.staged.push(Staged { source, target, propagation, maps_ids, readonly: false });
+        self.staged.last_mut().expect("just pushed")
+    }
+
+    pub(crate) fn save(&self, bundle: &Path) -> io::Result<()> {
+        save(&bundle.join(FILE), self)
+    }
+
+    /// A runtime of an earlier version writes no file.
+    pub(crate) fn load(bundle: &Path) -> Result<Self, String> {
+        match std::fs::read(bundle.join(FILE)) {
+            Ok(json) => serde_json::from_slice(&json).map_err(|error| format!("{FILE}: {error}")),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
+            Err(error) => Err(format!("{FILE}: {error}")),
+        }
+    }
+}
+
+/// The mount option for a kind of propagation.
+pub(crate) fn option(propagation: Propagation) -> &'static str {
+    match propagation {
+        Propagation::None => "rprivate",
+        Propagation::HostToContainer => "rslave",
+        Propagation::Bidirectional => "rshared",
+    }
+}
+
+fn has_option(mount: &Value, name: &str) -> bool {
+    mount["options"].as_array().is_some_and(|all| all.contains(&json!(name)))
+}
+
+fn propagation(mount: &Value) -> Propagation {
+    let kinds = [Propagation::HostToContainer, Propagation::Bidirectional];
+    kinds.into_iter().find(|kind| has_option(mount, option(*kind))).unwrap_or_default()
+}
+
+fn join_user_namespace(linux: &mut Value, ids: IdRange, file: &Path) {
+    for map in ["uidMappings", "gidMappings"] {
+        linux[map] = json!([{"containerID": 0, "hostID": ids.first, "size": IdRange::LENGTH}]);
+    }
+    if let Some(namespaces) = linux["namespaces"].as_array_mut() {
+        namespaces.push(json!({"type": "user", "path": file}));
+    }
+}
+
+/// Moves a volume at `/dev`, with those below it, out of libcontainer's way. True if there is one.
+fn defer_dev(config: &mut Value) -> bool {
+    let mut found = false;
+    for mount in binds(config) {
+        let destination = path_of(&mount["destination"]);
+        found |= destination == Path::new("/dev");
+        if let (true, Ok(below)) = (found, destination.strip_prefix("/dev")) {
+            mount["destination"] = json!(Path::new(DEFERRED_DEV).join(below));
+        }
+    }
+    found
+}
+
+fn binds(config: &mut Value) -> impl Iterator<Item = &mut Value> {
+    config["mounts"].as_array_mut().into_iter().flatten().filter(|mount| mount["type"] == "bind")
+}
+
+fn path_of(value: &Value) -> PathBuf {
+    value.as_str().unwrap_or_default().into()
+}

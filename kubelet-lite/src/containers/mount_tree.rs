@@ -1,0 +1,94 @@
+//! Copies of mount trees, which are changed before they are attached anywhere.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::{AsRawFd, FromRawFd, RawFd};
+use std::path::Path;
+
+use nix::errno::Errno;
+use nix::{NixPath, libc};
+
+use crate::runtime::Propagation;
+
+const OPEN_TREE_CLONE: libc::c_int = 1;
+const MOVE_MOUNT_F_EMPTY_PATH: libc::c_int = 4;
+const MOUNT_ATTR_RDONLY: u64 = 1;
+const MOUNT_ATTR_IDMAP: u64 = 0x0010_0000;
+
+/// The kernel's `struct mount_attr`.
+#[derive(Default)]
+#[repr(C)]
+struct Attributes {
+    set: u64,
+    clear: u64,
+    propagation: u64,
+    user_namespace: u64,
+}
+
+pub(crate) struct MountTree(File);
+
+impl MountTree {
+    pub(crate) fn copy(source: &Path, propagation: Propagation) -> io::Result<Self> {
+        let flags = OPEN_TREE_CLONE | libc::O_CLOEXEC | libc::AT_RECURSIVE;
+        // SAFETY: the call reads one C string.
+        let fd = Errno::result(source.with_nix_path(|path| unsafe {
+            libc::syscall(libc::SYS_open_tree, libc::AT_FDCWD, path.as_ptr(), flags)
+        })?)?;
+        // SAFETY: the descriptor is new and nobody else's.
+        let tree = Self(unsafe { File::from_raw_fd(fd as RawFd) });
+        let propagation = match propagation {
+            Propagation::None => libc::MS_PRIVATE,
+            Propagation::HostToContainer => libc::MS_SLAVE,
+            Propagation::Bidirectional => libc::MS_SHARED,
+        };
+        tree.set(&Attributes { propagation, ..Attributes::default() }, libc::AT_RECURSIVE)?;
+        Ok(tree)
+    }
+
+    /// Shows the owners on disk as the same numbers inside a user namespace.
+    pub(crate) fn map_ids(&self, user_namespace: &Path) -> io::Result<()> {
+        let namespace = File::open(user_namespace)?;
+        let user_namespace = namespace.as_raw_fd().unsigned_abs().into();
+        let attributes = Attributes { set: MOUNT_ATTR_IDMAP, user_namespace, ..Default::default() };
+        self.set(&attributes, 0).map_err(|error| {
+            io::Error::other(format!(
+                "hostUsers: false needs a file system with idmapped mounts: {error}"
+            ))
+        })
+    }
+
+    pub(crate) fn make_readonly(&self) -> io::Result<()> {
+        self.set(&Attributes { set: MOUNT_ATTR_RDONLY, ..Attributes::default() }, 0)
+    }
+
+    /// Creates the mount point too.
+    pub(crate) fn attach(self, target: &Path) -> io::Result<()> {
+        match self.0.metadata()?.is_dir() {
+            true => fs::create_dir_all(target)?,
+            false => fs::write(target, "")?,
+        }
+        let (tree, flags) = (self.0.as_raw_fd(), MOVE_MOUNT_F_EMPTY_PATH);
+        // SAFETY: the call reads two C strings.
+        Errno::result(target.with_nix_path(|path| unsafe {
+            libc::syscall(
+                libc::SYS_move_mount,
+                tree,
+                c"".as_ptr(),
+                libc::AT_FDCWD,
+                path.as_ptr(),
+                flags,
+            )
+        })?)?;
+        Ok(())
+    }
+
+    fn set(&self, attributes: &Attributes, flags: libc::c_int) -> io::Result<()> {
+        let (tree, flags) = (self.0.as_raw_fd(), flags | libc::AT_EMPTY_PATH);
+        let (attributes, size) = (std::ptr::from_ref(attributes), size_of::<Attributes>());
+        // SAFETY: the call reads one C string and `size` bytes of the attributes.
+        Errno::result(unsafe {
+            libc::syscall(libc::SYS_mount_setattr, tree, c"".as_ptr(), flags, attributes, size)
+        })?;
+        Ok(())
+    }
+}

@@ -1,0 +1,195 @@
+//! The [`Runtime`] trait, implemented by [`Cri`].
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures::StreamExt;
+use tokio::sync::mpsc;
+
+use super::connection::{Cri, TIMEOUT, found};
+use super::sandboxes::remove_cgroup;
+use super::{images, messages as m};
+use crate::containers::{cgroup, failed};
+use crate::runtime::{
+    Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, Process, PullAuth,
+    Resources, Runtime, RuntimeEvent, Sandbox, SandboxConfig, Stdio, Usage,
+};
+use crate::streaming::remote;
+
+const LIST: &str = "list pods";
+const SHUT_DOWN: &str = "shut down";
+/// Seconds between the stop signal and SIGKILL at a shutdown, and pods that end at once.
+const SHUTDOWN_GRACE: i64 = 1;
+const AT_ONCE: usize = 16;
+
+#[async_trait]
+impl Runtime for Cri {
+    fn version(&self) -> String {
+        self.version.clone()
+    }
+
+    fn applies_seccomp(&self) -> bool {
+        true
+    }
+
+    /// Before 2.0 containerd ignores the field, unless it is configured otherwise.
+    fn applies_cdi(&self) -> bool {
+        !self.known().handlers.is_empty()
+    }
+
+    fn handlers(&self) -> BTreeMap<String, Features> {
+        self.known().handlers.clone()
+    }
+
+    fn fault(&self) -> Option<String> {
+        self.known().fault.clone()
+    }
+
+    async fn run_pod_sandbox(&self, config: SandboxConfig) -> Result<Sandbox, Error> {
+        self.run_sandbox(config).await
+    }
+
+    async fn stop_pod_sandbox(&self, id: &str) -> Result<(), Error> {
+        self.end("StopPodSandbox", id).await.map_err(failed("stop pod sandbox"))
+    }
+
+    async fn remove_pod_sandbox(&self, id: &str) -> Result<(), Error> {
+        self.remove_sandbox(id).await
+    }
+
+    async fn list_pod_sandboxes(&self) -> Result<Vec<Sandbox>, Error> {
+        self.sandboxes(None).await.map_err(failed(LIST))
+    }
+
+    async fn create_container(
+        &self,
+        sandbox_id: &str,
+        config: ContainerConfig,
+    ) -> Result<String, Error> {
+        self.create(sandbox_id, config).await
+    }
+
+    async fn start_container(&self, id: &str) -> Result<(), Error> {
+        self.call("StartContainer", &id.to_owned()).await.map_err(failed("start container"))
+    }
+
+    async fn stop_container(&self, id: &str, timeout: i64) -> Result<(), Error> {
+        let request = m::StopContainer { id: id.to_owned(), timeout };
+        let limit = TIMEOUT.saturating_add(Duration::from_secs(timeout.unsigned_abs()));
+        let stopped = self.call_within::<()>("StopContainer", &request, limit).await;
+        found(stopped).map(drop).map_err(failed("stop container"))
+    }
+
+    async fn remove_container(&self, id: &str) -> Result<(), Error> {
+        self.end("RemoveContainer", id).await.map_err(failed("remove container"))
+    }
+
+    async fn list_containers(&self, sandbox_id: Option<&str>) -> Result<Vec<Container>, Error> {
+        self.containers(None, sandbox_id.unwrap_or_default()).await.map_err(failed(LIST))
+    }
+
+    async fn pod(&self, uid: &str) -> Result<(Vec<Sandbox>, Vec<Container>), Error> {
+        tokio::try_join!(self.sandboxes(Some(uid)), self.containers(Some(uid), ""))
+            .map_err(failed(LIST))
+    }
+
+    async fn exec_sync(
+        &self,
+        id: &str,
+        command: &[String],
+        timeout: Duration,
+    ) -> Result<ExecOutput, Error> {
+        let request = m::ExecSync {
+            id: id.to_owned(),
+            command: command.to_vec(),
+            timeout: timeout.as_secs().max(1),
+        };
+        let output = self.call_within("ExecSync", &request, timeout.saturating_add(TIMEOUT)).await;
+        let m::ExecOutput { stdout, stderr, exit_code } = output.map_err(failed("exec"))?;
+        Ok(ExecOutput { exit_code, stdout, stderr })
+    }
+
+    async fn exec(&self, id: &str, command: Vec<String>, stdio: Stdio) -> Result<Process, Error> {
+        let Stdio { stdin, stdout, stderr, tty } = stdio;
+        let request = m::Exec { id: id.to_owned(), command, tty, stdin, stdout, stderr };
+        let url: String = self.call("Exec", &request).await.map_err(failed("exec"))?;
+        remote::process(&url, stdio).await.map_err(failed("exec"))
+    }
+
+    async fn attach(&self, id: &str, stdio: Stdio) -> Result<Process, Error> {
+        let Stdio { stdin, stdout, stderr, tty } = stdio;
+        let request = m::Attach { id: id.to_owned(), stdin, tty, stdout, stderr };
+        let url: String = self.call("Attach", &request).await.map_err(failed("attach"))?;
+        remote::process(&url, stdio).await.map_err(failed("attach"))
+    }
+
+    async fn connect(&self, sandbox_id: &str, port: u16) -> Result<Box<dyn Connection>, Error> {
+        let url = self.call::<String>("PortForward", &sandbox_id.to_owned()).await;
+        let url = url.map_err(failed("forward"))?;
+        Ok(Box::new(remote::connection(&url, port).await.map_err(failed("forward"))?))
+    }
+
+    async fn resize(
+        &self,
+        sandbox_id: &str,
+        pod: Resources,
+        containers: BTreeMap<String, Resources>,
+    ) -> Result<(), Error> {
+        self.update(sandbox_id, pod, containers).await
+    }
+
+    fn usage(&self, id: &str) -> Option<Usage> {
+        let group = self.known().sandboxes.get(id).and_then(|pod| pod.cgroup());
+        match group {
+            Some(group) => cgroup::usage(&group),
+            None => tokio::runtime::Handle::try_current().ok()?.block_on(self.measure(id)),
+        }
+    }
+
+    async fn writable_layer_bytes(&self, id: &str) -> Option<u64> {
+        self.stats(id).await.pop()?.writable_layer.used_bytes
+    }
+
+    async fn image_directory(&self) -> Option<PathBuf> {
+        self.image_filesystem().await.ok()?
+    }
+
+    async fn image_status(&self, image: &str) -> Result<Option<Image>, Error> {
+        self.find_image(image).await
+    }
+
+    async fn pull_image(&self, image: &str, auth: Option<PullAuth>) -> Result<Image, Error> {
+        self.pull(image, auth).await
+    }
+
+    async fn list_images(&self) -> Result<Vec<Image>, Error> {
+        self.ask_images("ListImages", &()).await
+    }
+
+    async fn remove_image(&self, image: &str) -> Result<(), Error> {
+        self.ask_images("RemoveImage", &images::request(image, None)).await.map(drop)
+    }
+
+    fn subscribe(&self) -> mpsc::Receiver<RuntimeEvent> {
+        self.events.subscribe()
+    }
+
+    async fn shutdown(&self) -> Result<(), Error> {
+        let end = |sandbox: m::Sandbox| async move {
+            for container in self.running(&sandbox.id).await.unwrap_or_default() {
+                let _ = self.stop_container(&container.id, SHUTDOWN_GRACE).await; // Killed next.
+            }
+            self.remove_sandbox(&sandbox.id).await
+        };
+        let sandboxes = self.list_sandboxes(None).await.map_err(failed(SHUT_DOWN))?;
+        let ended = futures::stream::iter(sandboxes).map(end).buffer_unordered(AT_ONCE);
+        ended.collect::<Vec<_>>().await.into_iter().collect::<Result<(), Error>>()?;
+        let names = &self.config.names;
+        remove_cgroup(Some(names.cgroup())).await?;
+        network::cleanup(names).await.map_err(failed(SHUT_DOWN))?;
+        let file = self.config.network.as_ref().map(|network| network.file(names));
+        file.map_or(Ok(()), std::fs::remove_file).map_err(failed(SHUT_DOWN))
+    }
+}

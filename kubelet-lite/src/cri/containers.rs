@@ -1,0 +1,173 @@
+//! Containers: creation, state, usage and resizing.
+
+use std::collections::BTreeMap;
+
+use super::connection::{Cri, found};
+use super::messages as m;
+use super::requests::{self, IMAGE, LOG, UID_LABEL};
+use crate::containers::{blocking, cgroup, failed};
+use crate::grpc::Status;
+use crate::runtime::{
+    Container, ContainerConfig, ContainerState, Error, Resources, Runtime, Usage,
+};
+
+const CREATE: &str = "create container";
+const RESIZE: &str = "resize";
+
+impl Cri {
+    pub(super) async fn create(
+        &self,
+        sandbox_id: &str,
+        config: ContainerConfig,
+    ) -> Result<String, Error> {
+        let pod = self.details(sandbox_id).await.map_err(failed(CREATE))?;
+        if let Some(field) = requests::unsupported(&config, self.features(&pod.handler)) {
+            return Err(Error::Unsupported(field));
+        }
+        let image = self.image_status(&config.image).await?;
+        let image = image.ok_or_else(|| Error::ImageNotFound { image: config.image.clone() })?;
+        let target = config.pid_target.clone();
+        let mut config = requests::container(config, image, &pod.config, pod.cgroups());
+        config.labels.extend(self.selector(Some(&pod.config.metadata.uid)));
+        let namespaces = &mut config.linux.security.namespaces;
+        if !target.is_empty() && namespaces.pid == m::NAMESPACE_CONTAINER {
+            let running = self.running(sandbox_id).await.map_err(failed(CREATE))?;
+            let found = running.into_iter().find(|one| one.metadata.name == target);
+            let missing = || failed(CREATE)(format!("target container {target} is not running"));
+            (namespaces.pid, namespaces.target_id) =
+                (m::NAMESPACE_TARGET, found.ok_or_else(missing)?.id);
+        }
+        let (sandbox_id, sandbox_config) = (sandbox_id.to_owned(), pod.config.clone());
+        let request = m::CreateContainer { sandbox_id, config, sandbox_config };
+        self.call("CreateContainer", &request).await.map_err(failed(CREATE))
+    }
+
+    /// An empty `sandbox_id` is any.
+    pub(super) async fn list(
+        &self,
+        uid: Option<&str>,
+        sandbox_id: &str,
+    ) -> Result<Vec<m::Container>, Status> {
+        let filter =
+            m::ContainerFilter { sandbox_id: sandbox_id.to_owned(), labels: self.selector(uid) };
+        Ok(self.call::<m::Containers>("ListContainers", &m::ListContainers { filter }).await?.items)
+    }
+
+    pub(super) async fn running(&self, sandbox_id: &str) -> Result<Vec<m::Container>, Status> {
+        let listed = self.list(None, sandbox_id).await?;
+        Ok(listed.into_iter().filter(|one| one.state == m::CONTAINER_RUNNING).collect())
+    }
+
+    /// Asks for the status of those whose state has changed.
+    pub(super) async fn containers(
+        &self,
+        uid: Option<&str>,
+        sandbox_id: &str,
+    ) -> Result<Vec<Container>, Status> {
+        let mut containers = Vec::new();
+        for listed in self.list(uid, sandbox_id).await? {
+            let known = self.known().containers.get(&listed.id).cloned();
+            // The reason of an exit, such as OOMKilled, may come after the exit.
+            let is_settled =
+                |known: &Container| known.state == state(listed.state) && known.exit_code == 0;
+            if let Some(known) = known.filter(is_settled) {
+                containers.push(known);
+            } else if let Some(m::ContainerStatusResponse { status }) =
+                found(self.call("ContainerStatus", &listed.id).await)?
+            {
+                let container = describe(listed, status);
+                self.known().containers.insert(container.id.clone(), container.clone());
+                containers.push(container);
+            }
+        }
+        Ok(containers)
+    }
+
+    /// Of a container, or of those in a sandbox.
+    pub(super) async fn stats(&self, id: &str) -> Vec<m::Stats> {
+        let filter = match self.known().sandboxes.contains_key(id) {
+            true => m::StatsFilter { sandbox_id: id.to_owned(), id: String::new() },
+            false => m::StatsFilter { id: id.to_owned(), sandbox_id: String::new() },
+        };
+        let list = self.call::<m::StatsList>("ListContainerStats", &m::ListStats { filter }).await;
+        list.unwrap_or_default().items
+    }
+
+    pub(super) async fn measure(&self, id: &str) -> Option<Usage> {
+        let stats = self.stats(id).await;
+        let sum = |read: fn(&m::Stats) -> Option<u64>| {
+            stats.iter().filter_map(read).reduce(u64::saturating_add)
+        };
+        Some(Usage {
+            cpu_nanos: sum(|one| one.cpu.nanos)?,
+            working_set_bytes: sum(|one| one.memory.working_set_bytes)?,
+            memory_bytes: sum(|one| one.memory.usage_bytes.or(one.memory.working_set_bytes))?,
+        })
+    }
+
+    pub(super) async fn update(
+        &self,
+        sandbox_id: &str,
+        whole: Resources,
+        containers: BTreeMap<String, Resources>,
+    ) -> Result<(), Error> {
+        let pod = self.details(sandbox_id).await.map_err(failed(RESIZE))?;
+        let mut updates = Vec::new();
+        for m::Container { id, metadata, .. } in
+            self.running(sandbox_id).await.map_err(failed(RESIZE))?
+        {
+            let Some(wanted) = containers.get(&metadata.name) else { continue };
+            let used = self.measure(&id).await.map_or(0, |usage| usage.working_set_bytes);
+            if let Some(limit) =
+                wanted.memory_limit_bytes.filter(|limit| limit.unsigned_abs() < used)
+            {
+                return Err(failed(RESIZE)(format!(
+                    "the memory limit ({limit}) is below the current usage"
+                )));
+            }
+            updates
+                .push(m::UpdateContainer { id, linux: requests::resources(wanted, pod.cgroups()) });
+        }
+        // A parent grows before its children, and shrinks after them.
+        let _ = resize_cgroup(pod.cgroup(), whole.clone()).await;
+        for update in updates {
+            self.call::<()>("UpdateContainerResources", &update).await.map_err(failed(RESIZE))?;
+        }
+        resize_cgroup(pod.cgroup(), whole).await
+    }
+}
+
+async fn resize_cgroup(group: Option<String>, limits: Resources) -> Result<(), Error> {
+    let Some(group) = group else { return Ok(()) };
+    blocking(RESIZE, move || cgroup::resize(&group, &limits, &[]).map_err(failed(RESIZE))).await
+}
+
+fn state(number: i32) -> ContainerState {
+    match number {
+        m::CONTAINER_CREATED => ContainerState::Created,
+        m::CONTAINER_RUNNING => ContainerState::Running,
+        m::CONTAINER_EXITED => ContainerState::Exited,
+        _ => ContainerState::Unknown,
+    }
+}
+
+fn describe(mut listed: m::Container, status: m::ContainerStatus) -> Container {
+    Container {
+        id: listed.id,
+        sandbox_id: listed.sandbox_id,
+        pod_uid: listed.labels.remove(UID_LABEL).unwrap_or_default(),
+        name: listed.metadata.name,
+        attempt: listed.metadata.attempt,
+        image: listed.annotations.remove(IMAGE).unwrap_or_default(),
+        log_path: listed.annotations.remove(LOG).unwrap_or_default().into(),
+        image_ref: status.image_ref,
+        state: state(status.state),
+        created_at: status.created_at,
+        started_at: status.started_at,
+        finished_at: status.finished_at,
+        exit_code: status.exit_code,
+        signal: 0,
+        reason: status.reason,
+        message: status.message,
+    }
+}

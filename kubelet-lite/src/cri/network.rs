@@ -1,0 +1,82 @@
+//! The built-in pod network for a CRI runtime: this program as its CNI plug-in.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use ipnet::Ipv4Net;
+use network::{Names, NatTable};
+use serde_json::json;
+
+const PLUGIN: &str = "coracle";
+/// The standard plug-in for host ports. containerd needs `loopback` of the same package anyway.
+const PORTMAP: &str = "portmap";
+
+#[derive(Clone, Debug)]
+pub struct BuiltinNetwork {
+    /// The runtime's directory of CNI configurations.
+    pub config_dir: PathBuf,
+    /// Candidates for its directory of plug-ins.
+    pub plugin_dirs: Vec<PathBuf>,
+    pub program: PathBuf,
+    /// Directory for the assigned addresses.
+    pub data_dir: PathBuf,
+    pub pod_cidr: Ipv4Net,
+    pub cluster_cidr: Ipv4Net,
+}
+
+impl BuiltinNetwork {
+    pub(super) fn install(&self, names: &Names) -> Result<(), String> {
+        let file = self.file(names);
+        if let Some(other) = self.other_than(&file) {
+            return Err(format!(
+                "the runtime has the network {} already: use it with --cni-conf-dir, or remove it",
+                other.display()
+            ));
+        }
+        self.link_plugin()?;
+        let list = json!({"cniVersion": "0.4.0", "name": PLUGIN, "plugins": [
+            {"type": PLUGIN, "subnet": self.pod_cidr, "bridge": names.bridge(),
+                "dataDir": self.data_dir.to_string_lossy()},
+            {"type": PORTMAP, "capabilities": {"portMappings": true}},
+        ]});
+        let nat = NatTable::new(names.clone(), self.pod_cidr, self.cluster_cidr);
+        if let Err(error) = nat.install() {
+            tracing::warn!(%error, "pods will not reach beyond this machine");
+        }
+        let written = fs::create_dir_all(&self.config_dir)
+            .and_then(|()| fs::write(&file, format!("{list:#}\n")));
+        written.map_err(|error| format!("{}: {error}", file.display()))
+    }
+
+    pub(super) fn file(&self, names: &Names) -> PathBuf {
+        self.config_dir.join(format!("10-{PLUGIN}-{}.conflist", names.tag()))
+    }
+
+    fn other_than(&self, own: &Path) -> Option<PathBuf> {
+        let mut files = fs::read_dir(&self.config_dir).ok()?.flatten().map(|entry| entry.path());
+        let is_read = |ending: &std::ffi::OsStr| {
+            matches!(ending.to_str(), Some("conf" | "conflist" | "json"))
+        };
+        files.find(|file| file != own && file.extension().is_some_and(is_read))
+    }
+
+    /// Beside each `portmap`, since CRI does not tell which directory the runtime uses.
+    fn link_plugin(&self) -> Result<(), String> {
+        let mut linked = Err(format!(
+            "no {PORTMAP} in {:?}: install the standard CNI plug-ins, or set --cri-cni-bin-dir",
+            self.plugin_dirs
+        ));
+        for directory in self.plugin_dirs.iter().filter(|one| one.join(PORTMAP).exists()) {
+            let link = directory.join(PLUGIN);
+            let named = |error| format!("{}: {error}", link.display());
+            if link.is_symlink() {
+                fs::remove_file(&link).map_err(named)?;
+            }
+            if !link.exists() {
+                std::os::unix::fs::symlink(&self.program, &link).map_err(named)?;
+            }
+            linked = Ok(());
+        }
+        linked
+    }
+}
