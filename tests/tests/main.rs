@@ -18,6 +18,7 @@ mod pod_network;
 mod pods;
 mod readme;
 mod rootless;
+mod runtimes;
 mod security;
 mod services;
 mod streams;

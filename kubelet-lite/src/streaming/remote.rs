@@ -114,7 +114,7 @@ pub async fn connection(url: &str, port: u16) -> io::Result<DuplexStream> {
         let mut receiving = std::pin::pin!(forward(receiver, output));
         tokio::select! {
             _ = &mut receiving => {}
-            () = sender.copy(DATA, &mut input) => _ = receiving.await,
+            () = sender.copy(DATA, &mut input) => drop(receiving.await),
         }
     });
     Ok(near)

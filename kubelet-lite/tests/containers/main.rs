@@ -1,5 +1,6 @@
 //! Tests of the `containers` runtime with the built-in image. They need root.
 
+mod devices;
 mod image;
 mod lifecycle;
 mod process;

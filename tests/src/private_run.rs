@@ -1,0 +1,22 @@
+//! A mount namespace for a test that changes mounts, or whose programs write to fixed paths.
+
+use std::process::Command;
+
+use nix::sched::{CloneFlags, unshare};
+
+use crate::client::run;
+
+/// Gives this thread, and what it starts, mounts of their own with an empty `/run` and `/var/lib/cni`.
+///
+/// The records of clusters stay shared: without them, clusters would take each other for dead.
+pub fn isolate_run() {
+    unshare(CloneFlags::CLONE_NEWNS).expect("run as root: a mount namespace needs it");
+    let script = "mount --make-rprivate /
+        mkdir -p /run/coracle /var/lib/cni
+        cd /run/coracle
+        mount -t tmpfs -o mode=755 run /run
+        mkdir /run/coracle
+        mount --no-canonicalize --bind . /run/coracle
+        mount -t tmpfs cni /var/lib/cni";
+    run(Command::new("sh").args(["-ec", script]), "").ok();
+}

@@ -1,0 +1,86 @@
+//! containerd and runc, user namespaces, and the modes of mounts. Needs root.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tests::{Cluster, Containerd, Follow, Up, eventually, get, isolate_run, run};
+
+use super::streams::sh;
+
+/// A pod of the built-in image.
+fn start(cluster: &Cluster, name: &str, mut spec: Value, mut container: Value) {
+    (container["name"], container["image"]) = (json!("c"), json!("coracle/hello:1"));
+    spec["containers"] = json!([container]);
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec});
+    cluster.kubectl_with(&["create", "-f", "-"], &pod.to_string()).ok();
+    cluster.kubectl(&["wait", "--for=condition=Ready", "pod", name, "--timeout=80s"]).ok();
+}
+
+#[test]
+fn pods_run_in_containerd_and_outlive_a_crash() {
+    let containerd = Containerd::start();
+    let mut cluster = containerd.up().start();
+    let probe = json!({"httpGet": {"port": 8080}, "periodSeconds": 1, "failureThreshold": 100});
+    start(&cluster, "web", json!({}), json!({"startupProbe": probe}));
+    let id = |cluster: &Cluster| {
+        cluster.field(&["pod", "web"], "{.status.containerStatuses[0].containerID}")
+    };
+    let before = id(&cluster);
+    assert!(before.starts_with("containerd://"), "{before}");
+    cluster.kill();
+    cluster.restart();
+    eventually("the pod is adopted", || sh(&cluster, "web", "echo x >/proc/1/fd/1").succeeded());
+    eventually("the line is logged", || cluster.kubectl(&["logs", "web"]).stdout.contains("x\n"));
+    let answer =
+        cluster.kubectl_with(&["exec", "-i", "web", "--", "sh", "-c", "cat; exit 7"], "in");
+    assert_eq!((answer.code, answer.stdout.as_str()), (Some(7), "in"), "{answer:?}");
+    let forward = Follow::start(cluster.kubectl_command(&["port-forward", "web", ":8080"]));
+    let line = forward.next_line().expect("Forwarding from ADDRESS");
+    let answer = get(line.split(' ').nth(2).expect("an address")).expect("an answer");
+    assert_eq!(answer.body, "hello from web at 127.0.0.1\n");
+    assert_eq!(id(&cluster), before);
+    drop((forward, cluster));
+    assert_eq!(containerd.ctr(&["containers", "list", "--quiet"]), "");
+}
+
+#[test]
+fn libcontainer_and_runc_isolate_alike() {
+    isolate_run();
+    let cluster = Up::containers().arg("--oci-runtime=runc=runc").start();
+    for handler in ["coracle", "runc"] {
+        let class = json!({"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass",
+            "metadata": {"name": handler}, "handler": handler});
+        cluster.kubectl_with(&["create", "-f", "-"], &class.to_string()).ok();
+        let volume = format!("/run/volume-{handler}");
+        let mount = |name| {
+            let script =
+                format!("mount --mkdir -t tmpfs x {volume}/{name}; touch {volume}/{name}/f");
+            run(Command::new("sh").args(["-ec", &script]), "").ok();
+        };
+        mount("early");
+        let spec = json!({"runtimeClassName": handler, "hostUsers": false,
+            "securityContext": {"seccompProfile": {"type": "RuntimeDefault"}},
+            "volumes": [{"name": "v", "hostPath": {"path": volume}}]});
+        let container = json!({"securityContext": {"procMount": "Unmasked"}, "volumeMounts": [
+            {"name": "v", "mountPath": "/v/plain"},
+            {"name": "v", "mountPath": "/v/follows", "mountPropagation": "HostToContainer"},
+            {"name": "v", "mountPath": "/v/sealed", "readOnly": true, "recursiveReadOnly": "Enabled"},
+        ]});
+        start(&cluster, handler, spec, container);
+        mount("late");
+        let rows = [
+            ("cat /proc/self/uid_map /proc/1/uid_map | grep -c ' 65536'", "2"),
+            ("cat /proc/self/status /proc/1/status | grep -c 'Seccomp:.2'", "2"),
+            ("cat /proc/self/status /proc/1/status | grep -c 'CapEff:.0*a80425fb'", "2"),
+            ("grep -c ' /proc/' /proc/self/mountinfo", "0"),
+            ("grep -c '/late ' /proc/self/mountinfo; ls /v/follows/late", "1\nf"),
+            ("touch /v/sealed/early/new 2>&1 | grep -c Read-only", "1"),
+            ("touch /etc/new /v/plain/new /v/plain/early/new; echo $?", "0"),
+        ];
+        let output = sh(&cluster, handler, &rows.map(|(script, _)| script).join("\n")).ok();
+        assert_eq!(output.trim(), rows.map(|(_, expected)| expected).join("\n"), "{handler}");
+        assert_eq!(fs::metadata(format!("{volume}/new")).expect("written").uid(), 0);
+    }
+}
