@@ -20,6 +20,7 @@ mod readme;
 mod rootless;
 mod runtimes;
 mod security;
+mod servers;
 mod services;
 mod streams;
 mod survival;

@@ -151,7 +151,13 @@ impl Node<'_> {
             kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
                 let runtime_dir = self.options.root_dir.join("runtime");
                 let kept = PodNetwork::read(&runtime_dir)?.map(|kept| kept.pod_cidr);
-                let assigned = super::network::ranges(client, &self.name, self.options, kept).await;
+                let assigned = super::network::ranges(
+                    client,
+                    &self.name,
+                    &self.options.register_with_taints,
+                    kept,
+                )
+                .await;
                 if kind == RuntimeKind::Cri {
                     return containers.cri_node(&runtime_dir, &assigned, network).await;
                 }
