@@ -98,6 +98,7 @@ impl ApiServer {
             gate,
             registry,
             authorizer,
+            encryption: encrypted.as_ref().map(|layer| layer.encryption.clone()),
             metrics: Metrics::new(config.certificate_ends),
             kubelets: KubeletClient::new(config.kubelet_client_tls),
             token_keys,
@@ -147,6 +148,11 @@ impl ApiServer {
     pub fn router(&self) -> Router {
         let state = self.state.clone();
         Router::new().fallback(move |request: Request<Body>| handle(state.clone(), request))
+    }
+
+    /// The chain of authorizers that decides on requests.
+    pub fn authorizer(&self) -> &dyn crate::Authorizer {
+        &*self.state.authorizer
     }
 
     /// Serves these resources from now on, and no others; discovery and OpenAPI follow.

@@ -8,6 +8,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::chain::{Authorizer, Gate};
+use crate::encryption::Encryption;
 use crate::logs::KubeletClient;
 use crate::metrics::Metrics;
 use crate::registry::Registry;
@@ -16,6 +17,7 @@ pub struct State {
     pub registry: Arc<Registry>,
     pub gate: Gate,
     pub authorizer: Arc<dyn Authorizer>,
+    pub encryption: Option<Arc<Encryption>>,
     pub metrics: Metrics,
     pub kubelets: KubeletClient,
     /// Keys of service-account tokens.

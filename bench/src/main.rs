@@ -7,6 +7,7 @@
 mod api;
 mod cluster;
 mod dns;
+mod flood;
 mod kubernetes;
 mod kv;
 mod objects;
@@ -52,6 +53,8 @@ enum Command {
     All,
     /// Comparison of the API with a stock kube-apiserver on etcd
     Api(kubernetes::Options),
+    /// Flow control: one user's latency, alone and while another floods the API
+    Flood(flood::Options),
     /// Rows of the store's benchmark against any running etcd v3 endpoint
     Store(kv::Options),
     /// Comparison of the store with a real etcd, one after the other on the same disk: figures and
@@ -98,6 +101,7 @@ async fn run(binary: &Path, command: Command) -> anyhow::Result<()> {
             objects::run(&binary, &objects::Options::default()).await
         }
         Command::Api(options) => kubernetes::run(&existing(binary)?, &options).await,
+        Command::Flood(options) => flood::run(&existing(binary)?, &options).await,
         Command::Store(options) => kv::run(&options).await,
         Command::Compare(options) => kv::compare(binary, &options).await,
         Command::Failover(options) => kv::failover(&existing(binary)?, &options).await,

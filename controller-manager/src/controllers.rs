@@ -37,6 +37,9 @@ pub const CONTROLLERS: &[(&str, Start)] = &[
         Some(Box::pin(certificates::run_cleaner(context)))
     }),
     ("clusterrole-aggregation", |context, _| Some(Box::pin(role_aggregation::run(context)))),
+    ("bootstrap-signer", |context, config| {
+        Some(Box::pin(bootstrap_token::run_signer(context, config.root_ca.clone())))
+    }),
     ("token-cleaner", |context, _| Some(Box::pin(bootstrap_token::run(context)))),
     ("endpoints", |context, _| Some(Box::pin(endpoints::run_subsets(context)))),
     ("endpointslice", |context, _| Some(Box::pin(endpoints::run_slices(context)))),

@@ -53,6 +53,7 @@ mod token_secret;
 mod volume;
 mod write;
 
+pub use bootstrap_token::{FOLLOWS_AUTHORITY, sign_cluster_info};
 pub use certificates::{Authority, Signing};
 pub use clock::{Clock, SystemClock};
 pub use config::{Config, Timings};

@@ -12,6 +12,7 @@ mod images;
 mod kubectl;
 mod lifecycle;
 mod links;
+mod listeners;
 mod node_features;
 mod own_authority;
 mod pod_network;

@@ -1,11 +1,9 @@
-//! Permissions, token Secrets and encryption at rest, and the table of docs/security.md.
+//! Permissions, token Secrets and encryption at rest.
 
 use std::fs;
 use std::path::Path;
 
 use tests::{Cluster, Up, eventually, openssl, run};
-
-const PAGE: &str = include_str!("../../docs/security.md");
 
 const CHART: &str = "---
 {apiVersion: v1, kind: ServiceAccount, metadata: {name: app}}
@@ -27,7 +25,7 @@ metadata: {name: leases, labels: {rbac.authorization.k8s.io/aggregate-to-view: '
 rules: [{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [list]}]
 ";
 
-enum Credential {
+pub enum Credential {
     None,
     Token(String),
     /// A file with a certificate and its key.
@@ -35,23 +33,36 @@ enum Credential {
 }
 
 /// The status of a GET; a dash if the handshake is refused.
-fn status(address: &str, path: &str, credential: &Credential) -> String {
-    // Reading the system's authorities would take most of the time.
-    let mut command = openssl(&["s_client", "-quiet", "-no-CAfile", "-connect", address]);
-    let mut request = format!("GET {path} HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n");
-    match credential {
-        Credential::None => {}
-        Credential::Token(token) => request += &format!("Authorization: Bearer {token}\r\n"),
-        Credential::Certificate(file) => _ = command.args(["-cert", file]),
-    }
-    run(&mut command, &(request + "\r\n")).stdout.split(' ').nth(1).unwrap_or("–").to_owned()
+pub fn status(address: &str, path: &str, credential: &Credential) -> String {
+    statuses(address, &[&format!("GET {path}")], credential).remove(0)
 }
 
-fn address(cluster: &Cluster, listener: &str) -> String {
+/// The same for many requests, each a method and a path, on one connection.
+pub fn statuses(address: &str, requests: &[&str], credential: &Credential) -> Vec<String> {
+    // Reading the system's authorities would take most of the time.
+    let mut command = openssl(&["s_client", "-quiet", "-no-CAfile", "-connect", address]);
+    let mut headers = format!("Host: {address}\r\n");
+    match credential {
+        Credential::None => {}
+        Credential::Token(token) => headers += &format!("Authorization: Bearer {token}\r\n"),
+        Credential::Certificate(file) => _ = command.args(["-cert", file]),
+    }
+    let heads: Vec<String> = requests.iter().map(|request| format!("{request} HTTP/1.1\r\n{headers}")).collect();
+    let answers = run(&mut command, &(heads.join("\r\n") + "Connection: close\r\n\r\n")).stdout;
+    let codes = answers.split("HTTP/1.1 ").skip(1).filter_map(|answer| answer.get(..3)?.parse::<u16>().ok());
+    let codes: Vec<String> = codes.map(|code| code.to_string()).collect();
+    if codes.is_empty() {
+        return vec!["–".to_owned(); requests.len()];
+    }
+    assert_eq!(codes.len(), requests.len(), "no answer to {:?}", requests.get(codes.len()));
+    codes
+}
+
+pub fn address(cluster: &Cluster, listener: &str) -> String {
     cluster.addresses()[listener].as_str().expect("a URL").replace("https://", "")
 }
 
-fn certificate(cluster: &Cluster, authority: &str, subject: &str) -> Credential {
+pub fn certificate(cluster: &Cluster, authority: &str, subject: &str) -> Credential {
     let request = format!(
         "req -x509 -config /dev/null -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - \
          -addext extendedKeyUsage=clientAuth -CA {authority}.crt -CAkey {authority}.key -subj {subject}"
@@ -85,37 +96,6 @@ fn an_account_works_within_its_role_until_it_is_deleted() {
     cluster.kubectl(&["delete", "serviceaccount/app"]).ok();
     eventually("no Secret", || cluster.field(&["secrets"], "{.items}") == "[]");
     assert!(!cluster.log().contains("was refused"), "{}", cluster.log());
-}
-
-#[test]
-fn every_listener_answers_as_the_page_says() {
-    let cluster = Up::hollow().start();
-    let port = cluster.field(&["nodes"], "{.items[0].status.daemonEndpoints.kubeletEndpoint.Port}");
-    let token = cluster.kubectl(&["create", "token", "default"]).ok();
-    let credentials = [
-        Credential::None,
-        Credential::Token("wrong".to_owned()),
-        certificate(&cluster, "front-proxy-ca", "/O=system:masters/CN=admin"),
-        Credential::Token(token.trim().to_owned()),
-        certificate(&cluster, "ca", "/CN=jane"),
-        certificate(&cluster, "ca", "/O=system:nodes/CN=system:node:other"),
-        certificate(&cluster, "ca", "/O=system:masters/CN=admin"),
-        certificate(&cluster, "etcd/ca", "/CN=client"),
-    ];
-    let api = "/readyz /apis /openid/v1/jwks /metrics /api/v1/nodes /api/v1/pods /api/v1/secrets";
-    let mut table = String::new();
-    for (listener, address, paths) in [
-        ("API", address(&cluster, "apiserver"), api),
-        ("kubelet", format!("127.0.0.1:{port}"), "/healthz /pods"),
-        ("store, clients", address(&cluster, "client"), "/version /metrics"),
-        ("store, peers", address(&cluster, "peer"), "/version"),
-    ] {
-        for path in paths.split(' ') {
-            let codes = credentials.each_ref().map(|credential| status(&address, path, credential));
-            table += &format!("| {listener} | `{path}` | {} |\n", codes.join(" | "));
-        }
-    }
-    assert!(PAGE.contains(&table), "docs/security.md should have these rows:\n{table}");
 }
 
 fn occurs_in(directory: &Path, text: &str) -> bool {

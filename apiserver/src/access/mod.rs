@@ -7,6 +7,7 @@ pub(crate) mod file;
 pub(crate) mod followed;
 pub(crate) mod kubeconfig;
 pub(crate) mod reviewer;
+pub(crate) mod webhook_users;
 
 pub use crate::audit::{Audit, LogFile, Rotation};
 pub use crate::authn::{

@@ -1,11 +1,12 @@
 //! Names and order of the admission plug-ins, and the choice among them.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use api::Status;
 
 use super::{
-    Lister, Operation, Request, always_pull_images, certificate_approval, certificate_signing,
+    Lister, Operation, Request, Settings, always_pull_images, certificate_approval, certificate_signing,
     certificate_subject, default_ingress_class, default_toleration_seconds, deny_external_ips,
     device_admin_access, limit_ranger, mountable_secrets, namespace_lifecycle, node_restriction,
     pod_resize, pod_security, pod_topology_labels, priority, runtime_class, service_account,
@@ -95,15 +96,16 @@ fn names() -> BTreeSet<&'static str> {
     MUTATING.iter().chain(VALIDATING).map(|(name, _)| *name).chain(ASYNCHRONOUS).collect()
 }
 
-/// The enabled plug-ins.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The enabled plug-ins, and their settings.
+#[derive(Clone)]
 pub struct Plugins {
     disabled: Vec<&'static str>,
+    pub(crate) settings: Arc<Settings>,
 }
 
 impl Default for Plugins {
     fn default() -> Self {
-        Self { disabled: OFF_BY_DEFAULT.to_vec() }
+        Self { disabled: OFF_BY_DEFAULT.to_vec(), settings: Arc::default() }
     }
 }
 
@@ -129,6 +131,10 @@ impl Plugins {
         }
         plugins.disabled.extend(disable.iter().filter_map(|name| known.get(name.as_str())));
         Ok(plugins)
+    }
+
+    pub fn with(self, settings: Settings) -> Self {
+        Self { settings: Arc::new(settings), ..self }
     }
 
     pub(crate) fn has(&self, name: &str) -> bool {

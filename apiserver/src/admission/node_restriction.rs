@@ -3,9 +3,10 @@
 //! What a kubelet may read is decided by authorization.
 
 use api::Status;
-use api::resource::fields::{at, entry, has, map, same_at, text};
+use api::resource::fields::{at, entry, has, same_at, text};
 use serde_json::Value;
 
+use super::node_labels::{drop_reserved, reserved_changes};
 use super::{Lister, Operation, Request, node_objects, node_tokens};
 
 const USER_PREFIX: &str = "system:node:";
@@ -15,8 +16,6 @@ pub(super) const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
 /// The Node authorizer lets a node read the claims that these name.
 const CLAIM_STATUSES: [&str; 2] =
     ["status.resourceClaimStatuses", "status.extendedResourceClaimStatus"];
-/// Prefix of labels that only administrators may set on a node.
-const RESTRICTED_LABELS: &str = "node-restriction.kubernetes.io";
 
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
     if !request.identity.is_in(GROUP) {
@@ -30,6 +29,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
         }
     };
     let verdict = if request.is_any("", "nodes") {
+        drop_reserved_labels(request, node, lister);
         admit_node(request, node, lister)
     } else if request.is_any("", "pods") {
         admit_pod(request, node, lister)
@@ -63,10 +63,10 @@ fn admit_node(request: &Request<'_>, node: &str, lister: &dyn Lister) -> Result<
     if at(new, "spec.taints") != at(old, "spec.taints") {
         return Err(format!("node {node:?} is not allowed to modify taints"));
     }
-    let changed = restricted_changes(new, old);
+    let changed = reserved_changes(new, old);
     if !changed.is_empty() {
         return Err(format!(
-            "node {node:?} is not allowed to modify labels: {}",
+            "is not allowed to modify labels: {}",
             changed.join(", ")
         ));
     }
@@ -76,7 +76,7 @@ fn admit_node(request: &Request<'_>, node: &str, lister: &dyn Lister) -> Result<
 /// A kubelet registers at every start, and may then repeat the labels that its node has.
 fn admit_registration(new: &Value, node: &str, lister: &dyn Lister) -> Result<(), String> {
     let known = lister.get("", "nodes", "", node).unwrap_or_default();
-    let mut added = restricted_changes(new, &known);
+    let mut added = reserved_changes(new, &known);
     added.retain(|key| entry(new, "metadata.labels", key).is_some());
     if added.is_empty() {
         return Ok(());
@@ -84,21 +84,17 @@ fn admit_registration(new: &Value, node: &str, lister: &dyn Lister) -> Result<()
     Err(format!("node {node:?} is not allowed to set the following labels: {}", added.join(", ")))
 }
 
-/// Restricted labels that differ between `new` and `old`.
-fn restricted_changes<'a>(new: &'a Value, old: &'a Value) -> Vec<&'a str> {
-    let labels = |object: &'a Value| map(object, "metadata.labels").into_iter().flatten();
-    let mut changed: Vec<&str> = labels(new)
-        .chain(labels(old))
-        .map(|(key, _)| key.as_str())
-        .filter(|key| {
-            let domain = key.split('/').next().unwrap_or_default();
-            domain == RESTRICTED_LABELS || domain.ends_with(".node-restriction.kubernetes.io")
-        })
-        .filter(|key| entry(new, "metadata.labels", key) != entry(old, "metadata.labels", key))
-        .collect();
-    changed.sort_unstable();
-    changed.dedup();
-    changed
+fn drop_reserved_labels(request: &mut Request<'_>, node: &str, lister: &dyn Lister) {
+    let Some(new) = request.object.as_deref_mut() else { return };
+    let dropped = match request.old {
+        Some(old) => drop_reserved(new, old),
+        None => drop_reserved(new, &lister.get("", "nodes", "", node).unwrap_or_default()),
+    };
+    if !dropped.is_empty() {
+        let warning = format!("a kubelet cannot set {}; use `kubectl label node {node}`", dropped.join(", "));
+        tracing::warn!("{warning}");
+        request.warnings.push(warning);
+    }
 }
 
 fn admit_pod(request: &Request<'_>, node: &str, lister: &dyn Lister) -> Result<(), String> {
@@ -219,7 +215,7 @@ mod tests {
         assert_eq!(update(node("n", json!({"a": "b"}))), "admitted");
         assert_eq!(
             update(node("n", json!({"node-restriction.kubernetes.io/x": "y"}))),
-            "403 nodes \"n\" is forbidden: node \"n\" is not allowed to modify labels: \
+            "403 nodes \"n\" is forbidden: is not allowed to modify labels: \
              node-restriction.kubernetes.io/x"
         );
         let mut tainted = node("n", json!({}));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use api::Status;
 use api::resource::fields::{at, items, text};
-use api::resource::pod_security::{Level, Policy, show, violations};
+use api::resource::pod_security::{Level, show, violations};
 use serde_json::Value;
 
 use super::{Lister, Operation, Request};
@@ -47,7 +47,12 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
         return Ok(()); // The namespace plug-in has refused this.
     };
     let Some(pod) = at(object, path) else { return Ok(()) };
-    let policy = Policy::of(&namespace);
+    let (settings, class) = (&request.settings.pod_security, text(pod, "spec.runtimeClassName"));
+    if let Some(reason) = settings.exemptions.reason(request.namespace, &request.identity.user, class) {
+        annotate("pod-security.kubernetes.io/exempt", reason);
+        return Ok(());
+    }
+    let policy = settings.defaults.in_namespace(&namespace);
     let found = violations(policy.audit, pod);
     if !found.is_empty() {
         let note = format!("would violate PodSecurity \"{}\": {}", policy.audit, show(&found));
@@ -76,13 +81,18 @@ fn existing_violations(request: &Request<'_>, lister: &dyn Lister) -> Vec<String
     let (Some(new), Some(old)) = (request.object.as_deref(), request.old) else {
         return Vec::new();
     };
-    let (new, old) = (Policy::of(new).enforce, Policy::of(old).enforce);
+    let settings = &request.settings.pod_security;
+    let [new, old] = [new, old].map(|namespace| settings.defaults.in_namespace(namespace).enforce);
     let is_relaxed = new.level == Level::Privileged
         || old.level == Level::Restricted && new.version == old.version;
     if new == old || is_relaxed {
         return Vec::new();
     }
-    let mut pods = lister.list_in("pods", request.name);
+    if settings.exemptions.reason(request.name, "", "").is_some() {
+        return vec![format!("namespace {:?} is exempt from Pod Security, and its policy is ignored", request.name)];
+    }
+    let is_checked = |pod: &Value| settings.exemptions.reason("", "", text(pod, "spec.runtimeClassName")).is_none();
+    let mut pods = lister.list_in("pods", request.name).filter(is_checked);
     let mut by_reasons = BTreeMap::<String, Vec<String>>::new();
     for pod in pods.by_ref().take(MAX_EXISTING_PODS) {
         let reasons: Vec<String> =

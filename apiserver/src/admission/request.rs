@@ -7,6 +7,7 @@ use api::status::Target;
 use api::{Identity, Status};
 use serde_json::Value;
 
+use super::Settings;
 use crate::chain::{Attributes, Authorizer, Path, ResourcePath};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +44,7 @@ pub struct Request<'a> {
     pub identity: &'a Identity,
     /// Checks further permissions of the identity.
     pub authorizer: &'a dyn Authorizer,
+    pub settings: &'a Settings,
     /// True if nothing will be stored. Plug-ins with side effects must then omit them; those here
     /// have none.
     pub dry_run: bool,

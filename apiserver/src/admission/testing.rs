@@ -142,6 +142,7 @@ impl Case {
             name: self.name,
             identity: &self.identity,
             authorizer: &FixedRoles,
+            settings: &self.plugins.settings,
             dry_run: false,
             object: self.object.as_mut(),
             old: self.old.as_ref(),

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::cipher::Cipher;
 use super::keys::{Keys, MARK, Provider};
+use super::kms::Kms;
 use crate::access::file::{CONFIGURATION, document, each, require, typed};
 
 const KIND: &str = "EncryptionConfiguration";
@@ -94,10 +95,10 @@ fn providers(entry: &Value) -> Result<Vec<Provider>, String> {
         "aescbc" => Cipher::AesCbc,
         "aesgcm" => Cipher::AesGcm,
         "secretbox" => Cipher::Secretbox,
-        "kms" => return Err("kms: not supported yet; use secretbox, aesgcm or aescbc".to_owned()),
+        "kms" => return Ok(vec![Provider::Kms(Box::new(Kms::parse(&entry[kind])?))]),
         _ => {
             return Err(
-                "*: exactly one of identity, secretbox, aesgcm and aescbc is expected".to_owned()
+                "*: exactly one of identity, kms, secretbox, aesgcm and aescbc is expected".to_owned()
             );
         }
     };

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::cipher::Cipher;
 use super::configuration::parse;
+use super::kms::{Error, Kms};
 use crate::access::FileError;
 use crate::access::followed::Followed;
 
@@ -15,6 +16,7 @@ pub const MARK: &str = "k8s:enc:";
 
 pub enum Provider {
     Identity,
+    Kms(Box<Kms>),
     /// `prefix` is `k8s:enc:<cipher>:v1:<name>:`.
     Key {
         prefix: String,
@@ -24,19 +26,30 @@ pub enum Provider {
 }
 
 impl Provider {
-    pub fn seal(&self, place: &[u8], plain: &Bytes) -> Bytes {
-        let Self::Key { prefix, cipher, key } = self else { return plain.clone() };
-        let sealed = cipher.seal(key, place, plain).expect("the key was tried when it was read");
-        [prefix.as_bytes(), &sealed].concat().into()
+    async fn seal(&self, place: &[u8], plain: &Bytes) -> Result<Bytes, Error> {
+        Ok(match self {
+            Self::Identity => plain.clone(),
+            Self::Kms(kms) => kms.seal(place, plain).await?.into(),
+            Self::Key { prefix, cipher, key } => {
+                let sealed = cipher.seal(key, place, plain).expect("the key was tried when it was read");
+                [prefix.as_bytes(), &sealed].concat().into()
+            }
+        })
     }
 
-    pub fn open(&self, place: &[u8], stored: &Bytes) -> Option<Bytes> {
-        match self {
+    async fn open(&self, place: &[u8], stored: &Bytes) -> Result<Option<Bytes>, Error> {
+        Ok(match self {
             Self::Identity => (!stored.starts_with(MARK.as_bytes())).then(|| stored.clone()),
+            Self::Kms(kms) => kms.open(place, stored).await?.map(Bytes::from),
             Self::Key { prefix, cipher, key } => {
-                cipher.open(key, place, stored.strip_prefix(prefix.as_bytes())?).map(Bytes::from)
+                let sealed = stored.strip_prefix(prefix.as_bytes());
+                sealed.and_then(|sealed| cipher.open(key, place, sealed)).map(Bytes::from)
             }
-        }
+        })
+    }
+
+    pub fn kms(&self) -> Option<&Kms> {
+        if let Self::Kms(kms) = self { Some(kms) } else { None }
     }
 }
 
@@ -49,6 +62,25 @@ impl Keys {
         let is_below = |prefix: &String| key.starts_with(prefix.as_bytes());
         let entries = self.0.iter().filter(move |(prefixes, _)| prefixes.iter().any(is_below));
         entries.flat_map(|(_, providers)| providers)
+    }
+
+    pub fn plugins(&self) -> Vec<&Kms> {
+        self.0.iter().flat_map(|(_, providers)| providers).filter_map(Provider::kms).collect()
+    }
+
+    /// The clear text, and the position of the provider that reads it. A plug-in's failure counts only if
+    /// no other provider does.
+    pub async fn open(&self, key: &[u8], place: &[u8], stored: &Bytes) -> Result<Option<(usize, Bytes)>, Error> {
+        let providers: Vec<&Provider> = self.providers(key).collect();
+        let mut outcome = Ok(None);
+        for (position, provider) in providers.into_iter().enumerate() {
+            match provider.open(place, stored).await {
+                Ok(Some(plain)) => return Ok(Some((position, plain))),
+                Ok(None) => {}
+                Err(error) => outcome = Err(error),
+            }
+        }
+        outcome
     }
 }
 
@@ -82,24 +114,34 @@ impl Encryption {
         [self.etcd_prefix.as_bytes(), key.strip_prefix(b"/registry").unwrap_or(key)].concat()
     }
 
-    pub(super) fn seal(&self, key: &[u8], value: &mut Bytes) {
-        if let Some(provider) = self.keys().providers(key).next() {
-            *value = provider.seal(&self.place(key), value);
-        }
+    /// The result of the last probes; `None` without KMS plug-ins.
+    pub(crate) fn kms_health(&self) -> Option<Result<(), String>> {
+        let keys = self.keys();
+        let plugins = keys.plugins();
+        let failure = plugins.iter().find_map(|kms| kms.failure());
+        (!plugins.is_empty()).then(|| failure.map_or(Ok(()), |error| Err(error.to_string())))
+    }
+
+    pub(super) async fn seal(&self, key: &[u8], value: &mut Bytes) -> Result<(), Error> {
+        let keys = self.keys();
+        let Some(provider) = keys.providers(key).next() else { return Ok(()) };
+        *value = provider.seal(&self.place(key), value).await?;
+        Ok(())
     }
 
     /// A value that no provider reads stays unreadable, and clear text becomes so if `identity` is not
     /// among them.
-    pub(super) fn open(&self, key: &[u8], value: &mut Bytes) {
+    pub(super) async fn open(&self, key: &[u8], value: &mut Bytes) -> Result<(), Error> {
         let keys = self.keys();
         if value.is_empty() || keys.providers(key).next().is_none() {
-            return;
+            return Ok(());
         }
         let place = self.place(key);
-        match keys.providers(key).find_map(|provider| provider.open(&place, value)) {
-            Some(plain) => *value = plain,
+        match keys.open(key, &place, value).await? {
+            Some((_, plain)) => *value = plain,
             None if value.starts_with(MARK.as_bytes()) => {}
             None => *value = format!("{MARK}identity").into(),
         }
+        Ok(())
     }
 }

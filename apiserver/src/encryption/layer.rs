@@ -16,7 +16,7 @@ use super::Encryption;
 #[derive(Clone)]
 pub struct Encrypted {
     pub(super) store: Arc<dyn Store>,
-    pub(super) encryption: Arc<Encryption>,
+    pub(crate) encryption: Arc<Encryption>,
 }
 
 impl Encrypted {
@@ -24,32 +24,48 @@ impl Encrypted {
         Self { store, encryption: Arc::new(encryption) }
     }
 
-    fn open(&self, kvs: &mut [KeyValue]) {
-        kvs.iter_mut().for_each(|kv| self.encryption.open(&kv.key, &mut kv.value));
+    async fn open(&self, kvs: &mut [KeyValue]) -> Result<(), Error> {
+        for kv in kvs {
+            self.encryption.open(&kv.key, &mut kv.value).await?;
+        }
+        Ok(())
     }
 
-    fn seal_txn(&self, txn: &mut Txn) {
+    async fn seal_txn(&self, txn: &mut Txn) -> Result<(), Error> {
         for op in txn.success.iter_mut().chain(&mut txn.failure) {
             match op {
-                RequestOp::Put(put) => self.encryption.seal(&put.key, &mut put.value),
-                RequestOp::Txn(txn) => self.seal_txn(txn),
+                RequestOp::Put(put) => self.encryption.seal(&put.key, &mut put.value).await?,
+                RequestOp::Txn(txn) => Box::pin(self.seal_txn(txn)).await?,
                 RequestOp::Range(_) | RequestOp::DeleteRange(_) => {}
             }
         }
+        Ok(())
     }
 
-    fn open_txn(&self, txn: &mut TxnResponse) {
+    async fn open_txn(&self, txn: &mut TxnResponse) -> Result<(), Error> {
         for op in &mut txn.responses {
             match op {
-                ResponseOp::Range(range) => self.open(&mut range.kvs),
-                ResponseOp::Put(put) => self.open(put.prev_kv.as_mut_slice()),
-                ResponseOp::DeleteRange(deleted) => self.open(&mut deleted.prev_kvs),
-                ResponseOp::Txn(txn) => self.open_txn(txn),
+                ResponseOp::Range(range) => self.open(&mut range.kvs).await?,
+                ResponseOp::Put(put) => self.open(put.prev_kv.as_mut_slice()).await?,
+                ResponseOp::DeleteRange(deleted) => self.open(&mut deleted.prev_kvs).await?,
+                ResponseOp::Txn(txn) => Box::pin(self.open_txn(txn)).await?,
             }
         }
+        Ok(())
     }
 
-    /// Ends with the store's watch, or with its receiver.
+    async fn open_item(&self, item: &mut WatchItem) -> Result<(), Error> {
+        let WatchItem::Events { events, .. } = item else { return Ok(()) };
+        for event in Arc::make_mut(events) {
+            for kv in event.prev_kv.iter_mut().chain([&mut event.kv]) {
+                self.open(std::slice::from_mut(Arc::make_mut(kv))).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends with the store's watch, or with its receiver. So it does when a KMS plug-in fails: the caches
+    /// then ask for the same change again, instead of losing the object.
     async fn forward(self, mut watcher: Watcher, sender: mpsc::Sender<WatchItem>) {
         loop {
             let item = tokio::select! {
@@ -57,12 +73,9 @@ impl Encrypted {
                 () = sender.closed() => None,
             };
             let Some(mut item) = item else { return };
-            if let WatchItem::Events { events, .. } = &mut item {
-                for event in Arc::make_mut(events) {
-                    for kv in event.prev_kv.iter_mut().chain([&mut event.kv]) {
-                        self.open(std::slice::from_mut(Arc::make_mut(kv)));
-                    }
-                }
+            if let Err(error) = self.open_item(&mut item).await {
+                tracing::warn!(%error, "a change cannot be decrypted yet");
+                return;
             }
             if sender.send(item).await.is_err() {
                 return;
@@ -75,21 +88,21 @@ impl Encrypted {
 impl Store for Encrypted {
     async fn range(&self, request: RangeRequest) -> Result<RangeResponse, Error> {
         let mut response = self.store.range(request).await?;
-        self.open(&mut response.kvs);
+        self.open(&mut response.kvs).await?;
         Ok(response)
     }
 
     async fn txn(&self, mut txn: Txn) -> Result<TxnResponse, Error> {
-        self.seal_txn(&mut txn);
+        self.seal_txn(&mut txn).await?;
         let mut response = self.store.txn(txn).await?;
-        self.open_txn(&mut response);
+        self.open_txn(&mut response).await?;
         Ok(response)
     }
 
     async fn put(&self, mut request: PutRequest) -> Result<PutResponse, Error> {
-        self.encryption.seal(&request.key, &mut request.value);
+        self.encryption.seal(&request.key, &mut request.value).await?;
         let mut response = self.store.put(request).await?;
-        self.open(response.prev_kv.as_mut_slice());
+        self.open(response.prev_kv.as_mut_slice()).await?;
         Ok(response)
     }
 
@@ -98,7 +111,7 @@ impl Store for Encrypted {
         request: DeleteRangeRequest,
     ) -> Result<DeleteRangeResponse, Error> {
         let mut response = self.store.delete_range(request).await?;
-        self.open(&mut response.prev_kvs);
+        self.open(&mut response.prev_kvs).await?;
         Ok(response)
     }
 

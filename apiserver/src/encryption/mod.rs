@@ -4,6 +4,7 @@
 mod cipher;
 mod configuration;
 mod keys;
+mod kms;
 mod layer;
 mod rewrite;
 

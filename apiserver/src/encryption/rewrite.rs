@@ -4,19 +4,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use store::{
     Compare, CompareResult, CompareTarget, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp,
     Store, Txn,
 };
 
 use super::Encrypted;
-use super::keys::{Keys, MARK};
+use super::keys::{Keys, MARK, Provider};
+use super::kms::{self, Kms};
 use crate::registry::Registry;
 
 /// Values that are read, and rewritten, at a time.
 const PAGE: i64 = 64;
-/// Interval of retries, and of checks of a file that is reloaded.
+/// Interval of retries, of probes of KMS plug-ins, and of checks of a file that is reloaded.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 
 /// A key in the store whose value no provider reads, and the provider that wrote it. A server that went
@@ -42,26 +43,28 @@ pub async fn find_undecryptable(registry: &Registry) -> Option<(String, String)>
 impl Encrypted {
     /// Rewrites at the start, and after each change of the keys.
     pub async fn keep_current(self) {
-        let mut done: Option<Arc<Keys>> = None;
+        let mut done = None;
         loop {
             let keys = self.encryption.keys();
-            if !done.as_ref().is_some_and(|done| Arc::ptr_eq(done, &keys)) {
-                match self.rewrite(&keys).await {
-                    Ok(rewritten) => {
-                        tracing::info!(
-                            rewritten,
-                            "all objects are stored with their first encryption provider"
-                        );
-                        done = Some(keys);
-                    }
-                    Err(error) => tracing::warn!(%error, "objects with a former key remain"),
-                }
-            }
-            if done.is_some() && !self.encryption.reloads {
-                return;
+            match self.update(&keys, &mut done).await {
+                Ok(()) if !self.encryption.reloads && keys.plugins().is_empty() => return,
+                Ok(()) => {}
+                Err(error) => tracing::warn!(%error, "objects with a former key may remain"),
             }
             tokio::time::sleep(CHECK_EVERY).await;
         }
+    }
+
+    /// `done` has the keys of the last rewrite, with the key IDs of their plug-ins.
+    async fn update(&self, keys: &Arc<Keys>, done: &mut Option<(Arc<Keys>, Vec<String>)>) -> Result<(), RewriteError> {
+        let probes: Vec<_> = keys.plugins().into_iter().map(Kms::probe).collect();
+        let ids = join_all(probes).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+        if !done.as_ref().is_some_and(|done| Arc::ptr_eq(&done.0, keys) && done.1 == ids) {
+            let rewritten = self.rewrite(keys).await?;
+            tracing::info!(rewritten, "all objects are stored with their first encryption provider");
+            *done = Some((keys.clone(), ids));
+        }
+        Ok(())
     }
 
     async fn rewrite(&self, keys: &Keys) -> Result<usize, RewriteError> {
@@ -82,7 +85,7 @@ impl Encrypted {
             let page = self.store.range(request).await?;
             let mut writes = Vec::new();
             for kv in &page.kvs {
-                writes.extend(self.plan(keys, kv)?.map(|txn| self.txn(txn)));
+                writes.extend(self.plan(keys, kv).await?.map(|txn| self.txn(txn)));
             }
             rewritten += try_join_all(writes).await?.len();
             match page.kvs.last() {
@@ -93,10 +96,9 @@ impl Encrypted {
     }
 
     /// The write of a value with a former key. If it has changed meanwhile, it has the new key.
-    fn plan(&self, keys: &Keys, kv: &KeyValue) -> Result<Option<Txn>, RewriteError> {
+    async fn plan(&self, keys: &Keys, kv: &KeyValue) -> Result<Option<Txn>, RewriteError> {
         let place = self.encryption.place(&kv.key);
-        let (position, value) = (keys.providers(&kv.key).enumerate())
-            .find_map(|(position, provider)| Some((position, provider.open(&place, &kv.value)?)))
+        let (position, value) = keys.open(&kv.key, &place, &kv.value).await?
             .ok_or_else(|| RewriteError::NoKey(String::from_utf8_lossy(&kv.key).into_owned()))?;
         let unchanged = Compare {
             range: KeyRange::single(kv.key.clone()),
@@ -110,7 +112,8 @@ impl Encrypted {
             success: vec![RequestOp::Put(put)],
             failure: Vec::new(),
         };
-        Ok((position > 0).then_some(txn))
+        let kms = keys.providers(&kv.key).next().and_then(Provider::kms);
+        Ok((position > 0 || kms.is_some_and(|kms| kms.is_stale(&kv.value))).then_some(txn))
     }
 }
 
@@ -118,6 +121,8 @@ impl Encrypted {
 enum RewriteError {
     #[error(transparent)]
     Store(#[from] store::Error),
+    #[error(transparent)]
+    Kms(#[from] kms::Error),
     #[error("no provider reads {0}; put its key back into the configuration")]
     NoKey(String),
 }

@@ -50,6 +50,11 @@ pub struct Tls {
 
 /// Client configuration for a `caBundle` field (base64). An empty one means the system's authorities.
 pub fn trusting_bundle(ca_bundle: &str) -> Result<ClientConfig, Error> {
+    trusting_bundle_as(ca_bundle, None)
+}
+
+/// The same with a client certificate.
+pub fn trusting_bundle_as(ca_bundle: &str, pair: Option<&certs::Pair>) -> Result<ClientConfig, Error> {
     let pem = STANDARD.decode(ca_bundle).map_err(|_| Error::Bundle)?;
     let pem = String::from_utf8_lossy(&pem);
     let trust = match &*pem {
@@ -57,7 +62,7 @@ pub fn trusting_bundle(ca_bundle: &str) -> Result<ClientConfig, Error> {
         pem if pem.contains("BEGIN CERTIFICATE") => ServerTrust::Pem(pem),
         _ => return Err(Error::Bundle),
     };
-    client_config_trusting(trust, None).map_err(|_| Error::Bundle)
+    client_config_trusting(trust, pair).map_err(|_| Error::Bundle)
 }
 
 impl Destination {

@@ -10,4 +10,4 @@ pub use connection::{Destination, Tls, set_dialer, trusting_bundle};
 pub use error::Error;
 pub use relay::relay;
 pub use service::ServicePort;
-pub use webhook::Webhook;
+pub use webhook::{Credentials, Webhook};

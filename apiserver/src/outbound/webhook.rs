@@ -12,7 +12,9 @@ use hyper::client::conn::http1::SendRequest;
 use rustls::ClientConfig;
 use serde_json::Value;
 
+use super::connection::trusting_bundle_as;
 use super::{Destination, Error, ServicePort, Tls, trusting_bundle};
+use crate::access::webhook_users::WebhookUsers;
 use crate::registry::Registry;
 
 /// Idle connections kept per webhook.
@@ -21,6 +23,11 @@ const MAX_IDLE: usize = 32;
 const MAX_RESPONSE_BYTES: usize = 256 << 20;
 /// Length of a failed response that is quoted in the error.
 const MAX_QUOTED_BYTES: usize = 1024;
+
+pub struct Credentials {
+    pub pair: Option<certs::Pair>,
+    pub token: Option<String>,
+}
 
 pub struct Webhook {
     url: Uri,
@@ -52,6 +59,17 @@ impl Webhook {
         let path = text_or(reference, "path", "/");
         let url = format!("https://{}:{}{path}", service.server_name(), service.port);
         Ok(Self { service: Some(service), ..Self::at_url(&url, tls, None)? })
+    }
+
+    /// The same, as the user for its host if there is one.
+    pub fn authenticated(config: &Value, users: &WebhookUsers) -> Result<Self, Error> {
+        let mut webhook = Self::from_client_config(config)?;
+        let (host, port) = (webhook.url.host().unwrap_or_default(), webhook.url.port_u16().unwrap_or(443));
+        if let Some(Credentials { pair, token }) = users.find(host, port) {
+            webhook.tls = Arc::new(trusting_bundle_as(text(config, "caBundle"), pair.as_ref())?);
+            webhook.token.clone_from(token);
+        }
+        Ok(webhook)
     }
 
     /// Posts `body` and returns that of a successful response. `registry` resolves a Service; a webhook

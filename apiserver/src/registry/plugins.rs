@@ -15,7 +15,7 @@ use super::{Kind, Served};
 pub use crate::admission::Operation;
 pub use crate::admission::dynamic::Write;
 use crate::admission::dynamic::{Attempt, Configuration, GROUP, Reinvocation, check_access};
-use crate::admission::{Lister, Phase, Plugins, Request};
+use crate::admission::{Lister, Phase, Plugins, Request, Settings};
 use crate::authz::MASTERS;
 use crate::cache::Entry;
 
@@ -54,6 +54,10 @@ impl Scope<'_> {
 }
 
 impl Registry {
+    pub fn admission_settings(&self) -> &Settings {
+        &self.admission.plugins.settings
+    }
+
     /// Both phases, for a request without validation between them.
     pub async fn admit(
         &self,
@@ -149,6 +153,7 @@ impl Registry {
             name: &name,
             identity: scope.identity,
             authorizer: &*self.authorizer,
+            settings: self.admission_settings(),
             dry_run: scope.options.dry_run,
             object,
             old,

@@ -42,7 +42,6 @@ const FIXED: &[Fixed] = &[
 ];
 
 const AUDIT: &str = "the delivery of audit events cannot be tuned";
-const ADMISSION: &str = "the admission plug-ins cannot be configured yet";
 const ACCOUNTS: &str = "it cannot be chosen yet for service-account tokens";
 const TRACING: &str = "there are no traces yet";
 const METRICS: &str = "the metrics cannot be chosen";
@@ -50,7 +49,6 @@ const NOTHING: &str = "there is nothing that it could change yet";
 
 /// Flags that are refused, by name or, with a hyphen at the end, by prefix.
 const REFUSED: &[(&str, &str)] = &[
-    ("admission-control-config-file", ADMISSION),
     ("allow-metric-labels", METRICS),
     ("allow-metric-labels-manifest", METRICS),
     ("audit-log-batch-", AUDIT),

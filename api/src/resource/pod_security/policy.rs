@@ -6,15 +6,16 @@ use serde_json::Value;
 
 use crate::resource::fields::entry;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
+    #[default]
     Privileged,
     Baseline,
     Restricted,
 }
 
 impl Level {
-    fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         match text {
             "privileged" => Some(Self::Privileged),
             "baseline" => Some(Self::Baseline),
@@ -25,7 +26,7 @@ impl Level {
 }
 
 /// A level as it is in a minor version of Kubernetes; without one, the latest.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Standard {
     pub level: Level,
     pub version: Option<u32>,
@@ -46,7 +47,7 @@ impl fmt::Display for Standard {
 }
 
 /// Standards by what their violation leads to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Policy {
     /// The pod is refused.
     pub enforce: Standard,
@@ -57,39 +58,28 @@ pub struct Policy {
 }
 
 impl Policy {
-    /// The policy of a namespace. A level that cannot be read counts as the strictest where it is
-    /// enforced, and as the mildest where it is warned of.
-    pub fn of(namespace: &Value) -> Self {
+    /// These defaults with the labels of a namespace. A level that cannot be read counts as the strictest
+    /// where it is enforced, and as the mildest where it is warned of.
+    pub fn in_namespace(self, namespace: &Value) -> Self {
         let label = |name: &str| {
             entry(namespace, "metadata.labels", &format!("pod-security.kubernetes.io/{name}"))
         };
-        let level = |mode: &str, otherwise: Level| {
-            let text = label(mode)?;
-            Some(Level::parse(text).unwrap_or(otherwise))
+        let standard = |mode: &str, default: Standard, unreadable: Level| Standard {
+            level: label(mode).map_or(default.level, |text| Level::parse(text).unwrap_or(unreadable)),
+            version: label(&format!("{mode}-version"))
+                .map_or(default.version, |text| text.strip_prefix("v1.")?.parse().ok()),
         };
-        let version = |mode: &str| -> Option<u32> {
-            label(&format!("{mode}-version"))?.strip_prefix("v1.")?.parse().ok()
-        };
-        let enforce = Standard {
-            level: level("enforce", Level::Restricted).unwrap_or(Level::Privileged),
-            version: version("enforce"),
-        };
-        let mut warn = Standard {
-            level: level("warn", Level::Privileged).unwrap_or(Level::Privileged),
-            version: version("warn"),
-        };
+        let enforce = standard("enforce", self.enforce, Level::Restricted);
+        let mut warn = standard("warn", self.warn, Level::Privileged);
         // What would be refused as a pod is warned of in templates.
         let is_readable = label("enforce").is_some_and(|text| Level::parse(text).is_some());
-        if label("warn").is_none() && is_readable {
+        if label("warn").is_none() && is_readable && enforce.level > warn.level {
             warn.level = enforce.level;
             if label("warn-version").is_none() {
                 warn.version = enforce.version;
             }
         }
-        let audit = Standard {
-            level: level("audit", Level::Privileged).unwrap_or(Level::Privileged),
-            version: version("audit"),
-        };
+        let audit = standard("audit", self.audit, Level::Privileged);
         Self { enforce, warn, audit }
     }
 }
@@ -107,7 +97,7 @@ mod tests {
                 (format!("pod-security.kubernetes.io/{name}"), Value::from(*value))
             });
             let labels: serde_json::Map<String, Value> = labels.collect();
-            let Policy { enforce, warn, .. } = Policy::of(&json!({"metadata": {"labels": labels}}));
+            let Policy { enforce, warn, .. } = Policy::default().in_namespace(&json!({"metadata": {"labels": labels}}));
             format!("{enforce} {warn}")
         };
         for (labels, wanted) in [

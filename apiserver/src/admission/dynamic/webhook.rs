@@ -1,6 +1,6 @@
 //! Calls of admission webhooks: mutating ones in turn, validating ones at once.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use api::Status;
@@ -35,7 +35,8 @@ struct Webhook {
     name: String,
     matcher: Matcher,
     expressions: Expressions,
-    client: Result<outbound::Webhook, outbound::Error>,
+    client_config: Value,
+    client: OnceLock<Result<outbound::Webhook, outbound::Error>>,
     review_version: &'static str,
     timeout: Duration,
     fails_open: bool,
@@ -58,7 +59,8 @@ impl Compile for Webhooks {
                 name: text(webhook, "name").to_owned(),
                 matcher: Matcher::of_webhook(webhook),
                 expressions: Expressions::compile(webhook, Environment::stored()),
-                client: outbound::Webhook::from_client_config(&webhook["clientConfig"]),
+                client_config: webhook["clientConfig"].clone(),
+client: OnceLock::new(),
                 review_version: version.unwrap_or(V1),
                 timeout: Duration::from_secs(seconds),
                 fails_open: text(webhook, "failurePolicy") == "Ignore",
@@ -77,7 +79,12 @@ impl Webhook {
         view: &View<'_>,
         phase: Phase,
     ) -> Result<Response, CallError> {
-        let client = self.client.as_ref().map_err(|error| CallError::Client(error.to_string()))?;
+        let users = match phase {
+            Phase::Mutating => &registry.admission_settings().mutating_users,
+            Phase::Validating => &registry.admission_settings().validating_users,
+        };
+        let client = self.client.get_or_init(|| outbound::Webhook::authenticated(&self.client_config, users));
+        let client = client.as_ref().map_err(|error| CallError::Client(error.to_string()))?;
         let uid = registry.sources.uid();
         let mut review = json!({"kind": "AdmissionReview", "apiVersion": self.review_version,
             "request": view.request});

@@ -75,11 +75,8 @@ fn validate_requirement(requirement: &Value, path: &str) -> Vec<FieldError> {
             let detail = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'";
             errors.push(FieldError::forbidden(field, detail));
         }
-        ("In" | "NotIn" | "Exists" | "DoesNotExist", _) => {}
-        (other, _) => {
-            let detail = "not a valid selector operator";
-            errors.push(FieldError::invalid(format!("{path}.operator"), other, detail));
-        }
+        // A newer client may know more operators; the review ignores those.
+        _ => {}
     }
     errors
 }
@@ -177,7 +174,7 @@ mod tests {
         assert!(check(json!({})).contains("requirements or rawSelector is required"));
         assert!(check(key("In", &[])).contains("must be specified when"));
         assert!(check(key("Exists", &["b"])).contains("may not be specified when"));
-        assert!(check(key("Near", &[])).contains("not a valid selector operator"));
+        assert_eq!(check(key("Near", &[])), "[]");
         let mut twice = key("Exists", &[]);
         twice["rawSelector"] = json!("a=b");
         assert!(check(twice).contains("may not specified at the same time as requirements"));

@@ -1,0 +1,130 @@
+//! The file of `--admission-control-config-file`.
+
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::pod_security_settings::PodSecuritySettings;
+use crate::access::FileError;
+use crate::access::file::{self, CONFIGURATION, document, each, require, typed};
+use crate::access::webhook_users::WebhookUsers;
+
+#[derive(Default)]
+pub struct Settings {
+    pub(crate) pod_security: PodSecuritySettings,
+    pub(crate) mutating_users: WebhookUsers,
+    pub(crate) validating_users: WebhookUsers,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct File {
+    #[serde(default)]
+    plugins: Vec<Entry>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Entry {
+    name: String,
+    path: Option<PathBuf>,
+    configuration: Option<Value>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+struct WebhookFile {
+    kube_config_file: PathBuf,
+}
+
+impl Settings {
+    pub fn read(path: &Path) -> Result<Self, FileError> {
+        file::read(path, |text| Self::parse(text, path.parent().unwrap_or(Path::new("."))))
+    }
+
+    pub(super) fn parse(text: &str, directory: &Path) -> Result<Self, String> {
+        let File { plugins } = typed(document(text, CONFIGURATION, "AdmissionConfiguration")?)?;
+        let (mut settings, mut seen) = (Self::default(), Vec::new());
+        each("plugins", plugins, |Entry { name, path, configuration }| {
+            require(!seen.contains(&name), &format!("name: {name} is given twice"))?;
+            seen.push(name.clone());
+            let mut take = |text: &str| settings.take(&name, text, directory);
+            match (configuration, path) {
+                (Some(inline), _) => take(&inline.to_string()).map_err(|error| format!("configuration: {error}")),
+                (None, Some(path)) => file::read(&directory.join(path), take).map_err(|error| format!("path: {error}")),
+                (None, None) => Err("configuration: this or path is needed".to_owned()),
+            }
+        })?;
+        Ok(settings)
+    }
+
+    fn take(&mut self, plugin: &str, text: &str, directory: &Path) -> Result<(), String> {
+        let users = || {
+            let file: WebhookFile = typed(document(text, CONFIGURATION, "WebhookAdmissionConfiguration")?)?;
+            WebhookUsers::read(&directory.join(file.kube_config_file)).map_err(|error| error.to_string())
+        };
+        match plugin {
+            "PodSecurity" => self.pod_security = PodSecuritySettings::parse(text)?,
+            "MutatingAdmissionWebhook" => self.mutating_users = users()?,
+            "ValidatingAdmissionWebhook" => self.validating_users = users()?,
+            _ => {
+                return Err(format!(
+                    "{plugin} cannot be configured, only PodSecurity, MutatingAdmissionWebhook and \
+                     ValidatingAdmissionWebhook; remove the entry"
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::Identity;
+    use serde_json::json;
+
+    use super::super::Plugins;
+    use super::super::testing::{Case, World};
+    use super::*;
+
+    const FILE: &str = "
+apiVersion: apiserver.config.k8s.io/v1
+kind: AdmissionConfiguration
+plugins:
+- name: PodSecurity
+  configuration:
+    apiVersion: pod-security.admission.config.k8s.io/v1
+    kind: PodSecurityConfiguration
+    defaults: {enforce: baseline, enforce-version: v1.30}
+    exemptions: {usernames: [root], namespaces: [system], runtimeClasses: [vm]}
+";
+
+    #[test]
+    fn defaults_hold_for_all_but_the_exempt() {
+        for (namespace, user, outcome) in
+            [("default", "jane", "\"baseline:v1.30\""), ("default", "root", "admitted"), ("system", "jane", "admitted")]
+        {
+            let world = World::default().namespace(namespace, "Active").account(namespace, "default");
+            let plugins = Plugins::default().with(Settings::parse(FILE, Path::new("")).unwrap());
+            let case = Case::new("", "pods").plugins(plugins).namespace(namespace).by(Identity::new(user, &[]));
+            let found = case.object(json!({"spec": {"hostPID": true}})).outcome(&world);
+            assert!(found.contains(outcome), "{namespace} {user}: {found}");
+        }
+    }
+
+    #[test]
+    fn errors_name_the_field() {
+        for (old, new, part) in [
+            ("baseline", "strict", "defaults.enforce:"),
+            ("v1.30", "v2", "defaults.enforce-version:"),
+            ("enforce:", "enforced:", "defaults.enforced:"),
+            ("usernames", "users", "exemptions.users"),
+            ("[vm]", "['']", "exemptions:"),
+            ("name: PodSecurity", "name: EventRateLimit", "plugins[0].configuration: EventRateLimit"),
+        ] {
+            let error = Settings::parse(&FILE.replace(old, new), Path::new("")).err().expect(new);
+            assert!(error.contains(part), "{error}");
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! The content of `cluster-info`: a kubeconfig, and a signature of it by each token. A machine that has
+//! only a token recognizes its cluster by that.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use aws_lc_rs::hmac;
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Secret;
+use serde_json::json;
+
+use super::plan::deletion_time;
+use crate::objects::Light;
+
+/// Annotation of a `cluster-info` whose authority is replaced when the cluster's rolls over.
+pub const FOLLOWS_AUTHORITY: &str = "coracle.dev/follows-authority";
+const PREFIX: &str = "jws-kubeconfig-";
+
+/// The key and value of a token's signature: a JWS without its payload.
+pub fn sign_cluster_info(kubeconfig: &str, id: &str, secret: &str) -> (String, String) {
+    let header = URL_SAFE_NO_PAD.encode(json!({"alg": "HS256", "kid": id}).to_string());
+    let signed = format!("{header}.{}", URL_SAFE_NO_PAD.encode(kubeconfig));
+    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), signed.as_bytes());
+    (format!("{PREFIX}{id}"), format!("{header}..{}", URL_SAFE_NO_PAD.encode(tag)))
+}
+
+/// The data that the ConfigMap should have.
+pub fn plan(mut data: BTreeMap<String, String>, authority: Option<&str>, tokens: &[Arc<Secret>], now: Timestamp) -> BTreeMap<String, String> {
+    let Some(mut kubeconfig) = data.remove("kubeconfig") else { return data };
+    let mut words = kubeconfig.split_whitespace().skip_while(|word| *word != "certificate-authority-data:");
+    if let Some((old, new)) = words.nth(1).zip(authority) {
+        kubeconfig = kubeconfig.replace(old, &STANDARD.encode(new));
+    }
+    data.retain(|key, _| !key.starts_with(PREFIX));
+    let live = tokens.iter().filter(|token| deletion_time(token).is_none_or(|end| now < end));
+    data.extend(live.filter_map(|token| signature(&kubeconfig, token)));
+    data.insert("kubeconfig".to_owned(), kubeconfig);
+    data
+}
+
+fn signature(kubeconfig: &str, token: &Secret) -> Option<(String, String)> {
+    let field = |key: &str| str::from_utf8(&token.data.as_ref()?.get(key)?.0).ok();
+    let (id, secret) = (field("token-id")?, field("token-secret")?);
+    let signs = field("usage-bootstrap-signing")? == "true" && token.name().strip_prefix("bootstrap-token-")? == id;
+    signs.then(|| sign_cluster_info(kubeconfig, id, secret))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn token(id: &str, signs: &str, expiration: &str) -> Arc<Secret> {
+        let data = [("token-id", id), ("token-secret", "s"), ("usage-bootstrap-signing", signs), ("expiration", expiration)];
+        let data = BTreeMap::from(data.map(|(key, value)| (key, STANDARD.encode(value))));
+        serde_json::from_value(json!({"metadata": {"name": format!("bootstrap-token-{id}")}, "data": data})).unwrap()
+    }
+
+    #[test]
+    fn live_signing_tokens_sign_the_current_authority() {
+        let (past, future) = ("1960-01-01T00:00:00Z", "2000-01-01T00:00:00Z");
+        let tokens = [token("a", "true", future), token("b", "false", future), token("c", "true", past)];
+        let data = json!({"kubeconfig": "certificate-authority-data: b2xk", "jws-kubeconfig-gone": ""});
+        let data = plan(serde_json::from_value(data).unwrap(), Some("new"), &tokens, Timestamp::UNIX_EPOCH);
+        // Signed with Python's hmac.
+        let signature = "eyJhbGciOiJIUzI1NiIsImtpZCI6ImEifQ..lNVVcGxOioTykk1JYL6CLraBwDfn8ZQGR47pUoMpUIE";
+        assert_eq!(json!(data), json!({"kubeconfig": "certificate-authority-data: bmV3", "jws-kubeconfig-a": signature}));
+    }
+}
