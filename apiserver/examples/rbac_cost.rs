@@ -23,16 +23,20 @@ const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 async fn main() -> Result<(), Failure> {
     let count: usize = std::env::args().nth(1).map_or(Ok(10_000), |text| text.parse())?;
     let store = store::Embedded::open(store::Config::default()).await?;
-    let server = ApiServer::new(Config::new(store, "10.96.0.0/16".parse()?, "192.0.2.1:6443".parse()?)).await?;
+    let server =
+        ApiServer::new(Config::new(store, "10.96.0.0/16".parse()?, "192.0.2.1:6443".parse()?))
+            .await?;
     for number in 0..NAMESPACES {
-        create(&server, "/api/v1/namespaces", json!({"metadata": {"name": format!("n{number}")}})).await?;
+        create(&server, "/api/v1/namespaces", json!({"metadata": {"name": format!("n{number}")}}))
+            .await?;
     }
     let mut users = Vec::new();
     for batch in Vec::from_iter(0..count).chunks(NAMESPACES) {
         users.extend(try_join_all(batch.iter().map(|number| grant(&server, *number))).await?);
     }
     // A write waits until the caches have all earlier ones.
-    create(&server, "/api/v1/namespaces/n0/configmaps", json!({"metadata": {"name": "last"}})).await?;
+    create(&server, "/api/v1/namespaces/n0/configmaps", json!({"metadata": {"name": "last"}}))
+        .await?;
     for (outcome, verb) in [("allowed", "get"), ("refused", "delete")] {
         let mut rounds = [(); ROUNDS].map(|()| {
             let started = Instant::now();
@@ -43,7 +47,10 @@ async fn main() -> Result<(), Failure> {
             started.elapsed().as_nanos() / count.max(1) as u128
         });
         rounds.sort_unstable();
-        println!("{count} bindings, {outcome}: {} ns a check (median of {ROUNDS} rounds)", rounds[ROUNDS / 2]);
+        println!(
+            "{count} bindings, {outcome}: {} ns a check (median of {ROUNDS} rounds)",
+            rounds[ROUNDS / 2]
+        );
     }
     Ok(())
 }
@@ -56,7 +63,8 @@ async fn grant(server: &ApiServer, number: usize) -> Result<(Identity, Path), Fa
         _ => ("Role", format!("{RBAC}/namespaces/{namespace}/role")),
     };
     let rules = json!([{"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "get"]}]);
-    create(server, &format!("{base}s"), json!({"metadata": {"name": name}, "rules": rules})).await?;
+    create(server, &format!("{base}s"), json!({"metadata": {"name": name}, "rules": rules}))
+        .await?;
     let binding = json!({"metadata": {"name": name}, "roleRef": {"kind": kind, "name": name},
         "subjects": [{"kind": "User", "name": name}]});
     create(server, &format!("{base}bindings"), binding).await?;

@@ -38,7 +38,9 @@ pub async fn run(binary: &Path, options: &Options) -> anyhow::Result<()> {
     let (host, time) = (cluster.apiserver()?, Duration::from_secs(options.seconds));
     fill(Client::connect(&host, api::tls(&cluster)?).await?).await?;
     let (quiet, loud) = (user(&cluster, "quiet")?, user(&cluster, "loud")?);
-    println!("| both users | p99 alone | p99 in the flood | ratio | flood served/s | flood refused/s |");
+    println!(
+        "| both users | p99 alone | p99 in the flood | ratio | flood served/s | flood refused/s |"
+    );
     println!("|---|---|---|---|---|---|");
     for (name, method) in [("list 100 KiB", "GET"), ("create 1 KiB", "POST")] {
         let alone = p99(host.clone(), quiet.clone(), method, time).await?;
@@ -46,10 +48,12 @@ pub async fn run(binary: &Path, options: &Options) -> anyhow::Result<()> {
         for _ in 0..options.clients {
             clients.push(Client::connect(&host, loud.clone()).await?);
         }
-        let floods: JoinSet<_> = clients.into_iter().map(|client| flood(client, method, time)).collect();
+        let floods: JoinSet<_> =
+            clients.into_iter().map(|client| flood(client, method, time)).collect();
         let flooded = p99(host.clone(), quiet.clone(), method, time).await?;
         let counts = floods.join_all().await.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
-        let [served, refused] = [0, 1].map(|at| counts.iter().map(|count| count[at]).sum::<u64>() / options.seconds);
+        let [served, refused] =
+            [0, 1].map(|at| counts.iter().map(|count| count[at]).sum::<u64>() / options.seconds);
         let ratio = flooded.div_duration_f64(alone);
         println!("| {name} | {alone:.2?} | {flooded:.2?} | {ratio:.1} | {served} | {refused} |");
     }
@@ -74,7 +78,9 @@ fn body(method: &str) -> Bytes {
 
 /// An ordinary user: administrators are exempt from flow control.
 fn user(cluster: &Cluster, name: &str) -> anyhow::Result<Arc<ClientConfig>> {
-    let ca = certs::ClusterPki::ensure(&cluster.data_dir().join("pki"), &certs::HostNames::default())?.ca;
+    let ca =
+        certs::ClusterPki::ensure(&cluster.data_dir().join("pki"), &certs::HostNames::default())?
+            .ca;
     Ok(certs::client_config(ca.roots_pem(), Some(&ca.issue_client(name, &["users"])?))?)
 }
 
@@ -92,7 +98,12 @@ async fn flood(mut client: Client, method: &str, time: Duration) -> anyhow::Resu
 }
 
 /// Measures on a thread of its own, so that the flood's tasks in this process do not count.
-async fn p99(host: String, tls: Arc<ClientConfig>, method: &'static str, time: Duration) -> anyhow::Result<Duration> {
+async fn p99(
+    host: String,
+    tls: Arc<ClientConfig>,
+    method: &'static str,
+    time: Duration,
+) -> anyhow::Result<Duration> {
     let measure = async move {
         let mut client = Client::connect(&host, tls).await?;
         let (started, body, mut latencies) = (Instant::now(), body(method), Vec::new());
@@ -106,6 +117,7 @@ async fn p99(host: String, tls: Arc<ClientConfig>, method: &'static str, time: D
         latencies.sort_unstable();
         Ok(latencies[latencies.len() * 99 / 100])
     };
-    let run = || tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(measure);
+    let run =
+        || tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(measure);
     tokio::task::spawn_blocking(run).await?
 }

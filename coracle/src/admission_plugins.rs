@@ -21,8 +21,11 @@ pub struct AdmissionPlugins {
 
 impl AdmissionPlugins {
     pub fn chosen(&self) -> Result<Plugins, Usage> {
-        let settings = self.admission_control_config_file.as_deref().map(Settings::read).transpose();
-        let settings = settings.map_err(|error| Usage(format!("--admission-control-config-file: {:#}", anyhow::Error::from(error))))?;
+        let settings =
+            self.admission_control_config_file.as_deref().map(Settings::read).transpose();
+        let settings = settings.map_err(|error| {
+            Usage(format!("--admission-control-config-file: {:#}", anyhow::Error::from(error)))
+        })?;
         Plugins::choose(&self.enable_admission_plugins, &self.disable_admission_plugins)
             .map(|plugins| plugins.with(settings.unwrap_or_default()))
             .map_err(|error| Usage(error.to_string()))

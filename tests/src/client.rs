@@ -76,11 +76,12 @@ pub fn run(command: &mut Command, input: &str) -> Answer {
         }
         hangs
     });
-    // Taken, so that it is closed. A program that does not read its input is no error.
-    if let Some(mut stdin) = child.stdin.take() {
-        let _ = stdin.write_all(input.as_bytes());
-    }
-    let output = child.wait_with_output().expect("a child that was spawned can be waited for");
+    let stdin = child.stdin.take();
+    let output = std::thread::scope(|scope| {
+        // Beside the reading, since either pipe may fill. A program that does not read is no error.
+        scope.spawn(move || stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));
+        child.wait_with_output().expect("a child that was spawned can be waited for")
+    });
     drop(ended);
     let answer = Answer::of(output);
     let hung = watchdog.join().expect("the watchdog does not panic");

@@ -75,7 +75,8 @@ fn resource_route(base: &str, resource: &Value, verb: &str) -> Route {
         "deletecollection" => ("DELETE", ""),
         _ => panic!("{name} has the unknown verb {verb}"),
     };
-    let path = if name.contains('/') { name.replace('/', "/x/") } else { format!("{name}{object}") };
+    let path =
+        if name.contains('/') { name.replace('/', "/x/") } else { format!("{name}{object}") };
     let request = format!("{method} {base}{scope}/{path}?{QUERY}&watch={}", verb == "watch");
     Route { name, verb: verb.to_owned(), request }
 }
@@ -92,10 +93,25 @@ fn routes_in(source: &str, before: &str, prefix: &str) -> Vec<Route> {
 fn expired_certificate(cluster: &Cluster) -> Credential {
     let credential = certificate(cluster, "ca", "/O=system:masters/CN=expired");
     let Credential::Certificate(file) = &credential else { unreachable!() };
-    let mut sign = openssl(&["x509", "-days", "0", "-CA", "ca.crt", "-CAkey", "ca.key", "-set_serial", "1", "-in", file]);
+    let mut sign = openssl(&[
+        "x509",
+        "-days",
+        "0",
+        "-CA",
+        "ca.crt",
+        "-CAkey",
+        "ca.key",
+        "-set_serial",
+        "1",
+        "-in",
+        file,
+    ]);
     let expired = run(sign.current_dir(cluster.data_dir.join("pki")), "").ok();
-    fs::write(file, expired + &run(&mut openssl(&["pkey", "-in", file]), "").ok()).expect("written");
-    eventually("its expiry", || status(&address(cluster, "apiserver"), "/api", &credential) != "200");
+    fs::write(file, expired + &run(&mut openssl(&["pkey", "-in", file]), "").ok())
+        .expect("written");
+    eventually("its expiry", || {
+        status(&address(cluster, "apiserver"), "/api", &credential) != "200"
+    });
     credential
 }
 
@@ -104,7 +120,10 @@ fn clients(cluster: &Cluster) -> Vec<(&'static str, Vec<Credential>)> {
     let token = |text: &str| Credential::Token(text.trim().to_owned());
     let of_pod = |cluster: &Cluster| token(&cluster.kubectl(&["create", "token", "default"]).ok());
     let bootstrap = |ttl| {
-        token(&run(coracle().args(["token", "create", ttl, "--data-dir"]).arg(&cluster.data_dir), "").ok())
+        token(
+            &run(coracle().args(["token", "create", ttl, "--data-dir"]).arg(&cluster.data_dir), "")
+                .ok(),
+        )
     };
     let signed = |authority, subject| certificate(cluster, authority, subject);
     let masters = "/O=system:masters/CN=admin";
@@ -122,7 +141,12 @@ fn clients(cluster: &Cluster) -> Vec<(&'static str, Vec<Credential>)> {
 }
 
 /// One row for each pattern of answers. The most frequent one is last, without a list.
-fn rows(listener: &str, address: &str, routes: &[Route], clients: &[(&str, Vec<Credential>)]) -> String {
+fn rows(
+    listener: &str,
+    address: &str,
+    routes: &[Route],
+    clients: &[(&str, Vec<Credential>)],
+) -> String {
     let requests: Vec<&str> = routes.iter().map(|route| route.request.as_str()).collect();
     let mut patterns = vec![String::new(); routes.len()];
     for (name, credentials) in clients {
@@ -136,13 +160,18 @@ fn rows(listener: &str, address: &str, routes: &[Route], clients: &[(&str, Vec<C
         }
     }
     let mut groups = BTreeMap::<&str, Vec<&Route>>::new();
-    patterns.iter().zip(routes).for_each(|(pattern, route)| groups.entry(pattern).or_default().push(route));
+    patterns
+        .iter()
+        .zip(routes)
+        .for_each(|(pattern, route)| groups.entry(pattern).or_default().push(route));
     let usual = *groups.iter().max_by_key(|(_, routes)| routes.len()).expect("a route").0;
     groups.remove(usual);
     let listed = groups.iter().rev().map(|(pattern, routes)| (summary(routes), *pattern));
     let rest = if groups.is_empty() { "all" } else { "all others" };
     let rows = listed.chain([(rest.to_owned(), usual)]);
-    rows.map(|(routes, pattern)| format!("| {listener} | {routes} |{pattern}\n")).collect::<Vec<_>>().concat()
+    rows.map(|(routes, pattern)| format!("| {listener} | {routes} |{pattern}\n"))
+        .collect::<Vec<_>>()
+        .concat()
 }
 
 /// `*get, list* nodes, services; *create* events`.
@@ -167,7 +196,11 @@ fn every_route_answers_as_the_page_says() {
     let tricks = TRICKS.map(|path| status(&api, path, &Credential::None));
     assert_eq!(tricks, ["403"; TRICKS.len()]);
     let names: Vec<&str> = clients.iter().map(|(name, _)| *name).collect();
-    let mut table = format!("| listener | routes | {} |\n|{}\n", names.join(" | "), "---|".repeat(names.len() + 2));
+    let mut table = format!(
+        "| listener | routes | {} |\n|{}\n",
+        names.join(" | "),
+        "---|".repeat(names.len() + 2)
+    );
     let store = routes_in(STORE_ROUTES, "    (\"", "/v3/");
     for (listener, address, routes) in [
         ("API", api, &api_routes(&cluster)),
@@ -178,9 +211,13 @@ fn every_route_answers_as_the_page_says() {
         table += &rows(listener, &address, routes, &clients);
     }
     let page = fs::read_to_string(PAGE).expect("the page");
-    let written = page.split("\n\n").find(|block| block.starts_with("| listener |")).expect("the table");
+    let written =
+        page.split("\n\n").find(|block| block.starts_with("| listener |")).expect("the table");
     if std::env::var_os("UPDATE_DOCS").is_some() {
         fs::write(PAGE, page.replace(written, table.trim_end())).expect("written");
     }
-    assert!(written == table.trim_end(), "permissions have changed; UPDATE_DOCS=1 writes this:\n{table}");
+    assert!(
+        written == table.trim_end(),
+        "permissions have changed; UPDATE_DOCS=1 writes this:\n{table}"
+    );
 }

@@ -47,9 +47,13 @@ pub fn statuses(address: &str, requests: &[&str], credential: &Credential) -> Ve
         Credential::Token(token) => headers += &format!("Authorization: Bearer {token}\r\n"),
         Credential::Certificate(file) => _ = command.args(["-cert", file]),
     }
-    let heads: Vec<String> = requests.iter().map(|request| format!("{request} HTTP/1.1\r\n{headers}")).collect();
+    let heads: Vec<String> =
+        requests.iter().map(|request| format!("{request} HTTP/1.1\r\n{headers}")).collect();
     let answers = run(&mut command, &(heads.join("\r\n") + "Connection: close\r\n\r\n")).stdout;
-    let codes = answers.split("HTTP/1.1 ").skip(1).filter_map(|answer| answer.get(..3)?.parse::<u16>().ok());
+    let codes = answers
+        .split("HTTP/1.1 ")
+        .skip(1)
+        .filter_map(|answer| answer.get(..3)?.parse::<u16>().ok());
     let codes: Vec<String> = codes.map(|code| code.to_string()).collect();
     if codes.is_empty() {
         return vec!["–".to_owned(); requests.len()];

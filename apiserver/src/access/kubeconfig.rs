@@ -44,20 +44,36 @@ pub fn credentials(user: User, directory: &Path) -> Result<Credentials, String> 
     require(user.username.is_none(), "username is not supported")?;
     require(user.exec.is_none(), "exec is not supported")?;
     require(user.auth_provider.is_none(), "auth-provider is not supported")?;
-    let certificate = content(directory, "client-certificate-data", user.client_certificate_data, user.client_certificate)?;
+    let certificate = content(
+        directory,
+        "client-certificate-data",
+        user.client_certificate_data,
+        user.client_certificate,
+    )?;
     let key = content(directory, "client-key-data", user.client_key_data, user.client_key)?;
-    require(certificate.is_some() == key.is_some(), "client-certificate and client-key go together")?;
+    require(
+        certificate.is_some() == key.is_some(),
+        "client-certificate and client-key go together",
+    )?;
     let pair = certificate.zip(key).map(|(certificate, key)| Pair { certificate, key });
     // An unusable pair fails the start, not the first call.
-    client_config_trusting(ServerTrust::Anyone, pair.as_ref()).map_err(|error| error.to_string())?;
+    client_config_trusting(ServerTrust::Anyone, pair.as_ref())
+        .map_err(|error| error.to_string())?;
     let token = content(directory, "tokenFile", None, user.token_file)?.or(user.token);
     Ok(Credentials { pair, token: token.map(|token| token.trim().to_owned()) })
 }
 
-fn content(directory: &Path, field: &str, data: Option<String>, file: Option<String>) -> Result<Option<String>, String> {
+fn content(
+    directory: &Path,
+    field: &str,
+    data: Option<String>,
+    file: Option<String>,
+) -> Result<Option<String>, String> {
     match (data, file) {
         (Some(data), _) => decode_pem(field, &data).map(Some),
-        (None, Some(file)) => textfile::read(&directory.join(file)).map(Some).map_err(|error| error.to_string()),
+        (None, Some(file)) => {
+            textfile::read(&directory.join(file)).map(Some).map_err(|error| error.to_string())
+        }
         (None, None) => Ok(None),
     }
 }

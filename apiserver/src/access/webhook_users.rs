@@ -18,7 +18,8 @@ impl WebhookUsers {
             let config = file::yaml(source)?;
             let users = each("users", items(&config, "users").to_vec(), |entry| {
                 // serde's error would quote a misplaced token.
-                let user = serde_json::from_value(entry["user"].clone()).map_err(|_| "user: not a kubeconfig's user")?;
+                let user = serde_json::from_value(entry["user"].clone())
+                    .map_err(|_| "user: not a kubeconfig's user")?;
                 let credentials = credentials(user, path.parent().unwrap_or(Path::new(".")))?;
                 Ok((text(&entry, "name").to_owned(), credentials))
             })?;

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use api::Status;
 
 use super::{
-    Lister, Operation, Request, Settings, always_pull_images, certificate_approval, certificate_signing,
-    certificate_subject, default_ingress_class, default_toleration_seconds, deny_external_ips,
-    device_admin_access, limit_ranger, mountable_secrets, namespace_lifecycle, node_restriction,
-    pod_resize, pod_security, pod_topology_labels, priority, runtime_class, service_account,
-    storage, taint_nodes_by_condition, trust_bundle_attest,
+    Lister, Operation, Request, Settings, always_pull_images, certificate_approval,
+    certificate_signing, certificate_subject, default_ingress_class, default_toleration_seconds,
+    deny_external_ips, device_admin_access, limit_ranger, mountable_secrets, namespace_lifecycle,
+    node_restriction, pod_resize, pod_security, pod_topology_labels, priority, runtime_class,
+    service_account, storage, taint_nodes_by_condition, trust_bundle_attest,
 };
 
 type Plugin = fn(&mut Request<'_>, &dyn Lister) -> Result<(), Status>;

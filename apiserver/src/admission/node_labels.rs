@@ -37,7 +37,10 @@ fn label<'a>(node: &'a Value, key: &str) -> Option<&'a str> {
 
 /// Reserved labels that differ between `new` and `old`, sorted.
 pub fn reserved_changes(new: &Value, old: &Value) -> Vec<String> {
-    let keys = [new, old].into_iter().filter_map(|node| map(node, "metadata.labels")).flat_map(|labels| labels.keys());
+    let keys = [new, old]
+        .into_iter()
+        .filter_map(|node| map(node, "metadata.labels"))
+        .flat_map(|labels| labels.keys());
     let changed = keys.filter(|key| is_reserved(key) && label(new, key) != label(old, key));
     BTreeSet::from_iter(changed).into_iter().cloned().collect()
 }
@@ -49,7 +52,9 @@ pub fn drop_reserved(new: &mut Value, old: &Value) -> Vec<String> {
         return Vec::new();
     }
     let mut keys = reserved_changes(new, old);
-    keys.retain(|key| label(new, key).is_some() && !is_under(key, "node-restriction.kubernetes.io"));
+    keys.retain(|key| {
+        label(new, key).is_some() && !is_under(key, "node-restriction.kubernetes.io")
+    });
     for key in &keys {
         let Some(labels) = ensure(new, "metadata.labels") else { break };
         labels.remove(key);
@@ -66,7 +71,12 @@ mod tests {
 
     #[test]
     fn kubernetes_domains_are_reserved_but_for_the_kubelets() {
-        for key in ["node-role.kubernetes.io/worker", "kubernetes.io/role", "a.k8s.io/b", "xnode.kubernetes.io/a"] {
+        for key in [
+            "node-role.kubernetes.io/worker",
+            "kubernetes.io/role",
+            "a.k8s.io/b",
+            "xnode.kubernetes.io/a",
+        ] {
             assert!(is_reserved(key), "{key}");
         }
         for key in ["kubernetes.io", "kubernetes.io/os", "a.node.kubernetes.io/b", "x-k8s.io/a"] {

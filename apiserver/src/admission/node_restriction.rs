@@ -65,10 +65,7 @@ fn admit_node(request: &Request<'_>, node: &str, lister: &dyn Lister) -> Result<
     }
     let changed = reserved_changes(new, old);
     if !changed.is_empty() {
-        return Err(format!(
-            "is not allowed to modify labels: {}",
-            changed.join(", ")
-        ));
+        return Err(format!("is not allowed to modify labels: {}", changed.join(", ")));
     }
     Ok(())
 }
@@ -91,7 +88,8 @@ fn drop_reserved_labels(request: &mut Request<'_>, node: &str, lister: &dyn List
         None => drop_reserved(new, &lister.get("", "nodes", "", node).unwrap_or_default()),
     };
     if !dropped.is_empty() {
-        let warning = format!("a kubelet cannot set {}; use `kubectl label node {node}`", dropped.join(", "));
+        let warning =
+            format!("a kubelet cannot set {}; use `kubectl label node {node}`", dropped.join(", "));
         tracing::warn!("{warning}");
         request.warnings.push(warning);
     }

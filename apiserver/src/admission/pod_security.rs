@@ -48,7 +48,9 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     };
     let Some(pod) = at(object, path) else { return Ok(()) };
     let (settings, class) = (&request.settings.pod_security, text(pod, "spec.runtimeClassName"));
-    if let Some(reason) = settings.exemptions.reason(request.namespace, &request.identity.user, class) {
+    if let Some(reason) =
+        settings.exemptions.reason(request.namespace, &request.identity.user, class)
+    {
         annotate("pod-security.kubernetes.io/exempt", reason);
         return Ok(());
     }
@@ -89,9 +91,14 @@ fn existing_violations(request: &Request<'_>, lister: &dyn Lister) -> Vec<String
         return Vec::new();
     }
     if settings.exemptions.reason(request.name, "", "").is_some() {
-        return vec![format!("namespace {:?} is exempt from Pod Security, and its policy is ignored", request.name)];
+        return vec![format!(
+            "namespace {:?} is exempt from Pod Security, and its policy is ignored",
+            request.name
+        )];
     }
-    let is_checked = |pod: &Value| settings.exemptions.reason("", "", text(pod, "spec.runtimeClassName")).is_none();
+    let is_checked = |pod: &Value| {
+        settings.exemptions.reason("", "", text(pod, "spec.runtimeClassName")).is_none()
+    };
     let mut pods = lister.list_in("pods", request.name).filter(is_checked);
     let mut by_reasons = BTreeMap::<String, Vec<String>>::new();
     for pod in pods.by_ref().take(MAX_EXISTING_PODS) {

@@ -37,19 +37,23 @@ impl Exemptions {
             ("runtimeClass", &self.runtime_classes, runtime_class),
         ]
         .into_iter()
-        .find_map(|(reason, exempt, name)| exempt.iter().any(|exempt| exempt == name).then_some(reason))
+        .find_map(|(reason, exempt, name)| {
+            exempt.iter().any(|exempt| exempt == name).then_some(reason)
+        })
     }
 }
 
 impl PodSecuritySettings {
     pub fn parse(text: &str) -> Result<Self, String> {
-        let fields = document(text, "pod-security.admission.config.k8s.io", "PodSecurityConfiguration")?;
+        let fields =
+            document(text, "pod-security.admission.config.k8s.io", "PodSecurityConfiguration")?;
         let file: File = typed(fields)?;
         // An empty runtime class would exempt nearly every pod.
         require(file.exemptions.reason("", "", "").is_none(), "exemptions: a name is empty")?;
         let mut defaults = Policy::default();
         for (field, value) in file.defaults.iter().filter(|(_, value)| !value.is_empty()) {
-            set(&mut defaults, field, value).map_err(|expected| format!("defaults.{field}: {expected} is expected"))?;
+            set(&mut defaults, field, value)
+                .map_err(|expected| format!("defaults.{field}: {expected} is expected"))?;
         }
         Ok(Self { defaults, exemptions: file.exemptions })
     }

@@ -51,8 +51,11 @@ impl Settings {
             seen.push(name.clone());
             let mut take = |text: &str| settings.take(&name, text, directory);
             match (configuration, path) {
-                (Some(inline), _) => take(&inline.to_string()).map_err(|error| format!("configuration: {error}")),
-                (None, Some(path)) => file::read(&directory.join(path), take).map_err(|error| format!("path: {error}")),
+                (Some(inline), _) => {
+                    take(&inline.to_string()).map_err(|error| format!("configuration: {error}"))
+                }
+                (None, Some(path)) => file::read(&directory.join(path), take)
+                    .map_err(|error| format!("path: {error}")),
                 (None, None) => Err("configuration: this or path is needed".to_owned()),
             }
         })?;
@@ -61,8 +64,10 @@ impl Settings {
 
     fn take(&mut self, plugin: &str, text: &str, directory: &Path) -> Result<(), String> {
         let users = || {
-            let file: WebhookFile = typed(document(text, CONFIGURATION, "WebhookAdmissionConfiguration")?)?;
-            WebhookUsers::read(&directory.join(file.kube_config_file)).map_err(|error| error.to_string())
+            let file: WebhookFile =
+                typed(document(text, CONFIGURATION, "WebhookAdmissionConfiguration")?)?;
+            WebhookUsers::read(&directory.join(file.kube_config_file))
+                .map_err(|error| error.to_string())
         };
         match plugin {
             "PodSecurity" => self.pod_security = PodSecuritySettings::parse(text)?,
@@ -102,12 +107,18 @@ plugins:
 
     #[test]
     fn defaults_hold_for_all_but_the_exempt() {
-        for (namespace, user, outcome) in
-            [("default", "jane", "\"baseline:v1.30\""), ("default", "root", "admitted"), ("system", "jane", "admitted")]
-        {
-            let world = World::default().namespace(namespace, "Active").account(namespace, "default");
+        for (namespace, user, outcome) in [
+            ("default", "jane", "\"baseline:v1.30\""),
+            ("default", "root", "admitted"),
+            ("system", "jane", "admitted"),
+        ] {
+            let world =
+                World::default().namespace(namespace, "Active").account(namespace, "default");
             let plugins = Plugins::default().with(Settings::parse(FILE, Path::new("")).unwrap());
-            let case = Case::new("", "pods").plugins(plugins).namespace(namespace).by(Identity::new(user, &[]));
+            let case = Case::new("", "pods")
+                .plugins(plugins)
+                .namespace(namespace)
+                .by(Identity::new(user, &[]));
             let found = case.object(json!({"spec": {"hostPID": true}})).outcome(&world);
             assert!(found.contains(outcome), "{namespace} {user}: {found}");
         }
@@ -121,7 +132,11 @@ plugins:
             ("enforce:", "enforced:", "defaults.enforced:"),
             ("usernames", "users", "exemptions.users"),
             ("[vm]", "['']", "exemptions:"),
-            ("name: PodSecurity", "name: EventRateLimit", "plugins[0].configuration: EventRateLimit"),
+            (
+                "name: PodSecurity",
+                "name: EventRateLimit",
+                "plugins[0].configuration: EventRateLimit",
+            ),
         ] {
             let error = Settings::parse(&FILE.replace(old, new), Path::new("")).err().expect(new);
             assert!(error.contains(part), "{error}");

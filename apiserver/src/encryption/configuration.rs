@@ -98,7 +98,8 @@ fn providers(entry: &Value) -> Result<Vec<Provider>, String> {
         "kms" => return Ok(vec![Provider::Kms(Box::new(Kms::parse(&entry[kind])?))]),
         _ => {
             return Err(
-                "*: exactly one of identity, kms, secretbox, aesgcm and aescbc is expected".to_owned()
+                "*: exactly one of identity, kms, secretbox, aesgcm and aescbc is expected"
+                    .to_owned(),
             );
         }
     };

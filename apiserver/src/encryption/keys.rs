@@ -31,7 +31,8 @@ impl Provider {
             Self::Identity => plain.clone(),
             Self::Kms(kms) => kms.seal(place, plain).await?.into(),
             Self::Key { prefix, cipher, key } => {
-                let sealed = cipher.seal(key, place, plain).expect("the key was tried when it was read");
+                let sealed =
+                    cipher.seal(key, place, plain).expect("the key was tried when it was read");
                 [prefix.as_bytes(), &sealed].concat().into()
             }
         })
@@ -70,7 +71,12 @@ impl Keys {
 
     /// The clear text, and the position of the provider that reads it. A plug-in's failure counts only if
     /// no other provider does.
-    pub async fn open(&self, key: &[u8], place: &[u8], stored: &Bytes) -> Result<Option<(usize, Bytes)>, Error> {
+    pub async fn open(
+        &self,
+        key: &[u8],
+        place: &[u8],
+        stored: &Bytes,
+    ) -> Result<Option<(usize, Bytes)>, Error> {
         let providers: Vec<&Provider> = self.providers(key).collect();
         let mut outcome = Ok(None);
         for (position, provider) in providers.into_iter().enumerate() {

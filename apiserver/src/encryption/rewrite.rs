@@ -56,12 +56,19 @@ impl Encrypted {
     }
 
     /// `done` has the keys of the last rewrite, with the key IDs of their plug-ins.
-    async fn update(&self, keys: &Arc<Keys>, done: &mut Option<(Arc<Keys>, Vec<String>)>) -> Result<(), RewriteError> {
+    async fn update(
+        &self,
+        keys: &Arc<Keys>,
+        done: &mut Option<(Arc<Keys>, Vec<String>)>,
+    ) -> Result<(), RewriteError> {
         let probes: Vec<_> = keys.plugins().into_iter().map(Kms::probe).collect();
         let ids = join_all(probes).await.into_iter().collect::<Result<Vec<_>, _>>()?;
         if !done.as_ref().is_some_and(|done| Arc::ptr_eq(&done.0, keys) && done.1 == ids) {
             let rewritten = self.rewrite(keys).await?;
-            tracing::info!(rewritten, "all objects are stored with their first encryption provider");
+            tracing::info!(
+                rewritten,
+                "all objects are stored with their first encryption provider"
+            );
             *done = Some((keys.clone(), ids));
         }
         Ok(())
@@ -98,7 +105,9 @@ impl Encrypted {
     /// The write of a value with a former key. If it has changed meanwhile, it has the new key.
     async fn plan(&self, keys: &Keys, kv: &KeyValue) -> Result<Option<Txn>, RewriteError> {
         let place = self.encryption.place(&kv.key);
-        let (position, value) = keys.open(&kv.key, &place, &kv.value).await?
+        let (position, value) = keys
+            .open(&kv.key, &place, &kv.value)
+            .await?
             .ok_or_else(|| RewriteError::NoKey(String::from_utf8_lossy(&kv.key).into_owned()))?;
         let unchanged = Compare {
             range: KeyRange::single(kv.key.clone()),

@@ -48,7 +48,11 @@ async fn outcomes(state: &State, endpoint: &str) -> Vec<Outcome> {
     let mut outcomes =
         vec![ok("ping"), ok("log"), Outcome { name: "etcd", result: store(state).await }];
     // A restart does not bring a plug-in back, and loses the keys that it has handed out.
-    let kms = state.encryption.as_ref().filter(|_| endpoint != "livez").and_then(|keys| keys.kms_health());
+    let kms = state
+        .encryption
+        .as_ref()
+        .filter(|_| endpoint != "livez")
+        .and_then(|keys| keys.kms_health());
     outcomes.extend(kms.map(|result| Outcome { name: "kms-providers", result }));
     if endpoint == "readyz" {
         outcomes.push(Outcome { name: "informer-sync", result: caches(state) });

@@ -54,7 +54,10 @@ pub fn trusting_bundle(ca_bundle: &str) -> Result<ClientConfig, Error> {
 }
 
 /// The same with a client certificate.
-pub fn trusting_bundle_as(ca_bundle: &str, pair: Option<&certs::Pair>) -> Result<ClientConfig, Error> {
+pub fn trusting_bundle_as(
+    ca_bundle: &str,
+    pair: Option<&certs::Pair>,
+) -> Result<ClientConfig, Error> {
     let pem = STANDARD.decode(ca_bundle).map_err(|_| Error::Bundle)?;
     let pem = String::from_utf8_lossy(&pem);
     let trust = match &*pem {

@@ -64,7 +64,8 @@ impl Webhook {
     /// The same, as the user for its host if there is one.
     pub fn authenticated(config: &Value, users: &WebhookUsers) -> Result<Self, Error> {
         let mut webhook = Self::from_client_config(config)?;
-        let (host, port) = (webhook.url.host().unwrap_or_default(), webhook.url.port_u16().unwrap_or(443));
+        let (host, port) =
+            (webhook.url.host().unwrap_or_default(), webhook.url.port_u16().unwrap_or(443));
         if let Some(Credentials { pair, token }) = users.find(host, port) {
             webhook.tls = Arc::new(trusting_bundle_as(text(config, "caBundle"), pair.as_ref())?);
             webhook.token.clone_from(token);

@@ -27,9 +27,15 @@ pub fn sign_cluster_info(kubeconfig: &str, id: &str, secret: &str) -> (String, S
 }
 
 /// The data that the ConfigMap should have.
-pub fn plan(mut data: BTreeMap<String, String>, authority: Option<&str>, tokens: &[Arc<Secret>], now: Timestamp) -> BTreeMap<String, String> {
+pub fn plan(
+    mut data: BTreeMap<String, String>,
+    authority: Option<&str>,
+    tokens: &[Arc<Secret>],
+    now: Timestamp,
+) -> BTreeMap<String, String> {
     let Some(mut kubeconfig) = data.remove("kubeconfig") else { return data };
-    let mut words = kubeconfig.split_whitespace().skip_while(|word| *word != "certificate-authority-data:");
+    let mut words =
+        kubeconfig.split_whitespace().skip_while(|word| *word != "certificate-authority-data:");
     if let Some((old, new)) = words.nth(1).zip(authority) {
         kubeconfig = kubeconfig.replace(old, &STANDARD.encode(new));
     }
@@ -43,7 +49,8 @@ pub fn plan(mut data: BTreeMap<String, String>, authority: Option<&str>, tokens:
 fn signature(kubeconfig: &str, token: &Secret) -> Option<(String, String)> {
     let field = |key: &str| str::from_utf8(&token.data.as_ref()?.get(key)?.0).ok();
     let (id, secret) = (field("token-id")?, field("token-secret")?);
-    let signs = field("usage-bootstrap-signing")? == "true" && token.name().strip_prefix("bootstrap-token-")? == id;
+    let signs = field("usage-bootstrap-signing")? == "true"
+        && token.name().strip_prefix("bootstrap-token-")? == id;
     signs.then(|| sign_cluster_info(kubeconfig, id, secret))
 }
 
@@ -52,19 +59,38 @@ mod tests {
     use super::*;
 
     fn token(id: &str, signs: &str, expiration: &str) -> Arc<Secret> {
-        let data = [("token-id", id), ("token-secret", "s"), ("usage-bootstrap-signing", signs), ("expiration", expiration)];
+        let data = [
+            ("token-id", id),
+            ("token-secret", "s"),
+            ("usage-bootstrap-signing", signs),
+            ("expiration", expiration),
+        ];
         let data = BTreeMap::from(data.map(|(key, value)| (key, STANDARD.encode(value))));
-        serde_json::from_value(json!({"metadata": {"name": format!("bootstrap-token-{id}")}, "data": data})).unwrap()
+        serde_json::from_value(
+            json!({"metadata": {"name": format!("bootstrap-token-{id}")}, "data": data}),
+        )
+        .unwrap()
     }
 
     #[test]
     fn live_signing_tokens_sign_the_current_authority() {
         let (past, future) = ("1960-01-01T00:00:00Z", "2000-01-01T00:00:00Z");
-        let tokens = [token("a", "true", future), token("b", "false", future), token("c", "true", past)];
-        let data = json!({"kubeconfig": "certificate-authority-data: b2xk", "jws-kubeconfig-gone": ""});
-        let data = plan(serde_json::from_value(data).unwrap(), Some("new"), &tokens, Timestamp::UNIX_EPOCH);
+        let tokens =
+            [token("a", "true", future), token("b", "false", future), token("c", "true", past)];
+        let data =
+            json!({"kubeconfig": "certificate-authority-data: b2xk", "jws-kubeconfig-gone": ""});
+        let data = plan(
+            serde_json::from_value(data).unwrap(),
+            Some("new"),
+            &tokens,
+            Timestamp::UNIX_EPOCH,
+        );
         // Signed with Python's hmac.
-        let signature = "eyJhbGciOiJIUzI1NiIsImtpZCI6ImEifQ..lNVVcGxOioTykk1JYL6CLraBwDfn8ZQGR47pUoMpUIE";
-        assert_eq!(json!(data), json!({"kubeconfig": "certificate-authority-data: bmV3", "jws-kubeconfig-a": signature}));
+        let signature =
+            "eyJhbGciOiJIUzI1NiIsImtpZCI6ImEifQ..lNVVcGxOioTykk1JYL6CLraBwDfn8ZQGR47pUoMpUIE";
+        assert_eq!(
+            json!(data),
+            json!({"kubeconfig": "certificate-authority-data: bmV3", "jws-kubeconfig-a": signature})
+        );
     }
 }

@@ -19,7 +19,8 @@ const NAME: &str = "cluster-info";
 pub async fn run(context: Context, authority: Option<watch::Receiver<String>>) {
     let client = context.client("bootstrap-signer");
     let selection = Selection::fields(&format!("metadata.name={NAME}"));
-    let published = Cache::start(Api::namespaced(client.clone(), NAMESPACE), selection, context.cancel.clone());
+    let published =
+        Cache::start(Api::namespaced(client.clone(), NAMESPACE), selection, context.cancel.clone());
     let (tokens, queue) = (&context.caches.bootstrap_tokens, WorkQueue::default());
     // A new authority shows as a change of the published root certificates.
     for maps in [&published, &context.caches.root_cas] {
@@ -31,9 +32,16 @@ pub async fn run(context: Context, authority: Option<watch::Receiver<String>>) {
     context.cancel.run_until_cancelled(tokens.synced()).await;
     reconcile_all(queue, 1, context.cancel.clone(), |_| async {
         let Some(stored) = published.find(NAMESPACE, NAME) else { return Ok(()) };
-        let follows = stored.metadata.annotations.as_ref().is_some_and(|all| all.contains_key(FOLLOWS_AUTHORITY));
+        let follows = stored
+            .metadata
+            .annotations
+            .as_ref()
+            .is_some_and(|all| all.contains_key(FOLLOWS_AUTHORITY));
         let pem = authority.as_ref().filter(|_| follows).map(|pem| pem.borrow().clone());
-        let data = stored.data.clone().map(|data| plan(data, pem.as_deref(), &tokens.list(), context.clock.now()));
+        let data = stored
+            .data
+            .clone()
+            .map(|data| plan(data, pem.as_deref(), &tokens.list(), context.clock.now()));
         if data == stored.data {
             return Ok(());
         }

@@ -65,7 +65,8 @@ impl Policy {
             entry(namespace, "metadata.labels", &format!("pod-security.kubernetes.io/{name}"))
         };
         let standard = |mode: &str, default: Standard, unreadable: Level| Standard {
-            level: label(mode).map_or(default.level, |text| Level::parse(text).unwrap_or(unreadable)),
+            level: label(mode)
+                .map_or(default.level, |text| Level::parse(text).unwrap_or(unreadable)),
             version: label(&format!("{mode}-version"))
                 .map_or(default.version, |text| text.strip_prefix("v1.")?.parse().ok()),
         };
@@ -97,7 +98,8 @@ mod tests {
                 (format!("pod-security.kubernetes.io/{name}"), Value::from(*value))
             });
             let labels: serde_json::Map<String, Value> = labels.collect();
-            let Policy { enforce, warn, .. } = Policy::default().in_namespace(&json!({"metadata": {"labels": labels}}));
+            let Policy { enforce, warn, .. } =
+                Policy::default().in_namespace(&json!({"metadata": {"labels": labels}}));
             format!("{enforce} {warn}")
         };
         for (labels, wanted) in [

@@ -60,7 +60,7 @@ impl Compile for Webhooks {
                 matcher: Matcher::of_webhook(webhook),
                 expressions: Expressions::compile(webhook, Environment::stored()),
                 client_config: webhook["clientConfig"].clone(),
-client: OnceLock::new(),
+                client: OnceLock::new(),
                 review_version: version.unwrap_or(V1),
                 timeout: Duration::from_secs(seconds),
                 fails_open: text(webhook, "failurePolicy") == "Ignore",
@@ -83,7 +83,9 @@ impl Webhook {
             Phase::Mutating => &registry.admission_settings().mutating_users,
             Phase::Validating => &registry.admission_settings().validating_users,
         };
-        let client = self.client.get_or_init(|| outbound::Webhook::authenticated(&self.client_config, users));
+        let client = self
+            .client
+            .get_or_init(|| outbound::Webhook::authenticated(&self.client_config, users));
         let client = client.as_ref().map_err(|error| CallError::Client(error.to_string()))?;
         let uid = registry.sources.uid();
         let mut review = json!({"kind": "AdmissionReview", "apiVersion": self.review_version,

@@ -90,12 +90,19 @@ impl Plugin {
     /// An envelope without data.
     pub async fn encrypt(&self, seed: &Secret, wanted_key: &str) -> Result<Envelope, Error> {
         let request = Request { text: seed.to_vec(), uid: uid(), ..Request::default() };
-        let Response { text, key_id, annotations } = self.call("Encrypt", request.encode_to_vec()).await?;
+        let Response { text, key_id, annotations } =
+            self.call("Encrypt", request.encode_to_vec()).await?;
         if text.is_empty() || key_id != wanted_key {
             let reason = "it returned no cipher text by the key that its status names";
             return Err(self.error("Encrypt", reason.to_owned()));
         }
-        Ok(Envelope { data: Vec::new(), key_id, encrypted_secret: text, annotations, secret_type: SEED })
+        Ok(Envelope {
+            data: Vec::new(),
+            key_id,
+            encrypted_secret: text,
+            annotations,
+            secret_type: SEED,
+        })
     }
 
     pub async fn decrypt(&self, envelope: &Envelope) -> Result<Secret, Error> {
@@ -103,11 +110,18 @@ impl Plugin {
         let request = Request { text: encrypted_secret, uid: uid(), key_id, annotations };
         let response: Response = self.call("Decrypt", request.encode_to_vec()).await?;
         let secret = Secret::try_from(response.text);
-        secret.map_err(|text| self.error("Decrypt", format!("it returned {} bytes, not 32", text.len())))
+        secret.map_err(|text| {
+            self.error("Decrypt", format!("it returned {} bytes, not 32", text.len()))
+        })
     }
 
-    async fn call<T: Message + Default>(&self, method: &'static str, message: Vec<u8>) -> Result<T, Error> {
-        let answer = tokio::time::timeout(self.timeout, Box::pin(self.exchange(method, message))).await;
+    async fn call<T: Message + Default>(
+        &self,
+        method: &'static str,
+        message: Vec<u8>,
+    ) -> Result<T, Error> {
+        let answer =
+            tokio::time::timeout(self.timeout, Box::pin(self.exchange(method, message))).await;
         answer
             .unwrap_or_else(|_| Err(format!("no answer within {:?}", self.timeout).into()))
             .and_then(|frame| Ok(T::decode(frame.get(FRAME_HEAD..).ok_or("the answer is empty")?)?))
@@ -116,22 +130,26 @@ impl Plugin {
 
     async fn exchange(&self, method: &str, message: Vec<u8>) -> Result<Bytes, BoxError> {
         let path = self.endpoint.trim_start_matches("unix://");
-        let path = path.strip_prefix("/@").map_or_else(|| path.to_owned(), |name| format!("\0{name}"));
+        let path =
+            path.strip_prefix("/@").map_or_else(|| path.to_owned(), |name| format!("\0{name}"));
         let stream = TokioIo::new(UnixStream::connect(path).await?);
-        let (mut sender, connection) = hyper::client::conn::http2::handshake(TokioExecutor::new(), stream).await?;
+        let (mut sender, connection) =
+            hyper::client::conn::http2::handshake(TokioExecutor::new(), stream).await?;
         // Ends when the sender is dropped.
         tokio::spawn(connection);
-        let request = http::Request::post(format!("http://localhost/v2.KeyManagementService/{method}"))
-            .header("content-type", "application/grpc")
-            .header("te", "trailers")
-            .body(Body::from(frame(&message)))?;
+        let request =
+            http::Request::post(format!("http://localhost/v2.KeyManagementService/{method}"))
+                .header("content-type", "application/grpc")
+                .header("te", "trailers")
+                .body(Body::from(frame(&message)))?;
         let (head, body) = sender.send_request(request).await?.into_parts();
         let body = Body::new(Limited::new(body, MAX_RESPONSE_BYTES)).collect().await?;
         let trailers = body.trailers().unwrap_or(&head.headers);
         if trailers.get("grpc-status").is_some_and(|code| code == "0") {
             return Ok(body.to_bytes());
         }
-        let reason = trailers.get("grpc-message").map_or(&b"it gave no reason"[..], |text| text.as_bytes());
+        let reason =
+            trailers.get("grpc-message").map_or(&b"it gave no reason"[..], |text| text.as_bytes());
         Err(percent_decode(reason).decode_utf8_lossy().into_owned().into())
     }
 

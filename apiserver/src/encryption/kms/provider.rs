@@ -48,10 +48,16 @@ impl Kms {
         )?;
         for (field, value) in map(fields, "").into_iter().flatten() {
             let is_known = FIELDS.contains(&field.as_str()) && value.is_string();
-            require(is_known, &format!("kms.{field}: texts for {} are expected", FIELDS.join(", ")))?;
+            require(
+                is_known,
+                &format!("kms.{field}: texts for {} are expected", FIELDS.join(", ")),
+            )?;
         }
         let (name, endpoint) = (text(fields, "name"), text(fields, "endpoint").to_owned());
-        require(!name.is_empty() && !name.contains(':'), "kms.name: a text without a colon is needed")?;
+        require(
+            !name.is_empty() && !name.contains(':'),
+            "kms.name: a text without a colon is needed",
+        )?;
         require(endpoint.starts_with("unix:///"), "kms.endpoint: unix:///PATH is expected")?;
         let timeout = store::maintenance::go_duration(text_or(fields, "timeout", "3s"))
             .filter(|timeout| !timeout.is_zero())
@@ -76,7 +82,11 @@ impl Kms {
         let known = self.state().secrets.get(&envelope).copied();
         let secret = match known {
             Some(secret) => secret,
-            None => self.plugin.decrypt(&envelope).await.inspect(|secret| self.remember(&envelope, *secret))?,
+            None => self
+                .plugin
+                .decrypt(&envelope)
+                .await
+                .inspect(|secret| self.remember(&envelope, *secret))?,
         };
         Ok(envelope.open(&secret, place, &data))
     }

@@ -25,10 +25,14 @@ async fn answer(call: http::Request<Incoming>, key: u8) -> http::Result<http::Re
     let message = match head.uri.path().rsplit('/').next().unwrap() {
         "Encrypt" => xor(key).encode_to_vec(),
         "Decrypt" => xor(request.annotations["key.example.com"][0]).encode_to_vec(),
-        _ => StatusResponse { version: "v2".into(), healthz: "ok".into(), key_id: key.to_string() }.encode_to_vec(),
+        _ => StatusResponse { version: "v2".into(), healthz: "ok".into(), key_id: key.to_string() }
+            .encode_to_vec(),
     };
     let (code, reason) = if key == 0 { ("14", "vault%20sealed") } else { ("0", "") };
-    http::Response::builder().header("grpc-status", code).header("grpc-message", reason).body(frame(&message).into())
+    http::Response::builder()
+        .header("grpc-status", code)
+        .header("grpc-message", reason)
+        .body(frame(&message).into())
 }
 
 async fn serve(listener: UnixListener, key: Arc<AtomicU8>) {
