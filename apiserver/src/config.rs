@@ -7,13 +7,13 @@ use std::time::{Duration, SystemTime};
 
 use api::resource::Resource;
 use certs::{LiveClient, LiveTokenKeys};
-use ipnet::Ipv4Net;
 use store::Store;
 
 use crate::access::Access;
 use crate::admission::Plugins;
 use crate::clock::{SharedSources, SystemSources};
 use crate::compaction;
+use crate::kinds::service::ServiceRanges;
 
 /// Port range of Services of type NodePort, as upstream.
 pub const DEFAULT_NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
@@ -27,8 +27,8 @@ pub type CertificateEnds = Arc<dyn Fn() -> Vec<(String, SystemTime)> + Send + Sy
 pub struct Config {
     pub store: Arc<dyn Store>,
     pub access: Access,
-    /// Range of the clusterIPs; its first address is that of the Service `kubernetes`.
-    pub service_cidr: Ipv4Net,
+    /// Ranges of the clusterIPs; the first address is that of the Service `kubernetes`.
+    pub service_ranges: ServiceRanges,
     pub node_ports: RangeInclusive<u16>,
     /// Address of this apiserver in the endpoints of the Service `kubernetes`.
     pub advertise: SocketAddr,
@@ -54,11 +54,15 @@ pub struct Config {
 
 impl Config {
     /// A configuration with the built-in resources, the system's clock and upstream's node ports.
-    pub fn new(store: Arc<dyn Store>, service_cidr: Ipv4Net, advertise: SocketAddr) -> Self {
+    pub fn new(
+        store: Arc<dyn Store>,
+        service_ranges: ServiceRanges,
+        advertise: SocketAddr,
+    ) -> Self {
         Self {
             store,
             access: Access::default(),
-            service_cidr,
+            service_ranges,
             node_ports: DEFAULT_NODE_PORTS,
             advertise,
             kubelet_client_tls: None,

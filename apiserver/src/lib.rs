@@ -55,6 +55,7 @@ pub use cache::ReflectorError;
 pub use chain::{Attributes, Authorizer, Path, ResourcePath};
 pub use clock::{SharedSources, Sources, SystemSources};
 pub use config::{CertificateEnds, Config, DEFAULT_NODE_PORTS};
+pub use kinds::service::{BadRanges, ServiceRanges};
 pub use outbound::set_dialer;
 pub use server::{ApiServer, Error};
 pub use version::GIT_VERSION;

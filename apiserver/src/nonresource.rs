@@ -119,7 +119,7 @@ fn openapi_v3(
 ) -> Result<Response<Body>, Status> {
     let served = state.registry.served();
     let Some(document) = served.openapi().v3(path, accept(parts)) else {
-        return Ok(page_not_found());
+        return Ok(page_not_found().map(|_| Body::empty()));
     };
     let document = document?;
     let is_current = query.get("hash") == Some(document.hash);

@@ -61,7 +61,7 @@ impl ApiServer {
             config.store = Arc::new(encrypted.clone());
         }
         let network =
-            ServiceNetwork { cidr: config.service_cidr, node_ports: config.node_ports.clone() };
+            ServiceNetwork { ranges: config.service_ranges, node_ports: config.node_ports.clone() };
         let authorizer = Arc::new(Authorizers::default());
         let registry = Arc::new(Registry::new(
             &config.rows,
@@ -138,8 +138,17 @@ impl ApiServer {
         if let Some(audit) = &self.state.gate.audit {
             self.tasks.spawn(audit.clone().run(stopping.clone()));
         }
+        if self.state.gate.flow_control.is_some() {
+            let keep = bootstrap::keep_flow_schemas(self.state.registry.clone());
+            self.tasks.spawn(stopping.clone().run_until_cancelled_owned(keep));
+        }
         self.tasks.spawn(bootstrap::publish_authentication(self.state.clone()));
         Ok(())
+    }
+
+    /// The ranges that the cluster was founded with, if the configured ones contradict them.
+    pub fn other_service_ranges(&self) -> Option<crate::ServiceRanges> {
+        bootstrap::other_ranges(&self.state.registry)
     }
 
     /// The whole API as a service. The client is the `api::Identity` in the request's extensions;

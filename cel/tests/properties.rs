@@ -8,6 +8,10 @@ use serde_json::{Value as Json, json};
 const MAX_TEXT: u64 = 12;
 const MAX_ITEMS: u64 = 4;
 
+/// Kubernetes estimates one pass over the result of `join` and charges two. A true estimate would refuse
+/// definitions that it accepts.
+const JOIN_FACTOR: u64 = 2;
+
 /// An object with a field of each kind, with limits.
 fn schema() -> Schema {
     let text = || Schema::string_up_to(MAX_TEXT);
@@ -165,8 +169,17 @@ fn choices() -> impl Strategy<Value = Vec<u8>> {
     prop::collection::vec(any::<u8>(), 0..40)
 }
 
+#[test]
+fn join_is_charged_twice_its_estimate() {
+    let texts = Schema::list(Schema::string_up_to(50), Order::Atomic, Some(2));
+    let program = Environment::new().variable("self", texts).compile("self.join()").unwrap();
+    let (object, mut budget) = (json!(["a".repeat(50), "b".repeat(50)]), 100);
+    program.evaluate(&Variables::new().json("self", &object), &mut budget).unwrap();
+    assert_eq!((program.estimate_cost().max, 100 - budget), (1 + 10, 1 + 10 * JOIN_FACTOR));
+}
+
 proptest! {
-    // Upstream's estimates have rare gaps, which must not make a run fail by chance.
+    // Runs are repeatable. `PROPTEST_CASES` tries more expressions.
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
@@ -183,7 +196,9 @@ proptest! {
         let mut budget = u64::MAX;
         let outcome = program.evaluate(&Variables::new().json("self", &object), &mut budget);
         let cost = u64::MAX - budget;
-        prop_assert!(cost <= estimate.max, "{expression}\ncosts {cost} of {estimate:?}: {outcome:?}");
+        let factor = if expression.contains(".join(") { JOIN_FACTOR } else { 1 };
+        let bound = estimate.max.saturating_mul(factor);
+        prop_assert!(cost <= bound, "{expression}\ncosts {cost} of {estimate:?}: {outcome:?}");
     }
 
     #[test]

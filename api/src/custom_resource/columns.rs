@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::definition::Version;
 use crate::json_path::JsonPath;
+use crate::openapi::{OBJECT_META, description};
 use crate::resource::Column;
 use crate::resource::age::{since, unix_seconds};
 
@@ -15,10 +16,13 @@ pub(super) type Source = (JsonPath, String);
 
 /// The name, then the definition's columns up to the first whose path cannot be read, or else the age.
 pub(super) fn columns(version: &Version) -> Vec<Column> {
-    let mut columns = vec![Column::object_name()];
+    let described = |field, column: Column| Column {
+        description: description(OBJECT_META, field).into(),
+        ..column
+    };
+    let mut columns = vec![described("name", Column::object_name())];
     if version.columns.is_empty() {
-        let description = "Time when the object was created.";
-        columns.push(Column::new("Age", "date", description));
+        columns.push(described("creationTimestamp", Column::new("Age", "date", "")));
     }
     for column in version
         .columns

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 
 use super::descriptions::describe;
+use super::enums::add_enums;
 use crate::schema::{Field, ListType, Presence, Schema, Type, definition, lookup};
 
 const PREFIX: &str = "io.k8s.";
@@ -74,6 +75,7 @@ impl Components {
             let Some(schema) = definition(name) else { continue };
             let mut written = self.write(schema);
             describe(name, &mut written);
+            add_enums(name, &mut written);
             self.schemas.insert(format!("{PREFIX}{name}"), written);
         }
         self.schemas

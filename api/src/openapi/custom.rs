@@ -3,13 +3,13 @@
 use serde_json::{Map, Value, json};
 
 use super::components::Components;
+use super::description;
 use crate::custom_resource::CustomKind;
 use crate::resource::Resource;
 use crate::resource::fields::{flag, items};
 
-const API_VERSION: &str = "APIVersion defines the group and version of this object's schema.";
-const KIND: &str = "Kind is the name of this object's type, in CamelCase.";
-const METADATA: &str = "Standard object's metadata.";
+/// A kind whose descriptions of `apiVersion`, `kind` and `metadata` fit all.
+const MODEL: &str = "api.core.v1.ConfigMap";
 
 /// Adds a custom resource and its list; returns references to both.
 pub(super) fn add(
@@ -23,7 +23,8 @@ pub(super) fn add(
     let kinds = |kind: &str| json!([{"group": group, "kind": kind, "version": version}]);
     let list_kind = resource.list_kind();
 
-    let metadata = json!({"description": METADATA, "allOf": [components.meta("ObjectMeta")]});
+    let about = description(MODEL, "metadata");
+    let metadata = json!({"description": about, "allOf": [components.meta("ObjectMeta")]});
     let mut schema = custom.definition.schema_json(custom.version);
     let is_open = custom.definition.preserves_unknown || flag(&schema, PRESERVE);
     if !schema.is_object() || components.is_v2() && is_open {
@@ -92,8 +93,8 @@ fn add_type_and_metadata(schema: &mut Value, metadata: &Value) {
         *properties = json!({});
     }
     for (name, property) in [
-        ("apiVersion", json!({"type": "string", "description": API_VERSION})),
-        ("kind", json!({"type": "string", "description": KIND})),
+        ("apiVersion", json!({"type": "string", "description": description(MODEL, "apiVersion")})),
+        ("kind", json!({"type": "string", "description": description(MODEL, "kind")})),
         ("metadata", metadata.clone()),
     ] {
         properties[name] = property;

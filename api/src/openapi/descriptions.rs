@@ -11,6 +11,15 @@ static BY_DEFINITION: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
     TEXT.trim_start_matches("# ").split("\n# ").filter_map(|part| part.split_once('\n')).collect()
 });
 
+pub(crate) const OBJECT_META: &str = "apimachinery.pkg.apis.meta.v1.ObjectMeta";
+
+/// The description of one field; empty if there is none.
+pub(crate) fn description(definition: &str, field: &str) -> String {
+    let mut lines = BY_DEFINITION.get(definition).into_iter().flat_map(|part| part.lines());
+    let quoted = lines.find_map(|line| line.strip_prefix(field)?.strip_prefix('\t'));
+    quoted.and_then(|quoted| serde_json::from_str(quoted).ok()).unwrap_or_default()
+}
+
 /// Adds the descriptions of a definition to its OpenAPI schema.
 pub(super) fn describe(definition: &str, schema: &mut Value) {
     let lines = BY_DEFINITION.get(definition).into_iter().flat_map(|part| part.lines());

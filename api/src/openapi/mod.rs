@@ -7,6 +7,7 @@
 mod components;
 mod custom;
 mod descriptions;
+mod enums;
 mod gnostic;
 mod operations;
 mod parameters;
@@ -14,6 +15,7 @@ mod paths;
 mod v2;
 mod v3;
 
+pub(crate) use descriptions::{OBJECT_META, description};
 pub use v2::{v2_document, v2_document_protobuf};
 pub use v3::{v3_document, v3_document_protobuf};
 

@@ -5,17 +5,10 @@ use serde_json::{Map, Value, json};
 use super::parameters::query;
 use crate::resource::Resource;
 
-const OBJECT_TYPES: [&str; 4] = [
-    "application/json",
-    "application/yaml",
-    "application/vnd.kubernetes.protobuf",
-    "application/cbor",
-];
-const WATCH_TYPES: [&str; 3] = [
-    "application/json;stream=watch",
-    "application/vnd.kubernetes.protobuf;stream=watch",
-    "application/cbor-seq",
-];
+const OBJECT_TYPES: [&str; 3] =
+    ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
+const WATCH_TYPES: [&str; 2] =
+    ["application/json;stream=watch", "application/vnd.kubernetes.protobuf;stream=watch"];
 const PATCH_TYPES: [&str; 4] = [
     "application/json-patch+json",
     "application/merge-patch+json",
@@ -57,7 +50,7 @@ impl Operation {
     /// kubectl's apply sends a strategic merge patch wherever the document offers one.
     fn offered(&self, mut content: Map<String, Value>) -> Map<String, Value> {
         let is_built_in =
-            |name: &str| ["strategic", "protobuf", "cbor"].iter().any(|part| name.contains(part));
+            |name: &str| ["strategic", "protobuf"].iter().any(|part| name.contains(part));
         content.retain(|name, _| !self.is_custom || !is_built_in(name));
         content
     }
@@ -70,7 +63,10 @@ impl Operation {
     }
 
     pub(super) fn takes(mut self, schema: Value) -> Self {
-        let body = json!({"content": {"*/*": {"schema": schema}}});
+        let mut body = json!({"content": {"*/*": {"schema": schema}}});
+        if matches!(self.members["x-kubernetes-action"].as_str(), Some("post" | "put")) {
+            body["required"] = true.into();
+        }
         self.members.insert("requestBody".into(), body);
         self
     }
@@ -98,6 +94,10 @@ impl Operation {
         let mut text = content(&["text/plain"], &json!({"type": "string"}));
         text.extend(content(&OBJECT_TYPES, &json!({"type": "string"})));
         self.answers_content(&[200], text)
+    }
+
+    pub(super) fn answers_anything(self) -> Self {
+        self.answers_content(&[200], content(&["*/*"], &json!({"type": "string"})))
     }
 
     pub(super) fn build(self) -> Value {

@@ -65,6 +65,25 @@ pub(super) const LOG: [(&str, &str); 10] = [
     ("sinceTime", "string"),
 ];
 
+const EXEC: [(&str, &str); 6] = [
+    ("command", "string"),
+    ("container", "string"),
+    ("stderr", "boolean"),
+    ("stdin", "boolean"),
+    ("stdout", "boolean"),
+    ("tty", "boolean"),
+];
+
+/// Query parameters of a connecting subresource.
+pub(super) fn connect(subresource: &str) -> &'static [(&'static str, &'static str)] {
+    match subresource {
+        "exec" => &EXEC,
+        "attach" => &EXEC[1..],
+        "portforward" => &[("ports", "integer")],
+        _ => &[("path", "string")],
+    }
+}
+
 pub(super) fn query(parameters: &[(&str, &str)]) -> Vec<Value> {
     parameters
         .iter()

@@ -49,6 +49,13 @@ pub(super) fn add_resource(paths: &mut Paths, resource: &Resource, components: &
         let operations = row.subresource_operations(subresource, components);
         add(paths, format!("{object}/{}", subresource.name), &within, operations);
     }
+    for (name, options) in resource.connecting() {
+        paths.insert(format!("{object}/{name}"), row.connect(name, options, &within));
+        if name == "proxy" {
+            let within = [&within[..], &["path"]].concat();
+            paths.insert(format!("{object}/{name}/{{path}}"), row.connect(name, options, &within));
+        }
+    }
 }
 
 /// Adds a path unless it has no operations.
@@ -98,8 +105,13 @@ impl<'a> Row<'a> {
 
     /// `listCoreV1NamespacedPod`.
     fn id(&self, verb: &str) -> String {
+        self.qualified_id(verb, "")
+    }
+
+    /// `deleteCoreV1CollectionNamespacedPod`.
+    fn qualified_id(&self, verb: &str, qualifier: &str) -> String {
         let scope = if self.resource.namespaced { "Namespaced" } else { "" };
-        format!("{verb}{}{scope}{}", self.title, self.resource.kind)
+        format!("{verb}{}{qualifier}{scope}{}", self.title, self.resource.kind)
     }
 
     fn id_for_all_namespaces(&self, verb: &str) -> String {
@@ -132,7 +144,7 @@ impl<'a> Row<'a> {
         }
         if self.has(Verb::DeleteCollection) {
             let delete = self
-                .operation("deletecollection", self.id("deletecollection"))
+                .operation("deletecollection", self.qualified_id("delete", "Collection"))
                 .parameters(&parameter::DELETE_COLLECTION)
                 .takes(components.meta("DeleteOptions"))
                 .answers(&[200], &components.meta("Status"));
@@ -164,14 +176,36 @@ impl<'a> Row<'a> {
             operations.push(("patch", patch.build()));
         }
         if self.has(Verb::Delete) {
+            let answer = if self.resource.returns_deleted {
+                self.object.clone()
+            } else {
+                components.meta("Status")
+            };
             let delete = self
                 .operation("delete", self.id("delete"))
                 .parameters(&parameter::DELETE)
                 .takes(components.meta("DeleteOptions"))
-                .answers(&[200, 202], &components.meta("Status"));
+                .answers(&[200, 202], &answer);
             operations.push(("delete", delete.build()));
         }
         operations
+    }
+
+    /// The path item of a connecting subresource.
+    fn connect(&self, name: &str, options: &str, within: &[&str]) -> Value {
+        let has_path = within.contains(&"path");
+        let mut parameters: Vec<Value> = within.iter().map(|name| parameter::path(name)).collect();
+        parameters.extend(parameter::query(parameter::connect(name)));
+        let mut item = json!({"parameters": parameters});
+        let methods = ["get", "post", "put", "patch", "delete", "head", "options"];
+        for method in if name == "proxy" { &methods[..] } else { &methods[..2] } {
+            let id = self.qualified_id("connect", &capitalised(method)) + &capitalised(name);
+            let id = if has_path { id + "WithPath" } else { id };
+            let kind = Kind { kind: options, ..self.kind() };
+            item[method] =
+                Operation::new("connect", id, &self.tag, &kind).answers_anything().build();
+        }
+        item
     }
 
     fn subresource_operations(

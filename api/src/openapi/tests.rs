@@ -100,7 +100,8 @@ fn fields_carry_their_merge_and_list_facts() {
         })
     );
     let port = &schemas["io.k8s.api.core.v1.ContainerPort"]["properties"];
-    assert_eq!(facts(&port["protocol"]), json!({"type": "string", "default": "TCP"}));
+    let protocol = json!({"type": "string", "default": "TCP", "enum": ["SCTP", "TCP", "UDP"]});
+    assert_eq!(facts(&port["protocol"]), protocol);
     assert_eq!(facts(&port["containerPort"]), json!({"type": "integer", "format": "int32"}));
     let volumes = &schemas["io.k8s.api.core.v1.PodSpec"]["properties"]["volumes"];
     assert_eq!(volumes["x-kubernetes-patch-strategy"], "merge,retainKeys");
@@ -127,6 +128,10 @@ fn paths_follow_the_rows() {
     assert_eq!(methods("/api/v1/namespaces/{namespace}/pods"), "delete get post");
     assert_eq!(methods("/api/v1/namespaces/{namespace}/pods/{name}/status"), "get patch put");
     assert_eq!(methods("/api/v1/namespaces/{namespace}/pods/{name}/log"), "get");
+    assert_eq!(methods("/api/v1/namespaces/{namespace}/pods/{name}/exec"), "get post");
+    let proxy = &paths["/api/v1/nodes/{name}/proxy/{path}"];
+    assert_eq!(proxy["head"]["operationId"], "connectCoreV1HeadNodeProxyWithPath");
+    assert_eq!(paths["/api/v1/nodes"]["delete"]["operationId"], "deleteCoreV1CollectionNode");
     assert!(!paths.keys().any(|path| path.contains("deployments")));
     let log = &paths["/api/v1/namespaces/{namespace}/pods/{name}/log"]["get"];
     assert_eq!(log["responses"]["200"]["content"]["text/plain"]["schema"]["type"], "string");

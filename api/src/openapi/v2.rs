@@ -134,6 +134,8 @@ fn downgrade_schema(schema: Value) -> Value {
                     reference.map(|reference| ("$ref".to_owned(), downgrade_reference(reference))),
                 );
             }
+            // As upstream: generated clients would send the defaults as if their user had set them.
+            "default" => {}
             // v2 has no alternatives: quantities and the like become strings.
             "oneOf" => {
                 written.insert("type".into(), "string".into());
@@ -178,8 +180,11 @@ fn downgrade_operation(operation: Value) -> Value {
     let consumes = media_types(&body["content"]);
     if let Some(first) = consumes.first() {
         let schema = downgrade_schema(body["content"][first]["schema"].clone());
-        parameters
-            .insert(0, json!({"name": "body", "in": "body", "required": true, "schema": schema}));
+        let required = body["required"] == true;
+        parameters.insert(
+            0,
+            json!({"name": "body", "in": "body", "required": required, "schema": schema}),
+        );
         operation.insert("consumes".into(), consumes.into());
     }
     if !parameters.is_empty() {

@@ -87,9 +87,9 @@ impl Position<'_> {
             | (Type::String, Value::String(_))
             | (Type::Bool, Value::Bool(_))
             | (Type::Double, Value::Number(_))
-            | (Type::RawExtension | Type::Fields, Value::Object(_))
+            | (Type::Fields, Value::Object(_))
             | (Type::SchemaOrBool, Value::Bool(_))
-            | (Type::Json, _) => Ok(()),
+            | (Type::Json | Type::RawExtension, _) => Ok(()),
             (Type::Int64, Value::Number(number)) if number.is_i64() => Ok(()),
             (Type::Int32, Value::Number(number)) if fits_int32(number) => Ok(()),
             (Type::IntOrString, Value::String(_)) => Ok(()),

@@ -42,10 +42,12 @@ impl Conversation {
         }
         let attempts = if step["until"].is_null() { 1 } else { ATTEMPTS };
         let mut differences = Vec::new();
+        let known = self.values.clone();
         for attempt in 0..attempts {
             if attempt > 0 {
                 tokio::time::sleep(PAUSE).await;
             }
+            self.values.clone_from(&known);
             differences = self.send(router, step).await?;
             if differences.is_empty() {
                 break;
@@ -57,7 +59,7 @@ impl Conversation {
             && step["code"].as_u64() < Some(300)
         {
             self.settle(router, step, path).await?;
-            if step["verb"] == "PUT" || step["verb"] == "PATCH" {
+            if step["verb"] != "POST" {
                 tokio::time::sleep(SCHEMA_PAUSE).await;
             }
         }
@@ -73,7 +75,9 @@ impl Conversation {
         };
         let body = match &step["body"] {
             Value::Null => String::new(),
-            Value::String(body) => self.fill(&texts::expand(body)),
+            Value::String(body) => {
+                self.fill(&repeated(body).unwrap_or_else(|| texts::expand(body)))
+            }
             body => self.fill(&body.to_string()),
         };
         let mut headers = Vec::new();
@@ -93,6 +97,11 @@ impl Conversation {
         let recorded = step["warnings"].as_array().map_or(&[][..], Vec::as_slice);
         if recorded != warnings {
             differences.push(format!("warnings: {} became {warnings:?}", step["warnings"]));
+        }
+        self.name_uid(&answer);
+        if let Some(pointers) = step["part"].as_array() {
+            let pointers = pointers.iter().filter_map(Value::as_str);
+            answer = pointers.filter_map(|at| Some((at, answer.pointer(at)?.clone()))).collect();
         }
         if let (Some(part), true) = (step["part"].as_str(), code < 300) {
             answer = match part.strip_prefix('/') {
@@ -133,10 +142,20 @@ impl Conversation {
         Ok(())
     }
 
+    /// Names a new uid, which recorded answers leave out and later requests use.
+    fn name_uid(&mut self, answer: &Value) {
+        let Some(uid) = answer["metadata"]["uid"].as_str() else { return };
+        if !self.values.values().any(|known| known == uid) {
+            let count = self.values.keys().filter(|name| name.starts_with("$uid")).count();
+            self.values.insert(format!("$uid{}", count + 1), uid.to_owned());
+        }
+    }
+
     /// Puts this run's values for the recorded names.
     fn fill(&self, text: &str) -> String {
         let mut text = text.to_owned();
-        for (name, value) in &self.values {
+        // Backwards: `$rv10` before `$rv1`.
+        for (name, value) in self.values.iter().rev() {
             text = text.replace(name, value);
         }
         text
@@ -190,6 +209,12 @@ impl Conversation {
             _ => {}
         }
     }
+}
+
+/// The list that `3 times {…}` stands for.
+fn repeated(body: &str) -> Option<String> {
+    let (count, item) = body.split_once(" times ")?;
+    Some(format!("[{}]", vec![item; count.parse().ok()?].join(",")))
 }
 
 fn sort(value: &mut Value) {

@@ -28,6 +28,9 @@ use tower::ServiceExt;
 
 type Failure = Box<dyn std::error::Error>;
 
+/// Time for the server to write the status of a new object, which the recorded one had too.
+const STATUS_PAUSE: std::time::Duration = std::time::Duration::from_millis(200);
+
 /// The answer to a request.
 struct Answer {
     code: u16,
@@ -131,7 +134,12 @@ async fn replay(router: &Router, recorded: &Value) -> Result<Answer, Failure> {
         "" => "application/json",
         content_type => content_type,
     };
-    send(router, method, &uri, content_type, body).await
+    let is_stored = method == Method::POST && !uri.contains("dryRun");
+    let answer = send(router, method, &uri, content_type, body).await?;
+    if is_stored && answer.code == 201 {
+        tokio::time::sleep(STATUS_PAUSE).await;
+    }
+    Ok(answer)
 }
 
 async fn send(

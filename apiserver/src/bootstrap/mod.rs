@@ -3,13 +3,16 @@
 mod addresses;
 mod api_services;
 mod authentication;
+mod flow_schemas;
 mod objects;
 mod policy;
 mod run;
 mod write;
 
+pub use addresses::other_ranges;
 pub use api_services::{keep as keep_api_services, report_availability};
 pub use authentication::publish as publish_authentication;
+pub use flow_schemas::keep as keep_flow_schemas;
 #[cfg(test)]
 pub use policy::parse_rule;
 pub use policy::{DefaultRoles, default_rules, reconcile as reconcile_roles};

@@ -1,6 +1,6 @@
 //! Objects that every cluster has: namespaces and the `kubernetes` Service with its endpoints.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 
 use serde_json::{Value, json};
 
@@ -11,7 +11,7 @@ pub fn namespace(name: &str) -> Value {
 }
 
 /// The Service `default/kubernetes`, through which pods reach the apiserver.
-pub fn service(address: Ipv4Addr, target: u16) -> Value {
+pub fn service(address: IpAddr, target: u16) -> Value {
     json!({
         "apiVersion": "v1",
         "kind": "Service",
@@ -24,7 +24,6 @@ pub fn service(address: Ipv4Addr, target: u16) -> Value {
             "type": "ClusterIP",
             "clusterIP": address.to_string(),
             "clusterIPs": [address.to_string()],
-            "ipFamilies": ["IPv4"],
             "ipFamilyPolicy": "SingleStack",
             "sessionAffinity": "None",
             "ports": [{ "name": "https", "port": 443, "protocol": "TCP", "targetPort": target }],

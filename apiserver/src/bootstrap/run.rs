@@ -75,7 +75,7 @@ async fn ensure_objects(
         futures::future::try_join_all(namespaces),
         futures::future::try_join_all(fixed),
         api_services::create(registry),
-        addresses::ensure_range(registry, network.cidr),
+        addresses::ensure_range(registry),
     )?;
     addresses::ensure_addresses(registry).await?;
     let service = objects::service(network.first(), advertise.port());

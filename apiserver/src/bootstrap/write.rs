@@ -74,14 +74,27 @@ pub async fn set_conditions(
     name: &str,
     conditions: &Value,
 ) -> Result<(), Status> {
+    let replace = |object: &mut Value| object["status"]["conditions"] = conditions.clone();
+    modify(registry, kind, name, Endpoint::Status, &replace).await
+}
+
+/// Changes a cluster-scoped object or its status. One that is gone is no error.
+pub async fn modify(
+    registry: &Registry,
+    kind: &Kind,
+    name: &str,
+    endpoint: Endpoint,
+    edit: &(dyn Fn(&mut Value) + Sync),
+) -> Result<(), Status> {
     let (identity, options) = (identity(), WriteOptions::default());
-    let scope = scope(kind, ("", name), "status", &identity, &options);
+    let subresource = if endpoint == Endpoint::Status { "status" } else { "" };
+    let scope = scope(kind, ("", name), subresource, &identity, &options);
     let mut change = |object: &Value, _: &mut Vec<String>| {
         let mut object = object.clone();
-        object["status"]["conditions"] = conditions.clone();
+        edit(&mut object);
         Ok(object)
     };
-    let written = registry.modify(&scope, Endpoint::Status, &mut Vec::new(), &mut change).await;
+    let written = registry.modify(&scope, endpoint, &mut Vec::new(), &mut change).await;
     unless_gone(written.map(|_| ()))
 }
 

@@ -3,12 +3,10 @@
 //! The apiserver finds the destination and relays bytes. The kubelet speaks the streaming protocols.
 
 mod admission;
-mod discovery;
 mod links;
 mod pod_streams;
 mod proxy;
 mod serve;
 
-pub use discovery::subresources;
 pub use proxy::NODE_HEADER;
 pub use serve::{is_connect, read, serve};

@@ -58,7 +58,7 @@ fn resource_discovery(resource: &Resource) -> Value {
         entry["categories"] = json!(resource.categories);
     }
     if !resource.subresources.is_empty() {
-        let mut sorted = crate::connect::subresources(resource);
+        let mut sorted = resource.all_subresources();
         sorted.sort_by(|a, b| a.name.cmp(&b.name));
         entry["subresources"] =
             sorted.iter().map(|subresource| subresource_discovery(resource, subresource)).collect();

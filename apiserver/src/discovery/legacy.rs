@@ -63,7 +63,7 @@ pub(super) fn resource_list(group_version: &str, resources: &[&Resource]) -> Val
     let mut entries: Vec<(String, Value)> = Vec::new();
     for resource in resources {
         entries.push((resource.plural.to_string(), resource_entry(resource)));
-        for subresource in &crate::connect::subresources(resource) {
+        for subresource in &resource.all_subresources() {
             let name = format!("{}/{}", resource.plural, subresource.name);
             let entry = subresource_entry(resource, subresource, &name);
             // Subresources of custom resources stay in their order, as upstream.

@@ -10,6 +10,7 @@ mod certificate_signing_request;
 mod cluster_trust_bundle;
 mod device_selector;
 mod device_taint_rule;
+pub mod flow_schema;
 mod limit_range;
 mod persistent_volume;
 mod pod;
@@ -18,7 +19,7 @@ mod secret;
 pub mod service;
 
 use api::resource::certificate_signing_request as csr;
-use api::resource::{Resource, apiregistration};
+use api::resource::{Resource, apiregistration, flowcontrol};
 use api::validation::FieldError;
 use api::{Identity, Status};
 use bytes::Bytes;
@@ -45,6 +46,7 @@ pub fn hooks(row: &Resource) -> &'static dyn Hooks {
         (csr::GROUP, csr::PLURAL) => &certificate_signing_request::RequestHooks,
         (csr::GROUP, "clustertrustbundles") => &cluster_trust_bundle::BundleHooks,
         (csr::GROUP, "podcertificaterequests") => &pod_certificate_request::PodRequestHooks,
+        (flowcontrol::GROUP, "flowschemas") => &flow_schema::SchemaHooks,
         ("resource.k8s.io", "deviceclasses" | "resourceclaims" | "resourceclaimtemplates") => {
             &device_selector::SelectorHooks
         }
@@ -61,6 +63,7 @@ impl Hooks for NoHooks {}
 pub struct Context<'a> {
     pub identity: &'a Identity,
     pub now: Timestamp,
+    pub network: &'a ServiceNetwork,
     pub sources: &'a dyn Sources,
 }
 
@@ -72,6 +75,12 @@ pub trait Hooks: Send + Sync {
 
     /// After the strategy's preparation of a changed object, for every endpoint.
     fn prepare_for_update(&self, _object: &mut Value, _old: &Value, _context: &Context<'_>) {}
+
+    /// Sets fields that depend on the cluster's configuration, last before the validation of a write to
+    /// the main endpoint. Its faults are reported alone.
+    fn settle(&self, _: &mut Value, _old: Option<&Value>, _: &Context<'_>) -> Vec<FieldError> {
+        Vec::new()
+    }
 
     fn validate(&self, _object: &Value) -> Vec<FieldError> {
         Vec::new()

@@ -15,7 +15,7 @@ use http::{HeaderMap, HeaderValue, Response};
 const MIN_BYTES: usize = 128 << 10;
 
 /// Upstream's level: it takes the least time, and the others gain little on JSON.
-const LEVEL: Compression = Compression::new(1);
+pub(super) const LEVEL: Compression = Compression::new(1);
 
 /// True if the client takes gzip.
 pub fn accepts_gzip(headers: &HeaderMap) -> bool {
@@ -50,11 +50,15 @@ pub async fn compress(response: Response<Body>) -> Response<Body> {
             }
         }
     }
-    parts.headers.remove(CONTENT_LENGTH);
-    parts.headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-    parts.headers.append(VARY, HeaderValue::from_static("Accept-Encoding"));
+    mark_compressed(&mut parts.headers);
     let source = Source { begin: begin.into_iter(), rest, gzip: GzEncoder::new(Vec::new(), LEVEL) };
     Response::from_parts(parts, Body::from_stream(stream::unfold(Some(source), next)))
+}
+
+pub fn mark_compressed(headers: &mut HeaderMap) {
+    headers.remove(CONTENT_LENGTH);
+    headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    headers.append(VARY, HeaderValue::from_static("Accept-Encoding"));
 }
 
 fn whole(parts: Vec<Bytes>, length: usize) -> Body {

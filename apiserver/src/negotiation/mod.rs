@@ -4,11 +4,13 @@ mod accept;
 mod content_type;
 mod encode;
 mod gzip;
+mod gzip_stream;
 mod pretty;
 mod yaml;
 
 pub use accept::{Accept, Form, MediaType};
 pub use content_type::{PatchType, body_format};
 pub use encode::{encode_as, refused as not_encodable};
-pub use gzip::{accepts_gzip, compress};
+pub use gzip::{accepts_gzip, compress, mark_compressed};
+pub use gzip_stream::compress_events;
 pub use pretty::{indent, wants_pretty};

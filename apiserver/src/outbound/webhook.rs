@@ -63,7 +63,8 @@ impl Webhook {
         timeout: Duration,
     ) -> Result<Bytes, Error> {
         let query = self.url.query().map(|query| format!("{query}&")).unwrap_or_default();
-        let target = format!("{}?{query}timeout={}s", self.url.path(), timeout.as_secs().max(1));
+        let target =
+            format!("{}?{query}timeout={}s", clean(self.url.path()), timeout.as_secs().max(1));
         let exchange =
             tokio::time::timeout(timeout, Box::pin(self.exchange(registry, &target, body)));
         exchange.await.unwrap_or(Err(Error::Timeout)).map_err(|error| match error {
@@ -159,5 +160,27 @@ impl Webhook {
             idle.remove(0);
         }
         idle.push((address, sender));
+    }
+}
+
+/// A path as client-go sends it. Envtest registers `//validate`, which Go's servers would redirect.
+fn clean(path: &str) -> String {
+    let mut segments = Vec::new();
+    for segment in path.split('/') {
+        match segment {
+            "" | "." => {}
+            ".." => drop(segments.pop()),
+            segment => segments.push(segment),
+        }
+    }
+    format!("/{}", segments.join("/"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn paths_are_cleaned() {
+        let cleaned = ["", "//validate", "/a/./b/../c/", "/.."].map(super::clean);
+        assert_eq!(cleaned, ["/", "/validate", "/a/c", "/"]);
     }
 }

@@ -36,7 +36,7 @@ pub struct Registry {
     /// For permissions that admission plug-ins check beyond those of the chain.
     pub authorizer: Arc<dyn Authorizer>,
     pub(super) admission: Admission,
-    pub(super) network: ServiceNetwork,
+    pub network: ServiceNetwork,
     pub(super) event_leases: EventLeases,
 }
 

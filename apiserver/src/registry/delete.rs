@@ -27,14 +27,6 @@ pub enum Deleted {
     Waiting(Written),
 }
 
-impl Deleted {
-    pub fn object(&self) -> &Written {
-        match self {
-            Self::Gone { last, .. } | Self::Waiting(last) => last,
-        }
-    }
-}
-
 impl Registry {
     pub async fn delete(
         &self,
@@ -126,7 +118,7 @@ impl Registry {
         scope: &Scope<'_>,
         options: &DeleteOptions,
         entries: Vec<std::sync::Arc<Entry>>,
-    ) -> Result<Vec<Written>, Status> {
+    ) -> Result<(), Status> {
         let mut deletions = futures::stream::iter(entries)
             .map(|entry| async move {
                 let scope = Scope {
@@ -138,15 +130,14 @@ impl Registry {
                 self.delete(&scope, options, &mut warnings).await
             })
             .buffered(COLLECTION_WORKERS);
-        let mut deleted = Vec::new();
         while let Some(outcome) = deletions.next().await {
             match outcome {
-                Ok(done) => deleted.push(done.object().clone()),
+                Ok(_) => {}
                 Err(status) if status.code == 404 => {}
                 Err(status) => return Err(status),
             }
         }
-        Ok(deleted)
+        Ok(())
     }
 }
 

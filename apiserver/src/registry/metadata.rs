@@ -146,6 +146,23 @@ pub fn holds_namespace(object: &Value) -> bool {
         && !items(object, "spec.finalizers").is_empty()
 }
 
+/// Removes owner references that equal earlier ones, and returns a warning if there were any.
+pub fn drop_repeated_owners(object: &mut Value) -> Option<String> {
+    let owners = object.get_mut("metadata")?.get_mut("ownerReferences")?.as_array_mut();
+    let (mut seen, mut repeated) = (std::collections::BTreeSet::new(), Vec::new());
+    owners.filter(|owners| owners.len() > 1)?.retain(|owner| {
+        let is_first = seen.insert(owner.to_string());
+        repeated.extend(owner["uid"].as_str().filter(|_| !is_first).map(str::to_owned));
+        is_first
+    });
+    (!repeated.is_empty()).then(|| {
+        format!(
+            ".metadata.ownerReferences contains duplicate entries; duplicate UID(s) observed: {}",
+            repeated.join(", ")
+        )
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

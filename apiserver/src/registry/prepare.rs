@@ -17,8 +17,8 @@ use serde_json::Value;
 use super::core::Registry;
 use super::generate_name::generate;
 use super::metadata::{
-    carry_over, count_generation, deletion_is_due, keep_all_but_status, keep_metadata,
-    metadata_mut, stamp_new,
+    carry_over, count_generation, deletion_is_due, drop_repeated_owners, keep_all_but_status,
+    keep_metadata, metadata_mut, stamp_new,
 };
 use super::ownership::take_sent;
 use super::plugins::{Operation, Write};
@@ -140,6 +140,7 @@ impl Registry {
         warnings: &mut Vec<String>,
     ) -> Result<Value, Status> {
         let (row, hooks) = (&scope.kind.row, scope.kind.hooks);
+        warnings.extend(drop_repeated_owners(&mut object));
         check_grant(self, &*self.authorizer, scope, &object, None)?;
         let context = self.context(scope);
         // First, because Jobs select their pods by uid.
@@ -147,6 +148,8 @@ impl Registry {
         row.strategy.prepare_for_create(&mut object);
         hooks.prepare_for_create(&mut object, &context);
         set_defaults(scope, &mut object);
+        let unsettled = hooks.settle(&mut object, None, &context);
+        refuse_if_any(scope, &object, unsettled)?;
         let mut errors = checks::validate(&object, row.namespaced, row.name_check);
         errors.extend(row.validate_finalizers(&object));
         errors.extend(row.validate(&object));
@@ -171,6 +174,7 @@ impl Registry {
         warnings: &mut Vec<String>,
     ) -> Result<Value, Status> {
         let (row, hooks) = (&scope.kind.row, scope.kind.hooks);
+        warnings.extend(drop_repeated_owners(&mut object));
         check_grant(self, &*self.authorizer, scope, &object, Some(old))?;
         match endpoint {
             Endpoint::Internal => {}
@@ -181,7 +185,12 @@ impl Registry {
                 row.strategy.prepare_for_subresource(scope.subresource, &mut object, old);
             }
         }
-        hooks.prepare_for_update(&mut object, old, &self.context(scope));
+        let context = self.context(scope);
+        hooks.prepare_for_update(&mut object, old, &context);
+        if endpoint == Endpoint::Main {
+            let unsettled = hooks.settle(&mut object, Some(old), &context);
+            refuse_if_any(scope, &object, unsettled)?;
+        }
         if row.has_generation && matches!(endpoint, Endpoint::Main | Endpoint::Subresource) {
             count_generation(&mut object, old);
         }
@@ -214,7 +223,12 @@ impl Registry {
     }
 
     fn context<'a>(&'a self, scope: &Scope<'a>) -> Context<'a> {
-        Context { identity: scope.identity, now: self.sources.now(), sources: &*self.sources }
+        Context {
+            identity: scope.identity,
+            now: self.sources.now(),
+            network: &self.network,
+            sources: &*self.sources,
+        }
     }
 }
 

@@ -66,6 +66,9 @@ impl Registry {
                 warnings.append(&mut notes);
                 return Ok(written);
             }
+            if !generated {
+                warnings.append(&mut notes);
+            }
             last = text(&prepared.object, "metadata.name").to_owned();
         }
         Err(if generated {

@@ -2,6 +2,7 @@
 //! `{"v":"meta.k8s.io/v1","rv":N,"start":"…"}`.
 
 use api::Status;
+use api::golang::{Alphabet, base64_fault};
 use base64::Engine;
 use base64::engine::general_purpose::{URL_SAFE, URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
@@ -40,7 +41,8 @@ impl ContinueToken {
         let json = URL_SAFE_NO_PAD
             .decode(text)
             .or_else(|_| URL_SAFE.decode(text))
-            .map_err(|error| refuse(format!(": {error}")))?;
+            .map_err(|error| base64_fault(text, Alphabet::RawUrl).unwrap_or(error.to_string()))
+            .map_err(|fault| refuse(format!(": {fault}")))?;
         let wire: Wire =
             serde_json::from_slice(&json).map_err(|error| refuse(format!(": {error}")))?;
         if wire.v != VERSION {

@@ -130,7 +130,9 @@ async fn serve_object(
 ) -> Result<Response<Body>, Status> {
     let row = &kind.row;
     let collection = call.path.name.is_empty();
+    let spans_namespaces = row.namespaced && call.path.namespace.is_empty();
     match (&call.method, collection) {
+        (&Method::DELETE, true) if spans_namespaces => Err(Status::method_not_allowed()),
         (&Method::GET, _) if call.watches() => {
             allow(row, Verb::Watch)?;
             watch::watch(call, kind).await

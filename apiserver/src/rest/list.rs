@@ -12,7 +12,7 @@ use super::filter::Filter;
 use super::list_options::{ListOptions, parse_version};
 use super::list_response::{ItemForm, list_body};
 use super::protobuf_list::protobuf_list;
-use super::read::{read_page, wait_for};
+use super::read::{Page, read_page, wait_for};
 use super::respond::json_response;
 use crate::cache::Entry;
 use crate::encoding::{metadata_into, object_into};
@@ -109,10 +109,19 @@ pub(super) fn table_options(call: &Call) -> Result<table_form::Options, Status> 
 }
 
 pub async fn list(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
-    let (form, media_type) = call.accept().output(true)?;
+    let output = call.accept().output(true)?;
     let filter = Filter::parse(kind, &call.path.namespace, &call.query)?;
     let options = ListOptions::parse(&call.query, filter.single().is_some())?;
-    let mut page = read_page(&call.state.registry, kind, &filter, &options).await?;
+    let page = read_page(&call.state.registry, kind, &filter, &options).await?;
+    page_response(call, kind, page, output).await
+}
+
+pub async fn page_response(
+    call: &Call,
+    kind: &Kind,
+    mut page: Page,
+    (form, media_type): (Form, MediaType),
+) -> Result<Response<Body>, Status> {
     if !kind.is_stored() {
         page.entries = page.entries.iter().map(|entry| kind.entry(entry)).collect();
     }

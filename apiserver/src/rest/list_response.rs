@@ -13,7 +13,6 @@ use bytes::Bytes;
 use super::read::Page;
 use crate::cache::Entry;
 use crate::encoding::{item_into, metadata_into, object_into};
-use crate::registry::Written;
 
 /// Size at which a chunk is sent.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -121,22 +120,4 @@ impl Iterator for Chunks {
         self.done = true;
         Some(out.into())
     }
-}
-
-/// Objects as written, as a list: the response to a deletecollection.
-pub fn written_list(row: &Resource, items: &[Written], revision: i64) -> Bytes {
-    let mut out = format!(
-        "{{\"kind\":\"{}\",\"apiVersion\":\"{}\",\"metadata\":{{\"resourceVersion\":\"{revision}\"}},\"items\":[",
-        row.list_kind(),
-        row.api_version()
-    )
-    .into_bytes();
-    for (index, item) in items.iter().enumerate() {
-        if index > 0 {
-            out.push(b',');
-        }
-        object_into(&mut out, &Spliced::new(&item.value, item.revision));
-    }
-    out.extend_from_slice(b"]}\n");
-    out.into()
 }

@@ -17,7 +17,7 @@ use super::list::table_options;
 use super::list_options::{ListOptions, ReadAt, WatchStart};
 use super::read::{page, wait_for, wait_for_latest};
 use super::respond::json_response;
-use crate::negotiation::MediaType;
+use crate::negotiation::{MediaType, accepts_gzip, compress_events, mark_compressed};
 use crate::registry::Kind;
 use crate::watch::{Beginning, Renderer, WatchStream, events};
 use crate::websocket;
@@ -65,7 +65,13 @@ pub async fn watch(call: &Call, kind: &Arc<Kind>) -> Result<Response<Body>, Stat
     if websocket::is_asked(&call.headers) {
         return websocket::answer_events(call, is_protobuf, events);
     }
-    let mut response = json_response(200, Body::from_stream(events.map(Ok::<_, Infallible>)));
+    let mut response = json_response(200, Body::empty());
+    *response.body_mut() = if start.marks_end && accepts_gzip(&call.headers) {
+        mark_compressed(response.headers_mut());
+        compress_events(events)
+    } else {
+        Body::from_stream(events.map(Ok::<_, Infallible>))
+    };
     if is_protobuf {
         response.headers_mut().insert(CONTENT_TYPE, PROTOBUF_STREAM);
     }

@@ -10,11 +10,10 @@ use serde_json::Value;
 
 use super::dispatch::Call;
 use super::filter::Filter;
-use super::list::written_response;
+use super::list::{page_response, written_response};
 use super::list_options::ListOptions;
-use super::list_response::written_list;
 use super::read::read_page;
-use super::respond::{json_response, value_response};
+use super::respond::value_response;
 use crate::negotiation::{PatchType, body_format};
 use crate::registry::{
     Configuration, DeleteOptions, Deleted, Endpoint, Kind, MAX_FIELD_MANAGER_BYTES, Patch, Scope,
@@ -163,12 +162,9 @@ pub async fn delete_collection(call: &Call, kind: &Arc<Kind>) -> Result<Response
     let filter = Filter::parse(kind, &call.path.namespace, &call.query)?;
     let registry = &call.state.registry;
     let list = ListOptions::parse(&call.query, filter.single().is_some())?;
-    let entries = read_page(registry, kind, &filter, &list).await?.entries;
-    let scope = call.scope(kind, &options);
-    let mut deleted = registry.delete_all(&scope, &delete, entries).await?;
-    let revision = registry.reflector.revision();
-    for written in &mut deleted {
-        written.value = registry.view(kind, &written.value).await?;
-    }
-    Ok(json_response(200, written_list(&kind.row, &deleted, revision)))
+    let output = call.accept().output(true)?;
+    let page = read_page(registry, kind, &filter, &list).await?;
+    registry.delete_all(&call.scope(kind, &options), &delete, page.entries.clone()).await?;
+    // As upstream, the answer is the list from before the deletion.
+    page_response(call, kind, page, output).await
 }

@@ -143,3 +143,12 @@ async fn delete_options_are_checked() {
     world.delete(&format!("{uri}?gracePeriodSeconds=soon")).await.refusal(400);
     world.get(&uri).await.expect(200);
 }
+
+#[tokio::test]
+async fn a_collection_is_deleted_in_one_namespace_only() {
+    let world = World::new().await;
+    let created = world.config_map("a", json!({})).await;
+    world.delete("/api/v1/configmaps").await.expect(405);
+    let deleted = world.delete("/api/v1/namespaces/default/configmaps").await.expect(200);
+    assert_eq!(deleted["items"][0]["metadata"], created["metadata"]);
+}

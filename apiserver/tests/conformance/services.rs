@@ -119,3 +119,33 @@ async fn events_expire_by_lease() {
     // The lease has expired; the next event gets another one.
     world.post("/api/v1/namespaces/default/events", &event).await.expect(201);
 }
+
+#[tokio::test]
+async fn a_cluster_gains_a_second_family() {
+    const NETWORKING: &str = "/apis/networking.k8s.io/v1";
+    let single = World::new().await;
+    single.post(SERVICES, &service("web")).await.expect(201);
+    let (web, store) = (format!("{SERVICES}/web"), single.store.clone());
+    let policy = |name: &str| json!({"spec": {"ipFamilyPolicy": name}});
+    single.patch(&web, "merge", &policy("RequireDualStack")).await.expect(422);
+    drop(single);
+
+    let ranges = "10.96.0.0/24,fd00::/64".parse().unwrap();
+    let config = apiserver::Config::new(store.clone(), ranges, ([192, 0, 2, 1], 6443).into());
+    let world = World::with(apiserver::ApiServer::new(config).await.unwrap(), store);
+    let range = world.get(&format!("{NETWORKING}/servicecidrs/kubernetes")).await.expect(200);
+    assert_eq!(range["spec"]["cidrs"], json!(["10.96.0.0/24", "fd00::/64"]));
+    let dual = world.patch(&web, "merge", &policy("RequireDualStack")).await.expect(200);
+    let second = dual["spec"]["clusterIPs"][1].as_str().unwrap();
+    let claim = world.get(&format!("{NETWORKING}/ipaddresses/{second}")).await.expect(200);
+    assert_eq!(claim["metadata"]["labels"]["ipaddress.kubernetes.io/ip-family"], "IPv6");
+
+    let mut rival = service("rival");
+    rival["spec"]["clusterIP"] = second.to_uppercase().into();
+    let (_, message) = world.post(SERVICES, &rival).await.refusal(422);
+    assert!(message.ends_with("provided IP is already allocated"), "{message}");
+    world.patch(&web, "merge", &policy("SingleStack")).await.expect(200);
+    world.get(SERVICES).await.expect(200);
+    let rival = world.post(SERVICES, &rival).await.expect(201);
+    assert_eq!(rival["spec"]["ipFamilies"], json!(["IPv6"]));
+}

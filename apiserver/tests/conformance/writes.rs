@@ -293,3 +293,28 @@ async fn warnings_come_with_what_caused_them() {
     let scaled = world.patch(&uri, "merge", &json!({"spec": {"replicas": 2}})).await.warnings();
     assert!(scaled.len() == 1 && scaled[0].contains("hides previous definition"), "{scaled:?}");
 }
+
+#[tokio::test]
+async fn a_repeated_owner_is_stored_once() {
+    let owner =
+        json!({"apiVersion": "v1", "kind": "Pod", "name": "a", "uid": "7", "controller": true});
+    let object = json!({"metadata": {"name": "a", "ownerReferences": [owner, owner]}});
+    let answer = World::new().await.post("/api/v1/namespaces/default/configmaps", &object).await;
+    assert_eq!(answer.expect(201)["metadata"]["ownerReferences"], json!([owner]));
+    assert!(answer.warnings()[0].contains("duplicate UID(s) observed: 7"));
+}
+
+#[tokio::test]
+async fn a_flow_schema_tells_that_its_level_is_gone() {
+    const GROUP: &str = "/apis/flowcontrol.apiserver.k8s.io/v1";
+    let world = World::new().await;
+    let uri = format!("{GROUP}/flowschemas?watch=true&fieldSelector=metadata.name%3Dprobes");
+    let mut events = world.watch(&uri).await;
+    let mut reason = async || {
+        events.next().await.expect("an event")["object"]["status"]["conditions"][0]["reason"].take()
+    };
+    assert_eq!(reason().await, "Found");
+    let change = json!({"spec": {"priorityLevelConfiguration": {"name": "none"}}});
+    world.patch(&format!("{GROUP}/flowschemas/probes"), "merge", &change).await.expect(200);
+    while reason().await != "NotFound" {}
+}

@@ -175,7 +175,7 @@ impl Expressions {
             fields.push(Field::new(&item.text("name"), schema_of(kind)));
             self.variables.push((item.text("name"), expression));
         }
-        declare(&fields)
+        if fields.is_empty() { base.clone() } else { declare(&fields) }
     }
 
     /// The expressions that do not compile. Blank ones are left to the validation of required fields.

@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use apiserver::ServiceRanges;
 use certs::PairFiles;
-use ipnet::Ipv4Net;
 
 use super::access::{AccessOptions, FrontProxyOptions};
 use crate::admission_plugins::AdmissionPlugins;
@@ -14,9 +14,6 @@ use crate::etcd::EtcdOptions;
 use crate::exit::Usage;
 use crate::insecure_port::InsecurePort;
 use crate::up::advertised_address;
-
-/// Least prefix length of the range of Service addresses, as upstream.
-const LEAST_PREFIX: u8 = 12;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Options {
@@ -57,9 +54,9 @@ pub struct Options {
     /// Further keys with which service-account tokens are verified; may be given several times
     #[arg(long, value_name = "FILE", requires = "service_account_signing_key_file")]
     pub service_account_key_file: Vec<PathBuf>,
-    /// Range of Service addresses
-    #[arg(long, value_name = "CIDR", default_value = "10.0.0.0/24", value_parser = service_range)]
-    pub service_cluster_ip_range: Ipv4Net,
+    /// Range of Service addresses; for dual stack one of each family, the default family first
+    #[arg(long, value_name = "CIDR[,CIDR]", default_value = "10.0.0.0/24")]
+    pub service_cluster_ip_range: ServiceRanges,
     /// Range of the ports of Services of type NodePort
     #[arg(long, value_name = "FROM-TO", default_value = "30000-32767", value_parser = port_range)]
     pub service_node_port_range: RangeInclusive<u16>,
@@ -102,6 +99,12 @@ impl Options {
             let port = self.secure_port;
             return Err(Usage(format!("--secure-port and --insecure-port are both {port}")));
         }
+        let range = self.service_cluster_ip_range.primary();
+        if range.addr().is_ipv6() && self.advertised(0).is_ipv4() {
+            return Err(Usage(format!(
+                "the Service kubernetes is in {range} and needs an IPv6 endpoint: set --advertise-address"
+            )));
+        }
         Ok(())
     }
 
@@ -133,16 +136,6 @@ fn pair(certificate: &Option<PathBuf>, key: &Option<PathBuf>) -> Option<PairFile
 pub fn duration(text: &str) -> Result<Duration, String> {
     store::maintenance::go_duration(text)
         .ok_or_else(|| "a duration such as 5m or 90s is expected".to_owned())
-}
-
-fn service_range(text: &str) -> Result<Ipv4Net, String> {
-    let range: Ipv4Net = text.parse().map_err(|_| {
-        "one IPv4 range such as 10.96.0.0/16 is expected; IPv6 is not supported yet".to_owned()
-    })?;
-    match range.prefix_len() {
-        LEAST_PREFIX..=30 => Ok(range),
-        _ => Err(format!("a range from /{LEAST_PREFIX} to /30 is expected")),
-    }
 }
 
 /// `30000-32767`, or as upstream `30000+2767`.
@@ -191,8 +184,8 @@ mod tests {
         assert_eq!(options.advertised(7), SocketAddr::from(([192, 0, 2, 1], 7)));
         for (arguments, part) in [
             (&[][..], "--etcd-servers"),
-            (&[etcd, "--service-cluster-ip-range=fd00::/108"], "IPv6"),
-            (&[etcd, "--service-cluster-ip-range=10.0.0.0/8"], "/12"),
+            (&[etcd, "--service-cluster-ip-range=fd00::/108"], "--advertise-address"),
+            (&[etcd, "--service-cluster-ip-range=10.0.0.0/7"], "/8"),
             (&[etcd, "--service-node-port-range=9-1"], "30000-32767"),
             (&[etcd, "--tls-cert-file=a"], "--tls-private-key-file"),
             (&[etcd, "--kubelet-client-key=a"], "--kubelet-client-certificate"),

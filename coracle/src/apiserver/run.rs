@@ -57,6 +57,11 @@ async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
         server = start(options, advertised, kubelets) => Arc::new(server?),
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before it was ready")),
     };
+    if let Some(ranges) = server.other_service_ranges() {
+        tracing::warn!(
+            "--service-cluster-ip-range differs from the ServiceCIDR kubernetes, {ranges}"
+        );
+    }
     let listeners = Group::default();
     let (serving, token) = (server.clone(), listeners.token());
     listeners.spawn(async move { serving.serve(listener, tls, token).await });

@@ -1,15 +1,10 @@
 //! DNS of `coracle up`: on the address of the pods' bridge, behind the Service `kube-dns`.
 
-use std::net::Ipv4Addr;
-
 use api::Identity;
 use kubelet_lite::ClusterDns;
 
 use super::control_plane::{ControlPlane, Group};
 use super::node::NodePlan;
-
-/// The tenth address of the range of Services, as with kubeadm.
-const SERVICE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
 
 /// Serves DNS on a node with real containers, and returns what its kubelet tells pods. The server starts
 /// after the cluster is ready, which does not wait for it.
@@ -20,7 +15,7 @@ pub fn start(group: &Group, cluster: &ControlPlane, node: &NodePlan) -> Option<C
         writer: (cluster.connector)(Identity::new("system:apiserver", &["system:masters"])),
         node_name: node.name.clone(),
         address: network::ipam::gateway(pod_cidr),
-        service_address: SERVICE_ADDRESS,
+        service_address: cluster.dns_address,
         is_host_local: network::node_netns::is_separate(),
         open_socket: network::node_netns::open,
     };
@@ -30,5 +25,5 @@ pub fn start(group: &Group, cluster: &ControlPlane, node: &NodePlan) -> Option<C
             dns::addon::run(config, stop).await;
         }
     });
-    Some(ClusterDns { address: SERVICE_ADDRESS.into(), domain: dns::addon::DOMAIN.to_owned() })
+    Some(ClusterDns { address: cluster.dns_address.into(), domain: dns::addon::DOMAIN.to_owned() })
 }

@@ -25,13 +25,8 @@ use super::rotation::PkiStatus;
 use super::tls::Tls;
 use crate::insecure_port;
 
-/// The range of Service addresses, kubeadm's default.
+/// The default range of Service addresses, as with kubeadm.
 pub const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 12);
-
-/// The address of the Service `default/kubernetes`.
-pub fn first_service_address() -> Option<IpAddr> {
-    SERVICE_CIDR.hosts().next().map(IpAddr::V4)
-}
 
 /// Listeners of the control plane.
 pub struct Sockets {
@@ -48,6 +43,8 @@ pub struct ControlPlane {
     pub node_address: IpAddr,
     /// Port of the API on that address.
     pub port: u16,
+    /// Address of the Service `kube-dns`.
+    pub dns_address: Ipv4Addr,
     /// Cancelled once the cluster is ready: the start of parts that readiness does not wait for.
     pub ready: CancellationToken,
     /// Range of all pods, for the controller manager.
@@ -81,11 +78,12 @@ impl ControlPlane {
             certificate_ends: Some(certificate_ends(pki.endings)),
             ..apiserver::Config::new(
                 store.shared(),
-                SERVICE_CIDR,
+                options.service_ranges.get(),
                 SocketAddr::new(node_address, port),
             )
         };
         let apiserver = Arc::new(ApiServer::new(config).await.context("cannot start the API")?);
+        options.service_ranges.confirm(data_dir.path(), &apiserver)?;
         let connector = client::connector(apiserver.router());
 
         let components = Group::default();
@@ -118,6 +116,7 @@ impl ControlPlane {
             connector,
             node_address,
             port,
+            dns_address: options.service_ranges.dns_address(),
             ready,
             cluster_cidr,
             apiserver,

@@ -17,6 +17,7 @@ mod pod_network;
 mod ready;
 mod rotation;
 mod run_file;
+mod service_ranges;
 pub mod services;
 mod signals;
 mod sudo_user;
@@ -61,10 +62,11 @@ pub use self::sudo_user::KubeconfigCopy;
 /// Time for remaining tasks to end at exit.
 const SHUTDOWN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
 
-pub fn run(options: Options) -> anyhow::Result<()> {
+pub fn run(mut options: Options) -> anyhow::Result<()> {
     let started = Instant::now();
     options.check()?;
     let data_dir = DataDir::open(&options)?;
+    service_ranges::recall(&mut options, data_dir.path())?;
     rootless::enter(&options, &data_dir.runtime());
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -209,7 +211,7 @@ fn host_names(options: &Options, node_address: IpAddr) -> HostNames {
     HostNames {
         node_name: node::host_name(),
         addresses: vec![options.bind_address, node_address],
-        service_address: control_plane::first_service_address(),
+        service_address: Some(options.service_ranges.get().first()),
     }
 }
 

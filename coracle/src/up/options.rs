@@ -61,6 +61,8 @@ pub struct Options {
     #[command(flatten)]
     pub services: super::services::ServiceOptions,
     #[command(flatten)]
+    pub service_ranges: super::service_ranges::RangeOption,
+    #[command(flatten)]
     pub insecure: InsecurePort,
     #[command(flatten)]
     pub admission: AdmissionPlugins,

@@ -153,7 +153,7 @@ fn check(all: &Options) -> Result<(), &'static str> {
         return Err("--ingress and --load-balancer-pool need --runtime containers");
     }
     match pool {
-        Some(pool) if pool.overlaps(SERVICE_CIDR) => {
+        Some(pool) if pool.overlaps(all.service_ranges.v4()) => {
             Err("--load-balancer-pool overlaps the range of cluster IPs: choose another")
         }
         Some(_) if rootless::is_entered() => {

@@ -26,7 +26,8 @@ pub(in crate::openapi) fn document(document: &Value) -> Vec<u8> {
 }
 
 fn path_item(message: &mut Message, item: &Value) {
-    for (number, method) in [(2, "get"), (3, "put"), (4, "post"), (5, "delete"), (8, "patch")] {
+    for (number, method) in (2..).zip(["get", "put", "post", "delete", "options", "head", "patch"])
+    {
         if item.get(method).is_some() {
             message.nested(number, |value| operation(value, &item[method]));
         }

@@ -32,7 +32,8 @@ pub(in crate::openapi) fn document(document: &Value) -> Vec<u8> {
 }
 
 fn path_item(message: &mut Message, item: &Value) {
-    for (number, method) in [(4, "get"), (5, "put"), (6, "post"), (7, "delete"), (10, "patch")] {
+    for (number, method) in (4..).zip(["get", "put", "post", "delete", "options", "head", "patch"])
+    {
         if let Some(written) = item.get(method) {
             message.nested(number, |value| operation(value, written));
         }

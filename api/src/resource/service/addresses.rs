@@ -1,25 +1,19 @@
-//! Cluster IPs and IP families of Services.
-//!
-//! The service network has one family, IPv4. Only headless Services without a selector can name
-//! both: nothing is allocated for them.
+//! Forms of the cluster IPs and IP families of Services, and their changes.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use serde_json::{Value, json};
 
-use super::super::fields::{at, at_mut, ensure, has, items, text};
-use super::traits::{has_foreign_endpoints, is_headless, uses_cluster_ip};
+use super::super::fields::{at, ensure, has, items, text};
+use super::traits::{is_headless, uses_cluster_ip};
 use crate::validation::{FieldError, ip};
 
-const FAMILIES: [&str; 2] = ["IPv4", "IPv6"];
+pub(super) const FAMILIES: [&str; 2] = ["IPv4", "IPv6"];
 const POLICIES: [&str; 3] = ["PreferDualStack", "RequireDualStack", "SingleStack"];
 
-/// The family of the service network.
-const SERVED: &str = "IPv4";
-
-const POLICY: &str = "spec.ipFamilyPolicy";
-const PLURAL: &str = "spec.clusterIPs";
+pub(super) const POLICY: &str = "spec.ipFamilyPolicy";
+pub(super) const PLURAL: &str = "spec.clusterIPs";
 
 /// Makes `clusterIPs` follow `clusterIP`, which is all that older clients know.
 pub(super) fn align(service: &mut Value, old: Option<&Value>) {
@@ -52,69 +46,14 @@ pub(super) fn align(service: &mut Value, old: Option<&Value>) {
     }
 }
 
-/// Sets policy and families as far as they follow from the other fields.
-pub(super) fn complete_families(service: &mut Value, old: Option<&Value>) {
-    if !uses_cluster_ip(service) {
-        return;
-    }
-    let is_foreign = has_foreign_endpoints(service);
-    let policy = match text(service, POLICY) {
-        "" => match old.map_or("", |old| text(old, POLICY)) {
-            "" if is_foreign => "RequireDualStack",
-            "" => "SingleStack",
-            before => before,
-        },
-        given => given,
-    }
-    .to_owned();
-    let mut families = items(service, "spec.ipFamilies").to_vec();
-    let is_kept = old.is_some_and(|old| items(old, "spec.ipFamilies") == families);
-    if policy == "SingleStack" && is_kept {
-        families.truncate(1);
-    }
-    if families.is_empty() {
-        match items(service, PLURAL) {
-            [] => families.push(SERVED.into()),
-            [ip] if ip == "None" || family(ip) == Some(SERVED) => families.push(SERVED.into()),
-            _ => {} // Refused by validation.
-        }
-    }
-    if is_foreign && policy != "SingleStack" && families.len() == 1 {
-        let other = if families[0] == "IPv4" { "IPv6" } else { "IPv4" };
-        families.push(other.into());
-    }
-    if let Some(Value::Object(spec)) = at_mut(service, "spec") {
-        spec.insert("ipFamilyPolicy".to_owned(), policy.into());
-        if !families.is_empty() {
-            spec.insert("ipFamilies".to_owned(), families.into());
-        }
-    }
-}
-
-fn family(ip: &Value) -> Option<&'static str> {
+pub(super) fn family(ip: &Value) -> Option<&'static str> {
     match ip.as_str()?.parse().ok()? {
         IpAddr::V4(_) => Some("IPv4"),
         IpAddr::V6(_) => Some("IPv6"),
     }
 }
 
-/// Validates the fields by themselves, then together, then against the cluster; returns the faults
-/// of the first step that has any.
-pub(super) fn validate(service: &Value, old: Option<&Value>) -> Vec<FieldError> {
-    if !uses_cluster_ip(service) {
-        return Vec::new();
-    }
-    let mut errors = validate_forms(service);
-    if errors.is_empty() {
-        errors = validate_policy(service, old);
-    }
-    if errors.is_empty() && !has_foreign_endpoints(service) {
-        errors = validate_served(service);
-    }
-    errors
-}
-
-fn validate_forms(service: &Value) -> Vec<FieldError> {
+pub(super) fn validate_forms(service: &Value) -> Vec<FieldError> {
     let (single, plural) = (text(service, "spec.clusterIP"), items(service, PLURAL));
     let mut errors = Vec::new();
     match (single, plural.first()) {
@@ -183,87 +122,46 @@ fn validate_addresses(service: &Value, ips: &[Value]) -> Vec<FieldError> {
     errors
 }
 
-fn validate_policy(service: &Value, old: Option<&Value>) -> Vec<FieldError> {
-    let policy = text(service, POLICY);
-    let (ips, families) = (items(service, PLURAL), items(service, "spec.ipFamilies"));
-    let mut errors = Vec::new();
-    let mut refuse = |detail: &str| errors.push(FieldError::invalid(POLICY, policy, detail));
-    if policy == "SingleStack" {
-        const WHEN: &str = "must be 'RequireDualStack' or 'PreferDualStack' when multiple";
-        if ips.len() == 2 {
-            refuse(&format!("{WHEN} cluster IPs are specified"));
-        }
-        if families.len() == 2 {
-            refuse(&format!("{WHEN} IP families are specified"));
-        }
-    } else if let Some(old) = old
-        && families.len() == 1
-        && items(old, "spec.ipFamilies").len() == 2
-    {
-        refuse("must be 'SingleStack' to release the secondary IP family");
+/// Cluster IPs and their families cannot change; a second one can come and go.
+pub(super) fn stays(service: &Value, old: &Value) -> Vec<FieldError> {
+    const FIXED: &str = "may not change once set";
+    if !uses_cluster_ip(service) || !uses_cluster_ip(old) {
+        return Vec::new();
     }
-    for (index, ip) in ips.iter().enumerate().skip(families.len()) {
-        if let Some(family) = family(ip)
-            && family != SERVED
-        {
-            let detail = format!("{family} is not configured on this cluster");
-            errors.push(FieldError::invalid(format!("{PLURAL}[{index}]"), ips, detail));
-        }
-    }
-    errors
-}
-
-fn validate_served(service: &Value) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    if text(service, POLICY) == "RequireDualStack" {
-        let detail = "this cluster is not configured for dual-stack services";
-        errors.push(FieldError::invalid(POLICY, "RequireDualStack", detail));
-    }
-    for (index, family) in items(service, "spec.ipFamilies").iter().enumerate() {
-        if family != SERVED {
-            let path = format!("spec.ipFamilies[{index}]");
-            errors.push(FieldError::invalid(
-                path,
-                family.clone(),
-                "not configured on this cluster",
-            ));
-        }
-    }
-    errors
-}
-
-/// A cluster IP cannot change while the Service has one.
-pub(super) fn stays(service: &Value, old: &Value) -> Option<FieldError> {
-    let is_free = |service| !uses_cluster_ip(service);
-    if is_free(service) || is_free(old) {
-        return None;
-    }
-    let (now, before) = (items(service, PLURAL), items(old, PLURAL).first()?);
-    let detail = match now.first() {
-        None => "primary clusterIP can not be unset",
-        Some(first) if first != before => "may not change once set",
-        Some(_) => return None,
+    let fault = |path: &str, index: usize, detail| {
+        let shown = at(service, path).cloned().unwrap_or_default();
+        FieldError::invalid(format!("{path}[{index}]"), shown, detail)
     };
-    let shown = at(service, PLURAL).cloned().unwrap_or_default();
-    Some(FieldError::invalid(format!("{PLURAL}[0]"), shown, detail))
+    let changed = |path| {
+        let pairs = items(service, path).iter().zip(items(old, path)).enumerate();
+        pairs.filter(|(_, (now, before))| now != before).map(|(index, _)| index)
+    };
+    if items(service, PLURAL).is_empty() && !items(old, PLURAL).is_empty() {
+        return vec![fault(PLURAL, 0, "primary clusterIP can not be unset")];
+    }
+    let mut errors: Vec<_> = changed(PLURAL).map(|index| fault(PLURAL, index, FIXED)).collect();
+    if !is_headless(service) && !is_headless(old) && changed("spec.ipFamilies").next().is_some() {
+        errors.push(fault("spec.ipFamilies", 0, FIXED));
+    }
+    errors
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::resource::settle_families;
     use crate::validation::aggregate;
 
-    /// The Service as a create leaves it.
+    /// The Service as the strategy leaves it.
     fn created(mut spec: Value) -> Value {
         spec["type"] = "ClusterIP".into();
         let mut service = json!({ "spec": spec });
         align(&mut service, None);
-        complete_families(&mut service, None);
         service
     }
 
     fn refused(spec: Value) -> String {
-        aggregate(&validate(&created(spec), None))
+        aggregate(&settle_families(&mut created(spec), None, &["IPv4"]))
     }
 
     #[test]
@@ -277,10 +175,10 @@ mod tests {
             (json!({"ipFamilyPolicy": "PreferDualStack"}), json!(["IPv4"]), "PreferDualStack"),
         ];
         for (spec, families, policy) in rows {
-            let service = created(spec.clone());
+            let mut service = created(spec.clone());
+            assert_eq!(settle_families(&mut service, None, &["IPv4"]), [], "{spec}");
             assert_eq!(service["spec"]["ipFamilies"], families, "{spec}");
             assert_eq!(service["spec"]["ipFamilyPolicy"], policy, "{spec}");
-            assert_eq!(validate(&service, None), [], "{spec}");
         }
     }
 
@@ -355,12 +253,12 @@ mod tests {
     #[test]
     fn an_address_stays() {
         let old = created(json!({"clusterIP": "10.96.0.1"}));
-        assert_eq!(stays(&old, &old), None);
+        assert_eq!(stays(&old, &old), []);
         let other = created(json!({"clusterIP": "None"}));
         let expected =
             "spec.clusterIPs[0]: Invalid value: [\"None\"]: may not change once set".to_owned();
-        assert_eq!(stays(&other, &old).map(|error| error.to_string()), Some(expected));
+        assert_eq!(aggregate(&stays(&other, &old)), expected);
         let external = json!({"spec": {"type": "ExternalName"}});
-        assert_eq!(stays(&external, &old), None);
+        assert_eq!(stays(&external, &old), []);
     }
 }

@@ -15,7 +15,6 @@ const HEALTH_PORT: &str = "spec.healthCheckNodePort";
 pub(super) fn prepare(service: &mut Value, old: &Value) {
     keep_allocated(service, old);
     addresses::align(service, Some(old));
-    addresses::complete_families(service, Some(old));
     drop_useless(service, old);
     if text(service, "spec.type") != "LoadBalancer" && at(service, "status.loadBalancer").is_some()
     {
@@ -124,7 +123,7 @@ pub(super) fn health_port_stays(service: &Value, old: &Value) -> Option<FieldErr
 
 pub(super) fn validate(service: &Value, old: &Value) -> Vec<FieldError> {
     const CLASS: &str = "spec.loadBalancerClass";
-    let mut errors: Vec<FieldError> = addresses::stays(service, old).into_iter().collect();
+    let mut errors = addresses::stays(service, old);
     let are_balancers = [service, old].map(|service| text(service, "spec.type") == "LoadBalancer");
     if are_balancers == [true, true] && !same_at(service, old, CLASS) {
         let shown = at(service, CLASS).cloned().unwrap_or_default();
@@ -162,6 +161,7 @@ mod tests {
             "ports": [{"port": 80, "protocol": "TCP"},
                       {"port": 81, "protocol": "TCP", "name": "b"}]}});
         prepare(&mut new, &old);
+        assert_eq!(crate::resource::settle_families(&mut new, Some(&old), &["IPv4"]), []);
         let spec = &new["spec"];
         for field in ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] {
             assert_eq!(spec[field], old["spec"][field], "{field}");

@@ -6,6 +6,7 @@ mod addresses;
 mod cells;
 mod change;
 mod defaults;
+mod families;
 mod ports;
 mod status;
 mod strategy;
@@ -13,4 +14,5 @@ mod traits;
 mod validate;
 mod warnings;
 
+pub use families::settle_families;
 pub(super) use strategy::row;

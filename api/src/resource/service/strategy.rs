@@ -29,28 +29,20 @@ impl Strategy for ServiceStrategy {
     fn prepare_for_create(&self, service: &mut Value) {
         service["status"] = json!({"loadBalancer": {}});
         addresses::align(service, None);
-        addresses::complete_families(service, None);
     }
 
     fn prepare_for_update(&self, service: &mut Value, old: &Value) {
         change::prepare(service, old);
     }
 
-    /// As upstream, addresses and node ports are settled first; what is wrong with them is reported
-    /// alone.
+    /// As upstream, node ports are settled first; what is wrong with them is reported alone.
     fn validate(&self, service: &Value) -> Vec<FieldError> {
-        let mut errors = addresses::validate(service, None);
-        if errors.is_empty() {
-            errors.extend(ports::claimed_twice(service));
-        }
+        let errors = Vec::from_iter(ports::claimed_twice(service));
         if errors.is_empty() { validate::validate(service) } else { errors }
     }
 
     fn validate_update(&self, service: &Value, old: &Value) -> Vec<FieldError> {
-        let mut errors = addresses::validate(service, Some(old));
-        if errors.is_empty() {
-            errors.extend(change::health_port_stays(service, old));
-        }
+        let mut errors = Vec::from_iter(change::health_port_stays(service, old));
         if errors.is_empty() {
             errors.extend(change::validate(service, old));
             errors.extend(validate::validate(service));

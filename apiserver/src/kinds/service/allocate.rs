@@ -1,15 +1,17 @@
 //! Allocation and release of clusterIPs and node ports by a write of a Service.
 
-use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use api::resource::fields::{items, items_mut, number, text};
 use api::status::Status;
 use api::validation::FieldError;
 use bytes::Bytes;
+use ipnet::IpNet;
 use serde_json::{Value, json};
 
 use super::ServiceNetwork;
+use super::cluster_ips::{self, held_addresses};
 use crate::clock::Sources;
 
 /// Keys of IPAddresses.
@@ -26,7 +28,7 @@ pub struct Keys {
 /// Addresses and ports of other Services, as far as known before the transaction.
 #[derive(Clone, Debug, Default)]
 pub struct InUse {
-    pub addresses: BTreeSet<Ipv4Addr>,
+    pub addresses: BTreeSet<IpAddr>,
     pub ports: BTreeSet<u16>,
     /// True if nothing will be stored. As upstream, a dry run then accepts what is taken, and node
     /// ports outside of their range.
@@ -38,7 +40,7 @@ impl InUse {
     pub fn note(&mut self, key: &[u8]) {
         let Ok(key) = std::str::from_utf8(key) else { return };
         if let Some(address) = key.strip_prefix(ADDRESS_PREFIX) {
-            self.addresses.extend(address.parse::<Ipv4Addr>());
+            self.addresses.extend(address.parse::<IpAddr>());
         } else if let Some(port) = key.strip_prefix(PORT_PREFIX) {
             self.ports.extend(port.parse::<u16>());
         }
@@ -46,12 +48,12 @@ impl InUse {
 
     /// Adds a clusterIP; `None` and the empty string are no address.
     pub fn note_address(&mut self, address: &str) {
-        self.addresses.extend(address.parse::<Ipv4Addr>());
+        self.addresses.extend(address.parse::<IpAddr>());
     }
 
     /// Adds the address and ports of a stored Service.
     pub fn note_service(&mut self, service: &Value) {
-        self.addresses.extend(held_address(service));
+        self.addresses.extend(held_addresses(service));
         self.ports.extend(held_ports(service));
     }
 }
@@ -60,6 +62,7 @@ impl InUse {
 /// for a deletion.
 pub fn plan(
     network: &ServiceNetwork,
+    ranges: &[IpNet],
     sources: &dyn Sources,
     in_use: &InUse,
     old: Option<&Value>,
@@ -69,8 +72,11 @@ pub fn plan(
     let wanted = match new {
         None => BTreeSet::new(),
         Some(new) => {
-            fill_address(network, sources, in_use, old, new)?;
-            fill_ports(network, sources, in_use, old, new)?;
+            cluster_ips::fill(ranges, sources, in_use, old, new)?;
+            if has_node_ports(new) {
+                check_ports(network, in_use, old, new)?;
+                fill_ports(network, sources, in_use, new)?;
+            }
             keys(new)
         }
     };
@@ -96,13 +102,6 @@ fn allocates_ports(service: &Value) -> bool {
         || service["spec"]["allocateLoadBalancerNodePorts"].as_bool().unwrap_or(true)
 }
 
-fn held_address(service: &Value) -> Option<Ipv4Addr> {
-    if service_type(service) == "ExternalName" {
-        return None;
-    }
-    text(service, "spec.clusterIP").parse().ok()
-}
-
 fn held_ports(service: &Value) -> BTreeSet<u16> {
     if !has_node_ports(service) {
         return BTreeSet::new();
@@ -117,145 +116,95 @@ fn held_ports(service: &Value) -> BTreeSet<u16> {
 
 /// The keys that a Service claims.
 fn keys(service: &Value) -> BTreeSet<Bytes> {
-    let address = held_address(service).map(|address| format!("{ADDRESS_PREFIX}{address}"));
+    let addresses =
+        held_addresses(service).into_iter().map(|address| format!("{ADDRESS_PREFIX}{address}"));
     let ports = held_ports(service).into_iter().map(|port| format!("{PORT_PREFIX}{port}"));
-    address.into_iter().chain(ports).map(Bytes::from).collect()
+    addresses.chain(ports).map(Bytes::from).collect()
 }
 
-fn protocol(port: &Value) -> &str {
-    match text(port, "protocol") {
-        "" => "TCP",
-        named => named,
+/// The reason why a Service that has the ports `own` cannot have another.
+fn port_fault(
+    network: &ServiceNetwork,
+    in_use: &InUse,
+    own: &BTreeSet<u16>,
+    asked: i64,
+) -> Option<String> {
+    let range = &network.node_ports;
+    match u16::try_from(asked) {
+        Ok(port) if port == 0 || own.contains(&port) || in_use.dry_run => None,
+        Ok(port) if range.contains(&port) => {
+            in_use.ports.contains(&port).then(|| "provided port is already allocated".to_owned())
+        }
+        _ => Some(format!(
+            "provided port is not in the valid range. The range of valid ports is {}-{}",
+            range.start(),
+            range.end()
+        )),
     }
 }
 
-fn fill_address(
+fn check_ports(
     network: &ServiceNetwork,
-    sources: &dyn Sources,
     in_use: &InUse,
     old: Option<&Value>,
-    new: &mut Value,
+    new: &Value,
 ) -> Result<(), Status> {
-    if service_type(new) == "ExternalName" {
-        return Ok(());
-    }
-    match text(new, "spec.clusterIP") {
-        "None" => {}
-        "" => {
-            let is_taken = |address| in_use.addresses.contains(&address);
-            let chosen = network.pick_address(sources, is_taken).ok_or_else(|| {
-                Status::internal("failed to allocate a serviceIP: range is full".to_owned())
-            })?;
-            let chosen = chosen.to_string();
-            new["spec"]["clusterIPs"] = json!([chosen]);
-            new["spec"]["clusterIP"] = json!(chosen);
+    let own = old.map(held_ports).unwrap_or_default();
+    for (index, port) in items(new, "spec.ports").iter().enumerate() {
+        let asked = number(port, "nodePort");
+        if let Some(fault) = port_fault(network, in_use, &own, asked) {
+            let error = FieldError::invalid(format!("spec.ports[{index}].nodePort"), asked, fault);
+            return Err(Status::invalid("", "Service", text(new, "metadata.name"), &[error]));
         }
-        given if old.is_some_and(|old| text(old, "spec.clusterIP") == given) => {}
-        given => check_address(network, in_use, new, given)?,
     }
-    Ok(())
-}
-
-fn check_address(
-    network: &ServiceNetwork,
-    in_use: &InUse,
-    service: &Value,
-    given: &str,
-) -> Result<(), Status> {
-    let fault = match given.parse::<Ipv4Addr>() {
-        Err(_) => "must be a valid IPv4 address".to_owned(),
-        // Upstream's two texts for one fault.
-        Ok(address) if !network.contains(address) && in_use.dry_run => format!(
-            "failed to allocate IP {given}: the provided IP ({given}) is not in the valid range. The range of valid IPs is {}",
-            network.cidr
-        ),
-        Ok(address) if !network.contains(address) => format!(
-            "failed to allocate IP {given}: the provided network does not match the current range"
-        ),
-        Ok(address) if in_use.addresses.contains(&address) => {
-            format!("failed to allocate IP {given}: provided IP is already allocated")
-        }
-        Ok(_) => return Ok(()),
-    };
-    let error = FieldError::invalid("spec.clusterIPs", json!([given]), fault);
-    Err(Status::invalid("", "Service", text(service, "metadata.name"), &[error]))
+    let asked = number(new, "spec.healthCheckNodePort");
+    port_fault(network, in_use, &own, asked).map_or(Ok(()), |fault| {
+        Err(Status::internal(format!(
+            "failed to allocate requested HealthCheck NodePort {asked}: {fault}"
+        )))
+    })
 }
 
 fn fill_ports(
     network: &ServiceNetwork,
     sources: &dyn Sources,
     in_use: &InUse,
-    old: Option<&Value>,
     new: &mut Value,
 ) -> Result<(), Status> {
-    if !has_node_ports(new) {
-        return Ok(());
-    }
-    let own = old.map(held_ports).unwrap_or_default();
-    let mut chosen: BTreeSet<u16> = BTreeSet::new();
-    let name = text(new, "metadata.name").to_owned();
-    for (index, port) in items(new, "spec.ports").iter().enumerate() {
-        let asked = number(port, "nodePort");
-        if asked == 0 {
-            continue;
-        }
-        let path = format!("spec.ports[{index}].nodePort");
-        let in_range = |port: &u16| in_use.dry_run || network.node_ports.contains(port);
-        let fault = match u16::try_from(asked).ok().filter(in_range) {
-            None => format!(
-                "provided port is not in the valid range. The range of valid ports is {}-{}",
-                network.node_ports.start(),
-                network.node_ports.end()
-            ),
-            Some(port) if !own.contains(&port) && in_use.ports.contains(&port) => {
-                "provided port is already allocated".to_owned()
-            }
-            Some(port) => {
-                chosen.insert(port);
-                continue;
-            }
-        };
-        return Err(Status::invalid(
-            "",
-            "Service",
-            &name,
-            &[FieldError::invalid(path, asked, fault)],
-        ));
-    }
-    let pick = |chosen: &mut BTreeSet<u16>| -> Result<u16, Status> {
+    let mut chosen = held_ports(new);
+    let mut pick = || -> Result<i64, Status> {
         let port = network
             .pick_port(sources, |port| in_use.ports.contains(&port) || chosen.contains(&port))
             .ok_or_else(|| {
                 Status::internal("failed to allocate a nodePort: range is full".to_owned())
             })?;
         chosen.insert(port);
-        Ok(port)
+        Ok(port.into())
     };
     if allocates_ports(new) {
         // As upstream, ports that differ only in protocol share one node port.
-        let mut by_number: Vec<(i64, String, u16)> = Vec::new();
+        let mut by_number = BTreeMap::new();
+        let mut used = BTreeSet::new();
+        for port in items(new, "spec.ports").iter().filter(|port| number(port, "nodePort") != 0) {
+            by_number.entry(number(port, "port")).or_insert(number(port, "nodePort"));
+            used.insert((number(port, "nodePort"), text(port, "protocol").to_owned()));
+        }
         for port in items_mut(new, "spec.ports") {
-            if number(port, "nodePort") != 0 {
-                continue;
+            if number(port, "nodePort") == 0 {
+                let shared = by_number.get(&number(port, "port")).copied();
+                let shared = shared
+                    .filter(|shared| used.insert((*shared, text(port, "protocol").to_owned())));
+                let node_port = shared.map_or_else(&mut pick, Ok)?;
+                by_number.insert(number(port, "port"), node_port);
+                port["nodePort"] = json!(node_port);
             }
-            let (number_, protocol_) = (number(port, "port"), protocol(port).to_owned());
-            let shared = by_number
-                .iter()
-                .find(|(known, other, _)| *known == number_ && *other != protocol_)
-                .map(|(_, _, node_port)| *node_port);
-            let node_port = match shared {
-                Some(node_port) => node_port,
-                None => pick(&mut chosen)?,
-            };
-            port["nodePort"] = json!(node_port);
-            by_number.push((number_, protocol_, node_port));
         }
     }
     let needs_health_port = service_type(new) == "LoadBalancer"
         && text(new, "spec.externalTrafficPolicy") == "Local"
         && number(new, "spec.healthCheckNodePort") == 0;
     if needs_health_port {
-        new["spec"]["healthCheckNodePort"] = json!(pick(&mut chosen)?);
+        new["spec"]["healthCheckNodePort"] = json!(pick()?);
     }
     Ok(())
 }
@@ -266,15 +215,18 @@ mod tests {
     use crate::clock::SystemSources;
 
     fn network() -> ServiceNetwork {
-        ServiceNetwork { cidr: "10.96.0.0/24".parse().unwrap(), node_ports: 30000..=30010 }
+        ServiceNetwork { ranges: "10.96.0.0/24".parse().unwrap(), node_ports: 30000..=30010 }
     }
 
     fn decide(
         in_use: &InUse,
         old: Option<&Value>,
-        new: Option<&mut Value>,
+        mut new: Option<&mut Value>,
     ) -> Result<Keys, Status> {
-        plan(&network(), &SystemSources, in_use, old, new)
+        if let Some(new) = &mut new {
+            new["spec"]["ipFamilies"] = json!(["IPv4"]);
+        }
+        plan(&network(), &[network().ranges.primary()], &SystemSources, in_use, old, new)
     }
 
     fn names(keys: &[Bytes]) -> Vec<String> {
@@ -309,7 +261,6 @@ mod tests {
         for (address, words) in [
             ("10.96.0.9", "provided IP is already allocated"),
             ("10.97.0.9", "the provided network does not match the current range"),
-            ("ten", "must be a valid IPv4 address"),
         ] {
             let mut service = json!({"metadata": {"name": "a"}, "spec": {"clusterIP": address}});
             let refused = decide(&in_use, None, Some(&mut service)).unwrap_err();
@@ -367,6 +318,10 @@ mod tests {
             }});
             let refused = decide(&in_use, None, Some(&mut service)).unwrap_err();
             assert!(refused.message.contains(words), "{}", refused.message);
+            service["spec"] = json!({"type": "LoadBalancer", "healthCheckNodePort": asked});
+            let refused = decide(&in_use, None, Some(&mut service)).unwrap_err();
+            assert!(refused.message.contains(words), "{}", refused.message);
+            assert!(decide(&in_use, Some(&service.clone()), Some(&mut service)).is_ok());
         }
     }
 }

@@ -1,15 +1,20 @@
 //! Hooks of Services.
 
+use std::net::IpAddr;
+
 use api::Status;
 use api::object::encode;
-use api::resource::fields::text;
+use api::resource::fields::{has, items, text};
+use api::resource::{condition, settle_families};
+use api::validation::FieldError;
 use bytes::Bytes;
+use ipnet::IpNet;
 use serde_json::Value;
 
-use super::address::ip_address;
+use super::address::{NETWORKING, ip_address};
 use super::allocate::{ADDRESS_PREFIX, InUse, plan};
-use super::ranges::network_for;
-use crate::kinds::{Allocation, Hooks, Pool};
+use super::network::family;
+use crate::kinds::{Allocation, Context, Hooks, Pool};
 
 /// Keys that claimed addresses before IPAddresses did. They are released with the address.
 const FORMER_PREFIX: &str = "/registry/allocations/serviceips/";
@@ -17,6 +22,17 @@ const FORMER_PREFIX: &str = "/registry/allocations/serviceips/";
 pub struct ServiceHooks;
 
 impl Hooks for ServiceHooks {
+    fn settle(
+        &self,
+        new: &mut Value,
+        old: Option<&Value>,
+        context: &Context<'_>,
+    ) -> Vec<FieldError> {
+        let served: Vec<_> =
+            context.network.ranges.iter().map(|range| family(range.addr())).collect();
+        settle_families(new, old, &served)
+    }
+
     fn allocate(
         &self,
         pool: &Pool<'_>,
@@ -24,8 +40,8 @@ impl Hooks for ServiceHooks {
         mut new: Option<&mut Value>,
     ) -> Result<Allocation, Status> {
         let in_use = if new.is_some() { in_use(pool) } else { InUse::default() };
-        let network = network_for(pool, &in_use, new.as_deref().unwrap_or(&Value::Null));
-        let keys = plan(&network, pool.sources, &in_use, old, new.as_deref_mut())?;
+        let keys =
+            plan(pool.network, &open_ranges(pool), pool.sources, &in_use, old, new.as_deref_mut())?;
         let service = new.as_deref().unwrap_or(&Value::Null);
         let claims = keys.claims.into_iter().map(|key| {
             let value = match address_of(&key) {
@@ -34,7 +50,7 @@ impl Hooks for ServiceHooks {
             };
             (key, value)
         });
-        let former = keys.releases.iter().filter_map(|key| address_of(key));
+        let former = keys.releases.iter().filter_map(address_of);
         let former: Vec<Bytes> =
             former.map(|address| Bytes::from(format!("{FORMER_PREFIX}{address}"))).collect();
         Ok(Allocation {
@@ -45,8 +61,8 @@ impl Hooks for ServiceHooks {
 }
 
 /// The address that a key is for; `None` for that of a node port.
-fn address_of(key: &Bytes) -> Option<&str> {
-    std::str::from_utf8(key).ok()?.strip_prefix(ADDRESS_PREFIX)
+fn address_of(key: &Bytes) -> Option<IpAddr> {
+    std::str::from_utf8(key).ok()?.strip_prefix(ADDRESS_PREFIX)?.parse().ok()
 }
 
 /// Value of a node port's key, for people who look into the store.
@@ -71,5 +87,25 @@ fn in_use(pool: &Pool<'_>) -> InUse {
             _ => in_use.note_service(&entry.object().unwrap_or_default()),
         }
     }
+    // The index of Services has only their first address.
+    let is_dual = pool.network.ranges.iter().count() > 1;
+    if is_dual && let Some(addresses) = pool.registry.resource(NETWORKING, "ipaddresses") {
+        let addresses = addresses.cache.snapshot(0).objects;
+        addresses.values().for_each(|entry| in_use.note_address(&entry.indexed.name));
+    }
     in_use
+}
+
+/// The configured ranges, then those of the ServiceCIDRs that are not on their way out.
+fn open_ranges(pool: &Pool<'_>) -> Vec<IpNet> {
+    let mut ranges: Vec<IpNet> = pool.network.ranges.iter().collect();
+    let entries = pool.registry.resource(NETWORKING, "servicecidrs").map(|kind| kind.cached_in(""));
+    for object in entries.into_iter().flatten().filter_map(|entry| entry.object()) {
+        let is_ready = condition::find(&object, "Ready")["status"] != "False";
+        if is_ready && !has(&object, "metadata.deletionTimestamp") {
+            let cidrs = items(&object, "spec.cidrs").iter().filter_map(Value::as_str);
+            ranges.extend(cidrs.flat_map(str::parse::<IpNet>));
+        }
+    }
+    ranges
 }

@@ -7,10 +7,13 @@
 
 mod address;
 mod allocate;
+mod cluster_ips;
 mod hooks;
 mod network;
 mod ranges;
 
 pub use address::{NETWORKING, ip_address};
+pub use cluster_ips::held_addresses;
 pub use hooks::ServiceHooks;
 pub use network::ServiceNetwork;
+pub use ranges::{BadRanges, ServiceRanges};

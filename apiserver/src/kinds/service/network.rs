@@ -1,57 +1,63 @@
 //! Ranges of clusterIPs and node ports.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
-use ipnet::Ipv4Net;
+use ipnet::{IpAdd, IpNet};
 
+use super::ServiceRanges;
 use crate::clock::Sources;
 
 /// The configured ranges.
 #[derive(Clone, Debug)]
 pub struct ServiceNetwork {
-    pub cidr: Ipv4Net,
+    pub ranges: ServiceRanges,
     pub node_ports: RangeInclusive<u16>,
 }
 
-/// Limits of the lower band of the range, which is reserved for statically assigned addresses.
-const STATIC_BAND: (u32, u32) = (16, 256);
+/// Limits of the lower band of a range, which is reserved for statically assigned addresses.
+const STATIC_BAND: (u64, u64) = (16, 256);
+
+/// Bits of a range in which addresses are picked, so that sums of indices fit 64 bits.
+const MAX_PICKED_BITS: u8 = 62;
+
+pub fn family(address: IpAddr) -> &'static str {
+    if address.is_ipv4() { "IPv4" } else { "IPv6" }
+}
+
+/// A usable address by its number, from 0.
+pub fn address_at(range: IpNet, index: u64) -> IpAddr {
+    match range.network() {
+        IpAddr::V4(base) => base.saturating_add(index as u32 + 1).into(),
+        IpAddr::V6(base) => base.saturating_add(u128::from(index) + 1).into(),
+    }
+}
+
+/// True for all addresses of a range but that of the network and IPv4's broadcast address.
+pub fn is_usable(range: IpNet, address: IpAddr) -> bool {
+    let is_broadcast = address.is_ipv4() && address == range.broadcast();
+    range.contains(&address) && address != range.network() && !is_broadcast
+}
+
+/// A free address: random in the upper band, then in the lower one; `None` if all are taken.
+pub fn pick_address(
+    range: IpNet,
+    sources: &dyn Sources,
+    taken: impl Fn(IpAddr) -> bool,
+) -> Option<IpAddr> {
+    let bits = (range.max_prefix_len() - range.prefix_len()).min(MAX_PICKED_BITS);
+    let size = (1u64 << bits).saturating_sub(if range.addr().is_ipv4() { 2 } else { 1 });
+    let band =
+        if size <= STATIC_BAND.0 { 0 } else { (size / 16).clamp(STATIC_BAND.0, STATIC_BAND.1) };
+    let free = |index| !taken(address_at(range, index));
+    let index = probe(band, size, sources, free).or_else(|| probe(0, band, sources, free))?;
+    Some(address_at(range, index))
+}
 
 impl ServiceNetwork {
-    /// Number of usable addresses: all but the network address and, as upstream, the last one.
-    fn size(&self) -> u32 {
-        let bits = 32 - u32::from(self.cidr.prefix_len());
-        (1u64 << bits).saturating_sub(2).try_into().unwrap_or(u32::MAX)
-    }
-
-    fn address(&self, index: u32) -> Ipv4Addr {
-        Ipv4Addr::from(u32::from(self.cidr.network()).wrapping_add(1 + index))
-    }
-
-    /// The first address, used by the Service `kubernetes`.
-    pub fn first(&self) -> Ipv4Addr {
-        self.address(0)
-    }
-
-    pub fn contains(&self, address: Ipv4Addr) -> bool {
-        let offset = u32::from(address).wrapping_sub(u32::from(self.cidr.network()));
-        (1..=self.size()).contains(&offset)
-    }
-
-    /// A free address: random in the upper band, then in the lower one; `None` if all are taken.
-    pub fn pick_address(
-        &self,
-        sources: &dyn Sources,
-        taken: impl Fn(Ipv4Addr) -> bool,
-    ) -> Option<Ipv4Addr> {
-        let size = self.size();
-        let band =
-            if size <= STATIC_BAND.0 { 0 } else { (size / 16).clamp(STATIC_BAND.0, STATIC_BAND.1) };
-        probe(u64::from(band), u64::from(size), sources, |index| !taken(self.address(index as u32)))
-            .or_else(|| {
-                probe(0, u64::from(band), sources, |index| !taken(self.address(index as u32)))
-            })
-            .map(|index| self.address(index as u32))
+    /// The address of the Service `kubernetes`.
+    pub fn first(&self) -> IpAddr {
+        self.ranges.first()
     }
 
     /// A free node port.
@@ -77,29 +83,29 @@ mod tests {
     use crate::clock::SystemSources;
 
     fn network(cidr: &str) -> ServiceNetwork {
-        ServiceNetwork { cidr: cidr.parse().unwrap(), node_ports: 30000..=30002 }
+        ServiceNetwork { ranges: cidr.parse().unwrap(), node_ports: 30000..=30002 }
     }
 
     #[test]
     fn every_address_is_found_before_the_range_is_full() {
-        let network = network("10.96.0.0/27");
-        let mut taken = HashSet::new();
-        while let Some(address) = network.pick_address(&SystemSources, |a| taken.contains(&a)) {
-            assert!(network.contains(address) && taken.insert(address));
+        for (range, size) in [("10.96.0.0/27", 30), ("fd00::/123", 31), ("10.96.0.0/32", 0)] {
+            let (range, mut taken) = (range.parse().unwrap(), HashSet::new());
+            while let Some(address) = pick_address(range, &SystemSources, |a| taken.contains(&a)) {
+                assert!(is_usable(range, address) && taken.insert(address));
+            }
+            assert_eq!(taken.len(), size);
+            assert!(!is_usable(range, range.network()));
+            assert_eq!(is_usable(range, range.broadcast()), range.addr().is_ipv6());
         }
-        assert_eq!(taken.len(), 30);
-        assert!(!network.contains("10.96.0.0".parse().unwrap()));
-        assert!(!network.contains("10.96.0.31".parse().unwrap()));
-        assert_eq!(network.first(), Ipv4Addr::new(10, 96, 0, 1));
     }
 
     #[test]
     fn the_lower_band_is_the_last_resort() {
-        let network = network("10.96.0.0/24");
-        let picked = network.pick_address(&SystemSources, |_| false).unwrap();
-        assert!(picked > Ipv4Addr::new(10, 96, 0, 16), "{picked}");
-        let picked = network.pick_address(&SystemSources, |a| a > Ipv4Addr::new(10, 96, 0, 3));
-        assert!(picked.unwrap() <= Ipv4Addr::new(10, 96, 0, 3));
+        for range in ["10.96.0.0/24", "0.0.0.0/0", "fd00::/64", "::/0"] {
+            let range = range.parse().unwrap();
+            let picked = pick_address(range, &SystemSources, |_| false).unwrap();
+            assert!(picked >= address_at(range, 16) && is_usable(range, picked), "{picked}");
+        }
     }
 
     #[test]

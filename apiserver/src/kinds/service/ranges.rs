@@ -1,45 +1,112 @@
-//! Further ranges of clusterIPs, from ServiceCIDR objects.
+//! The configured ranges of cluster IPs.
 
-use std::net::Ipv4Addr;
+use std::fmt;
+use std::net::IpAddr;
+use std::str::FromStr;
 
-use api::resource::condition;
-use api::resource::fields::{has, items, text};
-use ipnet::Ipv4Net;
-use serde_json::Value;
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
-use super::allocate::InUse;
-use super::{NETWORKING, ServiceNetwork};
-use crate::kinds::Pool;
+use super::network::address_at;
 
-/// The first range that has the address which the Service names, or else a free one. If there is none,
-/// the configured range, whose allocation then reports the error.
-pub fn network_for(pool: &Pool<'_>, in_use: &InUse, service: &Value) -> ServiceNetwork {
-    let named = text(service, "spec.clusterIP").parse::<Ipv4Addr>();
-    let fits = |network: &ServiceNetwork| match named {
-        Ok(address) => network.contains(address),
-        Err(_) => network
-            .cidr
-            .hosts()
-            .any(|address| network.contains(address) && !in_use.addresses.contains(&address)),
-    };
-    if fits(pool.network) {
-        return pool.network.clone();
-    }
-    let objects = pool.registry.resource(NETWORKING, "servicecidrs").map(|kind| kind.cached_in(""));
-    objects
-        .into_iter()
-        .flatten()
-        .filter_map(|entry| open_range(&entry.object()?))
-        .map(|cidr| ServiceNetwork { cidr, ..pool.network.clone() })
-        .find(fits)
-        .unwrap_or_else(|| pool.network.clone())
+/// One range, or one of each family. Services that name no family get that of the first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ServiceRanges {
+    primary: IpNet,
+    secondary: Option<IpNet>,
 }
 
-fn open_range(object: &Value) -> Option<Ipv4Net> {
-    if has(object, "metadata.deletionTimestamp")
-        || condition::find(object, "Ready")["status"] == "False"
-    {
-        return None;
+#[derive(Debug, thiserror::Error)]
+pub enum BadRanges {
+    #[error(
+        "a range such as 10.96.0.0/16 is expected, or one of each family: 10.96.0.0/16,fd00:96::/112"
+    )]
+    Form,
+    #[error("{0} is too large or too small: IPv4 ranges are /8 to /30, IPv6 ranges /64 to /126")]
+    Size(IpNet),
+}
+
+impl ServiceRanges {
+    pub fn primary(self) -> IpNet {
+        self.primary
     }
-    items(object, "spec.cidrs").iter().find_map(|cidr| cidr.as_str()?.parse().ok())
+
+    pub fn iter(self) -> impl Iterator<Item = IpNet> {
+        std::iter::once(self.primary).chain(self.secondary)
+    }
+
+    pub fn v4(self) -> Option<Ipv4Net> {
+        self.iter().find_map(|range| if let IpNet::V4(range) = range { Some(range) } else { None })
+    }
+
+    pub fn v6(self) -> Option<Ipv6Net> {
+        self.iter().find_map(|range| if let IpNet::V6(range) = range { Some(range) } else { None })
+    }
+
+    /// The address of the Service `kubernetes`.
+    pub fn first(self) -> IpAddr {
+        address_at(self.primary, 0)
+    }
+
+    /// True if these are `earlier` with a second family, the only change that a cluster can take.
+    pub fn extends(self, earlier: Self) -> bool {
+        self != earlier && earlier == Self { secondary: None, ..self }
+    }
+}
+
+impl From<Ipv4Net> for ServiceRanges {
+    fn from(range: Ipv4Net) -> Self {
+        Self { primary: range.trunc().into(), secondary: None }
+    }
+}
+
+impl FromStr for ServiceRanges {
+    type Err = BadRanges;
+
+    fn from_str(text: &str) -> Result<Self, BadRanges> {
+        match text.split(',').map(range).collect::<Result<Vec<_>, _>>()?[..] {
+            [primary] => Ok(Self { primary, secondary: None }),
+            [primary, other] if primary.addr().is_ipv4() != other.addr().is_ipv4() => {
+                Ok(Self { primary, secondary: Some(other) })
+            }
+            _ => Err(BadRanges::Form),
+        }
+    }
+}
+
+fn range(text: &str) -> Result<IpNet, BadRanges> {
+    let range: IpNet = text.trim().parse().map_err(|_| BadRanges::Form)?;
+    match (range, range.prefix_len()) {
+        _ if range.addr().to_canonical() != range.addr() => Err(BadRanges::Form),
+        (IpNet::V4(_), 8..=30) | (IpNet::V6(_), 64..=126) => Ok(range.trunc()),
+        _ => Err(BadRanges::Size(range)),
+    }
+}
+
+impl fmt::Display for ServiceRanges {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}", self.primary)?;
+        self.secondary.map_or(Ok(()), |range| write!(formatter, ",{range}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn there_is_at_most_one_range_of_a_family() {
+        for (text, expected) in [
+            ("10.96.3.4/16", Some("10.96.0.0/16")),
+            ("FD00::/64, 10.0.0.0/24", Some("fd00::/64,10.0.0.0/24")),
+            ("10.0.0.0/24,10.1.0.0/24", None),
+            ("10.0.0.0/24,fd00::/64,fd01::/64", None),
+            ("10.0.0.0/31", None),
+            ("fd00::/48", None),
+            ("::ffff:10.0.0.0/120", None),
+            ("", None),
+        ] {
+            let found = text.parse().ok().map(|ranges: ServiceRanges| ranges.to_string());
+            assert_eq!(found.as_deref(), expected, "{text}");
+        }
+    }
 }
