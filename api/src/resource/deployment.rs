@@ -232,6 +232,8 @@ fn validate_status(deployment: &Value) -> Vec<FieldError> {
         "readyReplicas",
         "availableReplicas",
         "unavailableReplicas",
+        "terminatingReplicas",
+        "collisionCount",
     ] {
         errors.extend(workload::validate_not_negative(deployment, &format!("status.{field}")));
     }

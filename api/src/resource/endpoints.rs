@@ -135,6 +135,7 @@ fn validate_port(port: &Value, name_required: bool, path: &str) -> Vec<FieldErro
             .into_iter()
             .map(|fault| FieldError::invalid(format!("{path}.port"), value, fault)),
     );
+    errors.extend(values::optional_form(port, "appProtocol", path, names::qualified_name));
     match text(port, "protocol") {
         "TCP" | "UDP" | "SCTP" => {}
         "" => errors.push(FieldError::required(format!("{path}.protocol"), "")),

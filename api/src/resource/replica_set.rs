@@ -52,7 +52,7 @@ pub(super) fn cells(object: &Value, selector: String, now: i64) -> Vec<Value> {
 pub(super) fn validate_status(object: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let counts = ["replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas"];
-    for field in counts.iter().chain(&["observedGeneration"]) {
+    for field in counts.iter().chain(&["observedGeneration", "terminatingReplicas"]) {
         errors.extend(workload::validate_not_negative(object, &format!("status.{field}")));
     }
     let total = number(object, "status.replicas");

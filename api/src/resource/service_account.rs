@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::age::age;
 use super::authentication::GROUP as AUTHENTICATION;
-use super::fields::{items, text};
+use super::fields::{items, items_mut, text};
 use super::{Column, Resource, Strategy, Verb};
 
 pub fn row() -> Resource {
@@ -22,6 +22,17 @@ pub fn row() -> Resource {
 struct ServiceAccountStrategy;
 
 impl Strategy for ServiceAccountStrategy {
+    /// Secrets are those of the account's namespace, whatever else a reference says.
+    fn prepare_for_create(&self, account: &mut Value) {
+        for secret in items_mut(account, "secrets").iter_mut().filter_map(Value::as_object_mut) {
+            secret.retain(|field, _| field == "name");
+        }
+    }
+
+    fn prepare_for_update(&self, account: &mut Value, _old: &Value) {
+        self.prepare_for_create(account);
+    }
+
     fn cells(&self, account: &Value, now: i64) -> Option<Vec<Value>> {
         Some(vec![
             text(account, "metadata.name").into(),

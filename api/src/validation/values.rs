@@ -4,11 +4,42 @@ use serde_json::Value;
 
 use super::FieldError;
 use super::names::NameCheck;
-use crate::resource::fields::{at, number, same_at, text};
+use crate::resource::fields::{at, items, map, number, same_at, text};
 
 /// Faults of a text that must have a form; unlike a rule of a row, an empty one is checked too.
 pub fn form(path: impl AsRef<str>, text: &str, check: NameCheck) -> Vec<FieldError> {
     check(text).into_iter().map(|fault| FieldError::invalid(path.as_ref(), text, fault)).collect()
+}
+
+/// The same for a field that may be absent.
+pub fn optional_form(object: &Value, field: &str, path: &str, check: NameCheck) -> Vec<FieldError> {
+    let given = at(object, field).and_then(Value::as_str);
+    given.map(|given| form(join(path, field), given, check)).unwrap_or_default()
+}
+
+/// The same for a field that is required.
+pub fn required_form(object: &Value, field: &str, path: &str, check: NameCheck) -> Vec<FieldError> {
+    required(object, field, path)
+        .map_or_else(|| optional_form(object, field, path, check), |error| vec![error])
+}
+
+/// The items of a list with their paths.
+pub fn each<'a>(
+    object: &'a Value,
+    field: &str,
+    path: &str,
+) -> impl Iterator<Item = (&'a Value, String)> + use<'a> {
+    let path = join(path, field);
+    items(object, field)
+        .iter()
+        .enumerate()
+        .map(move |(index, item)| (item, format!("{path}[{index}]")))
+}
+
+/// Refuses a list or map with more than `limit` items.
+pub fn at_most(object: &Value, field: &str, path: &str, limit: usize) -> Option<FieldError> {
+    let count = map(object, field).map_or(items(object, field).len(), |members| members.len());
+    (count > limit).then(|| FieldError::too_many(join(path, field), count, limit))
 }
 
 /// Refuses an absent or empty text.

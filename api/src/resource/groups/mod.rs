@@ -20,3 +20,6 @@ pub mod resource;
 pub mod scheduling;
 pub mod storage;
 pub mod storagemigration;
+
+#[cfg(test)]
+mod tests;

@@ -1,6 +1,6 @@
 //! Updates of a pod's status, which the kubelet and the scheduler make.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -47,6 +47,14 @@ pub(super) fn validate(pod: &Value, old: &Value) -> Vec<FieldError> {
         let kind = text(condition, "type");
         if !CONDITIONS.contains(&kind) {
             errors.extend(values::form(format!("{path}.Type"), kind, names::qualified_name));
+        }
+    }
+    let claims: BTreeSet<_> =
+        items(pod, "spec.resourceClaims").iter().map(|claim| text(claim, "name")).collect();
+    for (claim, path) in values::each(pod, "status.resourceClaimStatuses", "") {
+        if !claims.contains(text(claim, "name")) {
+            let detail = "must match the name of an entry in `spec.resourceClaims`";
+            errors.push(FieldError::invalid(format!("{path}.name"), text(claim, "name"), detail));
         }
     }
     errors.extend(validate_nomination(pod, old));

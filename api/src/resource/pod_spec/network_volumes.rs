@@ -27,7 +27,7 @@ const REQUIRED: [(&str, &[&str]); 16] = [
 ];
 
 /// Validates a source of this kind at `path`.
-pub(super) fn validate(kind: &str, source: &Value, path: &str) -> Vec<FieldError> {
+pub fn validate(kind: &str, source: &Value, path: &str) -> Vec<FieldError> {
     let is_absent =
         |field: &&&str| text(source, field).is_empty() && items(source, field).is_empty();
     let required = REQUIRED.iter().find(|(name, _)| *name == kind).map_or(&[][..], |row| row.1);

@@ -74,7 +74,7 @@ fn validate_pages(name: &str, amount: Quantity, path: String) -> Option<FieldErr
 }
 
 /// Validates the name of a resource of a container.
-pub(super) fn container_name(name: &str, path: &str) -> Vec<FieldError> {
+pub fn container_name(name: &str, path: &str) -> Vec<FieldError> {
     let mut errors = resource_names::validate(name, path);
     let is_standard = matches!(name, "cpu" | "memory" | "ephemeral-storage") || is_pages(name);
     if !name.contains('/') && !is_standard {

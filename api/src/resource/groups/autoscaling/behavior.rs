@@ -53,7 +53,7 @@ fn validate_rules(rules: &Value, path: &str) -> Vec<FieldError> {
         errors.push(FieldError::invalid(
             format!("{path}.tolerance"),
             tolerance.to_string(),
-            "must be greater or equal to zero",
+            "must be greater than or equal to 0",
         ));
     }
     let policies = items(rules, "policies");

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::horizontal_pod_autoscaler::validate_reference;
 use crate::resource::fields::{at, has, items, number, text};
+use crate::resource::pod_spec::validate_resource_name;
 use crate::resource::resources::quantity;
 use crate::selector::validate_label_selector;
 use crate::validation::{FieldError, names, values};
@@ -77,10 +78,14 @@ fn validate_source(source: &Value, kind: &str, path: &str) -> Vec<FieldError> {
     } else if text(source, "name").is_empty() {
         let detail = "must specify a resource name";
         errors.push(FieldError::required(format!("{path}.name"), detail));
+    } else if kind == "containerResource" {
+        errors.extend(validate_resource_name(text(source, "name"), &format!("{path}.name")));
     }
     if kind == "containerResource" && text(source, "container").is_empty() {
         let detail = "must specify a container";
         errors.push(FieldError::required(format!("{path}.container"), detail));
+    } else {
+        errors.extend(values::optional_form(source, "container", path, names::dns1123_label));
     }
     let path = format!("{path}.target");
     let target = at(source, "target").unwrap_or(&Value::Null);

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::pod_certificate_status as status;
 use crate::resource::certificate_signing_request::{GROUP, validate_signer_name};
-use crate::resource::fields::{at, number, set_default, text};
+use crate::resource::fields::{at, map, number, set_default, text};
 use crate::resource::labels::format_labels;
 use crate::resource::{Column, Resource, Strategy};
 use crate::validation::{FieldError, names, values};
@@ -49,6 +49,7 @@ impl Strategy for RequestStrategy {
     }
 
     fn validate(&self, request: &Value) -> Vec<FieldError> {
+        const ANNOTATIONS: &str = "spec.unverifiedUserAnnotations";
         let signer = text(request, "spec.signerName");
         let mut errors = validate_signer_name("spec.signerName", signer);
         for (name, uid) in [
@@ -58,6 +59,13 @@ impl Strategy for RequestStrategy {
         ] {
             errors.extend(values::form(name, text(request, name), names::dns1123_subdomain));
             errors.extend(validate_uid(text(request, uid), uid));
+        }
+        for (key, _) in map(request, ANNOTATIONS).into_iter().flatten() {
+            errors.extend(values::form(ANNOTATIONS, &key.to_lowercase(), names::qualified_name));
+            if !key.contains('/') {
+                let detail = "must be a domain-prefixed key (such as \"acme.io/foo\")";
+                errors.push(FieldError::invalid(ANNOTATIONS, key.as_str(), detail));
+            }
         }
         let longest =
             if signer.starts_with("kubernetes.io/") { DAY_SECONDS } else { LONGEST_SECONDS };

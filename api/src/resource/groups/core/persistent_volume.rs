@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::volume_cells::{access_modes, class, phase, size, text_or_unset};
 use super::{claim_spec, volume_source};
 use crate::quantity::Quantity;
-use crate::resource::fields::{at, has, items, map, same_at, text};
+use crate::resource::fields::{at, has, items, map, same_at, set_default, text};
 use crate::resource::pod_spec::validate_node_terms;
 use crate::resource::resources::quantity;
 use crate::resource::{Column, Resource, Strategy};
@@ -84,6 +84,7 @@ impl Strategy for VolumeStrategy {
         if !class.is_empty() {
             errors.extend(values::form("spec.storageClassName", class, names::dns1123_subdomain));
         }
+        errors.extend(validate_attributes_class(spec));
         let modes = &claim_spec::VOLUME_MODES;
         errors.extend(values::one_of(volume, "spec.volumeMode", "", modes));
         errors
@@ -92,8 +93,13 @@ impl Strategy for VolumeStrategy {
     fn validate_update(&self, volume: &Value, old: &Value) -> Vec<FieldError> {
         let mut errors = self.validate(volume);
         let null = Value::Null;
-        let spec = |volume| at(volume, "spec").unwrap_or(&null);
-        let (new, before) = (spec(volume), spec(old));
+        let (new, mut before) = (&volume["spec"], old["spec"].clone());
+        // The one part of a source that can be added later.
+        let secret = new["csi"]["controllerExpandSecretRef"].clone();
+        if !secret.is_null() {
+            set_default(&mut before, "csi", "controllerExpandSecretRef", secret);
+        }
+        let before = &before;
         let changed: Vec<String> = volume_source::fields()
             .filter(|field| !same_at(new, before, field))
             .map(|field| {
@@ -133,6 +139,20 @@ impl Strategy for VolumeStrategy {
     fn update_warnings(&self, volume: &Value, _old: &Value) -> Vec<String> {
         self.warnings(volume)
     }
+}
+
+fn validate_attributes_class(spec: &Value) -> Vec<FieldError> {
+    const PATH: &str = "spec.volumeAttributesClassName";
+    let mut errors = match spec["volumeAttributesClassName"].as_str() {
+        None => return Vec::new(),
+        Some("") => vec![FieldError::required(PATH, "an empty string is disallowed")],
+        Some(name) => values::form(PATH, name, names::dns1123_subdomain),
+    };
+    if !has(spec, "csi") {
+        let detail = "has to be specified when using volumeAttributesClassName";
+        errors.push(FieldError::required("spec.csi", detail));
+    }
+    errors
 }
 
 fn validate_capacity(spec: &Value) -> Vec<FieldError> {

@@ -68,7 +68,7 @@ fn validate_selector(quota: &Value) -> Vec<FieldError> {
             errors.push(FieldError::invalid(
                 format!("{PATH}.operator"),
                 operator,
-                "must be 'Exist' when scope is any of ResourceQuotaScopeTerminating, \
+                "must be 'Exists' when scope is any of ResourceQuotaScopeTerminating, \
                  ResourceQuotaScopeNotTerminating, ResourceQuotaScopeBestEffort, \
                  ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity",
             ));

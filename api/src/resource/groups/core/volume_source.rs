@@ -2,43 +2,44 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, has, number, text};
-use crate::validation::{FieldError, values};
+use crate::resource::fields::{at, has, text};
+use crate::resource::pod_spec::validate_network_volume;
+use crate::validation::{FieldError, names, values};
 
-/// Sources with the fields that they need, in upstream's order.
-const SOURCES: [(&str, &[&str]); 22] = [
-    ("hostPath", &["path"]),
-    ("gcePersistentDisk", &["pdName"]),
-    ("awsElasticBlockStore", &["volumeID"]),
-    ("glusterfs", &["endpoints", "path"]),
-    ("flocker", &[]),
-    ("nfs", &["server", "path"]),
-    ("rbd", &["image"]),
-    ("quobyte", &["registry", "volume"]),
-    ("cephfs", &[]),
-    ("iscsi", &["targetPortal", "iqn"]),
-    ("cinder", &["volumeID"]),
-    ("fc", &[]),
-    ("flexVolume", &["driver"]),
-    ("azureFile", &["secretName", "shareName"]),
-    ("vsphereVolume", &["volumePath"]),
-    ("photonPersistentDisk", &["pdID"]),
-    ("portworxVolume", &["volumeID"]),
-    ("azureDisk", &["diskName", "diskURI"]),
-    ("scaleIO", &["gateway", "system", "volumeName"]),
-    ("local", &["path"]),
-    ("storageos", &[]),
-    ("csi", &["driver", "volumeHandle"]),
+/// In upstream's order.
+const SOURCES: [&str; 22] = [
+    "hostPath",
+    "gcePersistentDisk",
+    "awsElasticBlockStore",
+    "glusterfs",
+    "flocker",
+    "nfs",
+    "rbd",
+    "quobyte",
+    "cephfs",
+    "iscsi",
+    "cinder",
+    "fc",
+    "flexVolume",
+    "azureFile",
+    "vsphereVolume",
+    "photonPersistentDisk",
+    "portworxVolume",
+    "azureDisk",
+    "scaleIO",
+    "local",
+    "storageos",
+    "csi",
 ];
 
 /// Validates the source in the spec of a volume.
 pub fn validate(spec: &Value) -> Vec<FieldError> {
-    let given: Vec<_> = SOURCES.iter().filter(|(kind, _)| has(spec, kind)).collect();
+    let given: Vec<_> = fields().filter(|kind| has(spec, kind)).collect();
     if given.is_empty() {
         return vec![FieldError::required("spec", "must specify a volume type")];
     }
     let mut errors = Vec::new();
-    for (index, (kind, needed)) in given.into_iter().enumerate() {
+    for (index, kind) in given.into_iter().enumerate() {
         let path = format!("spec.{kind}");
         let Some(source) = at(spec, kind) else { continue };
         if index > 0 {
@@ -46,33 +47,39 @@ pub fn validate(spec: &Value) -> Vec<FieldError> {
             errors.push(FieldError::forbidden(path, detail));
             continue;
         }
-        errors.extend(needed.iter().filter_map(|field| values::required(source, field, &path)));
         errors.extend(validate_one(source, kind, &path));
     }
     errors
 }
 
 fn validate_one(source: &Value, kind: &str, path: &str) -> Vec<FieldError> {
-    let place = text(source, "path");
-    let path_error = |detail: &str| FieldError::invalid(format!("{path}.path"), place, detail);
-    let mut errors = Vec::new();
-    let climbs = place.split('/').any(|part| part == "..");
     match kind {
-        "nfs" if !place.is_empty() && !place.starts_with('/') => {
-            errors.push(path_error("must be an absolute path"));
+        "csi" => validate_csi(source, path),
+        "hostPath" | "local" => {
+            let mut errors = Vec::from_iter(values::required(source, "path", path));
+            let place = text(source, "path");
+            if place.split('/').any(|part| part == "..") {
+                errors.push(FieldError::invalid(
+                    format!("{path}.path"),
+                    place,
+                    "must not contain '..'",
+                ));
+            }
+            errors.extend(values::one_of(source, "type", path, &HOST_PATH_TYPES));
+            errors
         }
-        "hostPath" | "local" if climbs => errors.push(path_error("must not contain '..'")),
-        "iscsi" if !(0..=255).contains(&number(source, "lun")) => {
-            errors.push(FieldError::invalid(
-                format!("{path}.lun"),
-                number(source, "lun"),
-                "must be between 0 and 255, inclusive",
-            ));
-        }
-        _ => {}
+        _ => validate_network_volume(kind, source, path),
     }
-    if kind == "hostPath" {
-        errors.extend(values::one_of(source, "type", path, &HOST_PATH_TYPES));
+}
+
+fn validate_csi(source: &Value, path: &str) -> Vec<FieldError> {
+    let mut errors = values::required_form(source, "driver", path, names::caseless_subdomain);
+    errors.extend(values::required(source, "volumeHandle", path));
+    for step in ["controllerPublish", "controllerExpand", "nodePublish", "nodeExpand"] {
+        let Some(secret) = at(source, &format!("{step}SecretRef")) else { continue };
+        let path = format!("{path}.{step}SecretRef");
+        errors.extend(values::required_form(secret, "name", &path, names::dns1123_subdomain));
+        errors.extend(values::required_form(secret, "namespace", &path, names::dns1123_label));
     }
     errors
 }
@@ -90,7 +97,7 @@ const HOST_PATH_TYPES: [&str; 8] = [
 
 /// The fields of a spec that are its source.
 pub fn fields() -> impl Iterator<Item = &'static str> {
-    SOURCES.iter().map(|(kind, _)| *kind)
+    SOURCES.into_iter()
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::resource::fields::{items, map};
-use crate::resource::pod_spec::validate_tolerations;
+use crate::resource::pod_spec::{validate_resource_name, validate_tolerations};
 use crate::resource::resources::validate_quantity;
 use crate::resource::{Check, Column, Resource, Strategy};
 use crate::validation::{FieldError, metadata, names};
@@ -31,8 +31,11 @@ impl Strategy for RuntimeClassStrategy {
         let overhead = map(class, "overhead.podFixed").into_iter().flatten();
         // Upstream names the field `limits`, as in the resources of a container.
         let mut errors: Vec<FieldError> = overhead
-            .filter_map(|(name, amount)| {
-                validate_quantity(amount, &format!("overhead.limits[{name}]"))
+            .flat_map(|(name, amount)| {
+                let path = format!("overhead.limits[{name}]");
+                validate_resource_name(name, &path)
+                    .into_iter()
+                    .chain(validate_quantity(amount, &path))
             })
             .collect();
         if let Some(selector) = map(class, "scheduling.nodeSelector") {

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::device_claim::{UNKNOWN_REQUEST, request_names};
 use crate::resource::fields::{at, has, items, text};
+use crate::resource::pod_spec::validate_node_terms;
 use crate::validation::{FieldError, values};
 
 const MAX_CONSUMERS: usize = 256;
@@ -40,8 +41,28 @@ pub fn validate(claim: &Value, old: &Value) -> Vec<FieldError> {
     if has(claim, "status.allocation") && has(old, "status.allocation") {
         errors.extend(values::unchanged(claim, old, "status.allocation"));
     }
+    if let Some(selector) = at(claim, "status.allocation.nodeSelector") {
+        errors.extend(validate_node_terms(selector, "status.allocation.nodeSelector"));
+    }
     errors.extend(validate_consumers(claim));
+    errors.extend(validate_reports(claim, old));
     errors
+}
+
+/// Drivers report only on devices of the claim. A report may outlast the allocation.
+fn validate_reports(claim: &Value, old: &Value) -> Vec<FieldError> {
+    let id =
+        |device: &Value| ["driver", "pool", "device"].map(|field| text(device, field)).join("/");
+    let known = items(claim, "status.allocation.devices.results")
+        .iter()
+        .chain(items(old, "status.devices"));
+    let known: BTreeSet<String> = known.map(id).collect();
+    values::each(claim, "status.devices", "")
+        .filter(|(device, _)| !known.contains(&id(device)))
+        .map(|(device, path)| {
+            FieldError::invalid(path, id(device), "must be an allocated device in the claim")
+        })
+        .collect()
 }
 
 fn validate_consumers(claim: &Value) -> Vec<FieldError> {

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{GROUP, device_request, driver_config};
-use crate::resource::fields::{at, text};
+use crate::resource::fields::at;
 use crate::resource::{Column, Resource, Strategy};
 use crate::validation::{FieldError, names, values};
 
@@ -28,8 +28,7 @@ impl Strategy for ClassStrategy {
         let spec = at(class, "spec").unwrap_or(&Value::Null);
         let mut errors = device_request::validate_selectors(spec, "spec.selectors");
         errors.extend(driver_config::validate(spec, "spec"));
-        let resource = text(spec, "extendedResourceName");
-        if !resource.is_empty() {
+        if let Some(resource) = spec["extendedResourceName"].as_str() {
             errors.extend(validate_resource(resource));
         }
         errors

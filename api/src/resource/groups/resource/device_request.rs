@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use super::devices::validate_tolerations;
 use crate::resource::fields::{at, has, items, number, text};
-use crate::resource::pod_spec::validate_tolerations;
 use crate::validation::{FieldError, names, values};
 
 const MODES: [&str; 2] = ["All", "ExactCount"];
@@ -75,8 +75,7 @@ fn validate_devices(devices: &Value, path: &str) -> Vec<FieldError> {
             errors.push(FieldError::not_supported(path, mode, &MODES));
         }
     }
-    let tolerations = items(devices, "tolerations");
-    errors.extend(validate_tolerations(tolerations, &format!("{path}.tolerations")));
+    errors.extend(validate_tolerations(devices, path));
     errors
 }
 

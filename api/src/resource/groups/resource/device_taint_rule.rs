@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::{GROUP, devices, driver_config};
 use crate::resource::age::since;
-use crate::resource::fields::{at, text};
+use crate::resource::fields::{at, items, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::FieldError;
+use crate::validation::{FieldError, names, validate_conditions, values};
 
 pub fn row() -> Resource {
     let column = |name, path, description| Column::new(name, "string", description).at(path);
@@ -34,12 +34,26 @@ impl Strategy for RuleStrategy {
         rule["status"] = json!({});
     }
 
+    fn validate_status_update(&self, rule: &Value, _old: &Value) -> Vec<FieldError> {
+        validate_conditions(items(rule, "status.conditions"), "status.conditions")
+    }
+
     fn validate(&self, rule: &Value) -> Vec<FieldError> {
         const DRIVER: &str = "spec.deviceSelector.driver";
+        const POOL: &str = "spec.deviceSelector.pool";
         let mut errors = Vec::new();
         if let Some(driver) = at(rule, DRIVER).and_then(Value::as_str) {
             errors.extend(driver_config::validate_driver(driver, DRIVER, false));
         }
+        if let Some(pool) = at(rule, POOL).and_then(Value::as_str) {
+            errors.extend(super::resource_slice::validate_pool_name(pool, POOL));
+        }
+        errors.extend(values::optional_form(
+            rule,
+            "spec.deviceSelector.device",
+            "",
+            names::dns1123_label,
+        ));
         let taint = at(rule, "spec.taint").unwrap_or(&Value::Null);
         errors.extend(devices::validate_taint(taint, "spec.taint"));
         errors

@@ -10,6 +10,9 @@ use crate::validation::{FieldError, names, values};
 const MAX_DEVICES: usize = 128;
 const MAX_ATTRIBUTES: usize = 32;
 const MAX_TEXT_BYTES: usize = 64;
+const MAX_TAINTS: usize = 16;
+const MAX_CONDITIONS: usize = 4;
+const MAX_NAME_BYTES: usize = 32;
 const EFFECTS: [&str; 3] = ["NoExecute", "NoSchedule", "None"];
 const VALUES: [&str; 8] =
     ["int", "bool", "string", "version", "ints", "bools", "strings", "versions"];
@@ -25,6 +28,8 @@ pub fn validate(devices: &[Value], path: &str) -> Vec<FieldError> {
         let name = text(device, "name");
         errors.extend(values::form(format!("{path}.name"), name, names::dns1123_label));
         errors.extend(validate_facts(device, &path));
+        errors.extend(validate_binding(device, &path));
+        errors.extend(values::at_most(device, "taints", &path, MAX_TAINTS));
         for (index, taint) in items(device, "taints").iter().enumerate() {
             errors.extend(validate_taint(taint, &format!("{path}.taints[{index}]")));
         }
@@ -47,6 +52,68 @@ pub fn validate_taint(taint: &Value, path: &str) -> Vec<FieldError> {
     errors
 }
 
+/// Unlike those of pods, they need no key to compare values, and no effect for their seconds.
+pub fn validate_tolerations(holder: &Value, path: &str) -> Vec<FieldError> {
+    let mut errors = Vec::from_iter(values::at_most(holder, "tolerations", path, MAX_TAINTS));
+    for (toleration, path) in values::each(holder, "tolerations", path) {
+        errors.extend(values::optional_form(toleration, "key", &path, names::qualified_name));
+        errors.extend(values::one_of(toleration, "operator", &path, &["Equal", "Exists"]));
+        let check: names::NameCheck = match text(toleration, "operator") {
+            "Exists" => |_| vec!["must be empty for operator `Exists`".to_owned()],
+            _ => names::label_value,
+        };
+        errors.extend(values::optional_form(toleration, "value", &path, check));
+        errors.extend(values::one_of(toleration, "effect", &path, &EFFECTS));
+    }
+    errors
+}
+
+/// Conditions of success and of failure come together.
+fn validate_binding(device: &Value, path: &str) -> Vec<FieldError> {
+    let (good, bad) = ("bindingConditions", "bindingFailureConditions");
+    let (mut errors, mut seen) = (Vec::new(), BTreeSet::new());
+    for (list, other) in [(good, bad), (bad, good)] {
+        errors.extend(values::at_most(device, list, path, MAX_CONDITIONS));
+        if items(device, list).is_empty() && !items(device, other).is_empty() {
+            let detail = format!("{list} are required to use {other}");
+            errors.push(FieldError::invalid(format!("{path}.{list}"), Value::Null, detail));
+        }
+        for (condition, path) in values::each(device, list, path) {
+            let name = condition.as_str().unwrap_or_default();
+            errors.extend(values::form(&path, name, names::qualified_name));
+            if !seen.insert((list, name)) {
+                errors.push(FieldError::duplicate(path, name));
+            } else if seen.contains(&(other, name)) {
+                errors.push(FieldError::invalid(
+                    path,
+                    name,
+                    format!("{list} must not overlap with {other}"),
+                ));
+            }
+        }
+    }
+    errors
+}
+
+/// An identifier, which selectors use as a field, with or without a domain.
+fn validate_fact_name(name: &str, path: &str) -> Vec<FieldError> {
+    const FORM: &str = "a valid C identifier must start with alphabetic character or '_', followed by a \
+                        string of alphanumeric characters or '_'";
+    let (mut errors, name) = match name.split_once('/') {
+        Some((domain, name)) => (super::driver_config::validate_driver(domain, path, true), name),
+        None => (Vec::new(), name),
+    };
+    let is_word = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    if name.is_empty() {
+        errors.push(FieldError::invalid(path, name, "the name must not be empty"));
+    } else if name.len() > MAX_NAME_BYTES {
+        errors.push(FieldError::too_long(path, MAX_NAME_BYTES));
+    } else if !is_word || name.starts_with(|first: char| first.is_ascii_digit()) {
+        errors.push(FieldError::invalid(path, name, FORM));
+    }
+    errors
+}
+
 fn validate_facts(device: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let count = ["attributes", "capacity"].iter().filter_map(|field| map(device, field));
@@ -56,6 +123,11 @@ fn validate_facts(device: &Value, path: &str) -> Vec<FieldError> {
             "the total number of attributes and capacities must not exceed {MAX_ATTRIBUTES}"
         );
         errors.push(FieldError::invalid(path, count, detail));
+    }
+    for field in ["attributes", "capacity"] {
+        for (name, _) in map(device, field).into_iter().flatten() {
+            errors.extend(validate_fact_name(name, &format!("{path}.{field}")));
+        }
     }
     for (name, attribute) in map(device, "attributes").into_iter().flatten() {
         errors.extend(validate_attribute(attribute, &format!("{path}.attributes[{name}]")));

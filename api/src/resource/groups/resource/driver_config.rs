@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, has, items, text};
+use crate::resource::fields::{at, items, text};
 use crate::validation::{FieldError, names, values};
 
 pub const MAX_CONFIGS: usize = 32;
@@ -20,12 +20,20 @@ pub fn validate(holder: &Value, path: &str) -> Vec<FieldError> {
             errors.push(FieldError::required(path, ""));
             continue;
         };
-        if !has(opaque, "parameters") {
-            errors.push(FieldError::required(format!("{path}.parameters"), ""));
-        }
+        errors.extend(validate_parameters(&opaque["parameters"], format!("{path}.parameters")));
         errors.extend(validate_driver(text(opaque, "driver"), &format!("{path}.driver"), true));
     }
     errors
+}
+
+fn validate_parameters(parameters: &Value, path: String) -> Option<FieldError> {
+    const MAX_BYTES: usize = 10 << 10;
+    match parameters {
+        Value::Null => Some(FieldError::required(path, "")),
+        Value::Object(_) => (parameters.to_string().len() > MAX_BYTES)
+            .then(|| FieldError::too_long(path, MAX_BYTES)),
+        _ => Some(FieldError::invalid(path, "<value omitted>", "must be a valid JSON object")),
+    }
 }
 
 /// Validates the name of a driver; `caseless` where upstream also accepts upper case.

@@ -3,7 +3,9 @@
 mod claim_status;
 mod device_claim;
 mod device_class;
+mod device_place;
 mod device_request;
+mod device_sharing;
 mod device_taint_rule;
 mod devices;
 mod driver_config;

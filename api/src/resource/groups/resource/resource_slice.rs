@@ -2,13 +2,10 @@
 
 use serde_json::Value;
 
-use super::{GROUP, devices, driver_config};
-use crate::resource::fields::{at, flag, has, items, number, text};
-use crate::resource::pod_spec::validate_node_terms;
+use super::{GROUP, device_place, device_sharing, devices, driver_config};
+use crate::resource::fields::{items, number, text};
 use crate::resource::{Column, Resource, Strategy};
 use crate::validation::{FieldError, names, values};
-
-const PLACES: [&str; 4] = ["nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection"];
 
 pub fn row() -> Resource {
     let column = |name, path, description| Column::new(name, "string", description).at(path);
@@ -32,7 +29,8 @@ struct SliceStrategy;
 impl Strategy for SliceStrategy {
     fn validate(&self, slice: &Value) -> Vec<FieldError> {
         let mut errors = validate_pool(slice);
-        errors.extend(validate_place(slice));
+        errors.extend(device_place::validate(&slice["spec"]));
+        errors.extend(device_sharing::validate(&slice["spec"]));
         errors.extend(devices::validate(items(slice, "spec.devices"), "spec.devices"));
         errors
     }
@@ -49,7 +47,8 @@ impl Strategy for SliceStrategy {
                     .map(|error| FieldError { value: error.value.map(shown), ..error }),
             );
         }
-        errors.extend(validate_place(slice));
+        errors.extend(device_place::validate(&slice["spec"]));
+        errors.extend(device_sharing::validate(&slice["spec"]));
         errors.extend(devices::validate(items(slice, "spec.devices"), "spec.devices"));
         errors
     }
@@ -59,17 +58,7 @@ fn validate_pool(slice: &Value) -> Vec<FieldError> {
     const NAME: &str = "spec.pool.name";
     let driver = text(slice, "spec.driver");
     let mut errors = driver_config::validate_driver(driver, "spec.driver", false);
-    let pool = text(slice, NAME);
-    if pool.is_empty() {
-        errors.push(FieldError::required(NAME, ""));
-    } else {
-        if pool.len() > names::SUBDOMAIN_MAX {
-            errors.push(FieldError::too_long(NAME, names::SUBDOMAIN_MAX));
-        }
-        for part in pool.split('/') {
-            errors.extend(values::form(NAME, part, names::dns1123_subdomain));
-        }
-    }
+    errors.extend(validate_pool_name(text(slice, NAME), NAME));
     let count = number(slice, "spec.pool.resourceSliceCount");
     if count <= 0 {
         let path = "spec.pool.resourceSliceCount";
@@ -83,49 +72,14 @@ fn validate_pool(slice: &Value) -> Vec<FieldError> {
     errors
 }
 
-/// Validates where the devices are, which is said in one of four ways.
-fn validate_place(slice: &Value) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    let node = at(slice, "spec.nodeName").and_then(Value::as_str);
-    match node {
-        Some("") => errors.push(FieldError::invalid(
-            "spec.nodeName",
-            "",
-            "must be either unset or set to a non-empty string",
-        )),
-        Some(node) => errors.extend(values::form("spec.nodeName", node, names::dns1123_subdomain)),
-        None => {}
+pub fn validate_pool_name(pool: &str, path: &str) -> Vec<FieldError> {
+    if pool.is_empty() {
+        return vec![FieldError::required(path, "")];
     }
-    if let Some(selector) = at(slice, "spec.nodeSelector") {
-        errors.extend(validate_node_terms(selector, "spec.nodeSelector"));
-        if items(selector, "nodeSelectorTerms").len() > 1 {
-            errors.push(FieldError::invalid(
-                "spec.nodeSelector.nodeSelectorTerms",
-                Value::from(items(selector, "nodeSelectorTerms").to_vec()),
-                "must have exactly one node selector term",
-            ));
-        }
-    }
-    let is_set = |field: &&str| match *field {
-        "nodeName" => node.is_some_and(|node| !node.is_empty()),
-        "nodeSelector" => has(slice, "spec.nodeSelector"),
-        other => flag(slice, &format!("spec.{other}")),
-    };
-    let quoted = |fields: &[&str]| {
-        fields.iter().map(|field| format!("`{field}`")).collect::<Vec<_>>().join(", ")
-    };
-    let given: Vec<&str> = PLACES.into_iter().filter(is_set).collect();
-    let detail = format!("exactly one of {} is required", quoted(&PLACES));
-    match given.len() {
-        0 => errors.push(FieldError::required("spec", detail)),
-        1 => {}
-        _ => errors.push(FieldError::invalid(
-            "spec",
-            format!("{{{}}}", quoted(&given)),
-            format!("{detail}, but multiple fields are set"),
-        )),
-    }
-    errors
+    let long = (pool.len() > names::SUBDOMAIN_MAX)
+        .then(|| FieldError::too_long(path, names::SUBDOMAIN_MAX));
+    let parts = pool.split('/').flat_map(|part| values::form(path, part, names::dns1123_subdomain));
+    long.into_iter().chain(parts).collect()
 }
 
 #[cfg(test)]

@@ -80,13 +80,13 @@ impl Strategy for DriverStrategy {
             }
         }
         errors.extend(values::one_of(driver, "spec.fsGroupPolicy", "", &GROUP_POLICIES));
-        if at(driver, "spec.serviceAccountTokenInSecrets") == Some(&Value::Bool(true))
+        if let Some(in_secrets) = at(driver, "spec.serviceAccountTokenInSecrets")
             && items(driver, "spec.tokenRequests").is_empty()
         {
             errors.push(FieldError::invalid(
                 "spec.serviceAccountTokenInSecrets",
-                true,
-                "must be unset when no tokenRequests are configured",
+                in_secrets.clone(),
+                "serviceAccountTokenInSecrets is set but no tokenRequests are specified",
             ));
         }
         errors
