@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use api::object::Spliced;
 use api::resource::Resource;
 use axum::body::Body;
 use bytes::Bytes;

@@ -1,0 +1,3 @@
+# Informers of client-go, and an operator built with controller-runtime.
+up
+go -C operator test -count=1 -vet=off -v .
