@@ -3,14 +3,17 @@
 mod addresses;
 mod api_services;
 mod authentication;
+mod flow_schemas;
 mod objects;
 mod peers;
 mod policy;
 mod run;
 mod write;
 
+pub use addresses::other_ranges;
 pub use api_services::{keep as keep_api_services, report_availability};
 pub use authentication::publish as publish_authentication;
+pub use flow_schemas::keep as keep_flow_schemas;
 pub use peers::Peers;
 #[cfg(test)]
 pub use policy::parse_rule;
