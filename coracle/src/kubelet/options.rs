@@ -43,8 +43,10 @@ pub struct Options {
     #[arg(long, value_name = "P", default_value_t = 10250)]
     pub port: u16,
     /// Container runtime; `hollow` simulates pods without running anything
-    #[arg(long, value_name = "auto|containers|hollow", default_value = "auto")]
+    #[arg(long, value_name = "auto|containers|cri|hollow", default_value = "auto")]
     pub runtime: RuntimeKind,
+    #[command(flatten)]
+    pub containers: crate::up::RuntimeOptions,
     /// Addresses of simulated pods [default: a /24 of 10.128.0.0/10 by the node's name]
     #[arg(long, value_name = "CIDR")]
     pub pod_cidr: Option<Ipv4Net>,
@@ -93,6 +95,7 @@ pub struct Options {
 impl Options {
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
+        self.containers.check(self.runtime)?;
         if self.runtime == RuntimeKind::None {
             return Err(Usage(
                 "--runtime none starts no node: use auto, containers or hollow".to_owned(),
@@ -105,7 +108,12 @@ impl Options {
                     .to_owned(),
             ));
         }
-        if self.pod_cidr.is_some() && self.runtime == RuntimeKind::Containers {
+        if self.pod_cidr.is_some()
+            && matches!(
+                self.containers.kind(self.runtime),
+                RuntimeKind::Containers | RuntimeKind::Cri
+            )
+        {
             return Err(Usage(
                 "--pod-cidr is only for --runtime hollow: containers get the range that the \
                  controller manager assigns"
@@ -149,14 +157,14 @@ fn absolute(text: &str) -> Result<PathBuf, String> {
     std::path::absolute(text).map_err(|error| error.to_string())
 }
 
-fn label(text: &str) -> Result<(String, String), String> {
+pub fn label(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         _ => Err("a label such as tier=gold is expected".to_owned()),
     }
 }
 
-fn taint(text: &str) -> Result<Value, String> {
+pub fn taint(text: &str) -> Result<Value, String> {
     const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
     let expected =
         || format!("a taint such as key=value:NoSchedule is expected, with one of {EFFECTS:?}");

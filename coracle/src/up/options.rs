@@ -33,6 +33,8 @@ pub struct Options {
     /// Container runtime; `hollow` simulates pods without running anything, `none` starts no node
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     pub runtime: RuntimeKind,
+    #[command(flatten)]
+    pub containers: super::RuntimeOptions,
     /// Addresses of all pods; each node gets a /24 [default: 10.244.0.0/16, or the next that is free here]
     #[arg(long, alias = "pod-network-cidr", value_name = "CIDR", value_parser = super::overlay::cluster_cidr)]
     pub cluster_cidr: Option<ipnet::Ipv4Net>,
@@ -60,6 +62,8 @@ pub struct Options {
     pub workloads: super::workloads::Workloads,
     #[command(flatten)]
     pub services: super::services::ServiceOptions,
+    #[command(flatten)]
+    pub service_ranges: super::service_ranges::RangeOption,
     #[command(flatten)]
     pub insecure: InsecurePort,
     #[command(flatten)]
@@ -89,13 +93,26 @@ pub struct Options {
     /// Encrypt Secrets in the store from now on, with a key in <data-dir>/pki/encryption.yaml
     #[arg(long, conflicts_with = "encryption_provider_config")]
     pub encrypt_secrets: bool,
+    #[arg(skip)]
+    pub host: super::server::Host,
 }
 
 impl Options {
+    /// Address at which other hosts reach this one.
+    pub fn node_address(&self) -> IpAddr {
+        self.host.address.unwrap_or_else(|| super::advertised_address(self.bind_address))
+    }
+
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
         self.admission.chosen()?;
-        if self.nodes > 1 && self.runtime == RuntimeKind::Containers {
+        self.containers.check(self.runtime)?;
+        if self.nodes > 1
+            && matches!(
+                self.containers.kind(self.runtime),
+                RuntimeKind::Containers | RuntimeKind::Cri
+            )
+        {
             return Err(Usage(format!(
                 "--nodes {} needs --runtime hollow: one host runs real containers as one node",
                 self.nodes
