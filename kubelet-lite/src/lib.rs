@@ -4,6 +4,7 @@ pub mod certificate;
 mod checkpoint;
 pub mod config;
 pub mod containers;
+pub mod cri;
 mod device;
 pub mod eviction;
 pub mod grpc;

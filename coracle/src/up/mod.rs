@@ -17,7 +17,9 @@ mod pod_network;
 mod ready;
 mod rotation;
 mod run_file;
+mod runtime;
 pub mod server;
+mod service_ranges;
 pub mod services;
 mod signals;
 mod sudo_user;
@@ -57,16 +59,18 @@ pub use self::node::{NodePlan, containers_node, host_name, runtime_kind};
 pub use self::options::{Options, duration};
 pub use self::overlay::{NetworkOptions, Overlay};
 pub use self::pod_network::{AssignedRanges, PodNetwork, has_pod_network, lock_host};
+pub use self::runtime::RuntimeOptions;
 pub use self::signals::{Signals, StopSignal};
 pub use self::sudo_user::KubeconfigCopy;
 
 /// Time for remaining tasks to end at exit.
 const SHUTDOWN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
 
-pub fn run(options: Options) -> anyhow::Result<()> {
+pub fn run(mut options: Options) -> anyhow::Result<()> {
     let started = Instant::now();
     options.check()?;
     let data_dir = DataDir::open(&options)?;
+    service_ranges::recall(&mut options, data_dir.path())?;
     rootless::enter(&options, &data_dir.runtime());
     let result = run_in(&options, &data_dir, None, started);
     if result.as_ref().is_err_and(|error| error.is::<StoppedAtOnce>()) {
@@ -249,7 +253,7 @@ fn host_names(options: &Options, node_address: IpAddr) -> HostNames {
     HostNames {
         node_name: node::host_name(),
         addresses: vec![options.bind_address, node_address],
-        service_address: control_plane::first_service_address(),
+        service_address: Some(options.service_ranges.get().first()),
     }
 }
 

@@ -9,7 +9,7 @@ use super::observed::Observed;
 use crate::pod::time::{NANOS_PER_SECOND, Time};
 use crate::runtime::Image;
 
-pub const KUBELET_VERSION: &str = "v1.35.0+coracle";
+pub const KUBELET_VERSION: &str = "v1.37.0+coracle";
 /// Images that a node's status lists, as upstream.
 const MAX_IMAGES: usize = 50;
 /// A Lease without renewal for this long makes the node NotReady.
@@ -255,6 +255,7 @@ mod tests {
             size_bytes,
             uid: None,
             username: None,
+            pinned: false,
         };
         let images: Vec<Image> = (0..60).map(image).collect();
         let list = image_list(&images);

@@ -26,6 +26,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let started = Instant::now();
     flags.apply(&mut options)?;
     let data_dir = DataDir::open(&options)?;
+    crate::up::service_ranges::recall(&mut options, data_dir.path())?;
     let server = Server::new(flags, &options, &data_dir)?;
     let result = run_in(&options, &data_dir, Some(&server), started);
     if server.is_outvoted() {
