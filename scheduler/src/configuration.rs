@@ -7,8 +7,9 @@ use std::sync::Arc;
 use serde::Deserialize;
 use serde_json::Value;
 
+use crate::extender::Extender;
 use crate::framework::{DEFAULT_SCHEDULER, Plugin, Profile};
-use crate::plugins::{ScoringStrategy, Weighted};
+use crate::plugins::{ScoringStrategy, SpreadDefaults, Weighted};
 
 const API_VERSION: &str = "kubescheduler.config.k8s.io/v1";
 const ALL_POINTS: &str = "multiPoint";
@@ -36,6 +37,7 @@ pub struct Configuration {
     pub leader_election: LeaderElection,
     pub percentage_of_nodes_to_score: u8,
     pub profiles: Vec<ProfileSettings>,
+    pub extenders: Vec<Arc<Extender>>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -90,6 +92,9 @@ impl Configuration {
         if all.percentage_of_nodes_to_score > 100 {
             return Err("percentageOfNodesToScore: expected 0 to 100".to_owned());
         }
+        if all.extenders.iter().filter(|extender| extender.binds()).count() > 1 {
+            return Err("extenders: only one may have a bindVerb".to_owned());
+        }
         for (index, profile) in all.profiles.iter().enumerate() {
             if all.profiles[..index].iter().any(|other| other.name() == profile.name()) {
                 return Err(format!(
@@ -110,7 +115,7 @@ impl ProfileSettings {
 
     fn check(&self) -> Result<(), String> {
         let defaults = Profile::default_plugins();
-        let mut known = vec!["SchedulingGates", "DefaultPreemption", "VolumeBinding"];
+        let mut known = vec!["SchedulingGates", "DefaultPreemption", "VolumeBinding", "VolumeZone", "NodeVolumeLimits", "DynamicResources"];
         known.extend(defaults.filter.iter().map(|plugin| plugin.name()).chain(REQUIRED));
         known.extend(defaults.score.iter().map(|(plugin, _)| plugin.name()));
         known.sort_unstable();
@@ -134,7 +139,7 @@ impl ProfileSettings {
         {
             return Err(format!("plugins.multiPoint: {name} must be enabled"));
         }
-        self.strategy().map(drop).map_err(|fault| format!("pluginConfig: {fault}"))
+        self.strategy().and(self.spread()).map(drop).map_err(|fault| format!("pluginConfig: {fault}"))
     }
 
     fn strategy(&self) -> Result<Option<ScoringStrategy>, String> {
@@ -142,7 +147,7 @@ impl ProfileSettings {
         for PluginConfig { name, args } in &self.plugin_config {
             for (key, value) in args.as_object().ok_or("args must be an object")? {
                 match (name.as_str(), key.as_str()) {
-                    (_, "apiVersion" | "kind") => {}
+                    (_, "apiVersion" | "kind") | ("PodTopologySpread", "defaultingType" | "defaultConstraints") => {}
                     ("NodeResourcesFit", "scoringStrategy") => {
                         strategy = serde_json::from_value(value.clone())
                             .map_err(|error| format!("{key}: {error}"))?
@@ -152,6 +157,20 @@ impl ProfileSettings {
             }
         }
         Ok(strategy)
+    }
+
+    fn spread(&self) -> Result<SpreadDefaults, String> {
+        let config = self.plugin_config.iter().find(|config| config.name == "PodTopologySpread");
+        let args = config.map_or(&Value::Null, |config| &config.args);
+        let constraints = match &args["defaultConstraints"] {
+            Value::Null => &[][..],
+            given => given.as_array().ok_or("defaultConstraints: expected a list")?,
+        };
+        match (args["defaultingType"].as_str(), constraints) {
+            (None | Some("System"), []) => Ok(SpreadDefaults::system()),
+            (Some("List"), all) => SpreadDefaults::list(all).map_err(|fault| format!("defaultConstraints: {fault}")),
+            _ => Err("defaultingType: expected List, or System without defaultConstraints".to_owned()),
+        }
     }
 
     /// The weight of a plug-in at a point; `None` if it is disabled there.
@@ -180,6 +199,11 @@ impl ProfileSettings {
         self.select("preScore", &mut profile.pre_score);
         self.select("reserve", &mut profile.reserve);
         self.select("preBind", &mut profile.pre_bind);
+        if let Ok(spread) = self.spread()
+            && let Some(plugin) = profile.pre_score.iter_mut().find(|plugin| plugin.name() == spread.name())
+        {
+            *plugin = Arc::new(spread);
+        }
         let strategy = self.strategy().ok().flatten().map(Arc::new);
         profile.score.retain_mut(|(plugin, weight)| {
             if let Some(strategy) =

@@ -22,6 +22,7 @@ pub mod cluster;
 pub mod configuration;
 pub mod decide;
 mod diagnosis;
+pub mod extender;
 pub mod framework;
 pub mod plugins;
 pub mod queue;
@@ -29,4 +30,4 @@ mod run;
 pub mod verdict;
 
 pub use diagnosis::{Diagnosis, FitError};
-pub use run::{Config, explain, run};
+pub use run::{Config, Metrics, explain, run};

@@ -28,7 +28,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("dns", &["certs", "client", "http-server", "textfile"]),
     ("pod-network", &["certs", "client", "network", "store", "textfile"]),
     ("controller-manager", &["api", "cel", "certs", "client"]),
-    ("scheduler", &["api", "client"]),
+    ("scheduler", &["api", "cel", "client"]),
     ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
     ("proxy", &["api", "certs", "client", "http-server", "network"]),
     ("ctl", &["certs", "store-proto", "textfile"]),

@@ -5,6 +5,8 @@
 
 mod kubeconfig;
 mod service;
+mod webhook;
 
 pub use kubeconfig::{Credentials, Kubeconfig, KubeconfigError};
 pub use service::client;
+pub use webhook::{Webhook, WebhookTls};

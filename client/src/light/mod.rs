@@ -5,6 +5,7 @@
 //! fields that a consumer does not use. All other fields are dropped while parsing, so a light
 //! object must never be written back with PUT: components patch. Serialize exists for tests.
 
+mod device_claim;
 mod kind;
 mod meta;
 mod node;
@@ -12,6 +13,7 @@ mod pod;
 mod resources;
 mod storage;
 
+pub use device_claim::DeviceClaim;
 pub use meta::light as light_metadata;
 pub use meta::nullable;
 pub use node::{DaemonEndpoint, DaemonEndpoints, Node, NodeImage, NodeSpec, NodeStatus};

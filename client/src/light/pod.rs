@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use serde::{Deserialize, Serialize};
 
+use super::device_claim::DeviceClaim;
 use super::meta;
 use super::resources::{Requirements, ResourceList};
 use super::storage::{self, ClaimVolume};
@@ -46,6 +47,8 @@ pub struct PodSpec {
     pub scheduling_gates: Vec<PodSchedulingGate>,
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub readiness_gates: Vec<PodReadinessGate>,
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
+    pub resource_claims: Vec<DeviceClaim>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub priority: Option<i32>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -127,6 +130,8 @@ pub struct PodStatus {
     pub container_statuses: Vec<ContainerStatus>,
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub init_container_statuses: Vec<ContainerStatus>,
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
+    pub resource_claim_statuses: Vec<DeviceClaim>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start_time: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]

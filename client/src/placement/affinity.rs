@@ -91,7 +91,7 @@ impl NodeAffinity {
 }
 
 impl Term {
-    pub(crate) fn of(term: &NodeSelectorTerm) -> Self {
+    pub fn of(term: &NodeSelectorTerm) -> Self {
         let expressions = term.match_expressions.as_deref().unwrap_or_default();
         let fields = term.match_fields.as_deref().unwrap_or_default();
         if expressions.is_empty() && fields.is_empty() {
@@ -102,7 +102,7 @@ impl Term {
         Self(labels.zip(names).map(|(labels, names)| Conditions { labels, names }))
     }
 
-    pub(crate) fn matches(&self, node: &Node) -> bool {
+    pub fn matches(&self, node: &Node) -> bool {
         let Some(conditions) = &self.0 else { return false };
         let name = node.metadata.name.as_deref().unwrap_or_default();
         conditions

@@ -2,6 +2,7 @@
 //! on volumes.
 
 mod affinity;
+pub mod devices;
 mod taints;
 mod volumes;
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use client::ObjectKey;
-use client::light::{ClaimVolume, Pod};
+use client::light::{ClaimVolume, DeviceClaim, Pod};
 use client::placement::NodeAffinity;
 use k8s_openapi::api::core::v1::Toleration;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{OwnerReference, Time};
 
 use super::images::tagged;
 use super::labels::Labels;
@@ -34,6 +34,8 @@ pub struct PodInfo {
     pub rules: Option<Box<PeerRules>>,
     pub gates: Vec<String>,
     pub volumes: Vec<ClaimVolume>,
+    pub device_claims: Box<[DeviceClaim]>,
+    pub controller: Option<Box<OwnerReference>>,
     pub images: Vec<Box<str>>,
     pub scheduler: Option<Box<str>>,
     /// `spec.nodeName`, if set.
@@ -47,6 +49,7 @@ impl PodInfo {
         let spec = &pod.spec;
         let containers = spec.init_containers.iter().chain(&spec.containers);
         let labels = Labels::of(pod.metadata.labels.as_ref());
+        let mut owners = pod.metadata.owner_references.iter().flatten();
         Self {
             key: ObjectKey::of(pod),
             uid: pod.metadata.uid.as_deref().unwrap_or_default().into(),
@@ -61,6 +64,8 @@ impl PodInfo {
             labels,
             gates: spec.scheduling_gates.iter().map(|gate| gate.name.clone()).collect(),
             volumes: spec.volumes.clone(),
+            device_claims: pod.device_claims().collect(),
+            controller: owners.find(|owner| owner.controller == Some(true)).cloned().map(Box::new),
             images: containers
                 .filter_map(|container| container.image.as_deref())
                 .map(tagged)
@@ -83,6 +88,7 @@ impl PodInfo {
             gates: Vec::new(),
             images: Vec::new(),
             scheduler: None,
+            controller: None,
             ..pod
         }
     }

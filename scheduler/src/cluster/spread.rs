@@ -27,7 +27,7 @@ pub struct SpreadRule {
 
 impl SpreadRule {
     /// An error tells the user which part of the constraint is invalid.
-    pub(super) fn of(constraint: &Value, labels: &Labels) -> Result<Self, String> {
+    pub(crate) fn of(constraint: &Value, labels: &Labels) -> Result<Self, String> {
         let constraint: TopologySpreadConstraint = serde_json::from_value(constraint.clone())
             .map_err(|error| format!("topologySpreadConstraints: {error}"))?;
         let keys = (constraint.match_label_keys.as_deref().unwrap_or_default(), Operator::In);
@@ -45,6 +45,11 @@ impl SpreadRule {
             selector: selector.map_err(|error| error.to_string())?,
             topology_key: constraint.topology_key.into(),
         })
+    }
+
+    /// The same constraint over other pods.
+    pub fn selecting(&self, selector: LabelSelector) -> Self {
+        Self { selector, ..self.clone() }
     }
 
     /// True if the constraint of `pod` counts `other`.

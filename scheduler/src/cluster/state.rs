@@ -10,7 +10,9 @@ use super::budget::Budget;
 use super::images::Images;
 use super::labels::Labels;
 use super::node::{NodeId, NodeInfo};
+use super::on_demand::{OnDemand, Owners};
 use super::pod::PodInfo;
+use super::tally::{Tallies, Tally};
 
 /// The node on which a pod is placed.
 #[derive(Clone, Debug)]
@@ -41,7 +43,9 @@ pub struct Cluster {
     with_affinity: BTreeSet<NodeId>,
     namespaces: HashMap<Box<str>, Labels>,
     images: Images,
+    tallies: Tallies,
     pub budgets: Cache<Budget>,
+    pub owners: Arc<OnDemand<Owners>>,
 }
 
 impl Cluster {
@@ -74,6 +78,11 @@ impl Cluster {
         self.with_affinity.iter().map(|id| self.node(*id))
     }
 
+    /// A sum over the placed pods, which is cheap if a pod like this one has asked lately.
+    pub fn tally<T: Tally>(&self, pod: &PodInfo) -> Arc<T> {
+        self.tallies.get(pod, self)
+    }
+
     pub fn images(&self) -> &Images {
         &self.images
     }
@@ -84,11 +93,13 @@ impl Cluster {
 
     /// Returns true if that changed anything.
     pub fn set_namespace(&mut self, name: &str, labels: Labels) -> bool {
+        self.tallies = Tallies::default();
         let old = self.namespaces.insert(name.into(), labels);
         old.as_ref() != self.namespaces.get(name)
     }
 
     pub fn remove_namespace(&mut self, name: &str) {
+        self.tallies = Tallies::default();
         self.namespaces.remove(name);
     }
 
@@ -104,12 +115,16 @@ impl Cluster {
         if old.is_none() {
             self.schedulable.push(id);
         }
+        if old.is_none_or(|old| old.metadata.labels != node.metadata.labels || old.spec.taints != node.spec.taints) {
+            self.tallies = Tallies::default();
+        }
         self.node_mut(id).set_node(node);
         id
     }
 
     pub fn remove_node(&mut self, name: &str) {
         let Some(id) = self.find(name) else { return };
+        self.tallies = Tallies::default();
         self.schedulable.retain(|known| *known != id);
         if let Some(old) = self.node_mut(id).node.take() {
             self.images.update(id, &old.status.images, &[]);
@@ -146,6 +161,9 @@ impl Cluster {
         if !with_affinity {
             self.with_affinity.remove(&placed.node);
         }
+        if exists {
+ self.tallies.record(&pod, placed.node, -1);
+}
         self.release_if_empty(placed.node);
         Some(Removed { pod, node: exists.then_some(placed.node) })
     }
@@ -154,6 +172,9 @@ impl Cluster {
         if pod.has_terms() {
             self.with_affinity.insert(node);
         }
+        if self.node(node).node.is_some() {
+ self.tallies.record(&pod, node, 1);
+}
         self.placed.insert(pod.uid.clone(), Placed { node, assumed });
         self.node_mut(node).add_pod(pod);
     }

@@ -24,6 +24,8 @@ impl Events {
     pub const NAMESPACES: Self = Self(1 << 7);
     /// A claim, a volume or a storage class changed, or a placed pod that has claims.
     pub const STORAGE: Self = Self(1 << 8);
+    /// A ResourceClaim, a device or a device class changed, or a placed pod that has such claims.
+    pub const DEVICES: Self = Self(1 << 9);
     /// All events. For an unschedulable pod: it is not known which events help.
     pub const ALL: Self = Self(u16::MAX);
 

@@ -149,6 +149,8 @@ pub enum BindError {
     Api(#[from] kube::Error),
     #[error("{plugin} denied the pod: {reason}")]
     Denied { plugin: &'static str, reason: String },
+    #[error("extender {url} failed: {reason}")]
+    Extender { url: String, reason: String },
     #[error("no plug-in bound the pod")]
     Unhandled,
 }

@@ -6,12 +6,13 @@ use client::light::Pod;
 
 use super::permit::WaitingPods;
 use super::point::{
-    Bind, Filter, Permit, PostBind, PostFilter, PreBind, PreEnqueue, PreFilter, PreScore,
+    Bind, Filter, Permit, Plugin, PostBind, PostFilter, PreBind, PreEnqueue, PreFilter, PreScore,
     QueueSort, Reserve, Score,
 };
 use super::rejection::Rejection;
 use super::state::CycleState;
 use crate::cluster::{NodeInfo, PodInfo};
+use crate::extender::Extender;
 use crate::plugins;
 
 pub const DEFAULT_SCHEDULER: &str = "default-scheduler";
@@ -37,6 +38,7 @@ pub struct Profile {
     pub pre_bind: Vec<Arc<dyn PreBind>>,
     pub bind: Vec<Arc<dyn Bind>>,
     pub post_bind: Vec<Arc<dyn PostBind>>,
+    pub extenders: Vec<Arc<Extender>>,
     pub waiting: WaitingPods,
 }
 
@@ -72,7 +74,7 @@ impl Profile {
             pre_score: vec![
                 taints.clone(),
                 affinity.clone(),
-                spread.clone(),
+                Arc::new(plugins::SpreadDefaults::system()),
                 peers.clone(),
                 balance.clone(),
                 images.clone(),
@@ -91,7 +93,23 @@ impl Profile {
             pre_bind: Vec::new(),
             bind: Vec::new(),
             post_bind: Vec::new(),
+            extenders: Vec::new(),
             waiting: WaitingPods::default(),
+        }
+    }
+
+    /// Adds extenders, and leaves to them the bindings and the resources that they ask for.
+    pub fn extend(&mut self, extenders: &[Arc<Extender>]) {
+        self.extenders = extenders.to_vec();
+        if let Some(binder) = extenders.iter().find(|extender| extender.binds()) {
+            self.bind.insert(0, binder.clone());
+        }
+        let ignored = extenders.iter().flat_map(|extender| extender.ignored_resources());
+        let fit = plugins::FitIgnoring(ignored.collect());
+        if !fit.0.is_empty()
+            && let Some(plugin) = self.filter.iter_mut().find(|plugin| plugin.name() == fit.name())
+        {
+            *plugin = Arc::new(fit);
         }
     }
 

@@ -21,14 +21,39 @@ impl Plugin for NodeResourcesFit {
 
 impl Filter for NodeResourcesFit {
     fn filter(&self, _: &CycleState, pod: &PodInfo, node: &NodeInfo) -> Result<(), Rejection> {
-        let mut shortage = Shortage::default();
-        let present = i64::try_from(node.pods().len()).unwrap_or(i64::MAX);
-        if present >= node.allowed_pods {
-            shortage.reasons.push("Too many pods".into());
-        }
-        shortage.of_resources(&pod.requests, &node.requested, &node.allocatable);
-        shortage.verdict()
+        fits(&pod.requests, node)
     }
+}
+
+/// The filter of NodeResourcesFit without the extended resources that extenders account for.
+pub struct FitIgnoring(pub Vec<String>);
+
+impl Plugin for FitIgnoring {
+    fn name(&self) -> &'static str {
+        NodeResourcesFit.name()
+    }
+
+    fn events(&self) -> Events {
+        NodeResourcesFit.events()
+    }
+}
+
+impl Filter for FitIgnoring {
+    fn filter(&self, _: &CycleState, pod: &PodInfo, node: &NodeInfo) -> Result<(), Rejection> {
+        let mut requests = pod.requests.clone();
+        requests.scalars.retain(|(name, _)| self.0.iter().all(|ignored| **ignored != **name));
+        fits(&requests, node)
+    }
+}
+
+fn fits(requests: &Resources, node: &NodeInfo) -> Result<(), Rejection> {
+    let mut shortage = Shortage::default();
+    let present = i64::try_from(node.pods().len()).unwrap_or(i64::MAX);
+    if present >= node.allowed_pods {
+        shortage.reasons.push("Too many pods".into());
+    }
+    shortage.of_resources(requests, &node.requested, &node.allocatable);
+    shortage.verdict()
 }
 
 #[derive(Default)]

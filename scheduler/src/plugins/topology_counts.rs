@@ -7,7 +7,7 @@ use crate::cluster::NodeInfo;
 type Values = HashMap<Box<str>, i64>;
 
 /// There are few keys and up to as many values as nodes. An empty instance allocates nothing.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct TopologyCounts(Vec<(Box<str>, Values)>);
 
 impl TopologyCounts {
@@ -28,6 +28,10 @@ impl TopologyCounts {
     /// The count of the node's domain; 0 if it is in none.
     pub fn at(&self, node: &NodeInfo, key: &str) -> i64 {
         self.values(key).zip(node.label(key)).map_or(0, |(values, value)| of(values, value))
+    }
+
+    pub fn in_domain(&self, key: &str, value: &str) -> i64 {
+        self.values(key).map_or(0, |values| of(values, value))
     }
 
     /// The sum over all keys for the node's domains.

@@ -128,6 +128,23 @@ impl SchedulingQueue {
         }
     }
 
+    /// Asks the PreEnqueue plug-ins again about the pods that they keep out, oldest first.
+    pub fn ungate(&mut self, profile: &Profile) {
+        let gated = self.entries.iter().filter(|(_, entry)| entry.place == Place::Gated);
+        let gated: BTreeMap<_, _> = gated.map(|(uid, entry)| (entry.ticket, uid.clone())).collect();
+        gated.values().for_each(|uid| self.activate(uid, profile));
+    }
+
+    /// Number of waiting pods by upstream's names of the lists.
+    pub fn lengths(&self) -> [(&'static str, usize); 4] {
+        [
+            ("active", self.active.len()),
+            ("backoff", self.backoff.len()),
+            ("gated", self.entries.values().filter(|entry| entry.place == Place::Gated).count()),
+            ("unschedulable", self.unschedulable.len()),
+        ]
+    }
+
     /// The earliest time at which a pod becomes ready without an event.
     pub fn next_due(&self) -> Option<Instant> {
         let backoff = self.backoff.keys().next().map(|(until, _)| *until);

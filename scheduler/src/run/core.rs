@@ -7,10 +7,11 @@ use rand::rngs::SmallRng;
 use tokio::time::Instant;
 
 use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
-use crate::decide::{Cursor, Refusal, decide};
+use crate::decide::{Cursor, Decision, Refusal, decide, feasible};
 use crate::diagnosis::{Diagnosis, FitError};
+use crate::extender::Advice;
 use crate::framework::{Events, Permission, PostFilterResult, Profile, Rejection, Waiting};
-use crate::queue::SchedulingQueue;
+use crate::queue::{Popped, SchedulingQueue};
 
 /// The IO that one step of the loop requires.
 pub(super) enum Step {
@@ -27,7 +28,9 @@ pub(super) enum Step {
         evict: Vec<Arc<PodInfo>>,
         node: Option<Arc<str>>,
     },
-    /// The pod was bound by somebody else.
+    /// Extenders have to be asked about these nodes.
+    Consult { popped: Popped, offered: Vec<Arc<str>> },
+    /// The pod was deleted, or bound by somebody else.
     Placed,
 }
 
@@ -60,12 +63,42 @@ impl Core {
         let Some(popped) = self.queue.pop(profile, now) else {
             return Step::Idle(self.queue.next_due());
         };
-        let pod = popped.pod.clone();
+        let pod = &popped.pod;
         if self.cluster.placed(&pod.uid).is_some() {
             self.queue.remove(&pod.uid);
             return Step::Placed;
         }
-        match decide(profile.of(&pod), &self.cluster, &pod, &mut self.cursor, &mut self.rng) {
+        let plugins = profile.of(pod);
+        if plugins.extenders.iter().any(|extender| extender.is_interested(pod)) {
+            let nodes = feasible(plugins, &self.cluster, pod, &mut self.cursor);
+            let offered = nodes.into_iter().map(|id| self.cluster.node(id).name.clone()).collect();
+            return Step::Consult { popped, offered };
+        }
+        let decided = decide(plugins, &self.cluster, pod, &mut self.cursor, &mut self.rng);
+        self.settle(profile, popped, decided, now)
+    }
+
+    /// Goes on after `Step::Consult`.
+    pub fn conclude(&mut self, profile: &Profile, popped: Popped, advice: Advice, now: Instant) -> Step {
+        let pod = popped.pod.clone();
+        if !self.queue.contains(&pod.uid) {
+            return Step::Placed;
+        }
+        let (mut plugins, advice) = (profile.of(&pod).clone(), Arc::new(advice));
+        plugins.filter.push(advice.clone());
+        plugins.score.push((advice, 1));
+        match decide(&plugins, &self.cluster, &pod, &mut Cursor::new(100), &mut self.rng) {
+            Err(refusal) if Advice::was_partial(&refusal.error) => {
+                self.queue.failed(&pod.uid, now);
+                Step::Refused { pod, refusal, evict: Vec::new(), node: None }
+            }
+            decided => self.settle(profile, popped, decided, now),
+        }
+    }
+
+    fn settle(&mut self, profile: &Profile, popped: Popped, decided: Result<Decision, Box<Refusal>>, now: Instant) -> Step {
+        let pod = popped.pod.clone();
+        match decided {
             Ok(decision) => match self.reserve(profile, &pod, decision.node, now) {
                 Ok(step) => step,
                 Err(refusal) => {
@@ -137,6 +170,9 @@ impl Core {
         if !changed.volumes.is_empty() {
             self.retry_all(Events::STORAGE, profile);
         }
+        if !changed.device_claims.is_empty() {
+ self.retry_all(Events::DEVICES, profile);
+}
         let cluster = &self.cluster;
         self.queue.on_event(Events::PODS, profile, |pod| pod.is_affected_by(changed, cluster));
     }

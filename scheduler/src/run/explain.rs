@@ -50,5 +50,7 @@ pub async fn explain(
     }
     pod.spec.node_name = None;
     let pod = PodInfo::of(&pod);
+    sources.demand.start_for(&pod).await;
+    cluster.owners = sources.demand.owners.clone();
     Ok(verdicts(profiles.of(&pod), &cluster, &pod))
 }

@@ -4,11 +4,14 @@ mod bind;
 mod core;
 #[cfg(test)]
 mod core_test;
+mod demand;
 mod explain;
 mod feed;
+mod metrics;
 mod report;
 mod service;
 mod sources;
 
 pub use explain::explain;
+pub use metrics::Metrics;
 pub use service::{Config, run};

@@ -12,12 +12,16 @@ use tokio_util::sync::CancellationToken;
 
 use super::bind;
 use super::core::{Core, Step};
+use super::demand::Demand;
+use super::metrics::Metrics;
 use super::report::Report;
 use super::sources::Sources;
-use crate::cluster::PodInfo;
+use crate::cluster::{Objects, PodInfo};
 use crate::configuration::ProfileSettings;
+use crate::extender::{Extender, consult};
 use crate::framework::{Events, Profile};
-use crate::plugins::{DefaultBinder, VolumeBinding};
+use crate::plugins::{DefaultBinder, DynamicResources, VolumeBinding};
+use crate::queue::Popped;
 
 /// Maximum number of concurrent bindings and condition writes. Deciding is a hundred times faster
 /// than writing, so without a limit a burst of pods would become as many tasks.
@@ -37,6 +41,8 @@ pub struct Config {
     pub seed: u64,
     /// The plug-ins. Without Bind plug-ins the default binder is added.
     pub profile: Profile,
+    pub extenders: Vec<Arc<Extender>>,
+    pub metrics: Option<Metrics>,
 }
 
 impl Config {
@@ -48,6 +54,8 @@ impl Config {
             percentage_of_nodes_to_score: 0,
             seed: rand::random(),
             profile: Profile::default_plugins(),
+extenders: Vec::new(),
+metrics: None,
         }
     }
 }
@@ -60,12 +68,22 @@ pub(super) struct Shared {
     pub changed: Notify,
     pub report: Report,
     volumes: Arc<VolumeBinding>,
+    devices: Arc<DynamicResources>,
+    /// Empty unless an extender wants them.
+    whole_nodes: Objects,
+    metrics: Option<Metrics>,
 }
 
 impl Shared {
     /// Never held across an await.
     pub fn core(&self) -> MutexGuard<'_, Core> {
         self.core.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn attempted(&self, pod: &PodInfo, result: &str, started: Instant) {
+        if let Some(metrics) = &self.metrics {
+            metrics.attempted(&self.profile.of(pod).name, result, started);
+        }
     }
 
     /// True if the cache still has this pod, with the same uid, without a node.
@@ -93,11 +111,17 @@ async fn schedule(config: Config, token: CancellationToken) {
     if profile.bind.is_empty() {
         profile.bind.push(Arc::new(DefaultBinder(client.clone())));
     }
+    profile.extend(&config.extenders);
     let sources = Sources::start(&client, &token);
+    let whole_nodes = match config.extenders.iter().any(|extender| extender.needs_whole_nodes()) {
+        true => sources.demand.start_whole_nodes().await,
+        false => Objects::default(),
+    };
     let profile = sources.profiles(profile, &config.profiles);
     let recorder = EventRecorder::start(client.clone(), &profile.name, "", token);
     let mut core = Core::new(config.percentage_of_nodes_to_score, config.seed);
     core.cluster.budgets = sources.budgets.clone();
+    core.cluster.owners = sources.demand.owners.clone();
     let shared = Arc::new(Shared {
         core: Mutex::new(core),
         changed: Notify::new(),
@@ -109,7 +133,13 @@ async fn schedule(config: Config, token: CancellationToken) {
         },
         profile,
         volumes: sources.volume_binding.clone(),
+        devices: sources.demand.devices.clone(),
+        whole_nodes,
+        metrics: config.metrics,
     });
+    if let Some(metrics) = &shared.metrics {
+        metrics.pending.0.get_or_init(|| Arc::downgrade(&shared));
+    }
     subscribe(&shared, &sources.nodes, |shared, delta| {
         shared.core().node_changed(delta, &shared.profile)
     });
@@ -125,7 +155,45 @@ async fn schedule(config: Config, token: CancellationToken) {
     // Scheduling before all assigned pods are known would overcommit nodes.
     sources.synced().await;
     tracing::info!(nodes = sources.nodes.len(), pods = sources.pods.len(), "scheduler ready");
-    work(shared).await;
+    tokio::join!(work(shared.clone()), meet_demand(&shared, &sources.demand));
+}
+
+/// Starts each group of caches when a pod asks for it.
+async fn meet_demand(shared: &Arc<Shared>, demand: &Demand) {
+    let ungate = || {
+        shared.core().queue.ungate(&shared.profile);
+        shared.changed.notify_one();
+    };
+    let owners = async {
+        demand.owners.requested().await;
+        demand.start_owners().await;
+        ungate();
+    };
+    let csi = async {
+        demand.csi.requested().await;
+        let csi = demand.start_csi().await;
+        for cache in [&csi.nodes, &csi.drivers, &csi.capacities, &csi.attachments] {
+            subscribe(shared, cache, storage_changed);
+        }
+        ungate();
+    };
+    let devices = async {
+        demand.devices.caches.requested().await;
+        let devices = demand.start_devices().await;
+        for cache in [&devices.slices, &devices.taint_rules] {
+            subscribe(shared, cache, |shared, _| shared.devices.invalidate());
+        }
+        for cache in [&devices.slices, &devices.taint_rules, &devices.claims, &devices.classes] {
+            subscribe(shared, cache, |shared, _| devices_changed(shared));
+        }
+        ungate();
+    };
+    tokio::join!(owners, csi, devices);
+}
+
+fn devices_changed(shared: &Shared) {
+    shared.devices.wake();
+    shared.core().retry_all(Events::DEVICES, &shared.profile);
 }
 
 fn subscribe<K: Resource + 'static>(
@@ -156,17 +224,19 @@ async fn work(shared: Arc<Shared>) {
         let mut idle = false;
         for _ in 0..BATCH {
             // A slow provisioner must not take the slots of other pods.
-            if writes.len() >= MAX_WRITES + shared.volumes.waiting() {
+            if writes.len() >= MAX_WRITES + shared.volumes.waiting() + shared.devices.waiting() {
                 idle = true;
                 break;
             }
-            let step = shared.core().step(&shared.profile, Instant::now());
+            let started = Instant::now();
+            let step = shared.core().step(&shared.profile, started);
             match step {
                 Step::Idle(at) => {
                     (due, idle) = (at, true);
                     break;
                 }
-                step => perform(&shared, step, &mut writes),
+                Step::Consult { popped, offered } => ask_extenders(&shared, popped, offered, started, &mut writes).await,
+                step => perform(&shared, step, started, &mut writes),
             }
         }
         if !idle {
@@ -184,13 +254,36 @@ async fn work(shared: Arc<Shared>) {
     }
 }
 
-fn perform(shared: &Arc<Shared>, step: Step, writes: &mut JoinSet<()>) {
+/// One pod at a time, as upstream: extenders account for what their earlier answers gave away.
+async fn ask_extenders(shared: &Arc<Shared>, popped: Popped, offered: Vec<Arc<str>>, started: Instant, writes: &mut JoinSet<()>) {
+    let (profile, pod) = (&shared.profile, popped.pod.clone());
+    match consult(&profile.extenders, &shared.report.client, &shared.whole_nodes, &pod, offered).await {
+        Ok(advice) => {
+            let step = shared.core().conclude(profile, popped, advice, Instant::now());
+            perform(shared, step, started, writes);
+        }
+        Err(error) => {
+            shared.core().queue.failed(&pod.uid, Instant::now());
+            shared.attempted(&pod, "error", started);
+            shared.report.not_bound(&pod, &error).await;
+        }
+    }
+}
+
+fn perform(shared: &Arc<Shared>, step: Step, started: Instant, writes: &mut JoinSet<()>) {
+    if let Some(metrics) = &shared.metrics {
+        metrics.algorithm.observe(started.elapsed().as_secs_f64());
+        if let Step::Refused { evict, node: Some(_), .. } = &step {
+            metrics.victims.observe(evict.len() as f64);
+        }
+    }
     match step {
         Step::Bind { pod, node, holds } => {
-            writes.spawn(bind::bind(shared.clone(), pod, node, holds));
+            writes.spawn(bind::bind(shared.clone(), pod, node, holds, started));
         }
         Step::Refused { pod, refusal, evict, node } => {
-            let shared = shared.clone();
+            shared.attempted(&pod, "unschedulable", started);
+            let (shared, deallocation) = (shared.clone(), shared.devices.deallocate(&pod));
             writes.spawn(async move {
                 let message = refusal.error.to_string();
                 tracing::debug!(pod = %pod.key, message, "unschedulable");
@@ -199,9 +292,13 @@ fn perform(shared: &Arc<Shared>, step: Step, writes: &mut JoinSet<()>) {
                     shared.report.preempt(victim, &pod, node).await;
                 }
                 shared.report.unschedulable(&pod, &message, node.as_deref()).await;
+                if let Some(deallocation) = deallocation {
+                    deallocation.await;
+                    devices_changed(&shared);
+                }
             });
         }
-        Step::Idle(_) | Step::Placed => {}
+        Step::Idle(_) | Step::Consult { .. } | Step::Placed => {}
     }
 }
 

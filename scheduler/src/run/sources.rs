@@ -10,10 +10,11 @@ use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 
+use super::demand::Demand;
 use crate::cluster::Budget;
 use crate::configuration::ProfileSettings;
 use crate::framework::Profile;
-use crate::plugins::{Storage, VolumeBinding};
+use crate::plugins::{DynamicResources, NodeVolumeLimits, Storage, VolumeBinding, VolumeZone};
 
 /// Field selector for pods that use or request resources of a node.
 const NOT_TERMINATED: &str = "status.phase!=Succeeded,status.phase!=Failed";
@@ -25,6 +26,7 @@ pub(super) struct Sources {
     pub budgets: Cache<Budget>,
     pub storage: Storage,
     pub volume_binding: Arc<VolumeBinding>,
+    pub demand: Arc<Demand>,
 }
 
 impl Sources {
@@ -34,6 +36,7 @@ impl Sources {
             claims: all(client, token),
             volumes: all(client, token),
             classes: all(client, token),
+csi: Arc::default(),
         };
         Self {
             nodes: all(client, token),
@@ -46,6 +49,13 @@ impl Sources {
             ),
             budgets: all(client, token),
             volume_binding: Arc::new(VolumeBinding::new(client.clone(), storage.clone())),
+            demand: Arc::new(Demand {
+                client: client.clone(),
+                token: token.clone(),
+                owners: Arc::default(),
+                csi: storage.csi.clone(),
+                devices: Arc::new(DynamicResources::new(client.clone())),
+            }),
             storage,
         }
     }
@@ -62,13 +72,24 @@ impl Sources {
 
     /// Completes the plug-ins of `base`, and derives the configured profiles from them.
     pub fn profiles(&self, mut base: Profile, settings: &[ProfileSettings]) -> Profile {
-        base.pre_filter.push(self.volume_binding.clone());
-        base.filter.push(self.volume_binding.clone());
-        base.reserve.push(self.volume_binding.clone());
-        base.pre_bind.push(self.volume_binding.clone());
-        let Some((first, others)) = settings.split_first() else { return base };
-        let others = others.iter().map(|other| other.apply(base.clone())).collect();
-        Profile { others, ..first.apply(base) }
+        let limits = Arc::new(NodeVolumeLimits(self.storage.clone()));
+        let zone = Arc::new(VolumeZone(self.storage.clone()));
+        let (volumes, devices) = (&self.volume_binding, &self.demand.devices);
+        base.pre_enqueue.push(devices.clone());
+        base.pre_filter.append(&mut vec![limits.clone(), volumes.clone(), zone.clone(), devices.clone()]);
+        base.filter.append(&mut vec![limits, volumes.clone(), zone, devices.clone()]);
+        base.pre_score.push(devices.clone());
+        base.score.push((devices.clone(), 2));
+        base.reserve.append(&mut vec![volumes.clone(), devices.clone()]);
+        base.pre_bind.append(&mut vec![volumes.clone(), devices.clone()]);
+        // Added last, because it cannot be disabled.
+        let gated = |mut profile: Profile| {
+            profile.pre_enqueue.push(self.demand.clone());
+            profile
+        };
+        let Some((first, others)) = settings.split_first() else { return gated(base) };
+        let others = others.iter().map(|other| gated(other.apply(base.clone()))).collect();
+        Profile { others, ..gated(first.apply(base)) }
     }
 }
 
@@ -83,8 +104,8 @@ where
 /// remains is their resources, labels, and rules about other pods.
 fn prune(pod: &mut Pod) {
     pod.metadata.annotations = None;
-    pod.metadata.owner_references = None;
     if pod.spec.node_name.is_some() {
+    pod.metadata.owner_references = None;
         pod.spec.affinity = pod.spec.affinity.take().and_then(without_node_affinity);
         pod.spec.tolerations = Vec::new();
         pod.spec.topology_spread_constraints = Vec::new();

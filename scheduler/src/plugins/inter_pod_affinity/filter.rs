@@ -1,7 +1,9 @@
 //! Required pod affinity and anti-affinity.
 
+use std::sync::Arc;
+
 use super::InterPodAffinity;
-use crate::cluster::{Cluster, NodeInfo, PodInfo};
+use crate::cluster::{Cluster, NodeInfo, PodInfo, Tally};
 use crate::framework::{
     CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance,
 };
@@ -14,7 +16,7 @@ const EXISTING_ANTI_AFFINITY_MISMATCH: &str =
     "node(s) didn't satisfy existing pods anti-affinity rules";
 
 /// Numbers of placed pods by topology domain, for one pod to be scheduled.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct DomainCounts {
     /// Pods that match every affinity term of the pod.
     near: TopologyCounts,
@@ -26,40 +28,47 @@ struct DomainCounts {
     own: bool,
 }
 
+impl Tally for DomainCounts {
+    fn of(pod: &PodInfo, cluster: &Cluster) -> Self {
+        let mut counts = Self { own: pod.matches_required_affinity(pod, cluster), ..Self::default() };
+        for_each_relevant(cluster, is_demanding(pod), |other, node| counts.add(pod, cluster, other, node, 1));
+        counts
+    }
+
+    fn add(&mut self, pod: &PodInfo, cluster: &Cluster, other: &PodInfo, node: &NodeInfo, amount: i64) {
+        if pod.matches_required_affinity(other, cluster) {
+            for term in pod.required_affinity() {
+                self.near.add(node, &term.topology_key, amount);
+            }
+        }
+        for (counts, repelling, repelled) in [(&mut self.away, pod, other), (&mut self.unwelcoming, other, pod)] {
+            for term in repelling.required_anti_affinity() {
+                if term.matches(repelled, cluster) {
+                    counts.add(node, &term.topology_key, amount);
+                }
+            }
+        }
+    }
+}
+
+fn is_demanding(pod: &PodInfo) -> bool {
+    !pod.required_affinity().is_empty() || !pod.required_anti_affinity().is_empty()
+}
+
+/// Visits the placed pods that can matter: for a pod without terms, only those that have some.
+pub(super) fn for_each_relevant(cluster: &Cluster, has_terms: bool, mut visit: impl FnMut(&PodInfo, &NodeInfo)) {
+    if has_terms {
+        for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
+            node.pods().iter().for_each(|other| visit(other, node));
+        }
+    } else {
+        for node in cluster.with_affinity() {
+            node.with_affinity().iter().for_each(|other| visit(other, node));
+        }
+    }
+}
+
 impl DomainCounts {
-    /// Counts the pods of one node that match the pod's own terms.
-    fn count(&mut self, pod: &PodInfo, cluster: &Cluster, node: &NodeInfo, amount: i64) {
-        for other in node.pods() {
-            if pod.matches_required_affinity(other, cluster) {
-                for term in pod.required_affinity() {
-                    self.near.add(node, &term.topology_key, amount);
-                }
-            }
-            for term in pod.required_anti_affinity() {
-                if term.matches(other, cluster) {
-                    self.away.add(node, &term.topology_key, amount);
-                }
-            }
-        }
-    }
-
-    /// Counts the pods of one node whose anti-affinity terms match the pod.
-    fn count_existing_anti_affinity(
-        &mut self,
-        pod: &PodInfo,
-        cluster: &Cluster,
-        node: &NodeInfo,
-        amount: i64,
-    ) {
-        for other in node.with_affinity() {
-            for term in other.required_anti_affinity() {
-                if term.matches(pod, cluster) {
-                    self.unwelcoming.add(node, &term.topology_key, amount);
-                }
-            }
-        }
-    }
-
     /// Checks one node; `change` is the difference between the counts and the state to check.
     fn check(&self, pod: &PodInfo, node: &NodeInfo, change: &Self) -> Result<(), Rejection> {
         let near = |key: &str| self.near.at(node, key) + change.near.at(node, key) > 0;
@@ -107,20 +116,11 @@ impl PreFilter for InterPodAffinity {
         cluster: &Cluster,
     ) -> Result<(Relevance, Nodes), Rejection> {
         check_rules(pod)?;
-        let demanding =
-            !pod.required_affinity().is_empty() || !pod.required_anti_affinity().is_empty();
-        let mut peers = DomainCounts {
-            own: pod.matches_required_affinity(pod, cluster),
-            ..DomainCounts::default()
-        };
-        if demanding {
-            for id in cluster.nodes() {
-                peers.count(pod, cluster, cluster.node(*id), 1);
-            }
+        let demanding = is_demanding(pod);
+        if !demanding && cluster.with_affinity().next().is_none() {
+            return Ok((Relevance::Skip, Nodes::All));
         }
-        for node in cluster.with_affinity() {
-            peers.count_existing_anti_affinity(pod, cluster, node, 1);
-        }
+        let peers = cluster.tally::<DomainCounts>(pod);
         if !demanding && peers.unwelcoming.is_empty() {
             return Ok((Relevance::Skip, Nodes::All));
         }
@@ -131,7 +131,7 @@ impl PreFilter for InterPodAffinity {
 
 impl Filter for InterPodAffinity {
     fn filter(&self, state: &CycleState, pod: &PodInfo, node: &NodeInfo) -> Result<(), Rejection> {
-        let Some(peers) = state.get::<DomainCounts>() else { return Ok(()) };
+        let Some(peers) = state.get::<Arc<DomainCounts>>() else { return Ok(()) };
         peers.check(pod, node, &DomainCounts::default())
     }
 
@@ -142,12 +142,11 @@ impl Filter for InterPodAffinity {
         cluster: &Cluster,
         changed: &NodeInfo,
     ) -> Result<(), Rejection> {
-        let Some(peers) = state.get::<DomainCounts>() else { return Ok(()) };
+        let Some(peers) = state.get::<Arc<DomainCounts>>() else { return Ok(()) };
         let mut change = DomainCounts::default();
         if let Some(id) = cluster.find(&changed.name) {
             for (node, amount) in [(cluster.node(id), -1), (changed, 1)] {
-                change.count(pod, cluster, node, amount);
-                change.count_existing_anti_affinity(pod, cluster, node, amount);
+node.pods().iter().for_each(|other| change.add(pod, cluster, other, node, amount));
             }
         }
         peers.check(pod, changed, &change)

@@ -1,7 +1,10 @@
 //! Preferred pod affinity and anti-affinity.
 
+use std::sync::Arc;
+
 use super::InterPodAffinity;
-use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
+use super::filter::for_each_relevant;
+use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo, Tally};
 use crate::framework::{CycleState, MAX_SCORE, PreScore, Relevance, Score};
 use crate::plugins::topology_counts::TopologyCounts;
 
@@ -10,7 +13,27 @@ use crate::plugins::topology_counts::TopologyCounts;
 const HARD_AFFINITY_WEIGHT: i64 = 1;
 
 /// Sums of weights by topology domain.
+#[derive(Clone, Default)]
 struct Preference(TopologyCounts);
+
+impl Tally for Preference {
+    fn of(pod: &PodInfo, cluster: &Cluster) -> Self {
+        let (mut sums, has_terms) = (Self::default(), !pod.preferred_peers().is_empty());
+        for_each_relevant(cluster, has_terms, |other, node| sums.add(pod, cluster, other, node, 1));
+        sums
+    }
+
+    fn add(&mut self, pod: &PodInfo, cluster: &Cluster, other: &PodInfo, node: &NodeInfo, amount: i64) {
+        let own = pod.preferred_peers().iter().map(|(weight, term)| (*weight, term, other));
+        let required = other.required_affinity().iter().map(|term| (HARD_AFFINITY_WEIGHT, term, pod));
+        let preferred = other.preferred_peers().iter().map(|(weight, term)| (*weight, term, pod));
+        for (weight, term, subject) in own.chain(required).chain(preferred) {
+            if term.matches(subject, cluster) {
+                self.0.add(node, &term.topology_key, weight * amount);
+            }
+        }
+    }
+}
 
 impl PreScore for InterPodAffinity {
     /// Sums the weights of the pod's terms that match placed pods, and of theirs that match the
@@ -22,42 +45,21 @@ impl PreScore for InterPodAffinity {
         cluster: &Cluster,
         _: &[NodeId],
     ) -> Relevance {
-        let mut sums = TopologyCounts::default();
-        if !pod.preferred_peers().is_empty() {
-            for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
-                for other in node.pods() {
-                    for (weight, term) in pod.preferred_peers() {
-                        if term.matches(other, cluster) {
-                            sums.add(node, &term.topology_key, *weight);
-                        }
-                    }
-                }
-            }
-        }
-        for node in cluster.with_affinity() {
-            for other in node.with_affinity() {
-                let required =
-                    other.required_affinity().iter().map(|term| (HARD_AFFINITY_WEIGHT, term));
-                let preferred =
-                    other.preferred_peers().iter().map(|(weight, term)| (*weight, term));
-                for (weight, term) in required.chain(preferred) {
-                    if term.matches(pod, cluster) {
-                        sums.add(node, &term.topology_key, weight);
-                    }
-                }
-            }
-        }
-        if sums.is_empty() {
+        if pod.preferred_peers().is_empty() && cluster.with_affinity().next().is_none() {
             return Relevance::Skip;
         }
-        state.insert(Preference(sums));
+        let preference = cluster.tally::<Preference>(pod);
+        if preference.0.is_empty() {
+            return Relevance::Skip;
+        }
+        state.insert(preference);
         Relevance::Relevant
     }
 }
 
 impl Score for InterPodAffinity {
     fn score(&self, state: &CycleState, _: &PodInfo, node: &NodeInfo) -> i64 {
-        state.get().map_or(0, |Preference(sums)| sums.sum_at(node))
+        state.get::<Arc<Preference>>().map_or(0, |sums| sums.0.sum_at(node))
     }
 
     /// Scales the scores so that the lowest becomes 0 and the highest 100; equal ones all become 0.

@@ -1,10 +1,11 @@
 //! Topology spread constraints with `DoNotSchedule`.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use super::PodTopologySpread;
 use super::eligible_nodes::{has_topology_keys, is_included};
-use crate::cluster::{Cluster, NodeInfo, PodInfo, SpreadRule};
+use crate::cluster::{Cluster, NodeInfo, PodInfo, SpreadRule, Tally};
 use crate::framework::{
     CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance,
 };
@@ -15,14 +16,47 @@ const UNLABELLED: &str =
     "node(s) didn't match pod topology spread constraints (missing required label)";
 
 /// Counts for each strict constraint, in the pod's order.
-struct StrictConstraints(Vec<DomainCounts>);
+#[derive(Clone)]
+struct StrictCounts(Vec<DomainCounts>);
 
-#[derive(Default)]
+/// The counts, and the smallest of each constraint.
+struct StrictConstraints(Arc<StrictCounts>, Vec<i64>);
+
+impl StrictCounts {
+    /// A domain without matching pods counts too: it has the minimum.
+    fn count(&mut self, pod: &PodInfo, node: &NodeInfo, amount: impl Fn(&SpreadRule) -> i64) {
+        if !has_topology_keys(node, strict(pod)) {
+            return;
+        }
+        for (rule, domains) in strict(pod).zip(&mut self.0) {
+            if let Some(value) = node.label(&rule.topology_key)
+                && is_included(rule, pod, node)
+            {
+                domains.add(value, amount(rule));
+            }
+        }
+    }
+}
+
+impl Tally for StrictCounts {
+    fn of(pod: &PodInfo, cluster: &Cluster) -> Self {
+        let empty = |rule: &SpreadRule| DomainCounts { counts: HashMap::new(), self_match: i64::from(rule.counts(pod, pod)) };
+        let mut all = Self(strict(pod).map(empty).collect());
+        for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
+            all.count(pod, node, |rule| rule.count_on(pod, node));
+        }
+        all
+    }
+
+    fn add(&mut self, pod: &PodInfo, _: &Cluster, other: &PodInfo, node: &NodeInfo, amount: i64) {
+        self.count(pod, node, |rule| amount * i64::from(!other.deleting && rule.counts(pod, other)));
+    }
+}
+
+#[derive(Clone)]
 struct DomainCounts {
     /// Number of matching pods by the label's value.
     counts: HashMap<Box<str>, i64>,
-    /// The smallest of the counts.
-    minimum: i64,
     /// 1 if the constraint counts the pod itself.
     self_match: i64,
 }
@@ -52,20 +86,22 @@ impl DomainCounts {
         if i64::try_from(self.counts.len()).unwrap_or(i64::MAX) < rule.min_domains {
             return 0;
         }
-        self.counts.keys().map(|value| self.count(value, change)).min().unwrap_or(0)
+        let changed = |value: &str| if change.value == value { change.amount } else { 0 };
+self.counts.iter().map(|(value, count)| count + changed(value)).min().unwrap_or(0)
     }
 
     fn check(
         &self,
         rule: &SpreadRule,
         node: &NodeInfo,
+ minimum: i64,
         change: CountChange<'_>,
     ) -> Result<(), Rejection> {
         let Some(value) = node.label(&rule.topology_key) else {
             return Err(Rejection::final_(UNLABELLED));
         };
         let minimum =
-            if change.amount == 0 { self.minimum } else { self.find_minimum(rule, change) };
+            if change.amount == 0 { minimum } else { self.find_minimum(rule, change) };
         if self.count(value, change) + self.self_match - minimum > rule.max_skew {
             return Err(Rejection::resolvable(SKEW_EXCEEDED));
         }
@@ -95,41 +131,22 @@ impl PreFilter for PodTopologySpread {
         cluster: &Cluster,
     ) -> Result<(Relevance, Nodes), Rejection> {
         check_rules(pod)?;
-        let rules: Vec<&SpreadRule> = strict(pod).collect();
-        if rules.is_empty() {
+        if strict(pod).next().is_none() {
             return Ok((Relevance::Skip, Nodes::All));
         }
-        let self_match = |rule: &&SpreadRule| DomainCounts {
-            self_match: i64::from(rule.counts(pod, pod)),
-            ..DomainCounts::default()
-        };
-        let mut spread: Vec<DomainCounts> = rules.iter().map(self_match).collect();
-        for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
-            if !has_topology_keys(node, rules.iter().copied()) {
-                continue;
-            }
-            for (rule, domains) in rules.iter().zip(&mut spread) {
-                // A domain without matching pods counts too: it has the minimum.
-                if let Some(value) = node.label(&rule.topology_key)
-                    && is_included(rule, pod, node)
-                {
-                    domains.add(value, rule.count_on(pod, node));
-                }
-            }
-        }
-        for (rule, domains) in rules.iter().zip(&mut spread) {
-            domains.minimum = domains.find_minimum(rule, CountChange::default());
-        }
-        state.insert(StrictConstraints(spread));
+        let counted = cluster.tally::<StrictCounts>(pod);
+        let minimum = |(rule, domains): (_, &DomainCounts)| domains.find_minimum(rule, CountChange::default());
+        let minima = strict(pod).zip(&counted.0).map(minimum).collect();
+        state.insert(StrictConstraints(counted, minima));
         Ok((Relevance::Relevant, Nodes::All))
     }
 }
 
 impl Filter for PodTopologySpread {
     fn filter(&self, state: &CycleState, pod: &PodInfo, node: &NodeInfo) -> Result<(), Rejection> {
-        let Some(StrictConstraints(spread)) = state.get() else { return Ok(()) };
-        let mut rules = strict(pod).zip(spread);
-        rules.try_for_each(|(rule, domains)| domains.check(rule, node, CountChange::default()))
+        let Some(StrictConstraints(spread, minima)) = state.get() else { return Ok(()) };
+        let mut rules = strict(pod).zip(&spread.0).zip(minima);
+        rules.try_for_each(|((rule, domains), minimum)| domains.check(rule, node, *minimum, CountChange::default()))
     }
 
     fn filter_changed(
@@ -139,10 +156,10 @@ impl Filter for PodTopologySpread {
         cluster: &Cluster,
         changed: &NodeInfo,
     ) -> Result<(), Rejection> {
-        let Some(StrictConstraints(spread)) = state.get() else { return Ok(()) };
+        let Some(StrictConstraints(spread, minima)) = state.get() else { return Ok(()) };
         let before = cluster.find(&changed.name).map(|id| cluster.node(id));
         let counted = has_topology_keys(changed, strict(pod));
-        strict(pod).zip(spread).try_for_each(|(rule, domains)| {
+        strict(pod).zip(&spread.0).zip(minima).try_for_each(|((rule, domains), minimum)| {
             let mut change = CountChange::default();
             if let (Some(before), Some(value)) = (before, changed.label(&rule.topology_key))
                 && counted
@@ -151,7 +168,7 @@ impl Filter for PodTopologySpread {
                 let amount = rule.count_on(pod, changed) - rule.count_on(pod, before);
                 change = CountChange { value, amount };
             }
-            domains.check(rule, changed, change)
+            domains.check(rule, changed, *minimum, change)
         })
     }
 }

@@ -1,12 +1,13 @@
 //! The PodTopologySpread plug-in: strict constraints filter, the others score.
 //!
-//! As with pod affinity, pods are counted by topology domain once per pod to be scheduled. There
-//! are no default constraints: upstream's (by hostname and zone, for scoring only) need the pod's
-//! services and owners.
+//! As with pod affinity, pods are counted by topology domain once per workload.
 
+mod defaults;
 mod eligible_nodes;
 mod filter;
 mod score;
+
+pub use defaults::SpreadDefaults;
 
 /// Topology spread constraints; see the module.
 pub struct PodTopologySpread;

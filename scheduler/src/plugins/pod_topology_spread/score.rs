@@ -1,107 +1,107 @@
 //! Topology spread constraints with `ScheduleAnyway`.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
+use std::sync::Arc;
 
 use super::PodTopologySpread;
 use super::eligible_nodes::{has_topology_keys, is_included};
-use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo, SpreadRule};
-use crate::framework::{CycleState, MAX_SCORE, PreScore, Relevance, Score};
+use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo, SpreadRule, Tally};
+use crate::framework::{CycleState, MAX_SCORE, Relevance, Score};
+use crate::plugins::topology_counts::TopologyCounts;
 
 /// The label whose value is different on every node.
-const HOSTNAME: &str = "kubernetes.io/hostname";
+pub(super) const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Score of a node that lacks one of the labels, until it is normalized to 0.
 const UNLABELLED: i64 = -1;
 
-/// Counts for each constraint that is not strict, in the pod's order.
-struct SoftConstraints(Vec<DomainCounts>);
+/// Treatment of a node that lacks the label of some constraint.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum MissingLabels {
+    /// It is not counted, and ranks last.
+    Penalized,
+    /// The other constraints apply: clusters without zones still spread over hosts.
+    Tolerated,
+}
 
-struct DomainCounts {
-    /// Number of matching pods by the label's value. Empty for the hostname, where pods are counted
-    /// when a node is scored.
-    counts: HashMap<Box<str>, i64>,
-    /// Grows with the number of topology domains: the more there are, the fewer pods are in each,
-    /// and the more one pod counts.
-    weight: f64,
+/// Numbers of matching pods by domain. A pod has at most one such constraint for each key.
+#[derive(Clone, Default)]
+struct SoftCounts {
+    /// Over the nodes that have the labels of all constraints.
+    labelled: TopologyCounts,
+    all: TopologyCounts,
+}
+
+struct SoftConstraints {
+    counts: Arc<SoftCounts>,
+    /// The weight grows with the number of topology domains: the more there are, the fewer pods are
+    /// in each, and the more one pod counts.
+    weighted: Vec<(SpreadRule, f64)>,
+    missing_labels: MissingLabels,
 }
 
 fn soft_rules(pod: &PodInfo) -> impl Iterator<Item = &SpreadRule> {
     pod.spread().iter().filter(|rule| !rule.strict)
 }
 
-impl DomainCounts {
-    /// Creates the topology domains of the feasible nodes, with counts of zero.
-    fn of(rule: &SpreadRule, feasible: &[&NodeInfo]) -> Self {
-        let mut counts = HashMap::new();
-        if *rule.topology_key != *HOSTNAME {
-            let values = feasible.iter().filter_map(|node| node.label(&rule.topology_key));
-            counts.extend(values.map(|value| (Box::from(value), 0)));
-        }
-        let eligible_nodes =
-            if *rule.topology_key == *HOSTNAME { feasible.len() } else { counts.len() };
-        Self { counts, weight: ((eligible_nodes + 2) as f64).ln() }
-    }
-
-    fn count(&self, rule: &SpreadRule, pod: &PodInfo, node: &NodeInfo) -> i64 {
-        if *rule.topology_key == *HOSTNAME {
-            return rule.count_on(pod, node);
-        }
-        let value = node.label(&rule.topology_key);
-        value.and_then(|value| self.counts.get(value)).copied().unwrap_or(0)
-    }
-}
-
-impl PreScore for PodTopologySpread {
-    fn pre_score(
-        &self,
-        state: &mut CycleState,
-        pod: &PodInfo,
-        cluster: &Cluster,
-        feasible: &[NodeId],
-    ) -> Relevance {
-        if soft_rules(pod).next().is_none() {
-            return Relevance::Skip;
-        }
-        let feasible: Vec<&NodeInfo> = feasible
-            .iter()
-            .map(|id| cluster.node(*id))
-            .filter(|node| has_topology_keys(node, soft_rules(pod)))
-            .collect();
-        let mut counted: Vec<DomainCounts> =
-            soft_rules(pod).map(|rule| DomainCounts::of(rule, &feasible)).collect();
+impl Tally for SoftCounts {
+    fn of(pod: &PodInfo, cluster: &Cluster) -> Self {
+        let mut counts = Self::default();
         for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
-            if !has_topology_keys(node, soft_rules(pod)) {
-                continue;
-            }
-            for (rule, domains) in soft_rules(pod).zip(&mut counted) {
-                if let Some(value) = node.label(&rule.topology_key)
-                    && let Some(count) = domains.counts.get_mut(value)
-                    && is_included(rule, pod, node)
-                {
-                    *count += rule.count_on(pod, node);
+            node.pods().iter().for_each(|other| counts.add(pod, cluster, other, node, 1));
+        }
+        counts
+    }
+
+    fn add(&mut self, pod: &PodInfo, _: &Cluster, other: &PodInfo, node: &NodeInfo, amount: i64) {
+        for rule in soft_rules(pod) {
+            if !other.deleting && rule.counts(pod, other) && is_included(rule, pod, node) {
+                self.all.add(node, &rule.topology_key, amount);
+                if has_topology_keys(node, soft_rules(pod)) {
+                    self.labelled.add(node, &rule.topology_key, amount);
                 }
             }
         }
-        state.insert(SoftConstraints(counted));
-        Relevance::Relevant
     }
+}
+
+/// PreScore for the constraints that the pod has.
+pub(super) fn prepare(state: &mut CycleState, pod: &PodInfo, cluster: &Cluster, feasible: &[NodeId], missing_labels: MissingLabels) -> Relevance {
+    if soft_rules(pod).next().is_none() {
+        return Relevance::Skip;
+    }
+    let feasible: Vec<&NodeInfo> = feasible
+        .iter()
+        .map(|id| cluster.node(*id))
+        .filter(|node| missing_labels == MissingLabels::Tolerated || has_topology_keys(node, soft_rules(pod)))
+        .collect();
+    let weighted = soft_rules(pod).map(|rule| {
+        let domains = match &*rule.topology_key {
+            HOSTNAME => feasible.len(),
+            key => feasible.iter().map(|node| node.label(key)).collect::<HashSet<_>>().len(),
+        };
+        (rule.clone(), ((domains + 2) as f64).ln())
+    });
+    state.insert(SoftConstraints { counts: cluster.tally(pod), weighted: weighted.collect(), missing_labels });
+    Relevance::Relevant
 }
 
 impl Score for PodTopologySpread {
     /// Number of matching pods in the node's domains, weighted; fewer is better. A larger `maxSkew`
     /// adds more to all nodes, so that differences matter less.
-    fn score(&self, state: &CycleState, pod: &PodInfo, node: &NodeInfo) -> i64 {
-        let Some(SoftConstraints(counted)) = state.get() else { return 0 };
-        if !has_topology_keys(node, soft_rules(pod)) {
-            return UNLABELLED;
+    fn score(&self, state: &CycleState, _: &PodInfo, node: &NodeInfo) -> i64 {
+        let Some(SoftConstraints { counts, weighted, missing_labels }) = state.get() else { return 0 };
+        let mut total = 0.0_f64;
+        for (rule, weight) in weighted {
+            let key = &rule.topology_key;
+            let count = match (node.label(key), missing_labels) {
+                (Some(value), MissingLabels::Penalized) => counts.labelled.in_domain(key, value),
+                (Some(value), MissingLabels::Tolerated) => counts.all.in_domain(key, value),
+                (None, MissingLabels::Penalized) => return UNLABELLED,
+                (None, MissingLabels::Tolerated) => continue,
+            };
+            total += count as f64 * weight + (rule.max_skew - 1) as f64;
         }
-        let total: f64 = soft_rules(pod)
-            .zip(counted)
-            .map(|(rule, domains)| {
-                let count = domains.count(rule, pod, node) as f64;
-                count * domains.weight + (rule.max_skew - 1) as f64
-            })
-            .sum();
         total.round() as i64
     }
 

@@ -7,7 +7,8 @@ use client::Cache;
 use client::light::{Claim, ClaimVolume, Node, StorageClass, Volume};
 use client::placement::best_volume;
 
-use crate::cluster::PodInfo;
+use super::capacity::Room;
+use crate::cluster::{Csi, OnDemand, PodInfo};
 use crate::framework::Rejection;
 
 #[derive(Clone, Default)]
@@ -15,6 +16,7 @@ pub struct Storage {
     pub claims: Cache<Claim>,
     pub volumes: Cache<Volume>,
     pub classes: Cache<StorageClass>,
+    pub csi: Arc<OnDemand<Csi>>,
 }
 
 /// The decision for a claim that waits for its consumer.
@@ -28,7 +30,7 @@ pub(super) struct Choice {
 #[derive(Default)]
 pub(super) struct Needs {
     bound: Vec<Arc<Volume>>,
-    delayed: Vec<(Arc<Claim>, Arc<StorageClass>)>,
+    delayed: Vec<(Arc<Claim>, Arc<StorageClass>, Option<Room>)>,
     /// Volumes that the delayed claims may get.
     candidates: Vec<Arc<Volume>>,
     /// Names of the claims that only one pod may use.
@@ -36,6 +38,12 @@ pub(super) struct Needs {
 }
 
 impl Storage {
+    /// Those of the pod's claims that exist.
+    pub fn claims_of(&self, pod: &PodInfo) -> impl Iterator<Item = Arc<Claim>> {
+        let names = pod.volumes.iter().map(|source| source.claim_name(&pod.key.name));
+        names.filter_map(|name| self.claims.find(&pod.key.namespace, &name))
+    }
+
     /// `assumed` are the choices for other pods, which the caches may not show yet.
     pub(super) fn needs(&self, pod: &PodInfo, assumed: &[&Choice]) -> Result<Needs, Rejection> {
         let mut needs = Needs::default();
@@ -60,24 +68,25 @@ impl Storage {
                 return Err(Rejection::final_(format!(
                     "persistentvolumeclaim {name:?} is being bound for another pod"
                 )));
-            } else if !needs.delayed.iter().any(|(known, _)| is_same(known)) {
+            } else if !needs.delayed.iter().any(|(known, ..)| is_same(known)) {
                 let class = self.classes.find("", claim.class()).filter(|class| {
                     class.waits_for_consumer() && claim.spec.volume_name.is_empty()
                 });
                 let class = class.ok_or_else(|| {
                     Rejection::final_("pod has unbound immediate PersistentVolumeClaims")
                 })?;
-                needs.delayed.push((claim, class));
+                let room = self.csi.get().and_then(|csi| Room::of(csi, &claim, &class));
+needs.delayed.push((claim, class, room));
             }
         }
         if !needs.delayed.is_empty() {
             // Small claims first, so that they leave the large volumes.
-            needs.delayed.sort_by_key(|(claim, _)| {
+            needs.delayed.sort_by_key(|(claim, ..)| {
                 Some(Quantity::parse(claim.spec.resources.requests.get("storage")?).ok()?.value())
             });
             needs.candidates = self.volumes.list();
             needs.candidates.retain(|volume| {
-                let is_ours = needs.delayed.iter().any(|(claim, _)| volume.is_reserved_for(claim));
+                let is_ours = needs.delayed.iter().any(|(claim, ..)| volume.is_reserved_for(claim));
                 is_ours
                     || volume.spec.claim_ref.is_none()
                         && !assumed.iter().any(|choice| choice.takes(volume))
@@ -122,7 +131,7 @@ impl Needs {
             return Err(Rejection::final_("node(s) didn't match PersistentVolume's node affinity"));
         }
         let mut choices: Vec<Choice> = Vec::new();
-        for (claim, class) in &self.delayed {
+        for (claim, class, room) in &self.delayed {
             let usable = self.candidates.iter().filter(|volume| {
                 volume.is_reserved_for(claim)
                     || claim.selected_node().is_none()
@@ -139,6 +148,11 @@ impl Needs {
                 return Err(Rejection::final_(
                     "node(s) didn't find available persistent volumes to bind",
                 ));
+            }
+            // A claim with a selected node is being provisioned, and may have used up the room itself.
+            let is_new = volume.is_none() && claim.selected_node().is_none();
+            if is_new && room.as_ref().is_some_and(|room| !room.includes(node)) {
+                return Err(Rejection::final_("node(s) did not have enough free storage"));
             }
             choices.push(Choice { claim: claim.clone(), volume });
         }

@@ -1,0 +1,101 @@
+//! Client of a server other than the API that takes and answers JSON, such as a scheduler extender.
+//! It shares the connection code of the API's client.
+
+use std::path::PathBuf;
+use std::pin::Pin;
+
+use certs::kubeconfig::decode_pem;
+use certs::{Pair, ServerTrust, client_config_trusting};
+use http::header::CONTENT_TYPE;
+use http::{Request, StatusCode};
+use http_body::Body as _;
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use kube::client::Body;
+use serde::Deserialize;
+use serde_json::Value;
+use tower::BoxError;
+
+/// Largest response: an extender may return thousands of whole Nodes.
+const MAX_RESPONSE_BYTES: usize = 128 << 20;
+
+/// client-go's `TLSClientConfig`.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+pub struct WebhookTls {
+    insecure: bool,
+    ca_file: Option<PathBuf>,
+    ca_data: Option<String>,
+    cert_file: Option<PathBuf>,
+    cert_data: Option<String>,
+    key_file: Option<PathBuf>,
+    key_data: Option<String>,
+}
+
+#[derive(Debug)]
+pub struct Webhook(Client<HttpsConnector<HttpConnector>, Body>);
+
+impl Webhook {
+    /// The error names the field.
+    pub fn new(tls: WebhookTls) -> Result<Self, String> {
+        let authority = pem("ca", tls.ca_data, tls.ca_file)?;
+        let certificate = pem("cert", tls.cert_data, tls.cert_file)?;
+        let pair = match (certificate, pem("key", tls.key_data, tls.key_file)?) {
+            (Some(certificate), Some(key)) => Some(Pair { certificate, key }),
+            (None, None) => None,
+            _ => return Err("give both a certificate and its key, or neither".to_owned()),
+        };
+        let trust = match (&authority, tls.insecure) {
+            (Some(_), true) => return Err("give an authority or insecure, not both".to_owned()),
+            (Some(pem), false) => ServerTrust::Pem(pem),
+            (None, true) => ServerTrust::Anyone,
+            (None, false) => ServerTrust::System,
+        };
+        let tls = client_config_trusting(trust, pair.as_ref()).map_err(|error| error.to_string())?;
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        let https = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
+        let https = https.enable_http1().wrap_connector(tcp);
+        Ok(Self(Client::builder(TokioExecutor::new()).pool_timer(TokioTimer::new()).build(https)))
+    }
+
+    /// Has no timeout of its own. The error is the innermost cause.
+    pub async fn post(&self, url: &str, body: &Value) -> Result<Value, String> {
+        self.exchange(url, body).await.map_err(|error| {
+            let mut cause: &dyn std::error::Error = &*error;
+            while let Some(inner) = cause.source() {
+                cause = inner;
+            }
+            cause.to_string()
+        })
+    }
+
+    async fn exchange(&self, url: &str, body: &Value) -> Result<Value, BoxError> {
+        let request = Request::post(url).header(CONTENT_TYPE, "application/json");
+        let response = self.0.request(request.body(serde_json::to_vec(body)?.into())?).await?;
+        if response.status() != StatusCode::OK {
+            return Err(format!("it answered with status {}", response.status()).into());
+        }
+        let (mut body, mut bytes) = (response.into_body(), Vec::new());
+        while let Some(frame) = std::future::poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
+            bytes.extend_from_slice(&frame?.into_data().unwrap_or_default());
+            if bytes.len() > MAX_RESPONSE_BYTES {
+                return Err(format!("its answer exceeds {MAX_RESPONSE_BYTES} bytes").into());
+            }
+        }
+        serde_json::from_slice(&bytes).map_err(|error| format!("its answer is no JSON: {error}").into())
+    }
+}
+
+fn pem(field: &str, data: Option<String>, file: Option<PathBuf>) -> Result<Option<String>, String> {
+    match (data, file) {
+        (Some(data), _) => decode_pem(&format!("{field}Data"), &data).map(Some),
+        (None, Some(file)) => {
+            textfile::read(&file).map(Some).map_err(|error| format!("{field}File: {error}"))
+        }
+        (None, None) => Ok(None),
+    }
+}

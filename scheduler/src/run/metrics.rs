@@ -1,0 +1,69 @@
+//! The scheduler's metrics, under upstream's names.
+
+use std::sync::{Arc, OnceLock, Weak};
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+use prometheus_client::registry::Registry;
+use tokio::time::Instant;
+
+use super::service::Shared;
+
+type Labels = [(&'static str, String); 2];
+
+pub struct Metrics {
+    attempts: Family<Labels, Counter>,
+    durations: Family<Labels, Histogram>,
+    pub(super) algorithm: Histogram,
+    pub(super) victims: Histogram,
+    pub(super) pending: Pending,
+}
+
+/// Reads the queue at each scrape, once this replica schedules.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Pending(pub Arc<OnceLock<Weak<Shared>>>);
+
+fn seconds() -> Histogram {
+    Histogram::new(exponential_buckets(0.001, 2.0, 15))
+}
+
+impl Metrics {
+    pub fn register(registry: &mut Registry) -> Self {
+        let all = Self {
+            attempts: Family::default(),
+            durations: Family::new_with_constructor(seconds as fn() -> Histogram),
+            algorithm: seconds(),
+            victims: Histogram::new(exponential_buckets(1.0, 2.0, 7)),
+            pending: Pending::default(),
+        };
+        let registry = registry.sub_registry_with_prefix("scheduler");
+        registry.register("schedule_attempts", "Attempts to schedule a pod, by result", all.attempts.clone());
+        registry.register("scheduling_attempt_duration_seconds", "Time of an attempt with its binding", all.durations.clone());
+        registry.register("scheduling_algorithm_duration_seconds", "Time to choose a node", all.algorithm.clone());
+        registry.register("preemption_victims", "Pods evicted by one preemption", all.victims.clone());
+        registry.register_collector(Box::new(all.pending.clone()));
+        all
+    }
+
+    pub(super) fn attempted(&self, profile: &str, result: &str, started: Instant) {
+        let labels = [("profile", profile.escape_default().to_string()), ("result", result.to_owned())];
+        self.attempts.get_or_create(&labels).inc();
+        self.durations.get_or_create(&labels).observe(started.elapsed().as_secs_f64());
+    }
+}
+
+impl Collector for Pending {
+    fn encode(&self, mut encoder: DescriptorEncoder) -> std::fmt::Result {
+        let Some(shared) = self.0.get().and_then(Weak::upgrade) else { return Ok(()) };
+        let lengths = shared.core().queue.lengths();
+        let mut family = encoder.encode_descriptor("pending_pods", "Pods that wait, by queue.", None, MetricType::Gauge)?;
+        lengths.into_iter().try_for_each(|(queue, length)| {
+            ConstGauge::new(length as i64).encode(family.encode_family(&[("queue", queue)])?)
+        })
+    }
+}
