@@ -55,6 +55,8 @@ pub use cache::ReflectorError;
 pub use chain::{Attributes, Authorizer, Path, ResourcePath};
 pub use clock::{SharedSources, Sources, SystemSources};
 pub use config::{CertificateEnds, Config, DEFAULT_NODE_PORTS};
+pub use listener::serve_within;
+pub use metrics::component_metrics;
 pub use outbound::set_dialer;
 pub use server::{ApiServer, Error};
 pub use version::GIT_VERSION;

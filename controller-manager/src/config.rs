@@ -24,6 +24,9 @@ pub struct Config {
     pub disabled: Vec<&'static str>,
     /// The built-in provisioner. `None` leaves all provisioning to others.
     pub local_volumes: Option<crate::LocalVolumes>,
+    /// Key that signs the tokens in Secrets. `None` asks the API server for them.
+    pub token_keys: Option<certs::LiveTokenKeys>,
+    pub metrics: Option<crate::Metrics>,
     pub clock: Arc<dyn Clock>,
 }
 
@@ -37,6 +40,8 @@ impl Config {
             timings: Timings::default(),
             local_volumes: None,
             disabled: Vec::new(),
+            token_keys: None,
+            metrics: None,
             clock: Arc::new(SystemClock::default()),
         }
     }

@@ -153,7 +153,10 @@ pub async fn reconcile_all<K, R, F>(
 {
     let (queue, reconcile) = (&queue, &reconcile);
     run_workers(queue.clone(), workers, cancel, |key: K| async move {
-        match reconcile(key.clone()).await {
+        let started = tokio::time::Instant::now();
+        let result = reconcile(key.clone()).await;
+        crate::metrics::reconciled(started.elapsed(), &result, &|| queue.len());
+        match result {
             Err(error) if error.is_conflict() => {
                 tracing::debug!(%key, error = %Chain(&error), "reconcile raced another writer");
                 queue.add_after(key, CONFLICT_PAUSE);

@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 use crate::config::Config;
 use crate::context::{Caches, Context};
 use crate::controllers::CONTROLLERS;
+use crate::metrics::SERIES;
 
 /// Identity that fills the shared caches, as for upstream's informers.
 pub(crate) fn reader() -> Identity {
@@ -35,6 +36,7 @@ pub async fn run(config: Config, cancel: CancellationToken) {
         if !config.disabled.contains(name)
             && let Some(controller) = start(context.clone(), &config)
         {
+            let controller = SERIES.scope(config.metrics.as_ref().map(|all| all.of(name)), controller);
             tasks.spawn(cancel.clone().run_until_cancelled_owned(controller));
         }
     }

@@ -11,6 +11,7 @@ pub(crate) mod reviewer;
 pub use crate::audit::{Audit, LogFile, Rotation};
 pub use crate::authn::{
     Anonymous, Authentication, AuthorityFile, FrontProxy, Providers, TokenFile, TokenWebhook,
+    read_user,
 };
 pub use crate::authz::{AuthorizationWebhook, Mode, read_authorizers};
 pub use crate::bootstrap::DefaultRoles;

@@ -15,7 +15,7 @@ use rustls::server::danger::ClientCertVerifier;
 use crate::access::FileError;
 use crate::access::followed::Followed;
 
-pub struct AuthorityFile(Followed<Trusted>);
+pub struct AuthorityFile(Box<dyn Fn() -> Arc<Trusted> + Send + Sync>);
 
 struct Trusted {
     pem: String,
@@ -33,30 +33,33 @@ fn trusted(certificates: Vec<&Certificate>) -> Result<Trusted, String> {
     })
 }
 
+fn all(pem: &str) -> Result<Trusted, String> {
+    trusted(Certificate::all_from_pem(pem).map_err(|error| error.to_string())?.iter().collect())
+}
+
 impl AuthorityFile {
     pub fn open(authorities: &Authorities) -> Result<Self, FileError> {
-        let open = |path: &Path, parse| Followed::open(path, parse).map(Self);
+        let open = |path: &Path, parse| Followed::open(path, parse).map(|file: Followed<Trusted>| Self(Box::new(move || file.current())));
         match authorities {
             Authorities::Signers(path) => open(path, |pem| trusted(Bundle::parse(pem)?.signers())),
-            Authorities::All(path) => open(path, |pem| {
-                trusted(
-                    Certificate::all_from_pem(pem)
-                        .map_err(|error| error.to_string())?
-                        .iter()
-                        .collect(),
-                )
-            }),
+            Authorities::All(path) => open(path, all),
         }
+    }
+
+    /// Authorities that never change.
+    pub fn of_pem(pem: &str) -> Result<Self, String> {
+        let trusted = Arc::new(all(pem)?);
+        Ok(Self(Box::new(move || trusted.clone())))
     }
 
     /// The certificates alone, even if the file has a key too.
     pub(crate) fn pem(&self) -> String {
-        self.0.current().pem.clone()
+        self.0().pem.clone()
     }
 
     pub(crate) fn has_signed(&self, chain: &[CertificateDer<'_>]) -> bool {
         chain.split_first().is_some_and(|(leaf, rest)| {
-            self.0.current().verifier.verify_client_cert(leaf, rest, UnixTime::now()).is_ok()
+            self.0().verifier.verify_client_cert(leaf, rest, UnixTime::now()).is_ok()
         })
     }
 }

@@ -7,4 +7,4 @@ mod serve;
 
 pub use identity::ClientCertificateExpiry;
 pub use insecure::serve_insecure;
-pub use serve::{ClientAddress, serve};
+pub use serve::{ClientAddress, serve, serve_within};

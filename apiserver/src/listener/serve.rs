@@ -56,6 +56,11 @@ pub async fn serve(
     settings: Arc<Authentication>,
     cancel: CancellationToken,
 ) {
+    serve_within(Limits::DEFAULT, listener, tls, router, settings, cancel).await;
+}
+
+/// The same with other limits, for the secure ports of components.
+pub async fn serve_within(limits: Limits, listener: TcpListener, tls: LiveServer, router: Router, settings: Arc<Authentication>, cancel: CancellationToken) {
     let tls = if settings.accepts_proxies { accepting_proxies(tls, settings.clone()) } else { tls };
     let service = move |client: &Client| {
         let peer = Peer::of(client, &settings);
@@ -64,7 +69,7 @@ pub async fn serve(
             answer(router.clone(), settings.clone(), request, peer.clone())
         })
     };
-    http_server::serve(listener, tls, Limits::DEFAULT, service, cancel).await;
+    http_server::serve(listener, tls, limits, service, cancel).await;
 }
 
 /// Checks the certificate's expiry at each request, as upstream: a connection may last longer.

@@ -6,5 +6,6 @@
 
 mod controller;
 mod plan;
+mod sign;
 
 pub use controller::run;

@@ -9,7 +9,7 @@ use clap::Parser;
 
 use crate::logging::LogOptions;
 
-pub use self::access::AccessOptions;
+pub use self::access::{AccessOptions, FrontProxyOptions};
 pub use self::flags::translate;
 pub use self::options::Options;
 pub use self::run::run;

@@ -11,7 +11,7 @@ use controller_manager::{Authority, Config, NODE_PREFIX_LEN, Signing};
 
 use super::accounts;
 use super::election::Election;
-use super::health::Health;
+use super::secure_port::SecurePort;
 use super::run::Replica;
 use crate::exit::Usage;
 use crate::up::{FilesAuthority, duration};
@@ -29,7 +29,7 @@ pub struct Options {
     #[command(flatten)]
     election: Election,
     #[command(flatten)]
-    health: Health,
+    port: SecurePort,
 }
 
 #[derive(Debug, clap::Args)]
@@ -46,6 +46,15 @@ struct Controllers {
     /// Run each controller as its own service account [default: false]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     use_service_account_credentials: Option<bool>,
+    /// Key that signs the tokens in Secrets [default: the API server signs them]
+    #[arg(long, value_name = "FILE")]
+    service_account_private_key_file: Option<PathBuf>,
+    /// Ranges of Services, which --cluster-cidr must not overlap
+    #[arg(long, value_name = "CIDRS", value_delimiter = ',')]
+    service_cluster_ip_range: Vec<ipnet::IpNet>,
+    /// Name of the cluster, for the log
+    #[arg(long, value_name = "NAME")]
+    cluster_name: Option<String>,
     /// Authority to publish as kube-root-ca.crt [default: that of the kubeconfig]
     #[arg(long, value_name = "FILE")]
     root_ca_file: Option<PathBuf>,
@@ -70,12 +79,14 @@ struct Controllers {
 }
 
 pub fn run(options: Options) -> anyhow::Result<()> {
-    let Options { kubeconfig, controllers, election, health } = options;
+    let Options { kubeconfig, controllers, election, port } = options;
     let election = election.config(PROGRAM, Default::default())?;
     let kubeconfig = &Kubeconfig::read(&kubeconfig)?;
-    let replica = Replica { program: PROGRAM, kubeconfig, health, default_port: PORT, election };
-    replica.run(Box::new(|cancel| {
-        Ok(Box::pin(controller_manager::run(controllers.config(kubeconfig)?, cancel)))
+    let replica = Replica { program: PROGRAM, kubeconfig, port, default_port: PORT, election };
+    replica.run(Box::new(|metrics, cancel| {
+        let mut config = controllers.config(kubeconfig)?;
+        config.metrics = Some(controller_manager::Metrics::register(metrics));
+        Ok(Box::pin(controller_manager::run(config, cancel)))
     }))
 }
 
@@ -92,6 +103,16 @@ impl Controllers {
     }
 
     fn config(self, kubeconfig: &Kubeconfig) -> anyhow::Result<Config> {
+        for services in &self.service_cluster_ip_range {
+            let mut pods = self.cluster_cidr.iter().map(|range| ipnet::IpNet::from(*range));
+            if let Some(pods) = pods.find(|pods| pods.contains(services) || services.contains(pods)) {
+                let fault = format!("--cluster-cidr {pods} overlaps --service-cluster-ip-range {services}; change one");
+                return Err(Usage(fault).into());
+            }
+        }
+        if let Some(name) = &self.cluster_name {
+            tracing::info!("managing the cluster {name:?}");
+        }
         let mut config = Config::new(match self.use_service_account_credentials {
             Some(true) => accounts::connector(kubeconfig, PROGRAM)?,
             Some(false) | None => kubeconfig.connector(PROGRAM)?,
@@ -115,6 +136,10 @@ impl Controllers {
             let authority = Arc::new(FilesAuthority { certificates, key });
             authority.current().map_err(|fault| anyhow!("--cluster-signing-cert-file: {fault}"))?;
             config.signing = Some(Signing { authority, duration: self.cluster_signing_duration });
+        }
+        if let Some(key) = self.service_account_private_key_file {
+            let keys = certs::LiveTokenKeys::of_files(key, Vec::new());
+            config.token_keys = Some(keys.context("--service-account-private-key-file")?);
         }
         config.timings.node_grace = self.node_monitor_grace_period;
         config.timings.terminated_pod_threshold = self.terminated_pod_gc_threshold;

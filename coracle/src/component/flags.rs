@@ -7,22 +7,20 @@ use crate::exit::Usage;
 const COMMANDS: [&str; 2] = ["controller-manager", "scheduler"];
 
 /// Prefixes of flags, and the reason why they are refused.
-const REFUSED: [(&[&str], &str); 7] = [
-    (&["service-account-private-key-file"], "the API server signs all tokens"),
-    (
-        &["authentication-", "authorization-", "client-ca-file", "requestheader-"],
-        "the secure port has only health checks, which need no login",
-    ),
+const REFUSED: [(&[&str], &str); 6] = [
+    (&["authentication-token-webhook-cache-", "authorization-webhook-cache-"], "reviews are not cached"),
     (&["concurrent-", "kube-api-"], "workers are fixed, and requests are not rate-limited"),
-    (&["cloud-", "cluster-name", "configure-cloud-routes"], "there are no cloud controllers"),
+    (&["cloud-", "configure-cloud-routes"], "there are no cloud controllers"),
     (&["feature-gates", "emulated-version"], "features cannot be chosen"),
     (&["profiling", "contention-profiling"], "there are no profiles"),
     (&["master"], "the server is named in --kubeconfig"),
 ];
 
 /// Flags that say what happens anyway.
-const AGREED: [&str; 3] =
-    ["profiling=false", "contention-profiling=false", "leader-elect-resource-lock=leases"];
+const AGREED: [&str; 6] =
+    ["profiling=false", "contention-profiling=false", "leader-elect-resource-lock=leases", "authentication-tolerate-lookup-failure=true",
+// kubeadm's way to say that the authority is external.
+"cluster-signing-cert-file=", "cluster-signing-key-file="];
 
 /// Turns a call as `kube-scheduler` into `coracle scheduler`, and settles upstream's flags. The
 /// arguments of other commands are returned as they are.

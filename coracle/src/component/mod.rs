@@ -2,12 +2,14 @@
 //! API of which one replica works while the others wait for its Lease.
 
 mod accounts;
+mod authorities;
 mod controllers;
+mod delegation;
 mod election;
 mod flags;
-mod health;
 mod run;
 mod scheduling;
+mod secure_port;
 
 pub use controllers::{Options as ControllerOptions, run as run_controllers};
 pub use flags::translate;

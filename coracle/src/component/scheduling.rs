@@ -6,7 +6,7 @@ use client::https::Kubeconfig;
 use scheduler::configuration::Configuration;
 
 use super::election::Election;
-use super::health::Health;
+use super::secure_port::SecurePort;
 use super::run::Replica;
 use crate::exit::Usage;
 
@@ -24,7 +24,7 @@ pub struct Options {
     #[command(flatten)]
     election: Election,
     #[command(flatten)]
-    health: Health,
+    port: SecurePort,
 }
 
 pub fn run(options: Options) -> anyhow::Result<()> {
@@ -38,13 +38,15 @@ pub fn run(options: Options) -> anyhow::Result<()> {
     let replica = Replica {
         program: PROGRAM,
         kubeconfig,
-        health: options.health,
+        port: options.port,
         default_port: PORT,
         election,
     };
-    replica.run(Box::new(move |cancel| {
+    replica.run(Box::new(move |metrics, cancel| {
         let mut config = scheduler::Config::new(kubeconfig.connector(PROGRAM)?);
         config.profiles = file.profiles;
+        config.extenders = file.extenders;
+        config.metrics = Some(scheduler::Metrics::register(metrics));
         config.percentage_of_nodes_to_score = file.percentage_of_nodes_to_score;
         Ok(Box::pin(scheduler::run(config, cancel)))
     }))

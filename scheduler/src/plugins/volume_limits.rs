@@ -28,7 +28,7 @@ impl NodeVolumeLimits {
     fn volume(&self, name: &str) -> Option<VolumeId> {
         let volume = self.0.volumes.find("", name)?;
         let source = volume.spec.csi.as_ref()?;
-        Some(VolumeId { driver: source.driver.to_string(), handle: source.volume_handle.to_string() })
+        Some(VolumeId { driver: source.driver.clone(), handle: source.volume_handle.clone() })
     }
 
     fn volumes_of(&self, pod: &PodInfo) -> impl Iterator<Item = VolumeId> {
