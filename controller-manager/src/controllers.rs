@@ -19,7 +19,12 @@ type Start = fn(Context, &Config) -> Option<BoxFuture<'static, ()>>;
 pub const CONTROLLERS: &[(&str, Start)] = &[
     ("serviceaccount", |context, _| Some(Box::pin(service_account::run(context)))),
     ("serviceaccount-token", |context, config| {
-        Some(Box::pin(token_secret::run(context, reader(), config.root_ca.clone(), config.token_keys.clone())))
+        Some(Box::pin(token_secret::run(
+            context,
+            reader(),
+            config.root_ca.clone(),
+            config.token_keys.clone(),
+        )))
     }),
     ("root-ca-certificate-publisher", |context, config| {
         Some(Box::pin(root_ca::run(context, config.root_ca.clone()?)))
@@ -69,8 +74,12 @@ pub const CONTROLLERS: &[(&str, Start)] = &[
     ("daemonset", |context, _| Some(Box::pin(daemon_set::run(context)))),
     ("resourceclaim", |context, _| Some(Box::pin(crate::resource_claim::run_templates(context)))),
     ("resourceclaim", |context, _| Some(Box::pin(crate::resource_claim::run_release(context)))),
-    ("device-taint-eviction", |context, _| Some(Box::pin(crate::resource_claim::run_eviction(context)))),
-    ("storage-version-migrator", |context, _| Some(Box::pin(crate::storage_migration::run(context)))),
+    ("device-taint-eviction", |context, _| {
+        Some(Box::pin(crate::resource_claim::run_eviction(context)))
+    }),
+    ("storage-version-migrator", |context, _| {
+        Some(Box::pin(crate::storage_migration::run(context)))
+    }),
     ("horizontal-pod-autoscaler", |context, _| Some(Box::pin(autoscaler::run(context)))),
     ("persistentvolume-binder", |context, _| Some(Box::pin(volume::run_binder(context)))),
     ("ephemeral-volume", |context, _| Some(Box::pin(volume::run_ephemeral(context)))),

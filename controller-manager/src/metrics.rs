@@ -31,10 +31,22 @@ tokio::task_local! {
 impl Metrics {
     pub fn register(registry: &mut Registry) -> Self {
         let seconds: fn() -> Histogram = || Histogram::new(exponential_buckets(0.0001, 10.0, 6));
-        let all = Self { depth: Family::default(), retries: Family::default(), durations: Family::new_with_constructor(seconds) };
-        registry.register("workqueue_depth", "Keys that waited after the last reconcile", all.depth.clone());
+        let all = Self {
+            depth: Family::default(),
+            retries: Family::default(),
+            durations: Family::new_with_constructor(seconds),
+        };
+        registry.register(
+            "workqueue_depth",
+            "Keys that waited after the last reconcile",
+            all.depth.clone(),
+        );
         registry.register("workqueue_retries", "Reconciles that failed", all.retries.clone());
-        registry.register("workqueue_work_duration_seconds", "Time of a reconcile", all.durations.clone());
+        registry.register(
+            "workqueue_work_duration_seconds",
+            "Time of a reconcile",
+            all.durations.clone(),
+        );
         all
     }
 
@@ -49,7 +61,11 @@ impl Metrics {
 }
 
 /// Records a reconcile of the calling controller.
-pub(crate) fn reconciled(took: Duration, result: &crate::error::Result<()>, depth: &dyn Fn() -> usize) {
+pub(crate) fn reconciled(
+    took: Duration,
+    result: &crate::error::Result<()>,
+    depth: &dyn Fn() -> usize,
+) {
     let _ = SERIES.try_with(|series| {
         let Some(series) = series else { return };
         series.depth.set(depth() as i64);

@@ -36,7 +36,8 @@ pub async fn run(config: Config, cancel: CancellationToken) {
         if !config.disabled.contains(name)
             && let Some(controller) = start(context.clone(), &config)
         {
-            let controller = SERIES.scope(config.metrics.as_ref().map(|all| all.of(name)), controller);
+            let controller =
+                SERIES.scope(config.metrics.as_ref().map(|all| all.of(name)), controller);
             tasks.spawn(cancel.clone().run_until_cancelled_owned(controller));
         }
     }

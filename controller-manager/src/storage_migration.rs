@@ -40,7 +40,14 @@ struct Migration {
     spec: Value,
     status: Value,
 }
-client::light_resource!(Migration, "storagemigration.k8s.io", "v1", "StorageVersionMigration", "storageversionmigrations", ClusterResourceScope);
+client::light_resource!(
+    Migration,
+    "storagemigration.k8s.io",
+    "v1",
+    "StorageVersionMigration",
+    "storageversionmigrations",
+    ClusterResourceScope
+);
 
 impl Migration {
     fn is(&self, state: &str) -> bool {
@@ -66,22 +73,35 @@ impl Reconciler for Migrator {
     }
 
     async fn reconcile(&self, api: &Session, migration: &Migration) -> Result<Requeue> {
-        step(api, migration).await.map_err(failed(|| format!("run migration {}", migration.name_any())))
+        step(api, migration)
+            .await
+            .map_err(failed(|| format!("run migration {}", migration.name_any())))
     }
 }
 
 async fn step(api: &Session, migration: &Migration) -> kube::Result<Requeue> {
     let (kinds, wanted) = (Kinds::discover(&api.client).await?, &migration.spec["resource"]);
-    let kind = kinds.iter().find(|kind| kind.resource.group == text(&wanted["group"]) && kind.resource.plural == text(&wanted["resource"]));
+    let kind = kinds.iter().find(|kind| {
+        kind.resource.group == text(&wanted["group"])
+            && kind.resource.plural == text(&wanted["resource"])
+    });
     let created = migration.creation_timestamp().map_or(0, |time| time.0.as_second());
     let (state, summary) = match kind {
-        None if api.now().as_second() < created + DISCOVERY_SECONDS => return Ok(Some(DISCOVERY_INTERVAL)),
+        None if api.now().as_second() < created + DISCOVERY_SECONDS => {
+            return Ok(Some(DISCOVERY_INTERVAL));
+        }
         None => ("Failed", "resource does not exist in discovery".to_owned()),
-        Some(kind) if !kind.supports("list") || !kind.supports("patch") => ("Failed", "resource cannot be listed and patched".to_owned()),
-        Some(kind) if !migration.is("Running") => return begin(api, migration, kind).await.map(|()| None),
+        Some(kind) if !kind.supports("list") || !kind.supports("patch") => {
+            ("Failed", "resource cannot be listed and patched".to_owned())
+        }
+        Some(kind) if !migration.is("Running") => {
+            return begin(api, migration, kind).await.map(|()| None);
+        }
         Some(kind) => match migrate(&api.client, kind).await {
             Ok(summary) => ("Succeeded", summary),
-            Err(error) if is_final(&error) => ("Failed", format!("migration encountered unhandled error: {}", message(&error))),
+            Err(error) if is_final(&error) => {
+                ("Failed", format!("migration encountered unhandled error: {}", message(&error)))
+            }
             Err(error) => return Err(error),
         },
     };
@@ -99,7 +119,9 @@ fn is_final(error: &kube::Error) -> bool {
 
 async fn begin(api: &Session, migration: &Migration, kind: &Kind) -> kube::Result<()> {
     let listed = kind.api(&api.client).list(&ListParams::default().limit(1)).await?;
-    let version = migration.status["resourceVersion"].as_str().or(listed.metadata.resource_version.as_deref());
+    let version = migration.status["resourceVersion"]
+        .as_str()
+        .or(listed.metadata.resource_version.as_deref());
     let running = condition(api, "Running", "True", "MigrationRunning", "The migration is running");
     set_status(api, migration, json!({"resourceVersion": version, "conditions": [running]})).await
 }
@@ -115,16 +137,26 @@ async fn migrate(client: &Client, kind: &Kind) -> kube::Result<String> {
         patches.await?;
     }
     let summary = format!("Migration completed, {} objects verified migrated", objects.len());
-    let Some((before, after)) = before.zip(definition(client, kind).await?) else { return Ok(summary) };
+    let Some((before, after)) = before.zip(definition(client, kind).await?) else {
+        return Ok(summary);
+    };
     if ["uid", "generation"].iter().any(|key| before["metadata"][key] != after["metadata"][key]) {
-        return Ok(format!("{summary}; the definition changed meanwhile, so its storedVersions stay"));
+        return Ok(format!(
+            "{summary}; the definition changed meanwhile, so its storedVersions stay"
+        ));
     }
-    let stored = items(&after["spec"]["versions"]).iter().find(|version| version["storage"] == true);
+    let stored =
+        items(&after["spec"]["versions"]).iter().find(|version| version["storage"] == true);
     let patch = Patch::Merge(json!({
         "metadata": {"resourceVersion": after["metadata"]["resourceVersion"]},
         "status": {"storedVersions": [stored.map(|version| &version["name"])]},
     }));
-    let request = Request::new(DEFINITIONS).patch_subresource("status", &kind.group_resource(), &PatchParams::default(), &patch);
+    let request = Request::new(DEFINITIONS).patch_subresource(
+        "status",
+        &kind.group_resource(),
+        &PatchParams::default(),
+        &patch,
+    );
     client.request_text(request.map_err(kube::Error::BuildRequest)?).await?;
     Ok(summary)
 }
@@ -132,7 +164,10 @@ async fn migrate(client: &Client, kind: &Kind) -> kube::Result<String> {
 /// An object that has changed since the list was stored anew by that change.
 async fn rewrite(client: &Client, kind: &Kind, object: &Item) -> kube::Result<()> {
     let patch = json!({"metadata": {"resourceVersion": object.metadata.resource_version}});
-    match kind.merge(client, &object.namespace().unwrap_or_default(), &object.name_any(), patch).await {
+    match kind
+        .merge(client, &object.namespace().unwrap_or_default(), &object.name_any(), patch)
+        .await
+    {
         Err(error) if !is_conflict(&error) => Err(error),
         Ok(_) | Err(_) => Ok(()),
     }
@@ -152,6 +187,14 @@ fn condition(api: &Session, kind: &str, status: &str, reason: &str, message: &st
 
 /// A patch, because upstream's role may not read a single migration.
 async fn set_status(api: &Session, migration: &Migration, status: Value) -> kube::Result<()> {
-    let patch = json!({"metadata": {"resourceVersion": migration.resource_version()}, "status": status});
-    write::patch_status::<Migration>(&api.client, "", &migration.name_any(), &Patch::Strategic(patch)).await.map(drop)
+    let patch =
+        json!({"metadata": {"resourceVersion": migration.resource_version()}, "status": status});
+    write::patch_status::<Migration>(
+        &api.client,
+        "",
+        &migration.name_any(),
+        &Patch::Strategic(patch),
+    )
+    .await
+    .map(drop)
 }

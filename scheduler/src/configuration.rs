@@ -115,7 +115,14 @@ impl ProfileSettings {
 
     fn check(&self) -> Result<(), String> {
         let defaults = Profile::default_plugins();
-        let mut known = vec!["SchedulingGates", "DefaultPreemption", "VolumeBinding", "VolumeZone", "NodeVolumeLimits", "DynamicResources"];
+        let mut known = vec![
+            "SchedulingGates",
+            "DefaultPreemption",
+            "VolumeBinding",
+            "VolumeZone",
+            "NodeVolumeLimits",
+            "DynamicResources",
+        ];
         known.extend(defaults.filter.iter().map(|plugin| plugin.name()).chain(REQUIRED));
         known.extend(defaults.score.iter().map(|(plugin, _)| plugin.name()));
         known.sort_unstable();
@@ -139,7 +146,10 @@ impl ProfileSettings {
         {
             return Err(format!("plugins.multiPoint: {name} must be enabled"));
         }
-        self.strategy().and(self.spread()).map(drop).map_err(|fault| format!("pluginConfig: {fault}"))
+        self.strategy()
+            .and(self.spread())
+            .map(drop)
+            .map_err(|fault| format!("pluginConfig: {fault}"))
     }
 
     fn strategy(&self) -> Result<Option<ScoringStrategy>, String> {
@@ -147,7 +157,8 @@ impl ProfileSettings {
         for PluginConfig { name, args } in &self.plugin_config {
             for (key, value) in args.as_object().ok_or("args must be an object")? {
                 match (name.as_str(), key.as_str()) {
-                    (_, "apiVersion" | "kind") | ("PodTopologySpread", "defaultingType" | "defaultConstraints") => {}
+                    (_, "apiVersion" | "kind")
+                    | ("PodTopologySpread", "defaultingType" | "defaultConstraints") => {}
                     ("NodeResourcesFit", "scoringStrategy") => {
                         strategy = serde_json::from_value(value.clone())
                             .map_err(|error| format!("{key}: {error}"))?
@@ -168,8 +179,13 @@ impl ProfileSettings {
         };
         match (args["defaultingType"].as_str(), constraints) {
             (None | Some("System"), []) => Ok(SpreadDefaults::system()),
-            (Some("List"), all) => SpreadDefaults::list(all).map_err(|fault| format!("defaultConstraints: {fault}")),
-            _ => Err("defaultingType: expected List, or System without defaultConstraints".to_owned()),
+            (Some("List"), all) => {
+                SpreadDefaults::list(all).map_err(|fault| format!("defaultConstraints: {fault}"))
+            }
+            _ => {
+                Err("defaultingType: expected List, or System without defaultConstraints"
+                    .to_owned())
+            }
         }
     }
 
@@ -200,7 +216,8 @@ impl ProfileSettings {
         self.select("reserve", &mut profile.reserve);
         self.select("preBind", &mut profile.pre_bind);
         if let Ok(spread) = self.spread()
-            && let Some(plugin) = profile.pre_score.iter_mut().find(|plugin| plugin.name() == spread.name())
+            && let Some(plugin) =
+                profile.pre_score.iter_mut().find(|plugin| plugin.name() == spread.name())
         {
             *plugin = Arc::new(spread);
         }

@@ -86,11 +86,17 @@ pub fn decide(
 }
 
 /// The nodes among which `decide` would choose.
-pub fn feasible(profile: &Profile, cluster: &Cluster, pod: &PodInfo, cursor: &mut Cursor) -> Vec<NodeId> {
+pub fn feasible(
+    profile: &Profile,
+    cluster: &Cluster,
+    pod: &PodInfo,
+    cursor: &mut Cursor,
+) -> Vec<NodeId> {
     let mut state = CycleState::default();
     match pre_filter(profile, cluster, pod, &mut state) {
         Ok(filters) if !cluster.nodes().is_empty() => {
-            find_feasible(cluster, pod, &state, &filters, cursor, &mut Diagnosis::default()).feasible
+            find_feasible(cluster, pod, &state, &filters, cursor, &mut Diagnosis::default())
+                .feasible
         }
         Ok(_) | Err(_) => Vec::new(),
     }

@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 use tests::{Cluster, Follow, Up, coracle, run, until};
 
 #[track_caller]
-fn kubectl(cluster: &Cluster, line: &str) -> String {
+pub fn kubectl(cluster: &Cluster, line: &str) -> String {
     cluster.kubectl(&line.split(' ').collect::<Vec<_>>()).ok()
 }
 
 #[track_caller]
-fn create(cluster: &Cluster, kind: &str, name: &str, mut object: Value) -> Value {
+pub fn create(cluster: &Cluster, kind: &str, name: &str, mut object: Value) -> Value {
     let (version, kind) = kind.rsplit_once('/').expect("version/kind");
     (object["apiVersion"], object["kind"]) = (version.into(), kind.into());
     object["metadata"]["name"] = name.into();
@@ -21,7 +21,7 @@ fn create(cluster: &Cluster, kind: &str, name: &str, mut object: Value) -> Value
 }
 
 /// Waits until a JSONPath of `kubectl get` has this value.
-fn wait(cluster: &Cluster, object: &str, path: &str, expected: &str) {
+pub fn wait(cluster: &Cluster, object: &str, path: &str, expected: &str) {
     until(&format!("{path} of {object} to be {expected:?}"), || {
         let answer =
             cluster.kubectl(&["get", object, "--ignore-not-found", &format!("-ojsonpath={path}")]);

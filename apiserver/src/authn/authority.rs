@@ -39,7 +39,10 @@ fn all(pem: &str) -> Result<Trusted, String> {
 
 impl AuthorityFile {
     pub fn open(authorities: &Authorities) -> Result<Self, FileError> {
-        let open = |path: &Path, parse| Followed::open(path, parse).map(|file: Followed<Trusted>| Self(Box::new(move || file.current())));
+        let open = |path: &Path, parse| {
+            Followed::open(path, parse)
+                .map(|file: Followed<Trusted>| Self(Box::new(move || file.current())))
+        };
         match authorities {
             Authorities::Signers(path) => open(path, |pem| trusted(Bundle::parse(pem)?.signers())),
             Authorities::All(path) => open(path, all),

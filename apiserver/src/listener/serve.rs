@@ -60,7 +60,14 @@ pub async fn serve(
 }
 
 /// The same with other limits, for the secure ports of components.
-pub async fn serve_within(limits: Limits, listener: TcpListener, tls: LiveServer, router: Router, settings: Arc<Authentication>, cancel: CancellationToken) {
+pub async fn serve_within(
+    limits: Limits,
+    listener: TcpListener,
+    tls: LiveServer,
+    router: Router,
+    settings: Arc<Authentication>,
+    cancel: CancellationToken,
+) {
     let tls = if settings.accepts_proxies { accepting_proxies(tls, settings.clone()) } else { tls };
     let service = move |client: &Client| {
         let peer = Peer::of(client, &settings);

@@ -53,7 +53,8 @@ impl Webhook {
             (None, true) => ServerTrust::Anyone,
             (None, false) => ServerTrust::System,
         };
-        let tls = client_config_trusting(trust, pair.as_ref()).map_err(|error| error.to_string())?;
+        let tls =
+            client_config_trusting(trust, pair.as_ref()).map_err(|error| error.to_string())?;
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
@@ -80,13 +81,15 @@ impl Webhook {
             return Err(format!("it answered with status {}", response.status()).into());
         }
         let (mut body, mut bytes) = (response.into_body(), Vec::new());
-        while let Some(frame) = std::future::poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await {
+        while let Some(frame) = std::future::poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await
+        {
             bytes.extend_from_slice(&frame?.into_data().unwrap_or_default());
             if bytes.len() > MAX_RESPONSE_BYTES {
                 return Err(format!("its answer exceeds {MAX_RESPONSE_BYTES} bytes").into());
             }
         }
-        serde_json::from_slice(&bytes).map_err(|error| format!("its answer is no JSON: {error}").into())
+        serde_json::from_slice(&bytes)
+            .map_err(|error| format!("its answer is no JSON: {error}").into())
     }
 }
 

@@ -25,7 +25,10 @@ pub async fn run(context: Context) {
         .watches::<Pod>(queue_claims)
         .watches::<TaintRule>(move |_, queue| queue_all(&same, queue))
         .watches::<Slice>(move |delta, queue| {
-            if items(&delta.object().spec["devices"]).iter().any(|device| !items(&device["taints"]).is_empty()) {
+            if items(&delta.object().spec["devices"])
+                .iter()
+                .any(|device| !items(&device["taints"]).is_empty())
+            {
                 queue_all(&claims, queue);
             }
         })
@@ -49,7 +52,8 @@ impl Reconciler for Eviction {
 
     async fn reconcile(&self, api: &Session, claim: &Claim) -> Result<Requeue> {
         let results = items(&claim.status["allocation"]["devices"]["results"]);
-        let Some(due) = results.iter().filter_map(|result| device_deadline(api, result)).min() else {
+        let Some(due) = results.iter().filter_map(|result| device_deadline(api, result)).min()
+        else {
             return Ok(None);
         };
         if let Ok(left @ 1..) = u64::try_from(due.saturating_sub(api.now().as_second())) {
@@ -75,7 +79,8 @@ fn device_deadline(api: &Session, result: &Value) -> Option<i64> {
     let newest = slices.iter().map(|slice| slice.spec["pool"]["generation"].as_i64()).max();
     slices.retain(|slice| Some(slice.spec["pool"]["generation"].as_i64()) == newest);
     let devices = slices.iter().flat_map(|slice| items(&slice.spec["devices"]));
-    let own = devices.filter(|device| device["name"] == name).flat_map(|device| items(&device["taints"]));
+    let own =
+        devices.filter(|device| device["name"] == name).flat_map(|device| items(&device["taints"]));
     let taints = own.chain(rules.iter().filter_map(|rule| taint_by_rule(&rule.spec, id)));
     taints.filter_map(|taint| deadline(taint, items(&result["tolerations"]))).min()
 }
@@ -84,21 +89,27 @@ fn device_deadline(api: &Session, result: &Value) -> Option<i64> {
 fn deadline(taint: &Value, tolerations: &[Value]) -> Option<i64> {
     let matching = tolerations.iter().filter(|toleration| tolerates(toleration, taint));
     // `None` is the smallest: one toleration without a limit is enough.
-    let seconds = matching.map(|toleration| toleration["tolerationSeconds"].as_i64()).min().unwrap_or(Some(0))?;
+    let seconds = matching
+        .map(|toleration| toleration["tolerationSeconds"].as_i64())
+        .min()
+        .unwrap_or(Some(0))?;
     let added = text(&taint["timeAdded"]).parse().map_or(0, Timestamp::as_second);
     (taint["effect"] == "NoExecute").then(|| added.saturating_add(seconds.max(0)))
 }
 
 async fn evict(api: &Session, pod: &Pod) -> Result<()> {
     api.normal(pod, "DeviceTaintManagerEviction", "Marking for deletion");
-    let patch = kube::api::Patch::Strategic(json!({"metadata": {"uid": pod.uid()}, "status": {"conditions": [{
-        "type": "DisruptionTarget",
-        "status": "True",
-        "reason": "DeletionByDeviceTaintManager",
-        "message": "Device Taint manager: deleting due to NoExecute taint",
-        "lastTransitionTime": stamp(api.now()),
-    }]}}));
-    let written = write::patch_status::<Pod>(&api.client, pod.namespace(), pod.name(), &patch).await;
+    let patch = kube::api::Patch::Strategic(
+        json!({"metadata": {"uid": pod.uid()}, "status": {"conditions": [{
+            "type": "DisruptionTarget",
+            "status": "True",
+            "reason": "DeletionByDeviceTaintManager",
+            "message": "Device Taint manager: deleting due to NoExecute taint",
+            "lastTransitionTime": stamp(api.now()),
+        }]}}),
+    );
+    let written =
+        write::patch_status::<Pod>(&api.client, pod.namespace(), pod.name(), &patch).await;
     written.map_err(failed(|| format!("write the status of Pod {}", pod.name())))?;
     api.delete(pod).await
 }

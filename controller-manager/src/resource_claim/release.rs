@@ -104,7 +104,10 @@ mod tests {
             (FINALIZER, 0, Some(freed)),
             ("other", 0, Some(json!({"reservedFor": []}))),
         ] {
-            let mut claim = Claim { status: json!({"allocation": {}, "reservedFor": ["a", "b"]}), ..Claim::default() };
+            let mut claim = Claim {
+                status: json!({"allocation": {}, "reservedFor": ["a", "b"]}),
+                ..Claim::default()
+            };
             claim.metadata.finalizers = Some(vec![finalizer.to_owned()]);
             assert_eq!(plan(&claim, &Vec::from_iter(&claim.consumers()[..remaining])), expected);
         }

@@ -36,14 +36,20 @@ struct Controller {
 }
 
 /// Runs until cancelled, as upstream under the identity of the controller manager itself.
-pub async fn run(context: Context, identity: Identity, authority: Option<watch::Receiver<String>>, keys: Option<LiveTokenKeys>) {
+pub async fn run(
+    context: Context,
+    identity: Identity,
+    authority: Option<watch::Receiver<String>>,
+    keys: Option<LiveTokenKeys>,
+) {
     let (client, cancel) = ((context.connector)(identity), context.cancel);
     let tokens = Selection::fields("type=kubernetes.io/service-account-token");
     let secrets = Cache::start(Api::all(client.clone()), tokens, cancel.clone());
     let queue = WorkQueue::default();
     let changed = queue.clone();
     secrets.on_change(move |delta: &Delta<Secret>| changed.add(ObjectKey::of(&**delta.object())));
-    let this = &Controller { client, secrets, accounts: OnceLock::new(), authority, keys, queue, cancel };
+    let this =
+        &Controller { client, secrets, accounts: OnceLock::new(), authority, keys, queue, cancel };
     let reconciling =
         reconcile_all(this.queue.clone(), WORKERS, this.cancel.clone(), |key| async move {
             match this.reconcile(&key).await {
@@ -92,15 +98,14 @@ impl Controller {
             let (uid, params) = (Some(secret.uid()), DeleteParams::default());
             return write::delete::<Secret>(client, namespace, &key.name, uid, params).await;
         };
-        let token =
-            match &self.keys {
- _ if !lacks_token(&secret) => None,
- Some(keys) => {
-  let signed = super::sign::token(&keys.current(), &account, &key.name);
-  Some(signed.map_err(|error| kube::Error::Service(error.into()))?)
- }
- None => self.request_token(&secret, name).await?,
-};
+        let token = match &self.keys {
+            _ if !lacks_token(&secret) => None,
+            Some(keys) => {
+                let signed = super::sign::token(&keys.current(), &account, &key.name);
+                Some(signed.map_err(|error| kube::Error::Service(error.into()))?)
+            }
+            None => self.request_token(&secret, name).await?,
+        };
         let authority = self.authority.as_ref().map(|pem| pem.borrow().clone());
         let wanted = filled(&secret, account.uid(), token, authority);
         if wanted != *secret {

@@ -1,8 +1,7 @@
 //! Secrets of type `kubernetes.io/service-account-token`: filled with a token that does not expire, and
 //! deleted with their account.
 //!
-//! The token comes from a TokenRequest that binds it to the Secret, so unlike upstream's controller this
-//! one needs no signing key.
+//! Without a signing key, the token comes from a TokenRequest that binds it to the Secret.
 
 mod controller;
 mod plan;

@@ -7,7 +7,11 @@ use serde_json::json;
 
 use crate::objects::Light;
 
-pub fn token(keys: &TokenKeys, account: &impl Light, secret: &str) -> Result<String, certs::x509::Error> {
+pub fn token(
+    keys: &TokenKeys,
+    account: &impl Light,
+    secret: &str,
+) -> Result<String, certs::x509::Error> {
     let header = json!({"alg": keys.signing().algorithm(), "kid": keys.signing().id()});
     let claims = json!({
         "iss": "kubernetes/serviceaccount",

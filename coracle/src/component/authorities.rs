@@ -44,7 +44,8 @@ impl Authorities {
         };
         let list = |name: &str| {
             let text = entry(&format!("requestheader-{name}")).map_or("null", String::as_str);
-            let list: Option<Vec<String>> = serde_json::from_str(text).with_context(|| format!("requestheader-{name} of ConfigMap {PUBLISHED}"))?;
+            let list: Option<Vec<String>> = serde_json::from_str(text)
+                .with_context(|| format!("requestheader-{name} of ConfigMap {PUBLISHED}"))?;
             anyhow::Ok(list.unwrap_or_default())
         };
         let clients = match self.client_ca_file.clone().map(certs::Authorities::All) {
@@ -52,7 +53,9 @@ impl Authorities {
             None => authority("client-ca-file")?,
         };
         let mut front_proxy = self.front_proxy.open()?.map(with_default_headers);
-        if front_proxy.is_none() && let Some(authority) = authority("requestheader-client-ca-file")? {
+        if front_proxy.is_none()
+            && let Some(authority) = authority("requestheader-client-ca-file")?
+        {
             front_proxy = Some(FrontProxy {
                 authority,
                 allowed_names: list("allowed-names")?,
@@ -62,7 +65,12 @@ impl Authorities {
                 extra_prefixes: list("extra-headers-prefix")?,
             });
         }
-        Ok(Authentication { clients, front_proxy, accepts_proxies: true, ..Authentication::default() })
+        Ok(Authentication {
+            clients,
+            front_proxy,
+            accepts_proxies: true,
+            ..Authentication::default()
+        })
     }
 }
 

@@ -11,8 +11,8 @@ use controller_manager::{Authority, Config, NODE_PREFIX_LEN, Signing};
 
 use super::accounts;
 use super::election::Election;
-use super::secure_port::SecurePort;
 use super::run::Replica;
+use super::secure_port::SecurePort;
 use crate::exit::Usage;
 use crate::up::{FilesAuthority, duration};
 
@@ -105,8 +105,11 @@ impl Controllers {
     fn config(self, kubeconfig: &Kubeconfig) -> anyhow::Result<Config> {
         for services in &self.service_cluster_ip_range {
             let mut pods = self.cluster_cidr.iter().map(|range| ipnet::IpNet::from(*range));
-            if let Some(pods) = pods.find(|pods| pods.contains(services) || services.contains(pods)) {
-                let fault = format!("--cluster-cidr {pods} overlaps --service-cluster-ip-range {services}; change one");
+            if let Some(pods) = pods.find(|pods| pods.contains(services) || services.contains(pods))
+            {
+                let fault = format!(
+                    "--cluster-cidr {pods} overlaps --service-cluster-ip-range {services}; change one"
+                );
                 return Err(Usage(fault).into());
             }
         }

@@ -27,7 +27,12 @@ pub struct Delegation {
     #[arg(long, value_name = "FILE")]
     authorization_kubeconfig: Option<PathBuf>,
     /// Paths that anybody may read; one that ends in `*` is a prefix
-    #[arg(long, value_name = "LIST", default_value = "/healthz,/readyz,/livez", value_delimiter = ',')]
+    #[arg(
+        long,
+        value_name = "LIST",
+        default_value = "/healthz,/readyz,/livez",
+        value_delimiter = ','
+    )]
     authorization_always_allow_paths: Vec<String>,
 }
 
@@ -40,10 +45,14 @@ pub struct Guard {
 
 impl Delegation {
     pub fn guard(self, program: &'static str) -> anyhow::Result<Guard> {
-        let client = |path: Option<PathBuf>| path.map(|path| Kubeconfig::read(&path)?.client(program)).transpose();
+        let client = |path: Option<PathBuf>| {
+            path.map(|path| Kubeconfig::read(&path)?.client(program)).transpose()
+        };
         Ok(Guard {
-            authenticator: client(self.authentication_kubeconfig).context("--authentication-kubeconfig")?,
-            authorizer: client(self.authorization_kubeconfig).context("--authorization-kubeconfig")?,
+            authenticator: client(self.authentication_kubeconfig)
+                .context("--authentication-kubeconfig")?,
+            authorizer: client(self.authorization_kubeconfig)
+                .context("--authorization-kubeconfig")?,
             open_paths: self.authorization_always_allow_paths,
             reviews: Semaphore::new(MAX_REVIEWS),
         })
@@ -53,20 +62,25 @@ impl Delegation {
 impl Guard {
     pub async fn check(&self, request: &Parts) -> Result<(), Status> {
         let path = request.uri.path();
-        let covers = |open: &String| open.strip_suffix('*').map_or(open == path, |prefix| path.starts_with(prefix));
+        let covers = |open: &String| {
+            open.strip_suffix('*').map_or(open == path, |prefix| path.starts_with(prefix))
+        };
         if self.open_paths.iter().any(covers) {
             return Ok(());
         }
-        let (user, verb) = (self.authenticate(request).await?, request.method.as_str().to_lowercase());
+        let (user, verb) =
+            (self.authenticate(request).await?, request.method.as_str().to_lowercase());
         let mut is_allowed = user.is_in("system:masters");
         if !is_allowed && let Some(client) = &self.authorizer {
             let spec = json!({
                 "user": user.user, "uid": user.uid, "groups": user.groups, "extra": user.extra,
                 "nonResourceAttributes": {"path": path, "verb": verb},
             });
-            is_allowed = self.review(client, "authorization", "SubjectAccessReview", spec).await?["allowed"] == true;
+            is_allowed = self.review(client, "authorization", "SubjectAccessReview", spec).await?["allowed"]
+                == true;
         }
-        let refusal = || Status::forbidden_path(&format!("User {:?} cannot {verb} path {path:?}", user.user));
+        let refusal =
+            || Status::forbidden_path(&format!("User {:?} cannot {verb} path {path:?}", user.user));
         is_allowed.then_some(()).ok_or_else(refusal)
     }
 
@@ -75,12 +89,16 @@ impl Guard {
         if let Some(user) = request.extensions.get::<Identity>() {
             return Ok(user.clone());
         }
-        let header = request.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
+        let header = request
+            .headers
+            .get(AUTHORIZATION)
+            .and_then(|value| value.to_str().ok()?.split_once(' '));
         let bearer = header.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
         let Some(((_, token), client)) = bearer.zip(self.authenticator.as_ref()) else {
             return Ok(Identity::new("system:anonymous", &["system:unauthenticated"]));
         };
-        let status = self.review(client, "authentication", "TokenReview", json!({"token": token})).await?;
+        let status =
+            self.review(client, "authentication", "TokenReview", json!({"token": token})).await?;
         match status["authenticated"] == true {
             true => Ok(apiserver::access::read_user(&status["user"], "username")),
             false => Err(Status::unauthorized()),
@@ -88,15 +106,28 @@ impl Guard {
     }
 
     /// The `status` of a review.
-    async fn review(&self, client: &Client, group: &str, kind: &str, spec: Value) -> Result<Value, Status> {
+    async fn review(
+        &self,
+        client: &Client,
+        group: &str,
+        kind: &str,
+        spec: Value,
+    ) -> Result<Value, Status> {
         let version = format!("{group}.k8s.io/v1");
         let body = json!({"apiVersion": version, "kind": kind, "spec": spec}).to_string();
         let ask = async {
             let _turn = self.reviews.acquire().await;
             let request = Request::new(format!("/apis/{version}/{}s", kind.to_lowercase()));
-            anyhow::Ok(client.request::<Value>(request.create(&PostParams::default(), body.into())?).await?)
+            anyhow::Ok(
+                client
+                    .request::<Value>(request.create(&PostParams::default(), body.into())?)
+                    .await?,
+            )
         };
-        match tokio::time::timeout(REVIEW_TIMEOUT, ask).await.unwrap_or_else(|late| Err(late.into())) {
+        match tokio::time::timeout(REVIEW_TIMEOUT, ask)
+            .await
+            .unwrap_or_else(|late| Err(late.into()))
+        {
             Ok(answer) => Ok(answer["status"].clone()),
             Err(error) => {
                 tracing::warn!(%error, "a {kind} failed; check --{group}-kubeconfig");

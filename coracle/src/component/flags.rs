@@ -8,7 +8,10 @@ const COMMANDS: [&str; 2] = ["controller-manager", "scheduler"];
 
 /// Prefixes of flags, and the reason why they are refused.
 const REFUSED: [(&[&str], &str); 6] = [
-    (&["authentication-token-webhook-cache-", "authorization-webhook-cache-"], "reviews are not cached"),
+    (
+        &["authentication-token-webhook-cache-", "authorization-webhook-cache-"],
+        "reviews are not cached",
+    ),
     (&["concurrent-", "kube-api-"], "workers are fixed, and requests are not rate-limited"),
     (&["cloud-", "configure-cloud-routes"], "there are no cloud controllers"),
     (&["feature-gates", "emulated-version"], "features cannot be chosen"),
@@ -17,10 +20,15 @@ const REFUSED: [(&[&str], &str); 6] = [
 ];
 
 /// Flags that say what happens anyway.
-const AGREED: [&str; 6] =
-    ["profiling=false", "contention-profiling=false", "leader-elect-resource-lock=leases", "authentication-tolerate-lookup-failure=true",
-// kubeadm's way to say that the authority is external.
-"cluster-signing-cert-file=", "cluster-signing-key-file="];
+const AGREED: [&str; 6] = [
+    "profiling=false",
+    "contention-profiling=false",
+    "leader-elect-resource-lock=leases",
+    "authentication-tolerate-lookup-failure=true",
+    // kubeadm's way to say that the authority is external.
+    "cluster-signing-cert-file=",
+    "cluster-signing-key-file=",
+];
 
 /// Turns a call as `kube-scheduler` into `coracle scheduler`, and settles upstream's flags. The
 /// arguments of other commands are returned as they are.

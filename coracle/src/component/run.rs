@@ -26,8 +26,9 @@ pub struct Replica<'a> {
 }
 
 /// Checks the configuration within the runtime, and returns the work without starting it.
-type Prepare<'a> =
-    Box<dyn FnOnce(&mut Registry, CancellationToken) -> anyhow::Result<BoxFuture<'static, ()>> + 'a>;
+type Prepare<'a> = Box<
+    dyn FnOnce(&mut Registry, CancellationToken) -> anyhow::Result<BoxFuture<'static, ()>> + 'a,
+>;
 
 impl Replica<'_> {
     pub fn run(self, prepare: Prepare) -> anyhow::Result<()> {
@@ -42,8 +43,13 @@ impl Replica<'_> {
         let (mut metrics, leading) = (Registry::default(), <Gauge>::default());
         let mut work = prepare(&mut metrics, group.token())?;
         if let Some(election) = &self.election {
-            let named = metrics.sub_registry_with_label(("name".into(), election.name.clone().into()));
-            named.register("leader_election_master_status", "1 while this replica leads", leading.clone());
+            let named =
+                metrics.sub_registry_with_label(("name".into(), election.name.clone().into()));
+            named.register(
+                "leader_election_master_status",
+                "1 while this replica leads",
+                leading.clone(),
+            );
         }
         self.port.serve(self.program, self.default_port, metrics, &group)?;
         let client = self.kubeconfig.client(self.program)?;

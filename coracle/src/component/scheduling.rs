@@ -6,8 +6,8 @@ use client::https::Kubeconfig;
 use scheduler::configuration::Configuration;
 
 use super::election::Election;
-use super::secure_port::SecurePort;
 use super::run::Replica;
+use super::secure_port::SecurePort;
 use crate::exit::Usage;
 
 const PROGRAM: &str = "kube-scheduler";
@@ -35,13 +35,8 @@ pub fn run(options: Options) -> anyhow::Result<()> {
         Usage("give --kubeconfig, or clientConnection.kubeconfig in --config".to_owned())
     })?;
     let kubeconfig = &Kubeconfig::read(&path)?;
-    let replica = Replica {
-        program: PROGRAM,
-        kubeconfig,
-        port: options.port,
-        default_port: PORT,
-        election,
-    };
+    let replica =
+        Replica { program: PROGRAM, kubeconfig, port: options.port, default_port: PORT, election };
     replica.run(Box::new(move |metrics, cancel| {
         let mut config = scheduler::Config::new(kubeconfig.connector(PROGRAM)?);
         config.profiles = file.profiles;

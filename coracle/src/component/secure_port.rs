@@ -49,7 +49,13 @@ pub struct SecurePort {
 }
 
 impl SecurePort {
-    pub fn serve(self, program: &'static str, default_port: u16, metrics: Registry, group: &Group) -> anyhow::Result<()> {
+    pub fn serve(
+        self,
+        program: &'static str,
+        default_port: u16,
+        metrics: Registry,
+        group: &Group,
+    ) -> anyhow::Result<()> {
         let address = SocketAddr::new(self.bind_address, self.secure_port.unwrap_or(default_port));
         if address.port() == 0 {
             return Ok(());
@@ -62,8 +68,12 @@ impl SecurePort {
         let (guard, settings) = (self.delegation.guard(program)?, self.authorities.settings(None)?);
         let published = self.authorities.published(guard.authenticator.clone(), group.token());
         let shared = Arc::new((guard, metrics));
-        let router = Router::new().fallback(move |request: Request| answer(shared.clone(), request));
-        let (server, cancel) = (Server { listener, tls, router, authorities: self.authorities, published }, group.token());
+        let router =
+            Router::new().fallback(move |request: Request| answer(shared.clone(), request));
+        let (server, cancel) = (
+            Server { listener, tls, router, authorities: self.authorities, published },
+            group.token(),
+        );
         group.spawn(async move {
             if let Err(error) = server.run(settings.into(), cancel).await {
                 tracing::error!(%error, "the secure port is closed");
@@ -73,7 +83,9 @@ impl SecurePort {
     }
 
     fn tls(&self) -> Result<LiveServer, certs::Error> {
-        if let Some((certificate, key)) = self.tls_cert_file.clone().zip(self.tls_private_key_file.clone()) {
+        if let Some((certificate, key)) =
+            self.tls_cert_file.clone().zip(self.tls_private_key_file.clone())
+        {
             let files = ServerFiles::open(
                 "the secure port",
                 PairFiles { certificate, key },
@@ -106,14 +118,25 @@ struct Server {
 impl Server {
     /// Starts anew on the same socket when the published authorities change, which also ends the
     /// connections that the former ones let in.
-    async fn run(self, mut settings: Arc<Authentication>, cancel: CancellationToken) -> std::io::Result<()> {
+    async fn run(
+        self,
+        mut settings: Arc<Authentication>,
+        cancel: CancellationToken,
+    ) -> std::io::Result<()> {
         let changed = Arc::new(Notify::new());
         let notify = changed.clone();
         self.published.on_change(move |_| notify.notify_one());
         while !cancel.is_cancelled() {
             let listener = tokio::net::TcpListener::from_std(self.listener.try_clone()?)?;
             let (stop, tls, router) = (cancel.child_token(), self.tls.clone(), self.router.clone());
-            let serving = apiserver::serve_within(LIMITS, listener, tls, router, settings.clone(), stop.clone());
+            let serving = apiserver::serve_within(
+                LIMITS,
+                listener,
+                tls,
+                router,
+                settings.clone(),
+                stop.clone(),
+            );
             tokio::join!(serving, async {
                 stop.run_until_cancelled(changed.notified()).await;
                 stop.cancel();
@@ -136,6 +159,7 @@ async fn answer(shared: Arc<(Guard, Registry)>, request: Request) -> Response {
     match request.uri.path() {
         "/healthz" | "/livez" | "/readyz" => "ok".into_response(),
         "/metrics" => apiserver::component_metrics(metrics),
-        _ => (StatusCode::NOT_FOUND, "this port serves /healthz, /livez, /readyz and /metrics").into_response(),
+        _ => (StatusCode::NOT_FOUND, "this port serves /healthz, /livez, /readyz and /metrics")
+            .into_response(),
     }
 }

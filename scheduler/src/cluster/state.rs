@@ -115,7 +115,9 @@ impl Cluster {
         if old.is_none() {
             self.schedulable.push(id);
         }
-        if old.is_none_or(|old| old.metadata.labels != node.metadata.labels || old.spec.taints != node.spec.taints) {
+        if old.is_none_or(|old| {
+            old.metadata.labels != node.metadata.labels || old.spec.taints != node.spec.taints
+        }) {
             self.tallies = Tallies::default();
         }
         self.node_mut(id).set_node(node);
@@ -162,8 +164,8 @@ impl Cluster {
             self.with_affinity.remove(&placed.node);
         }
         if exists {
- self.tallies.record(&pod, placed.node, -1);
-}
+            self.tallies.record(&pod, placed.node, -1);
+        }
         self.release_if_empty(placed.node);
         Some(Removed { pod, node: exists.then_some(placed.node) })
     }
@@ -173,8 +175,8 @@ impl Cluster {
             self.with_affinity.insert(node);
         }
         if self.node(node).node.is_some() {
- self.tallies.record(&pod, node, 1);
-}
+            self.tallies.record(&pod, node, 1);
+        }
         self.placed.insert(pod.uid.clone(), Placed { node, assumed });
         self.node_mut(node).add_pod(pod);
     }

@@ -23,7 +23,14 @@ pub trait Tally: Any + Clone + Send + Sync {
     fn of(pod: &PodInfo, cluster: &Cluster) -> Self;
 
     /// Counts `other` on `node`; `amount` is 1 or -1.
-    fn add(&mut self, pod: &PodInfo, cluster: &Cluster, other: &PodInfo, node: &NodeInfo, amount: i64);
+    fn add(
+        &mut self,
+        pod: &PodInfo,
+        cluster: &Cluster,
+        other: &PodInfo,
+        node: &NodeInfo,
+        amount: i64,
+    );
 }
 
 #[derive(Default)]
@@ -60,7 +67,13 @@ impl Tallies {
                 let mut tally: Arc<T> = kept.tally.downcast().expect("it was found by its type");
                 let first = self.journal.len() - (self.position - kept.position);
                 for (other, node, amount) in self.journal.range(first..) {
-                    Arc::make_mut(&mut tally).add(pod, cluster, other, cluster.node(*node), *amount);
+                    Arc::make_mut(&mut tally).add(
+                        pod,
+                        cluster,
+                        other,
+                        cluster.node(*node),
+                        *amount,
+                    );
                 }
                 (kept.pod, tally)
             }

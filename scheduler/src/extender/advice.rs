@@ -40,7 +40,13 @@ impl Filter for Advice {
     }
 
     /// As upstream, the filters of extenders have no say in preemption.
-    fn filter_changed(&self, _: &CycleState, _: &PodInfo, _: &Cluster, _: &NodeInfo) -> Result<(), Rejection> {
+    fn filter_changed(
+        &self,
+        _: &CycleState,
+        _: &PodInfo,
+        _: &Cluster,
+        _: &NodeInfo,
+    ) -> Result<(), Rejection> {
         Ok(())
     }
 }

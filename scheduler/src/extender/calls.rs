@@ -39,7 +39,10 @@ pub async fn consult(
             continue;
         }
         if !settings.filter_verb.is_empty() {
-            match extender.call(&settings.filter_verb, extender.arguments(&whole, &advice, whole_nodes)).await {
+            match extender
+                .call(&settings.filter_verb, extender.arguments(&whole, &advice, whole_nodes))
+                .await
+            {
                 Ok(answer) => apply_filter(&mut advice, &answer),
                 Err(error) if settings.ignorable => tracing::warn!(%error, "going on without it"),
                 Err(error) => return Err(error),
@@ -50,7 +53,10 @@ pub async fn consult(
     if advice.accepted().count() > 1 {
         let mut calls = Vec::new();
         for extender in &scorers {
-            calls.push(extender.call(&extender.settings.prioritize_verb, extender.arguments(&whole, &advice, whole_nodes)));
+            calls.push(extender.call(
+                &extender.settings.prioritize_verb,
+                extender.arguments(&whole, &advice, whole_nodes),
+            ));
         }
         for (answer, extender) in join_all(calls).await.into_iter().zip(scorers) {
             match answer {
@@ -65,7 +71,8 @@ pub async fn consult(
 impl Extender {
     fn arguments(&self, pod: &Value, advice: &Advice, whole_nodes: &Objects) -> Value {
         if self.needs_whole_nodes() {
-            let nodes: Vec<_> = advice.accepted().filter_map(|name| whole_nodes.find("", name)).collect();
+            let nodes: Vec<_> =
+                advice.accepted().filter_map(|name| whole_nodes.find("", name)).collect();
             json!({"Pod": pod, "Nodes": {"metadata": {}, "items": nodes}, "NodeNames": null})
         } else {
             json!({"Pod": pod, "Nodes": null, "NodeNames": Vec::from_iter(advice.accepted())})
@@ -74,7 +81,8 @@ impl Extender {
 
     async fn call(&self, verb: &str, body: Value) -> Result<Value, BindError> {
         let url = format!("{}/{verb}", self.settings.url_prefix.trim_end_matches('/'));
-        let reason = match tokio::time::timeout(self.timeout, self.webhook.post(&url, &body)).await {
+        let reason = match tokio::time::timeout(self.timeout, self.webhook.post(&url, &body)).await
+        {
             Ok(Ok(answer)) => match field(&answer, "Error").as_str() {
                 None | Some("") => return Ok(answer),
                 Some(reason) => reason.to_owned(),
@@ -95,7 +103,10 @@ fn field<'a>(object: &'a Value, name: &str) -> &'a Value {
 fn apply_filter(advice: &mut Advice, answer: &Value) {
     let kept: HashSet<&str> = match field(answer, "NodeNames").as_array() {
         Some(names) if !names.is_empty() => names.iter().filter_map(Value::as_str).collect(),
-        _ => items(field(answer, "Nodes"), "items").iter().map(|node| text(node, "metadata.name")).collect(),
+        _ => items(field(answer, "Nodes"), "items")
+            .iter()
+            .map(|node| text(node, "metadata.name"))
+            .collect(),
     };
     let failures = ["FailedAndUnresolvableNodes", "FailedNodes"].map(|name| field(answer, name));
     for (name, verdict) in &mut advice.0 {
@@ -111,7 +122,8 @@ fn apply_scores(advice: &mut Advice, answer: &Value, weight: u32) {
     for entry in answer.as_array().into_iter().flatten() {
         let host = field(entry, "Host").as_str().unwrap_or_default();
         if let Some(Ok(total)) = advice.0.get_mut(host).filter(|_| scored.insert(host)) {
-            let score = field(entry, "Score").as_i64().unwrap_or(0).clamp(-PRIORITY_LIMIT, PRIORITY_LIMIT);
+            let score =
+                field(entry, "Score").as_i64().unwrap_or(0).clamp(-PRIORITY_LIMIT, PRIORITY_LIMIT);
             *total += score * i64::from(weight) * (MAX_SCORE / MAX_PRIORITY);
         }
     }
@@ -124,7 +136,11 @@ impl Plugin for Extender {
 }
 
 impl Bind for Extender {
-    fn bind<'a>(&'a self, pod: &'a PodInfo, node: &'a str) -> BoxFuture<'a, Result<Bound, BindError>> {
+    fn bind<'a>(
+        &'a self,
+        pod: &'a PodInfo,
+        node: &'a str,
+    ) -> BoxFuture<'a, Result<Bound, BindError>> {
         Box::pin(async move {
             if !self.is_interested(pod) {
                 return Ok(Bound::Skipped);

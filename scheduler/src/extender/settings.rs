@@ -50,10 +50,16 @@ impl TryFrom<Settings> for Extender {
         let fault = |text: &str| format!("extenders: {:?}: {text}", settings.url_prefix);
         let is_https = settings.url_prefix.starts_with("https://");
         for (is_wrong, text) in [
-            (!is_https && !settings.url_prefix.starts_with("http://"), "urlPrefix must begin with http:// or https://"),
+            (
+                !is_https && !settings.url_prefix.starts_with("http://"),
+                "urlPrefix must begin with http:// or https://",
+            ),
             (!is_https && settings.enable_https, "enableHTTPS needs a urlPrefix with https://"),
             (!settings.preempt_verb.is_empty(), "preemptVerb is not supported; leave it out"),
-            (!settings.prioritize_verb.is_empty() && settings.weight == 0, "prioritizeVerb needs a positive weight"),
+            (
+                !settings.prioritize_verb.is_empty() && settings.weight == 0,
+                "prioritizeVerb needs a positive weight",
+            ),
             (
                 settings.managed_resources.iter().any(|resource| !resource.name.contains('/')),
                 "managedResources must be extended resources, such as example.com/gpu",
@@ -63,7 +69,8 @@ impl TryFrom<Settings> for Extender {
                 return Err(fault(text));
             }
         }
-        let timeout = settings.http_timeout.as_deref().unwrap_or("0s").parse::<jiff::SignedDuration>();
+        let timeout =
+            settings.http_timeout.as_deref().unwrap_or("0s").parse::<jiff::SignedDuration>();
         let timeout = match timeout.and_then(Duration::try_from) {
             Ok(Duration::ZERO) => DEFAULT_TIMEOUT,
             Ok(timeout) => timeout,
@@ -92,7 +99,9 @@ impl Extender {
     /// Resources that NodeResourcesFit leaves to this extender.
     pub fn ignored_resources(&self) -> impl Iterator<Item = String> {
         let managed = self.settings.managed_resources.iter();
-        managed.filter(|resource| resource.ignored_by_scheduler).map(|resource| resource.name.clone())
+        managed
+            .filter(|resource| resource.ignored_by_scheduler)
+            .map(|resource| resource.name.clone())
     }
 }
 

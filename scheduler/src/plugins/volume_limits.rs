@@ -7,7 +7,9 @@ use client::ObjectKey;
 
 use super::Storage;
 use crate::cluster::{Cluster, NodeInfo, PodInfo};
-use crate::framework::{CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance};
+use crate::framework::{
+    CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance,
+};
 
 pub struct NodeVolumeLimits(pub Storage);
 
@@ -62,7 +64,12 @@ impl Plugin for NodeVolumeLimits {
 }
 
 impl PreFilter for NodeVolumeLimits {
-    fn pre_filter(&self, state: &mut CycleState, pod: &PodInfo, _: &Cluster) -> Result<(Relevance, Nodes), Rejection> {
+    fn pre_filter(
+        &self,
+        state: &mut CycleState,
+        pod: &PodInfo,
+        _: &Cluster,
+    ) -> Result<(Relevance, Nodes), Rejection> {
         let wanted: BTreeSet<_> = self.volumes_of(pod).collect();
         let Some(csi) = self.0.csi.get().filter(|_| !wanted.is_empty()) else {
             return Ok((Relevance::Skip, Nodes::All));
@@ -70,7 +77,10 @@ impl PreFilter for NodeVolumeLimits {
         let mut attached = HashMap::<_, Vec<_>>::new();
         for attachment in csi.attachments.list() {
             let field = |path| text(&attachment.data["spec"], path).to_owned();
-            attached.entry(field("nodeName")).or_default().push(field("source.persistentVolumeName"));
+            attached
+                .entry(field("nodeName"))
+                .or_default()
+                .push(field("source.persistentVolumeName"));
         }
         state.insert(Attaching { wanted, attached });
         Ok((Relevance::Relevant, Nodes::All))
@@ -93,7 +103,9 @@ impl Filter for NodeVolumeLimits {
             } else if let Some(object) = csi.drivers.find("", driver)
                 && flag(&object.data, "spec.preventPodSchedulingIfMissing")
             {
-                return Err(Rejection::final_(format!("{driver} CSI driver is not installed on the node")));
+                return Err(Rejection::final_(format!(
+                    "{driver} CSI driver is not installed on the node"
+                )));
             }
         }
         Ok(())

@@ -2,7 +2,9 @@
 
 use super::Storage;
 use crate::cluster::{Cluster, NodeInfo, PodInfo};
-use crate::framework::{CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance};
+use crate::framework::{
+    CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance,
+};
 
 const ZONE: &str = "topology.kubernetes.io/zone";
 const REGION: &str = "topology.kubernetes.io/region";
@@ -31,12 +33,19 @@ impl Plugin for VolumeZone {
 }
 
 impl PreFilter for VolumeZone {
-    fn pre_filter(&self, state: &mut CycleState, pod: &PodInfo, _: &Cluster) -> Result<(Relevance, Nodes), Rejection> {
+    fn pre_filter(
+        &self,
+        state: &mut CycleState,
+        pod: &PodInfo,
+        _: &Cluster,
+    ) -> Result<(Relevance, Nodes), Rejection> {
         let mut zones = Vec::new();
         for claim in self.0.claims_of(pod) {
             let Some(volume) = self.0.volumes.find("", &claim.spec.volume_name) else { continue };
             let labels = volume.metadata.labels.as_ref();
-            zones.extend(LABELS.into_iter().filter_map(|row| Some((row, labels?.get(row.0)?.clone()))));
+            zones.extend(
+                LABELS.into_iter().filter_map(|row| Some((row, labels?.get(row.0)?.clone()))),
+            );
         }
         if zones.is_empty() {
             return Ok((Relevance::Skip, Nodes::All));

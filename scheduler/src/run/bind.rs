@@ -11,7 +11,13 @@ use crate::framework::{BindError, Bound, Profile, Waiting};
 
 /// Runs in its own task, so that the next pod can be scheduled meanwhile: the cluster state already
 /// counts this one.
-pub(super) async fn bind(shared: Arc<Shared>, pod: Arc<PodInfo>, node: Arc<str>, holds: Vec<Hold>, started: Instant) {
+pub(super) async fn bind(
+    shared: Arc<Shared>,
+    pod: Arc<PodInfo>,
+    node: Arc<str>,
+    holds: Vec<Hold>,
+    started: Instant,
+) {
     let result = attempt(shared.profile.of(&pod), &pod, &node, holds).await;
     shared.attempted(&pod, if result.is_ok() { "scheduled" } else { "error" }, started);
     match result {

@@ -29,7 +29,10 @@ pub(super) enum Step {
         node: Option<Arc<str>>,
     },
     /// Extenders have to be asked about these nodes.
-    Consult { popped: Popped, offered: Vec<Arc<str>> },
+    Consult {
+        popped: Popped,
+        offered: Vec<Arc<str>>,
+    },
     /// The pod was deleted, or bound by somebody else.
     Placed,
 }
@@ -79,7 +82,13 @@ impl Core {
     }
 
     /// Goes on after `Step::Consult`.
-    pub fn conclude(&mut self, profile: &Profile, popped: Popped, advice: Advice, now: Instant) -> Step {
+    pub fn conclude(
+        &mut self,
+        profile: &Profile,
+        popped: Popped,
+        advice: Advice,
+        now: Instant,
+    ) -> Step {
         let pod = popped.pod.clone();
         if !self.queue.contains(&pod.uid) {
             return Step::Placed;
@@ -96,7 +105,13 @@ impl Core {
         }
     }
 
-    fn settle(&mut self, profile: &Profile, popped: Popped, decided: Result<Decision, Box<Refusal>>, now: Instant) -> Step {
+    fn settle(
+        &mut self,
+        profile: &Profile,
+        popped: Popped,
+        decided: Result<Decision, Box<Refusal>>,
+        now: Instant,
+    ) -> Step {
         let pod = popped.pod.clone();
         match decided {
             Ok(decision) => match self.reserve(profile, &pod, decision.node, now) {
@@ -171,8 +186,8 @@ impl Core {
             self.retry_all(Events::STORAGE, profile);
         }
         if !changed.device_claims.is_empty() {
- self.retry_all(Events::DEVICES, profile);
-}
+            self.retry_all(Events::DEVICES, profile);
+        }
         let cluster = &self.cluster;
         self.queue.on_event(Events::PODS, profile, |pod| pod.is_affected_by(changed, cluster));
     }

@@ -72,7 +72,10 @@ impl Demand {
         let api = Api::all_with(self.client.clone(), &resource);
         let cache = Cache::start_pruned(api, Default::default(), self.token.clone(), prune);
         while tokio::time::timeout(SYNC_WARNING, cache.synced()).await.is_err() {
-            tracing::warn!("pods wait until {} can be listed; check this user's role", resource.plural);
+            tracing::warn!(
+                "pods wait until {} can be listed; check this user's role",
+                resource.plural
+            );
         }
         cache
     }
@@ -91,8 +94,10 @@ fn lighten(object: &mut DynamicObject) {
 }
 
 fn keep_selector(object: &mut DynamicObject) {
-    let ObjectMeta { name, namespace, uid, resource_version, .. } = std::mem::take(&mut object.metadata);
-    object.metadata = ObjectMeta { name, namespace, uid, resource_version, ..ObjectMeta::default() };
+    let ObjectMeta { name, namespace, uid, resource_version, .. } =
+        std::mem::take(&mut object.metadata);
+    object.metadata =
+        ObjectMeta { name, namespace, uid, resource_version, ..ObjectMeta::default() };
     object.data = json!({"selector": object.data["spec"]["selector"]});
 }
 

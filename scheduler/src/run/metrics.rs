@@ -42,16 +42,33 @@ impl Metrics {
             pending: Pending::default(),
         };
         let registry = registry.sub_registry_with_prefix("scheduler");
-        registry.register("schedule_attempts", "Attempts to schedule a pod, by result", all.attempts.clone());
-        registry.register("scheduling_attempt_duration_seconds", "Time of an attempt with its binding", all.durations.clone());
-        registry.register("scheduling_algorithm_duration_seconds", "Time to choose a node", all.algorithm.clone());
-        registry.register("preemption_victims", "Pods evicted by one preemption", all.victims.clone());
+        registry.register(
+            "schedule_attempts",
+            "Attempts to schedule a pod, by result",
+            all.attempts.clone(),
+        );
+        registry.register(
+            "scheduling_attempt_duration_seconds",
+            "Time of an attempt with its binding",
+            all.durations.clone(),
+        );
+        registry.register(
+            "scheduling_algorithm_duration_seconds",
+            "Time to choose a node",
+            all.algorithm.clone(),
+        );
+        registry.register(
+            "preemption_victims",
+            "Pods evicted by one preemption",
+            all.victims.clone(),
+        );
         registry.register_collector(Box::new(all.pending.clone()));
         all
     }
 
     pub(super) fn attempted(&self, profile: &str, result: &str, started: Instant) {
-        let labels = [("profile", profile.escape_default().to_string()), ("result", result.to_owned())];
+        let labels =
+            [("profile", profile.escape_default().to_string()), ("result", result.to_owned())];
         self.attempts.get_or_create(&labels).inc();
         self.durations.get_or_create(&labels).observe(started.elapsed().as_secs_f64());
     }
@@ -61,7 +78,12 @@ impl Collector for Pending {
     fn encode(&self, mut encoder: DescriptorEncoder) -> std::fmt::Result {
         let Some(shared) = self.0.get().and_then(Weak::upgrade) else { return Ok(()) };
         let lengths = shared.core().queue.lengths();
-        let mut family = encoder.encode_descriptor("pending_pods", "Pods that wait, by queue.", None, MetricType::Gauge)?;
+        let mut family = encoder.encode_descriptor(
+            "pending_pods",
+            "Pods that wait, by queue.",
+            None,
+            MetricType::Gauge,
+        )?;
         lengths.into_iter().try_for_each(|(queue, length)| {
             ConstGauge::new(length as i64).encode(family.encode_family(&[("queue", queue)])?)
         })

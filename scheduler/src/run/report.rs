@@ -38,7 +38,9 @@ impl Report {
         self.event_failed(pod, &message);
         let reason = match error {
             BindError::Denied { .. } => "Unschedulable",
-            BindError::Api(_) | BindError::Extender { .. } | BindError::Unhandled => "SchedulerError",
+            BindError::Api(_) | BindError::Extender { .. } | BindError::Unhandled => {
+                "SchedulerError"
+            }
         };
         self.set_condition(pod, reason, &message, None).await;
     }

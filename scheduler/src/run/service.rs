@@ -54,8 +54,8 @@ impl Config {
             percentage_of_nodes_to_score: 0,
             seed: rand::random(),
             profile: Profile::default_plugins(),
-extenders: Vec::new(),
-metrics: None,
+            extenders: Vec::new(),
+            metrics: None,
         }
     }
 }
@@ -235,7 +235,9 @@ async fn work(shared: Arc<Shared>) {
                     (due, idle) = (at, true);
                     break;
                 }
-                Step::Consult { popped, offered } => ask_extenders(&shared, popped, offered, started, &mut writes).await,
+                Step::Consult { popped, offered } => {
+                    ask_extenders(&shared, popped, offered, started, &mut writes).await
+                }
                 step => perform(&shared, step, started, &mut writes),
             }
         }
@@ -255,9 +257,17 @@ async fn work(shared: Arc<Shared>) {
 }
 
 /// One pod at a time, as upstream: extenders account for what their earlier answers gave away.
-async fn ask_extenders(shared: &Arc<Shared>, popped: Popped, offered: Vec<Arc<str>>, started: Instant, writes: &mut JoinSet<()>) {
+async fn ask_extenders(
+    shared: &Arc<Shared>,
+    popped: Popped,
+    offered: Vec<Arc<str>>,
+    started: Instant,
+    writes: &mut JoinSet<()>,
+) {
     let (profile, pod) = (&shared.profile, popped.pod.clone());
-    match consult(&profile.extenders, &shared.report.client, &shared.whole_nodes, &pod, offered).await {
+    match consult(&profile.extenders, &shared.report.client, &shared.whole_nodes, &pod, offered)
+        .await
+    {
         Ok(advice) => {
             let step = shared.core().conclude(profile, popped, advice, Instant::now());
             perform(shared, step, started, writes);

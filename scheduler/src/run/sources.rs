@@ -36,7 +36,7 @@ impl Sources {
             claims: all(client, token),
             volumes: all(client, token),
             classes: all(client, token),
-csi: Arc::default(),
+            csi: Arc::default(),
         };
         Self {
             nodes: all(client, token),
@@ -76,7 +76,12 @@ csi: Arc::default(),
         let zone = Arc::new(VolumeZone(self.storage.clone()));
         let (volumes, devices) = (&self.volume_binding, &self.demand.devices);
         base.pre_enqueue.push(devices.clone());
-        base.pre_filter.append(&mut vec![limits.clone(), volumes.clone(), zone.clone(), devices.clone()]);
+        base.pre_filter.append(&mut vec![
+            limits.clone(),
+            volumes.clone(),
+            zone.clone(),
+            devices.clone(),
+        ]);
         base.filter.append(&mut vec![limits, volumes.clone(), zone, devices.clone()]);
         base.pre_score.push(devices.clone());
         base.score.push((devices.clone(), 2));
@@ -105,7 +110,7 @@ where
 fn prune(pod: &mut Pod) {
     pod.metadata.annotations = None;
     if pod.spec.node_name.is_some() {
-    pod.metadata.owner_references = None;
+        pod.metadata.owner_references = None;
         pod.spec.affinity = pod.spec.affinity.take().and_then(without_node_affinity);
         pod.spec.tolerations = Vec::new();
         pod.spec.topology_spread_constraints = Vec::new();

@@ -1,6 +1,7 @@
 //! Tests of the scheduler with the real apiserver over the in-memory store, in one process.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::Identity;
@@ -8,6 +9,7 @@ use apiserver::ApiServer;
 use k8s_openapi::api::core::v1::{Event, Namespace, Node, Pod, ServiceAccount};
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
 use kube::{Api, Client};
+use scheduler::extender::Extender;
 use scheduler::{Config, run};
 use serde_json::{Value, json};
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -17,7 +19,7 @@ use crate::world;
 /// Timeout far above the time that any test needs; only a failure waits for it.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-struct Cluster {
+pub struct Cluster {
     admin: Client,
     _server: ApiServer,
     _scheduler: DropGuard,
@@ -25,6 +27,10 @@ struct Cluster {
 
 impl Cluster {
     async fn start() -> Self {
+        Self::start_with(Vec::new()).await
+    }
+
+    pub async fn start_with(extenders: Vec<Arc<Extender>>) -> Self {
         let store = store::Embedded::open(store::Config::default()).await.expect("a store");
         let advertise: SocketAddr = "127.0.0.1:6443".parse().expect("an address");
         let cidr = "10.96.0.0/16".parse().expect("a network");
@@ -38,7 +44,7 @@ impl Cluster {
         let account = account.expect("a service account");
         accounts.create(&PostParams::default(), &account).await.expect("it is created");
         let cancel = CancellationToken::new();
-        tokio::spawn(run(Config::new(connector), cancel.clone()));
+        tokio::spawn(run(Config { extenders, ..Config::new(connector) }, cancel.clone()));
         Self { admin, _server: server, _scheduler: cancel.drop_guard() }
     }
 
@@ -46,7 +52,7 @@ impl Cluster {
         Api::namespaced(self.admin.clone(), "default")
     }
 
-    async fn add_node(&self, node: Value) {
+    pub async fn add_node(&self, node: Value) {
         let nodes = Api::<Node>::all(self.admin.clone());
         let name = node["metadata"]["name"].as_str().expect("a name").to_owned();
         let status = json!({"status": node["status"]});
@@ -61,7 +67,7 @@ impl Cluster {
         ready.expect("its taints are written");
     }
 
-    async fn add_pod(&self, mut pod: Value) {
+    pub async fn add_pod(&self, mut pod: Value) {
         pod["metadata"].as_object_mut().expect("metadata").remove("uid");
         pod["spec"]["containers"][0]["image"] = "hello".into();
         let pod = serde_json::from_value(pod).expect("a pod");
@@ -69,7 +75,7 @@ impl Cluster {
     }
 
     /// Waits until `what` returns something, checking again at every event of the pod.
-    async fn until<T>(&self, pod: &str, what: impl Fn(&Pod) -> Option<T>) -> T {
+    pub async fn until<T>(&self, pod: &str, what: impl Fn(&Pod) -> Option<T>) -> T {
         let mut last = None;
         let wait = async {
             loop {
@@ -104,12 +110,12 @@ impl Cluster {
     }
 }
 
-fn node_of(pod: &Pod) -> Option<String> {
+pub fn node_of(pod: &Pod) -> Option<String> {
     pod.spec.as_ref()?.node_name.clone()
 }
 
 /// Status, reason and message of PodScheduled.
-fn scheduled(pod: &Pod) -> Option<(String, String, String)> {
+pub fn scheduled(pod: &Pod) -> Option<(String, String, String)> {
     let conditions = pod.status.as_ref()?.conditions.as_ref()?;
     let condition = conditions.iter().find(|condition| condition.type_ == "PodScheduled")?;
     Some((

@@ -41,6 +41,10 @@ fn weights_and_strategies_decide() {
 fn what_cannot_be_honoured_is_named() {
     for (profile, named) in [
         (json!({"plugin": {}}), "`plugin`"),
+        (
+            json!({"pluginConfig": [{"name": "PodTopologySpread", "args": {"defaultConstraints": [{}]}}]}),
+            "defaultingType",
+        ),
         (json!({"plugins": {"bind": {}}}), "profiles[0].plugins.bind"),
         (json!({"plugins": {"score": {"enabled": [{"name": "Mine"}]}}}), "Mine"),
         (json!({"plugins": {"multiPoint": {"disabled": [{"name": "*"}]}}}), "PrioritySort"),

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod configuration;
+mod extenders;
 mod fake;
 mod filters;
 mod messages;
@@ -13,4 +14,6 @@ mod queue;
 mod scores;
 mod service;
 mod spread;
+mod tallies;
+mod volumes;
 mod world;

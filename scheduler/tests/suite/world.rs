@@ -53,6 +53,14 @@ pub fn light_node(node: Value) -> Arc<Node> {
     Arc::new(serde_json::from_value(node).expect("a node"))
 }
 
+pub fn cache<K: kube::Resource + serde::de::DeserializeOwned>(
+    objects: impl IntoIterator<Item = Value>,
+) -> client::Cache<K> {
+    client::Cache::of(
+        objects.into_iter().map(|object| serde_json::from_value(object).expect("an object")),
+    )
+}
+
 pub struct World {
     pub cluster: Cluster,
     pub profile: Profile,

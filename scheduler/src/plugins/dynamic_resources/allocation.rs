@@ -25,7 +25,8 @@ pub(super) fn allocation(claim: &Arc<DynamicObject>, picks: &[&Pick<'_>], node: 
 
 fn result(Pick { request, device, shares, .. }: &Pick<'_>) -> Value {
     let [driver, pool, name] = device.id();
-    let mut result = json!({"request": request.name, "driver": driver, "pool": pool, "device": name});
+    let mut result =
+        json!({"request": request.name, "driver": driver, "pool": pool, "device": name});
     for (source, field) in [
         (&request.json, "adminAccess"),
         (&request.json, "tolerations"),
@@ -51,9 +52,13 @@ fn configuration(claim: &DynamicObject, picks: &[&Pick<'_>]) -> Vec<Value> {
     requests.dedup_by(|one, other| one.name == other.name);
     let mut all = Vec::new();
     for request in &requests {
-        let alike = requests.iter().filter(|other| other.class.metadata.name == request.class.metadata.name);
+        let alike = requests
+            .iter()
+            .filter(|other| other.class.metadata.name == request.class.metadata.name);
         let names: Vec<_> = alike.map(|other| &other.name).collect();
-        for config in items(&request.class.data, "spec.config").iter().filter(|_| *names[0] == request.name) {
+        for config in
+            items(&request.class.data, "spec.config").iter().filter(|_| *names[0] == request.name)
+        {
             all.push(json!({"source": "FromClass", "requests": names, "opaque": config["opaque"]}));
         }
     }
@@ -68,12 +73,15 @@ fn configuration(claim: &DynamicObject, picks: &[&Pick<'_>]) -> Vec<Value> {
 /// The nodes that reach all devices; null for any. A device's selector has exactly one term.
 fn node_term(picks: &[&Pick<'_>], node: &str) -> Value {
     let devices = || picks.iter().map(|pick| pick.device);
-    if devices().any(|device| !text(device.location(), "nodeName").is_empty() || flag(device.json(), "bindsToNode")) {
+    if devices().any(|device| {
+        !text(device.location(), "nodeName").is_empty() || flag(device.json(), "bindsToNode")
+    }) {
         return json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]});
     }
     let mut term = Value::Null;
     for field in ["matchExpressions", "matchFields"] {
-        let terms = devices().flat_map(|device| items(device.location(), "nodeSelector.nodeSelectorTerms"));
+        let terms =
+            devices().flat_map(|device| items(device.location(), "nodeSelector.nodeSelectorTerms"));
         let mut rules: Vec<_> = terms.flat_map(|term| items(term, field)).cloned().collect();
         rules.dedup();
         if !rules.is_empty() {
@@ -87,11 +95,17 @@ fn node_term(picks: &[&Pick<'_>], node: &str) -> Value {
 pub(super) fn is_prepared(claim: &DynamicObject) -> Result<bool, String> {
     let mut is_prepared = true;
     for result in items(&claim.data, "status.allocation.devices.results") {
-        let is_its = |status: &&Value| ["driver", "pool", "device", "shareID"].iter().all(|key| status[key] == result[key]);
+        let is_its = |status: &&Value| {
+            ["driver", "pool", "device", "shareID"].iter().all(|key| status[key] == result[key])
+        };
         let status = items(&claim.data, "status.devices").iter().find(is_its);
         let conditions = status.map_or(&[][..], |status| items(status, "conditions"));
-        let holds = |kind: &Value| conditions.iter().any(|known| known["type"] == *kind && known["status"] == "True");
-        if let Some(failure) = items(result, "bindingFailureConditions").iter().find(|kind| holds(kind)) {
+        let holds = |kind: &Value| {
+            conditions.iter().any(|known| known["type"] == *kind && known["status"] == "True")
+        };
+        if let Some(failure) =
+            items(result, "bindingFailureConditions").iter().find(|kind| holds(kind))
+        {
             return Err(format!("device {} has the condition {failure}", result["device"]));
         }
         is_prepared &= items(result, "bindingConditions").iter().all(holds);

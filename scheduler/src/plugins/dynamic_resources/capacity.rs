@@ -31,13 +31,15 @@ pub(super) fn shares<'a>(request: &Value, device: &'a Device) -> Option<Vec<Shar
             return None;
         }
     }
-    let capacities = map(device.json(), "capacity").filter(|_| device.is_shared).into_iter().flatten();
+    let capacities =
+        map(device.json(), "capacity").filter(|_| device.is_shared).into_iter().flatten();
     let shares = capacities.map(|(name, capacity)| {
         let (total, policy) = (quantity(&capacity["value"])?, &capacity["requestPolicy"]);
-        let amount = match requests().find(|(key, _)| qualified(key, driver) == qualified(name, driver)) {
-            Some((_, amount)) => rounded(quantity(amount)?, policy)?,
-            None => quantity(&policy["default"]).unwrap_or(total),
-        };
+        let amount =
+            match requests().find(|(key, _)| qualified(key, driver) == qualified(name, driver)) {
+                Some((_, amount)) => rounded(quantity(amount)?, policy)?,
+                None => quantity(&policy["default"]).unwrap_or(total),
+            };
         Some(Share { name, amount, total })
     });
     shares.collect()

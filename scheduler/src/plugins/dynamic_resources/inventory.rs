@@ -33,7 +33,9 @@ impl Reach {
         match (text(holder, "nodeName"), items(holder, "nodeSelector.nodeSelectorTerms")) {
             ("", []) => Self::All,
             ("", terms) => {
-                let compile = |term: &Value| Term::of(&serde_json::from_value(term.clone()).unwrap_or_default());
+                let compile = |term: &Value| {
+                    Term::of(&serde_json::from_value(term.clone()).unwrap_or_default())
+                };
                 Self::Terms(terms.iter().map(compile).collect())
             }
             (name, _) => Self::Node(name.to_owned()),
@@ -105,10 +107,14 @@ impl Inventory {
             let newest = slices.iter().map(|slice| generation(slice)).max();
             slices.retain(|slice| Some(generation(slice)) == newest);
             match inventory.read_pool(&slices) {
-                Some(devices) => devices.into_iter().for_each(|device| inventory.add(device, &rules)),
+                Some(devices) => {
+                    devices.into_iter().for_each(|device| inventory.add(device, &rules))
+                }
                 None => {
                     let reaches = slices.iter().map(|slice| Reach::of(&slice.data["spec"]));
-                    inventory.unusable.extend(reaches.map(|reach| (reach, format!("{driver}/{pool}"))));
+                    inventory
+                        .unusable
+                        .extend(reaches.map(|reach| (reach, format!("{driver}/{pool}"))));
                 }
             }
         }
@@ -117,7 +123,8 @@ impl Inventory {
 
     /// `None` if a slice or a counter is missing, or a name occurs twice.
     fn read_pool(&mut self, slices: &[&Arc<DynamicObject>]) -> Option<Vec<Device>> {
-        (slices.first()?.data["spec"]["pool"]["resourceSliceCount"] == slices.len()).then_some(())?;
+        (slices.first()?.data["spec"]["pool"]["resourceSliceCount"] == slices.len())
+            .then_some(())?;
         let mut ids = HashMap::new();
         for slice in slices {
             for (key, total) in counters(items(&slice.data, "spec.sharedCounters"), "name") {
@@ -138,7 +145,9 @@ impl Inventory {
                     attributes: Domains::of(json, "attributes", driver),
                     capacity: Domains::of(json, "capacity", driver),
                     taints: items(json, "taints").to_vec(),
-                    counters: consumed.map(|(key, amount)| Some((*ids.get(&key)?, amount))).collect::<Option<_>>()?,
+                    counters: consumed
+                        .map(|(key, amount)| Some((*ids.get(&key)?, amount)))
+                        .collect::<Option<_>>()?,
                 });
             }
         }
@@ -170,14 +179,18 @@ impl Inventory {
     pub fn reachable(&self, node: &Node) -> Vec<DeviceId> {
         let local = node.metadata.name.as_ref().and_then(|name| self.by_node.get(name));
         let networked = self.networked.iter().filter(|(reach, _)| reach.includes(node));
-        let mut all: Vec<_> = local.into_iter().flatten().chain(networked.map(|(_, id)| id)).copied().collect();
+        let mut all: Vec<_> =
+            local.into_iter().flatten().chain(networked.map(|(_, id)| id)).copied().collect();
         all.sort_by_key(|id| !items(self.devices[*id].json(), "bindingConditions").is_empty());
         all
     }
 }
 
 /// Amounts by the name of the set, which is in the field `set`, and of the counter.
-fn counters<'a>(sets: &'a [Value], set: &'static str) -> impl Iterator<Item = ((&'a str, &'a str), Quantity)> {
+fn counters<'a>(
+    sets: &'a [Value],
+    set: &'static str,
+) -> impl Iterator<Item = ((&'a str, &'a str), Quantity)> {
     sets.iter().flat_map(move |entry| {
         map(entry, "counters").into_iter().flatten().filter_map(move |(name, counter)| {
             Some(((text(entry, set), name.as_str()), quantity(&counter["value"])?))

@@ -50,15 +50,26 @@ pub(super) fn other_consumers(claim: &DynamicObject, pod: &PodInfo) -> usize {
 }
 
 /// Each claim once, though the pod may name it twice.
-pub(super) fn claims_of(pod: &PodInfo, caches: &Devices) -> Result<Vec<Arc<DynamicObject>>, String> {
+pub(super) fn claims_of(
+    pod: &PodInfo,
+    caches: &Devices,
+) -> Result<Vec<Arc<DynamicObject>>, String> {
     let mut claims: Vec<Arc<DynamicObject>> = Vec::new();
     for reference in &pod.device_claims {
         let name = reference.resource_claim_name.as_deref();
         let key = ObjectKey::new(&pod.key.namespace, name.ok_or("ResourceClaim not created yet")?);
-        let claim = caches.claims.get(&key).ok_or_else(|| format!("could not find ResourceClaim \"{key}\""))?;
+        let claim = caches
+            .claims
+            .get(&key)
+            .ok_or_else(|| format!("could not find ResourceClaim \"{key}\""))?;
         let mut owners = claim.metadata.owner_references.iter().flatten();
-        if reference.resource_claim_template_name.is_some() && !owners.any(|owner| owner.uid == *pod.uid) {
-            return Err(format!("ResourceClaim {key} was not created for pod {} (pod is not owner)", pod.key));
+        if reference.resource_claim_template_name.is_some()
+            && !owners.any(|owner| owner.uid == *pod.uid)
+        {
+            return Err(format!(
+                "ResourceClaim {key} was not created for pod {} (pod is not owner)",
+                pod.key
+            ));
         }
         if claims.iter().all(|known| known.metadata.name != claim.metadata.name) {
             claims.push(claim);
@@ -69,10 +80,17 @@ pub(super) fn claims_of(pod: &PodInfo, caches: &Devices) -> Result<Vec<Arc<Dynam
 
 impl Needs {
     /// `assumed` are the choices that the cache may not show yet.
-    pub fn of(pod: &PodInfo, caches: &Devices, inventory: Arc<Inventory>, assumed: &[&Choice]) -> Result<Self, String> {
+    pub fn of(
+        pod: &PodInfo,
+        caches: &Devices,
+        inventory: Arc<Inventory>,
+        assumed: &[&Choice],
+    ) -> Result<Self, String> {
         let mut changing: HashMap<_, _> = assumed
             .iter()
-            .filter_map(|choice| Some((choice.claim.metadata.uid.clone(), choice.allocation.as_ref()?)))
+            .filter_map(|choice| {
+                Some((choice.claim.metadata.uid.clone(), choice.allocation.as_ref()?))
+            })
             .collect();
         let claims = claims_of(pod, caches)?;
         let (mut reaches, mut requests, mut usage) = (Vec::new(), Vec::new(), Usage::default());

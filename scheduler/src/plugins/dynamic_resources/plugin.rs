@@ -53,7 +53,12 @@ impl State {
 
 impl DynamicResources {
     pub fn new(client: Client) -> Self {
-        Self { client, caches: OnDemand::default(), state: Mutex::default(), changed: Notify::new() }
+        Self {
+            client,
+            caches: OnDemand::default(),
+            state: Mutex::default(),
+            changed: Notify::new(),
+        }
     }
 
     /// Number of pods that wait for their devices.
@@ -87,7 +92,8 @@ impl DynamicResources {
             return None;
         }
         let freed = claims.into_iter().map(|claim| Choice { claim, allocation: Some(Value::Null) });
-        let (freed, this): (Vec<_>, _) = (freed.map(|choice| state.assume(choice)).collect(), self.clone());
+        let (freed, this): (Vec<_>, _) =
+            (freed.map(|choice| state.assume(choice)).collect(), self.clone());
         Some(Box::pin(async move {
             let Some(caches) = this.caches.get() else { return };
             for choice in freed {
@@ -108,7 +114,8 @@ impl DynamicResources {
     }
 
     fn needs(&self, pod: &PodInfo) -> Result<Needs, Rejection> {
-        let caches = self.caches.get().ok_or_else(|| Rejection::final_("devices are not listed yet"))?;
+        let caches =
+            self.caches.get().ok_or_else(|| Rejection::final_("devices are not listed yet"))?;
         let mut state = self.state();
         let inventory = state.inventory.get_or_insert_with(|| Inventory::of(caches).into()).clone();
         // Read before the cache: a choice ends only after the cache has it.
@@ -153,14 +160,22 @@ impl Plugin for DynamicResources {
 impl PreEnqueue for DynamicResources {
     fn pre_enqueue(&self, pod: &PodInfo) -> Result<(), Rejection> {
         match pod.device_claims.iter().find(|claim| claim.resource_claim_name.is_none()) {
-            Some(claim) => Err(Rejection::final_(format!("the ResourceClaim for {:?} is not created yet", claim.name))),
+            Some(claim) => Err(Rejection::final_(format!(
+                "the ResourceClaim for {:?} is not created yet",
+                claim.name
+            ))),
             None => Ok(()),
         }
     }
 }
 
 impl PreFilter for DynamicResources {
-    fn pre_filter(&self, state: &mut CycleState, pod: &PodInfo, _: &Cluster) -> Result<(Relevance, Nodes), Rejection> {
+    fn pre_filter(
+        &self,
+        state: &mut CycleState,
+        pod: &PodInfo,
+        _: &Cluster,
+    ) -> Result<(Relevance, Nodes), Rejection> {
         if pod.device_claims.is_empty() {
             return Ok((Relevance::Skip, Nodes::All));
         }
@@ -171,14 +186,26 @@ impl PreFilter for DynamicResources {
 
 impl Filter for DynamicResources {
     fn filter(&self, state: &CycleState, _: &PodInfo, info: &NodeInfo) -> Result<(), Rejection> {
-        let Some((needs, node)) = state.get::<Needs>().zip(info.node.as_ref()) else { return Ok(()) };
+        let Some((needs, node)) = state.get::<Needs>().zip(info.node.as_ref()) else {
+            return Ok(());
+        };
         needs.score(node).map(drop).map_err(Rejection::final_)
     }
 }
 
 impl PreScore for DynamicResources {
-    fn pre_score(&self, state: &mut CycleState, _: &PodInfo, _: &Cluster, _: &[NodeId]) -> Relevance {
-        if state.get().is_some_and(Needs::has_alternatives) { Relevance::Relevant } else { Relevance::Skip }
+    fn pre_score(
+        &self,
+        state: &mut CycleState,
+        _: &PodInfo,
+        _: &Cluster,
+        _: &[NodeId],
+    ) -> Relevance {
+        if state.get().is_some_and(Needs::has_alternatives) {
+            Relevance::Relevant
+        } else {
+            Relevance::Skip
+        }
     }
 }
 
@@ -212,7 +239,11 @@ impl Reserve for DynamicResources {
 }
 
 impl PreBind for DynamicResources {
-    fn pre_bind<'a>(&'a self, pod: &'a PodInfo, _: &'a str) -> BoxFuture<'a, Result<(), BindError>> {
+    fn pre_bind<'a>(
+        &'a self,
+        pod: &'a PodInfo,
+        _: &'a str,
+    ) -> BoxFuture<'a, Result<(), BindError>> {
         let choices = self.state().reserved.get_mut(&pod.uid).map(std::mem::take);
         let Some((choices, caches)) = choices.zip(self.caches.get()) else {
             return Box::pin(async { Ok(()) });
@@ -221,7 +252,8 @@ impl PreBind for DynamicResources {
             for choice in choices {
                 self.writer(caches).reserve(&choice, pod).await?;
             }
-            let prepared = tokio::time::timeout(BINDING_TIMEOUT, self.until_prepared(pod, caches)).await;
+            let prepared =
+                tokio::time::timeout(BINDING_TIMEOUT, self.until_prepared(pod, caches)).await;
             let Err(reason) = prepared.unwrap_or_else(|_| Err("timed out".to_owned())) else {
                 return Ok(());
             };

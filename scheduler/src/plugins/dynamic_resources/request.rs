@@ -35,20 +35,33 @@ pub(super) struct Constraint {
 
 impl Request {
     /// The alternatives for an item of `spec.devices.requests`, best first.
-    pub fn alternatives(claim: &Arc<DynamicObject>, item: &Value, classes: &Objects) -> Result<Vec<Self>, String> {
+    pub fn alternatives(
+        claim: &Arc<DynamicObject>,
+        item: &Value,
+        classes: &Objects,
+    ) -> Result<Vec<Self>, String> {
         let name = text(item, "name");
-        let alternative = |json| Self::of(claim, format!("{name}/{}", text(json, "name")), json, classes);
+        let alternative =
+            |json| Self::of(claim, format!("{name}/{}", text(json, "name")), json, classes);
         match items(item, "firstAvailable") {
             [] => Ok(vec![Self::of(claim, name.to_owned(), &item["exactly"], classes)?]),
             all => all.iter().map(alternative).collect(),
         }
     }
 
-    fn of(claim: &Arc<DynamicObject>, name: String, json: &Value, classes: &Objects) -> Result<Self, String> {
+    fn of(
+        claim: &Arc<DynamicObject>,
+        name: String,
+        json: &Value,
+        classes: &Objects,
+    ) -> Result<Self, String> {
         let class = text(json, "deviceClassName");
-        let class = classes.find("", class).ok_or_else(|| format!("request {name}: device class {class} does not exist"))?;
+        let class = classes
+            .find("", class)
+            .ok_or_else(|| format!("request {name}: device class {class} does not exist"))?;
         let selectors = items(&class.data, "spec.selectors").iter().chain(items(json, "selectors"));
-        let selectors: Result<_, _> = selectors.map(|selector| Selector::compile(text(selector, "cel.expression"))).collect();
+        let selectors: Result<_, _> =
+            selectors.map(|selector| Selector::compile(text(selector, "cel.expression"))).collect();
         let constraints = items(&claim.data, "spec.devices.constraints").iter().map(|constraint| {
             let matching = constraint["matchAttribute"].as_str();
             applies(constraint, &name).then(|| Constraint {
@@ -57,9 +70,11 @@ impl Request {
             })
         });
         Ok(Self {
-            selectors: selectors.map_err(|error| format!("request {name}: CEL compile error: {error}"))?,
+            selectors: selectors
+                .map_err(|error| format!("request {name}: CEL compile error: {error}"))?,
             constraints: constraints.collect(),
-            count: (json["allocationMode"] != "All").then(|| json["count"].as_u64().unwrap_or(1) as usize),
+            count: (json["allocationMode"] != "All")
+                .then(|| json["count"].as_u64().unwrap_or(1) as usize),
             is_admin: flag(json, "adminAccess"),
             json: json.clone(),
             claim: claim.clone(),
@@ -87,7 +102,10 @@ impl Request {
 
     pub fn tolerates(&self, device: &Device) -> bool {
         let tolerations = || items(&self.json, "tolerations").iter();
-        device.taints.iter().all(|taint| tolerations().any(|toleration| tolerates(toleration, taint)))
+        device
+            .taints
+            .iter()
+            .all(|taint| tolerations().any(|toleration| tolerates(toleration, taint)))
     }
 }
 

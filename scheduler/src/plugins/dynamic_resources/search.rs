@@ -37,11 +37,18 @@ pub(super) struct Supply<'a> {
 }
 
 impl<'a> Supply<'a> {
-    pub fn candidates(&self, requests: &'a [Vec<Request>], node: &Node) -> Result<Candidates<'a>, String> {
+    pub fn candidates(
+        &self,
+        requests: &'a [Vec<Request>],
+        node: &Node,
+    ) -> Result<Candidates<'a>, String> {
         if requests.iter().flatten().any(|request| request.count.is_none())
-            && let Some((_, pool)) = self.inventory.unusable.iter().find(|(reach, _)| reach.includes(node))
+            && let Some((_, pool)) =
+                self.inventory.unusable.iter().find(|(reach, _)| reach.includes(node))
         {
-            return Err(format!("a claim asks for all devices, but resource pool {pool} is incomplete or invalid"));
+            return Err(format!(
+                "a claim asks for all devices, but resource pool {pool} is incomplete or invalid"
+            ));
         }
         let reachable = self.inventory.reachable(node);
         let all = requests.iter().map(|alternatives| {
@@ -51,11 +58,17 @@ impl<'a> Supply<'a> {
         all.collect::<Result<_, _>>().map(Candidates)
     }
 
-    fn matching(&self, request: &'a Request, rank: usize, reachable: &[DeviceId]) -> Result<Vec<Pick<'a>>, String> {
+    fn matching(
+        &self,
+        request: &'a Request,
+        rank: usize,
+        reachable: &[DeviceId],
+    ) -> Result<Vec<Pick<'a>>, String> {
         let mut picks = Vec::new();
         for &id in reachable {
             let device = &self.inventory.devices[id];
-            let is_free = request.tolerates(device) && (request.is_admin || !self.usage.is_taken(id));
+            let is_free =
+                request.tolerates(device) && (request.is_admin || !self.usage.is_taken(id));
             if (is_free || request.count.is_none())
                 && request.selects(device)?
                 && let Some(shares) = shares(&request.json, device)
@@ -118,7 +131,8 @@ impl<'a> Search<'a> {
     }
 
     fn suits_claim(&self, pick: &Pick<'_>) -> bool {
-        let siblings = || self.picks.iter().filter(|other| other.request.is_of(&pick.request.claim));
+        let siblings =
+            || self.picks.iter().filter(|other| other.request.is_of(&pick.request.claim));
         let mut constraints = pick.request.constraints.iter().enumerate();
         self.picks.len() < MAX_PER_POD
             && siblings().count() < MAX_PER_CLAIM
@@ -127,8 +141,12 @@ impl<'a> Search<'a> {
                 let Some(constraint) = constraint else { return true };
                 let name = qualified(&constraint.attribute, "");
                 let value = pick.device.attributes.find(name);
-                let mut bound = siblings().filter(|other| other.request.constraints[index].is_some());
-                value.is_some() && bound.all(|other| (other.device.attributes.find(name) == value) == constraint.must_match)
+                let mut bound =
+                    siblings().filter(|other| other.request.constraints[index].is_some());
+                value.is_some()
+                    && bound.all(|other| {
+                        (other.device.attributes.find(name) == value) == constraint.must_match
+                    })
             })
     }
 
@@ -145,7 +163,8 @@ impl<'a> Search<'a> {
             used.fold(share.amount, |sum, amount| sum + amount) <= share.total
         });
         let is_in_use = held.is_some() || sharers().next().is_some();
-        has_capacity && if is_in_use { pick.device.is_shared } else { self.has_counters(pick.device) }
+        has_capacity
+            && if is_in_use { pick.device.is_shared } else { self.has_counters(pick.device) }
     }
 
     fn has_counters(&self, device: &Device) -> bool {
@@ -153,7 +172,11 @@ impl<'a> Search<'a> {
             return true;
         }
         let Supply { inventory, usage } = self.supply;
-        let mut new: Vec<_> = self.consumers().map(|pick| pick.id).filter(|id| !usage.devices.contains_key(id)).collect();
+        let mut new: Vec<_> = self
+            .consumers()
+            .map(|pick| pick.id)
+            .filter(|id| !usage.devices.contains_key(id))
+            .collect();
         new.sort_unstable();
         new.dedup();
         device.counters.iter().all(|(counter, amount)| {

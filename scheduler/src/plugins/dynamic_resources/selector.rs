@@ -49,7 +49,12 @@ impl Domains {
         let mut domains = Self::default();
         for (name, value) in map(device, field).into_iter().flatten() {
             let (domain, name) = qualified(name, driver);
-            domains.0.entry(domain.to_owned()).or_default().0.insert(name.to_owned(), value.clone());
+            domains
+                .0
+                .entry(domain.to_owned())
+                .or_default()
+                .0
+                .insert(name.to_owned(), value.clone());
         }
         domains
     }

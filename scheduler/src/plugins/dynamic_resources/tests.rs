@@ -12,7 +12,10 @@ const FULL: &str = "cannot allocate all claims";
 fn objects(namespace: &str, specs: &[Value]) -> Objects {
     Objects::of(specs.iter().enumerate().map(|(index, spec)| {
         let name = index.to_string();
-        from_value(json!({"metadata": {"namespace": namespace, "name": name, "uid": name}, "spec": spec})).unwrap()
+        from_value(
+            json!({"metadata": {"namespace": namespace, "name": name, "uid": name}, "spec": spec}),
+        )
+        .unwrap()
     }))
 }
 
@@ -43,8 +46,11 @@ fn allocations(slices: &[Value], claims: &[Value]) -> Vec<Result<Value, String>>
     let mut assumed: Vec<Choice> = Vec::new();
     let outcomes = (0..claims.len()).map(|index| {
         let spec = json!({"resourceClaims": [{"resourceClaimName": index.to_string()}]});
-        let pod = PodInfo::of(&from_value(json!({"metadata": {"namespace": "ns"}, "spec": spec})).unwrap());
-        let needs = Needs::of(&pod, &caches, Inventory::of(&caches).into(), &Vec::from_iter(&assumed))?;
+        let pod = PodInfo::of(
+            &from_value(json!({"metadata": {"namespace": "ns"}, "spec": spec})).unwrap(),
+        );
+        let needs =
+            Needs::of(&pod, &caches, Inventory::of(&caches).into(), &Vec::from_iter(&assumed))?;
         assumed.extend(needs.choose(&node)?);
         Ok(assumed.last().unwrap().allocation.clone().unwrap())
     });
@@ -53,9 +59,14 @@ fn allocations(slices: &[Value], claims: &[Value]) -> Vec<Result<Value, String>>
 
 /// For each claim the names of its devices with their consumed memory, or the refusal.
 fn allocate(slices: &[Value], claims: &[Value]) -> Vec<String> {
-    let shown = |result: &Value| [text(result, "device"), text(result, "consumedCapacity.memory")].concat();
-    let names = |allocation: Value| items(&allocation, "devices.results").iter().map(shown).collect();
-    allocations(slices, claims).into_iter().map(|outcome| outcome.map_or_else(|refusal| refusal, names)).collect()
+    let shown =
+        |result: &Value| [text(result, "device"), text(result, "consumedCapacity.memory")].concat();
+    let names =
+        |allocation: Value| items(&allocation, "devices.results").iter().map(shown).collect();
+    allocations(slices, claims)
+        .into_iter()
+        .map(|outcome| outcome.map_or_else(|refusal| refusal, names))
+        .collect()
 }
 
 fn three() -> [Value; 1] {
@@ -75,7 +86,10 @@ fn selectors_see_typed_attributes() {
         ("cel.bind(d, device.attributes['d.io'], d.firmware.isGreaterThan(semver('1.9.0')))", "b"),
         ("device.capacity['d.io'].memory.compareTo(quantity('9Gi')) > 0", "c"),
         ("has(device.attributes['other.io'].numa)", FULL),
-        ("device.attributes['d.io'].typo", "claim ns/0, request r: CEL runtime error: no such key: typo"),
+        (
+            "device.attributes['d.io'].typo",
+            "claim ns/0, request r: CEL runtime error: no such key: typo",
+        ),
     ] {
         assert_eq!(allocate(&three(), &[selecting(expression)]), [expected], "{expression}");
     }
@@ -106,7 +120,8 @@ fn constraints_make_the_search_go_back() {
 
 #[test]
 fn a_hopeless_search_ends() {
-    let devices = (0..64).map(|n| json!({"name": n.to_string(), "attributes": {"x": {"int": n / 4}}}));
+    let devices =
+        (0..64).map(|n| json!({"name": n.to_string(), "attributes": {"x": {"int": n / 4}}}));
     let mut claim = exactly(json!({"count": 17}));
     claim["devices"]["constraints"] = json!([{"distinctAttribute": "d.io/x"}]);
     assert!(allocate(&[slice(devices.collect())], &[claim])[0].ends_with("attempts"));
@@ -118,7 +133,8 @@ fn an_alternative_brings_its_configuration_and_the_nodes_of_its_device() {
     let selector = json!({"nodeSelectorTerms": [{"matchExpressions": [rack]}]});
     let mut slice = slice(json!([{"name": "a"}]));
     (slice["nodeName"], slice["nodeSelector"]) = (Value::Null, selector.clone());
-    let sizes = [("two", 2), ("one", 1)].map(|(name, count)| json!({"name": name, "deviceClassName": "0", "count": count}));
+    let sizes = [("two", 2), ("one", 1)]
+        .map(|(name, count)| json!({"name": name, "deviceClassName": "0", "count": count}));
     let config = ["r/two", "r"].map(|name| json!({"requests": [name], "opaque": name}));
     let claim = json!({"devices": {"requests": [{"name": "r", "firstAvailable": sizes}], "config": config}});
     let expected = json!({"nodeSelector": selector, "devices": {
@@ -136,7 +152,10 @@ fn only_the_newest_complete_pool_counts() {
     for (count, expected) in [(1, "new"), (2, FULL)] {
         let mut new = slice(json!([{"name": "new"}]));
         new["pool"] = json!({"name": "p", "generation": 2, "resourceSliceCount": count});
-        assert_eq!(allocate(&[slice(json!([{"name": "old"}])), new], &[exactly(json!({}))]), [expected]);
+        assert_eq!(
+            allocate(&[slice(json!([{"name": "old"}])), new], &[exactly(json!({}))]),
+            [expected]
+        );
     }
 }
 
@@ -161,10 +180,12 @@ fn partitions_share_counters() {
 
 #[test]
 fn capacity_is_rounded_up_and_used_up() {
-    let range = json!({"default": "1Gi", "validRange": {"min": "1Gi", "step": "2Gi", "max": "5Gi"}});
+    let range =
+        json!({"default": "1Gi", "validRange": {"min": "1Gi", "step": "2Gi", "max": "5Gi"}});
     for policy in [range, json!({"default": "1Gi", "validValues": ["1Gi", "3Gi", "5Gi"]})] {
         let capacity = json!({"memory": {"value": "8Gi", "requestPolicy": policy}});
-        let slice = slice(json!([{"name": "a", "allowMultipleAllocations": true, "capacity": capacity}]));
+        let slice =
+            slice(json!([{"name": "a", "allowMultipleAllocations": true, "capacity": capacity}]));
         let of = |size| json!({"capacity": {"requests": {"memory": size}}});
         let claims = [of("6Gi"), of("4Gi"), json!({}), of("2Gi"), of("1")].map(exactly);
         assert_eq!(allocate(&[slice], &claims), [FULL, "a5Gi", "a1Gi", FULL, "a1Gi"]);

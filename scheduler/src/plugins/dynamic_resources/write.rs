@@ -29,9 +29,11 @@ impl Writer<'_> {
     pub async fn reserve(&self, choice: &Choice, pod: &PodInfo) -> kube::Result<()> {
         let (api, name) = (self.api(&choice.claim), choice.claim.name_any());
         let mut claim = DynamicObject::clone(&choice.claim);
-        let mut status = json!({"reservedFor": [{"resource": "pods", "name": pod.key.name, "uid": pod.uid}]});
+        let mut status =
+            json!({"reservedFor": [{"resource": "pods", "name": pod.key.name, "uid": pod.uid}]});
         if let Some(allocation) = &choice.allocation {
-            let metadata = json!({"resourceVersion": claim.resource_version(), "finalizers": [FINALIZER]});
+            let metadata =
+                json!({"resourceVersion": claim.resource_version(), "finalizers": [FINALIZER]});
             let patch = Patch::Strategic(json!({"metadata": metadata}));
             claim = api.patch(&name, &PatchParams::default(), &patch).await?;
             status["allocation"] = allocation.clone();
@@ -43,7 +45,10 @@ impl Writer<'_> {
                 break;
             }
             let newer = api.get(&name).await?;
-            if newer.uid() != claim.uid() || allocated(&newer) != allocated(&claim) || newer.finalizers() != claim.finalizers() {
+            if newer.uid() != claim.uid()
+                || allocated(&newer) != allocated(&claim)
+                || newer.finalizers() != claim.finalizers()
+            {
                 break;
             }
             result = self.set_status(&newer, &status).await;
@@ -56,27 +61,34 @@ impl Writer<'_> {
         if other_consumers(claim, pod) == 0 {
             return self.deallocate(claim).await;
         }
-        self.set_status(claim, &json!({"reservedFor": [{"$patch": "delete", "uid": pod.uid}]})).await
+        self.set_status(claim, &json!({"reservedFor": [{"$patch": "delete", "uid": pod.uid}]}))
+            .await
     }
 
     pub async fn deallocate(&self, claim: &DynamicObject) -> kube::Result<()> {
-        self.set_status(claim, &json!({"allocation": null, "reservedFor": null, "devices": null})).await
+        self.set_status(claim, &json!({"allocation": null, "reservedFor": null, "devices": null}))
+            .await
     }
 
     async fn set_status(&self, claim: &DynamicObject, status: &Value) -> kube::Result<()> {
-        let patch = json!({"metadata": {"resourceVersion": claim.resource_version()}, "status": status});
+        let patch =
+            json!({"metadata": {"resourceVersion": claim.resource_version()}, "status": status});
         let (name, patch) = (claim.name_any(), Patch::Strategic(patch));
         let written = self.api(claim).patch_status(&name, &PatchParams::default(), &patch).await?;
         let version = written.resource_version().and_then(|text| text.parse().ok()).unwrap_or(0);
         let mut position = self.claims.position();
-        if tokio::time::timeout(CACHE_TIMEOUT, position.wait_for(|seen| *seen >= version)).await.is_err() {
+        if tokio::time::timeout(CACHE_TIMEOUT, position.wait_for(|seen| *seen >= version))
+            .await
+            .is_err()
+        {
             tracing::warn!(claim = %ObjectKey::of(claim), "a write has not reached the cache");
         }
         Ok(())
     }
 
     fn api(&self, claim: &DynamicObject) -> Api<DynamicObject> {
-        let kind = ApiResource::from_gvk(&GroupVersionKind::gvk("resource.k8s.io", "v1", "ResourceClaim"));
+        let kind =
+            ApiResource::from_gvk(&GroupVersionKind::gvk("resource.k8s.io", "v1", "ResourceClaim"));
         Api::namespaced_with(self.client.clone(), &claim.namespace().unwrap_or_default(), &kind)
     }
 }

@@ -30,18 +30,30 @@ struct DomainCounts {
 
 impl Tally for DomainCounts {
     fn of(pod: &PodInfo, cluster: &Cluster) -> Self {
-        let mut counts = Self { own: pod.matches_required_affinity(pod, cluster), ..Self::default() };
-        for_each_relevant(cluster, is_demanding(pod), |other, node| counts.add(pod, cluster, other, node, 1));
+        let mut counts =
+            Self { own: pod.matches_required_affinity(pod, cluster), ..Self::default() };
+        for_each_relevant(cluster, is_demanding(pod), |other, node| {
+            counts.add(pod, cluster, other, node, 1)
+        });
         counts
     }
 
-    fn add(&mut self, pod: &PodInfo, cluster: &Cluster, other: &PodInfo, node: &NodeInfo, amount: i64) {
+    fn add(
+        &mut self,
+        pod: &PodInfo,
+        cluster: &Cluster,
+        other: &PodInfo,
+        node: &NodeInfo,
+        amount: i64,
+    ) {
         if pod.matches_required_affinity(other, cluster) {
             for term in pod.required_affinity() {
                 self.near.add(node, &term.topology_key, amount);
             }
         }
-        for (counts, repelling, repelled) in [(&mut self.away, pod, other), (&mut self.unwelcoming, other, pod)] {
+        for (counts, repelling, repelled) in
+            [(&mut self.away, pod, other), (&mut self.unwelcoming, other, pod)]
+        {
             for term in repelling.required_anti_affinity() {
                 if term.matches(repelled, cluster) {
                     counts.add(node, &term.topology_key, amount);
@@ -56,7 +68,11 @@ fn is_demanding(pod: &PodInfo) -> bool {
 }
 
 /// Visits the placed pods that can matter: for a pod without terms, only those that have some.
-pub(super) fn for_each_relevant(cluster: &Cluster, has_terms: bool, mut visit: impl FnMut(&PodInfo, &NodeInfo)) {
+pub(super) fn for_each_relevant(
+    cluster: &Cluster,
+    has_terms: bool,
+    mut visit: impl FnMut(&PodInfo, &NodeInfo),
+) {
     if has_terms {
         for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
             node.pods().iter().for_each(|other| visit(other, node));
@@ -146,7 +162,7 @@ impl Filter for InterPodAffinity {
         let mut change = DomainCounts::default();
         if let Some(id) = cluster.find(&changed.name) {
             for (node, amount) in [(cluster.node(id), -1), (changed, 1)] {
-node.pods().iter().for_each(|other| change.add(pod, cluster, other, node, amount));
+                node.pods().iter().for_each(|other| change.add(pod, cluster, other, node, amount));
             }
         }
         peers.check(pod, changed, &change)

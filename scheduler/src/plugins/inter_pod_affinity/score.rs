@@ -23,9 +23,17 @@ impl Tally for Preference {
         sums
     }
 
-    fn add(&mut self, pod: &PodInfo, cluster: &Cluster, other: &PodInfo, node: &NodeInfo, amount: i64) {
+    fn add(
+        &mut self,
+        pod: &PodInfo,
+        cluster: &Cluster,
+        other: &PodInfo,
+        node: &NodeInfo,
+        amount: i64,
+    ) {
         let own = pod.preferred_peers().iter().map(|(weight, term)| (*weight, term, other));
-        let required = other.required_affinity().iter().map(|term| (HARD_AFFINITY_WEIGHT, term, pod));
+        let required =
+            other.required_affinity().iter().map(|term| (HARD_AFFINITY_WEIGHT, term, pod));
         let preferred = other.preferred_peers().iter().map(|(weight, term)| (*weight, term, pod));
         for (weight, term, subject) in own.chain(required).chain(preferred) {
             if term.matches(subject, cluster) {

@@ -29,9 +29,13 @@ impl SpreadDefaults {
         let mut rules = Vec::new();
         for constraint in constraints {
             let rule = SpreadRule::of(constraint, &Labels::default())?;
-            let selects = ["labelSelector", "matchLabelKeys"].iter().any(|key| constraint.get(key).is_some());
+            let selects =
+                ["labelSelector", "matchLabelKeys"].iter().any(|key| constraint.get(key).is_some());
             if rule.strict || rule.max_skew < 1 || rule.topology_key.is_empty() || selects {
-                return Err("each needs a topologyKey, a positive maxSkew, ScheduleAnyway, and no selector".to_owned());
+                return Err(
+                    "each needs a topologyKey, a positive maxSkew, ScheduleAnyway, and no selector"
+                        .to_owned(),
+                );
             }
             rules.push(rule);
         }
@@ -46,7 +50,13 @@ impl Plugin for SpreadDefaults {
 }
 
 impl PreScore for SpreadDefaults {
-    fn pre_score(&self, state: &mut CycleState, pod: &PodInfo, cluster: &Cluster, feasible: &[NodeId]) -> Relevance {
+    fn pre_score(
+        &self,
+        state: &mut CycleState,
+        pod: &PodInfo,
+        cluster: &Cluster,
+        feasible: &[NodeId],
+    ) -> Relevance {
         if !pod.spread().is_empty() {
             return prepare(state, pod, cluster, feasible, MissingLabels::Penalized);
         }
@@ -74,7 +84,9 @@ fn siblings(pod: &PodInfo, owners: &Owners) -> Option<LabelSelector> {
     selectors.extend(pod.controller.as_deref().and_then(|owner| {
         type Parse = fn(Option<&Value>) -> Result<LabelSelector, api::selector::LabelSelectorError>;
         let (cache, parse): (_, Parse) = match (&*owner.api_version, &*owner.kind) {
-            ("v1", "ReplicationController") => (&owners.replication_controllers, LabelSelector::from_map),
+            ("v1", "ReplicationController") => {
+                (&owners.replication_controllers, LabelSelector::from_map)
+            }
             ("apps/v1", "ReplicaSet") => (&owners.replica_sets, LabelSelector::from_object),
             ("apps/v1", "StatefulSet") => (&owners.stateful_sets, LabelSelector::from_object),
             _ => return None,

@@ -40,7 +40,10 @@ impl StrictCounts {
 
 impl Tally for StrictCounts {
     fn of(pod: &PodInfo, cluster: &Cluster) -> Self {
-        let empty = |rule: &SpreadRule| DomainCounts { counts: HashMap::new(), self_match: i64::from(rule.counts(pod, pod)) };
+        let empty = |rule: &SpreadRule| DomainCounts {
+            counts: HashMap::new(),
+            self_match: i64::from(rule.counts(pod, pod)),
+        };
         let mut all = Self(strict(pod).map(empty).collect());
         for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
             all.count(pod, node, |rule| rule.count_on(pod, node));
@@ -49,7 +52,9 @@ impl Tally for StrictCounts {
     }
 
     fn add(&mut self, pod: &PodInfo, _: &Cluster, other: &PodInfo, node: &NodeInfo, amount: i64) {
-        self.count(pod, node, |rule| amount * i64::from(!other.deleting && rule.counts(pod, other)));
+        self.count(pod, node, |rule| {
+            amount * i64::from(!other.deleting && rule.counts(pod, other))
+        });
     }
 }
 
@@ -87,21 +92,20 @@ impl DomainCounts {
             return 0;
         }
         let changed = |value: &str| if change.value == value { change.amount } else { 0 };
-self.counts.iter().map(|(value, count)| count + changed(value)).min().unwrap_or(0)
+        self.counts.iter().map(|(value, count)| count + changed(value)).min().unwrap_or(0)
     }
 
     fn check(
         &self,
         rule: &SpreadRule,
         node: &NodeInfo,
- minimum: i64,
+        minimum: i64,
         change: CountChange<'_>,
     ) -> Result<(), Rejection> {
         let Some(value) = node.label(&rule.topology_key) else {
             return Err(Rejection::final_(UNLABELLED));
         };
-        let minimum =
-            if change.amount == 0 { minimum } else { self.find_minimum(rule, change) };
+        let minimum = if change.amount == 0 { minimum } else { self.find_minimum(rule, change) };
         if self.count(value, change) + self.self_match - minimum > rule.max_skew {
             return Err(Rejection::resolvable(SKEW_EXCEEDED));
         }
@@ -135,7 +139,9 @@ impl PreFilter for PodTopologySpread {
             return Ok((Relevance::Skip, Nodes::All));
         }
         let counted = cluster.tally::<StrictCounts>(pod);
-        let minimum = |(rule, domains): (_, &DomainCounts)| domains.find_minimum(rule, CountChange::default());
+        let minimum = |(rule, domains): (_, &DomainCounts)| {
+            domains.find_minimum(rule, CountChange::default())
+        };
         let minima = strict(pod).zip(&counted.0).map(minimum).collect();
         state.insert(StrictConstraints(counted, minima));
         Ok((Relevance::Relevant, Nodes::All))
@@ -146,7 +152,9 @@ impl Filter for PodTopologySpread {
     fn filter(&self, state: &CycleState, pod: &PodInfo, node: &NodeInfo) -> Result<(), Rejection> {
         let Some(StrictConstraints(spread, minima)) = state.get() else { return Ok(()) };
         let mut rules = strict(pod).zip(&spread.0).zip(minima);
-        rules.try_for_each(|((rule, domains), minimum)| domains.check(rule, node, *minimum, CountChange::default()))
+        rules.try_for_each(|((rule, domains), minimum)| {
+            domains.check(rule, node, *minimum, CountChange::default())
+        })
     }
 
     fn filter_changed(

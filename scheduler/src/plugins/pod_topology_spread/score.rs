@@ -66,14 +66,22 @@ impl Tally for SoftCounts {
 }
 
 /// PreScore for the constraints that the pod has.
-pub(super) fn prepare(state: &mut CycleState, pod: &PodInfo, cluster: &Cluster, feasible: &[NodeId], missing_labels: MissingLabels) -> Relevance {
+pub(super) fn prepare(
+    state: &mut CycleState,
+    pod: &PodInfo,
+    cluster: &Cluster,
+    feasible: &[NodeId],
+    missing_labels: MissingLabels,
+) -> Relevance {
     if soft_rules(pod).next().is_none() {
         return Relevance::Skip;
     }
     let feasible: Vec<&NodeInfo> = feasible
         .iter()
         .map(|id| cluster.node(*id))
-        .filter(|node| missing_labels == MissingLabels::Tolerated || has_topology_keys(node, soft_rules(pod)))
+        .filter(|node| {
+            missing_labels == MissingLabels::Tolerated || has_topology_keys(node, soft_rules(pod))
+        })
         .collect();
     let weighted = soft_rules(pod).map(|rule| {
         let domains = match &*rule.topology_key {
@@ -82,7 +90,11 @@ pub(super) fn prepare(state: &mut CycleState, pod: &PodInfo, cluster: &Cluster, 
         };
         (rule.clone(), ((domains + 2) as f64).ln())
     });
-    state.insert(SoftConstraints { counts: cluster.tally(pod), weighted: weighted.collect(), missing_labels });
+    state.insert(SoftConstraints {
+        counts: cluster.tally(pod),
+        weighted: weighted.collect(),
+        missing_labels,
+    });
     Relevance::Relevant
 }
 
@@ -90,7 +102,9 @@ impl Score for PodTopologySpread {
     /// Number of matching pods in the node's domains, weighted; fewer is better. A larger `maxSkew`
     /// adds more to all nodes, so that differences matter less.
     fn score(&self, state: &CycleState, _: &PodInfo, node: &NodeInfo) -> i64 {
-        let Some(SoftConstraints { counts, weighted, missing_labels }) = state.get() else { return 0 };
+        let Some(SoftConstraints { counts, weighted, missing_labels }) = state.get() else {
+            return 0;
+        };
         let mut total = 0.0_f64;
         for (rule, weight) in weighted {
             let key = &rule.topology_key;

@@ -19,7 +19,8 @@ impl Room {
         let segments = csi.capacities.list().into_iter().filter_map(|segment| {
             let segment = &segment.data;
             let largest = segment["maximumVolumeSize"].as_str().or(segment["capacity"].as_str())?;
-            let fits = segment["storageClassName"] == claim.class() && Quantity::parse(largest).ok()? >= wanted;
+            let fits = segment["storageClassName"] == claim.class()
+                && Quantity::parse(largest).ok()? >= wanted;
             fits.then(|| LabelSelector::from_object(segment.get("nodeTopology")).ok())?
         });
         Some(Self(segments.collect()))

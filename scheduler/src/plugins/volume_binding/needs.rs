@@ -76,7 +76,7 @@ impl Storage {
                     Rejection::final_("pod has unbound immediate PersistentVolumeClaims")
                 })?;
                 let room = self.csi.get().and_then(|csi| Room::of(csi, &claim, &class));
-needs.delayed.push((claim, class, room));
+                needs.delayed.push((claim, class, room));
             }
         }
         if !needs.delayed.is_empty() {

@@ -1,0 +1,119 @@
+"""The parts of a cluster. `bin/NAME` is a link to the stock program or to Coracle, and both get the same
+command line, after kubeadm's; only the kubelets differ, in their runtime."""
+
+import hashlib
+import io
+import json
+import platform
+import shutil
+import tarfile
+from pathlib import Path
+
+from rig import ADDRESS, run
+
+IMAGE = "localhost/swap:1"
+PODS, SERVICES = "10.244.0.0/16", "10.96.0.0/12"
+CONTAINERD = "/run/containerd/containerd.sock"
+CNI_PLUGINS = next((path for path in ["/opt/cni/bin", "/usr/lib/cni"] if Path(path, "bridge").exists()), None)
+STORE_CLIENT = ["--endpoints=https://127.0.0.1:2379", "--cacert=pki/etcd/ca.crt",
+                "--cert=pki/etcd/healthcheck-client.crt", "--key=pki/etcd/healthcheck-client.key"]
+
+
+def delegating(name):
+    return (f"--bind-address=127.0.0.1 --leader-elect=true --kubeconfig={name}.conf "
+            f"--authentication-kubeconfig={name}.conf --authorization-kubeconfig={name}.conf")
+
+
+FLAGS = {
+    "etcd": """--data-dir=etcd --listen-client-urls=https://127.0.0.1:2379 --advertise-client-urls=https://127.0.0.1:2379
+        --cert-file=pki/etcd/server.crt --key-file=pki/etcd/server.key --trusted-ca-file=pki/etcd/ca.crt
+        --client-cert-auth=true""",
+    "kube-apiserver": f"""--advertise-address={ADDRESS} --allow-privileged=true --authorization-mode=Node,RBAC
+        --client-ca-file=pki/ca.crt --enable-admission-plugins=NodeRestriction --enable-bootstrap-token-auth=true
+        --etcd-cafile=pki/etcd/ca.crt --etcd-certfile=pki/apiserver-etcd-client.crt
+        --etcd-keyfile=pki/apiserver-etcd-client.key --etcd-servers=https://127.0.0.1:2379
+        --kubelet-client-certificate=pki/apiserver-kubelet-client.crt --kubelet-client-key=pki/apiserver-kubelet-client.key
+        --kubelet-preferred-address-types=InternalIP,ExternalIP,Hostname
+        --proxy-client-cert-file=pki/front-proxy-client.crt --proxy-client-key-file=pki/front-proxy-client.key
+        --requestheader-allowed-names=front-proxy-client --requestheader-client-ca-file=pki/front-proxy-ca.crt
+        --requestheader-extra-headers-prefix=X-Remote-Extra- --requestheader-group-headers=X-Remote-Group
+        --requestheader-username-headers=X-Remote-User --secure-port=6443 --service-cluster-ip-range={SERVICES}
+        --service-account-issuer=https://kubernetes.default.svc.cluster.local --service-account-key-file=pki/sa.pub
+        --service-account-signing-key-file=pki/sa.key
+        --tls-cert-file=pki/apiserver.crt --tls-private-key-file=pki/apiserver.key""",
+    "kube-controller-manager": f"""{delegating("controller-manager")} --allocate-node-cidrs=true --cluster-cidr={PODS}
+        --client-ca-file=pki/ca.crt --cluster-name=kubernetes --controllers=*,bootstrapsigner,tokencleaner
+        --cluster-signing-cert-file=pki/ca.crt --cluster-signing-key-file=pki/ca.key --root-ca-file=pki/ca.crt
+        --requestheader-client-ca-file=pki/front-proxy-ca.crt --service-account-private-key-file=pki/sa.key
+        --service-cluster-ip-range={SERVICES} --use-service-account-credentials=true""",
+    "kube-scheduler": delegating("scheduler"),
+    "kube-proxy": f"""--kubeconfig=kube-proxy.conf --hostname-override=node --cluster-cidr={PODS} --proxy-mode=iptables
+        --conntrack-max-per-core=0""",
+    "coredns": "-conf Corefile",
+}
+
+KUBELET = f"""--kubeconfig=kubelet.conf --hostname-override=node --node-ip={ADDRESS} --client-ca-file=pki/ca.crt
+    --root-dir=/var/lib/kubelet --cluster-dns={ADDRESS} --cluster-domain=cluster.local --resolv-conf=/var/lib/resolv.conf"""
+
+# These keep it away from the machine's cgroups and kernel settings.
+STOCK_KUBELET = f"""--container-runtime-endpoint=unix://{CONTAINERD} --fail-swap-on=false --cgroups-per-qos=false
+    --enforce-node-allocatable= --feature-gates=KubeletInUserNamespace=true --volume-plugin-dir=/var/lib/volume-plugins
+    --anonymous-auth=false --authorization-mode=Webhook"""
+
+CONTAINERD_CONFIG = f"""version = 2
+disabled_plugins = ["io.containerd.internal.v1.opt"]
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "{IMAGE}"
+restrict_oom_score_adj = true
+disable_apparmor = true
+[plugins."io.containerd.grpc.v1.cri".cni]
+bin_dir = "{CNI_PLUGINS}"
+conf_dir = "/var/lib/net.d"
+"""
+
+
+def write_files(binary):
+    run(binary, "certs", "init", "-cert-dir=pki", "-kubeconfig-dir=.", "-node-name=node", f"-apiserver-advertise-address={ADDRESS}")
+    for name in ["kube-proxy", "coredns"]:
+        user = [f"-client-name=system:{name}", f"-server=https://{ADDRESS}:6443"]
+        Path(f"{name}.conf").touch(0o600)
+        Path(f"{name}.conf").write_text(run(binary, "certs", "kubeconfig", "user", "-cert-dir=pki", *user))
+    Path("Corefile").write_text(".:53 {\n  kubernetes cluster.local {\n    kubeconfig coredns.conf\n  }\n}\n")
+    Path("resolv.conf").touch()
+    Path("image.tar").write_bytes(image())
+
+
+def archive(files):
+    with tarfile.open(fileobj=(out := io.BytesIO()), mode="w") as tar:
+        for name, content in files.items():
+            content = content if isinstance(content, bytes) else json.dumps(content).encode()
+            entry = tarfile.TarInfo(name)
+            entry.size, entry.mode = len(content), 0o755
+            tar.addfile(entry, io.BytesIO(content))
+    return out.getvalue()
+
+
+def image():
+    """A static busybox, as `docker save` writes it. It is containerd's sandbox too."""
+    layer = archive({"busybox": Path(shutil.which("busybox")).read_bytes(), "index.html": b"ahoy"})
+    config = {"os": "linux", "architecture": "arm64" if platform.machine() == "aarch64" else "amd64",
+              "config": {"Cmd": ["/busybox", "sleep", "3600"]},
+              "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]}}
+    manifest = [{"Config": "config.json", "RepoTags": [IMAGE], "Layers": ["layer.tar"]}]
+    return archive({"manifest.json": manifest, "config.json": config, "layer.tar": layer})
+
+
+def prepare_runtime(host, binary, stock):
+    """Imports the image, and returns the kubelet's flags."""
+    if "kubelet" not in stock:
+        run(binary, "image", "import", "--data-dir=kubelet", "image.tar")
+        return f"{KUBELET} --runtime=containers --no-proxy"
+    addresses = {"type": "host-local", "subnet": "10.244.0.0/24", "routes": [{"dst": "0.0.0.0/0"}]}
+    bridge = {"cniVersion": "0.4.0", "name": "pods", "type": "bridge", "isGateway": True, "hairpinMode": True, "ipam": addresses}
+    Path("net.d").mkdir()
+    Path("net.d/pods.conf").write_text(json.dumps(bridge))
+    Path("containerd.toml").write_text(CONTAINERD_CONFIG)
+    host.start("containerd", "--config=containerd.toml")
+    host.until("containerd", Path(CONTAINERD).exists)
+    run("ctr", f"--address={CONTAINERD}", "--namespace=k8s.io", "images", "import", "image.tar")
+    return f"{KUBELET} {STOCK_KUBELET}"
