@@ -1,5 +1,5 @@
 """The parts of a cluster. `bin/NAME` is a link to the stock program or to Coracle, and both get the same
-command line, after kubeadm's; only the kubelets differ, in their runtime."""
+command line, after kubeadm's; the kubelets differ in their runtime."""
 
 import hashlib
 import io
@@ -108,6 +108,10 @@ def prepare_runtime(host, binary, stock):
     if "kubelet" not in stock:
         run(binary, "image", "import", "--data-dir=kubelet", "image.tar")
         return f"{KUBELET} --runtime=containers --no-proxy"
+    # The kubelet insists on writing these, which are the whole machine's: it gets plain files instead.
+    for setting in ["kernel/panic", "kernel/panic_on_oops", "vm/overcommit_memory"]:
+        Path(copy := Path(setting).name).write_text("0")
+        run("mount", "--bind", copy, f"/proc/sys/{setting}")
     addresses = {"type": "host-local", "subnet": "10.244.0.0/24", "routes": [{"dst": "0.0.0.0/0"}]}
     bridge = {"cniVersion": "0.4.0", "name": "pods", "type": "bridge", "isGateway": True, "hairpinMode": True, "ipam": addresses}
     Path("net.d").mkdir()
