@@ -10,6 +10,7 @@ use prometheus_client::registry::Registry;
 
 type Name = [(&'static str, &'static str); 1];
 
+#[derive(Clone)]
 pub struct Metrics {
     depth: Family<Name, Gauge>,
     retries: Family<Name, Counter>,

@@ -180,7 +180,7 @@ fn find_feasible(
             break;
         }
         found.evaluated += 1;
-        match run_filters(cluster.node(*id), pod, state, filters) {
+        match run_filters(cluster, cluster.node(*id), pod, state, filters) {
             Ok(()) => found.feasible.push(*id),
             Err((events, rejection)) => {
                 diagnosis.waits_for = diagnosis.waits_for | events;
@@ -196,11 +196,18 @@ fn find_feasible(
 
 /// Runs the filters in order; the first rejection decides.
 fn run_filters(
+    cluster: &Cluster,
     node: &NodeInfo,
     pod: &PodInfo,
     state: &CycleState,
     filters: &Filters<'_>,
 ) -> Result<(), (Events, Rejection)> {
+    if let Some(crowded) = cluster.nominations.crowd(node, pod) {
+        for plugin in &filters.plugins {
+            let verdict = plugin.filter_changed(state, pod, cluster, &crowded);
+            verdict.map_err(|rejection| (plugin.events(), rejection))?;
+        }
+    }
     filters.plugins.iter().try_for_each(|plugin| {
         plugin.filter(state, pod, node).map_err(|rejection| (plugin.events(), rejection))
     })
@@ -287,8 +294,10 @@ fn fail(
     mut diagnosis: Diagnosis,
 ) -> Box<Refusal> {
     let fits = |node: &NodeInfo| {
-        let mut plugins = profile.filter.iter();
-        plugins.try_for_each(|plugin| plugin.filter_changed(state, pod, cluster, node))
+        cluster.nominations.crowd(node, pod).iter().chain([node]).try_for_each(|node| {
+            let mut plugins = profile.filter.iter();
+            plugins.try_for_each(|plugin| plugin.filter_changed(state, pod, cluster, node))
+        })
     };
     let mut remedy = PostFilterResult::default();
     let mut messages = Vec::new();
@@ -297,7 +306,7 @@ fn fail(
         if !result.message.is_empty() {
             messages.push(result.message.clone());
         }
-        if result.preempt.is_some() {
+        if result.preempt.is_some() || result.awaits.is_some() {
             remedy = result;
             break;
         }

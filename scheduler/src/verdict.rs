@@ -35,6 +35,13 @@ pub fn verdicts(profile: &Profile, cluster: &Cluster, pod: &PodInfo) -> Vec<Verd
     }
     let judged = cluster.nodes().iter().map(|id| {
         let (node, mut rejections) = (cluster.node(*id), everywhere.clone());
+        if let Some(crowded) = cluster.nominations.crowd(node, pod) {
+            rejections.extend(profile.filter.iter().filter_map(|plugin| {
+                let (name, text) =
+                    reason(plugin.name(), plugin.filter_changed(&state, pod, cluster, &crowded))?;
+                Some((name, format!("{text} (with the pods nominated for it)")))
+            }));
+        }
         rejections.extend(
             profile
                 .filter

@@ -10,6 +10,7 @@ use super::budget::Budget;
 use super::images::Images;
 use super::labels::Labels;
 use super::node::{NodeId, NodeInfo};
+use super::nominations::Nominations;
 use super::on_demand::{OnDemand, Owners};
 use super::pod::PodInfo;
 use super::tally::{Tallies, Tally};
@@ -44,6 +45,7 @@ pub struct Cluster {
     namespaces: HashMap<Box<str>, Labels>,
     images: Images,
     tallies: Tallies,
+    pub nominations: Nominations,
     pub budgets: Cache<Budget>,
     pub owners: Arc<OnDemand<Owners>>,
 }

@@ -88,6 +88,8 @@ pub struct PostFilterResult {
     pub message: String,
     /// Pods to evict (by uid), after which the pod fits on this node.
     pub preempt: Option<(NodeId, Vec<std::sync::Arc<str>>)>,
+    /// The node on which the pod will fit once pods that are terminating are gone.
+    pub awaits: Option<NodeId>,
 }
 
 /// Runs when no node passed the filters. The first plug-in that finds pods to evict ends the round.

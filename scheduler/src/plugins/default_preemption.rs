@@ -35,16 +35,18 @@ impl PostFilter for DefaultPreemption {
     ) -> PostFilterResult {
         if pod.never_preempts {
             let message = "preemption: not eligible due to preemptionPolicy=Never.".to_owned();
-            return PostFilterResult { message, preempt: None };
+            return PostFilterResult { message, preempt: None, awaits: None };
         }
-        let waits = diagnosis.nodes.iter().any(|(id, rejection)| {
+        let clearing = diagnosis.nodes.iter().filter(|(id, rejection)| {
             rejection.resolvable && is_evicting(pod, cluster.node(*id), fits)
         });
-        if waits {
+        let nominated = cluster.nominations.node_of(&pod.uid).and_then(|name| cluster.find(name));
+        let awaits = clearing.map(|(id, _)| *id).min_by_key(|id| Some(*id) != nominated);
+        if awaits.is_some() {
             let message =
                 "preemption: not eligible due to a terminating pod on the nominated node."
                     .to_owned();
-            return PostFilterResult { message, preempt: None };
+            return PostFilterResult { message, preempt: None, awaits };
         }
         let mut hopeless = Unresolvable::default();
         let mut best: Option<(Cost, NodeId, Vec<Arc<PodInfo>>)> = None;
@@ -65,11 +67,15 @@ impl PostFilter for DefaultPreemption {
         match best {
             Some((_, node, victims)) => {
                 let victims = victims.iter().map(|victim| victim.uid.clone()).collect();
-                PostFilterResult { message: String::new(), preempt: Some((node, victims)) }
+                PostFilterResult {
+                    message: String::new(),
+                    preempt: Some((node, victims)),
+                    awaits: None,
+                }
             }
             None => {
                 let message = hopeless.message(cluster.nodes().len());
-                PostFilterResult { message, preempt: None }
+                PostFilterResult { message, preempt: None, awaits: None }
             }
         }
     }

@@ -128,6 +128,17 @@ impl SchedulingQueue {
         }
     }
 
+    /// Retries an unschedulable pod at once, whatever it waits for.
+    pub fn wake(&mut self, uid: &Uid, profile: &Profile) {
+        if self
+            .entries
+            .get(uid)
+            .is_some_and(|entry| matches!(entry.place, Place::Unschedulable { .. }))
+        {
+            self.activate(uid, profile);
+        }
+    }
+
     /// Asks the PreEnqueue plug-ins again about the pods that they keep out, oldest first.
     pub fn ungate(&mut self, profile: &Profile) {
         let gated = self.entries.iter().filter(|(_, entry)| entry.place == Place::Gated);

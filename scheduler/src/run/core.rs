@@ -125,6 +125,12 @@ impl Core {
             Err(refusal) => {
                 self.queue.unschedulable(&popped, refusal.error.waits_for(), profile, now);
                 let (node, evict) = self.victims(&refusal);
+                if node.as_ref() != self.cluster.nominations.node_of(&pod.uid) {
+                    self.end_nomination(profile, &pod.uid);
+                }
+                if let Some(node) = &node {
+                    self.cluster.nominations.insert(pod.clone(), node.clone());
+                }
                 Step::Refused { pod, refusal, evict, node }
             }
         }
@@ -140,6 +146,7 @@ impl Core {
         now: Instant,
     ) -> Result<Step, Box<Refusal>> {
         self.cluster.assume(pod.clone(), node);
+        self.end_nomination(profile, &pod.uid);
         let info = self.cluster.node(node);
         let name = info.name.clone();
         match reserve_and_permit(profile.of(pod), pod, info, now) {
@@ -165,6 +172,22 @@ impl Core {
         }
         if let Some(id) = self.cluster.find(node) {
             self.resources_freed(profile, id);
+        }
+    }
+
+    /// Gives the room that was kept for a preemptor to the pods that had to yield to it.
+    pub fn end_nomination(&mut self, profile: &Profile, uid: &str) {
+        let Some((pod, node)) = self.cluster.nominations.remove(uid) else { return };
+        self.pods_changed(profile, &pod);
+        if let Some(id) = self.cluster.find(&node) {
+            self.on_node_event(Events::RESOURCES_FREED, profile, id);
+        }
+    }
+
+    /// Retries the node's preemptors even if they do not fit: they may have to preempt again.
+    pub fn wake_nominated(&mut self, profile: &Profile, node: &str) {
+        for pod in self.cluster.nominations.on(node) {
+            self.queue.wake(&pod.uid, profile);
         }
     }
 
@@ -198,7 +221,12 @@ impl Core {
     }
 
     fn victims(&self, refusal: &Refusal) -> (Option<Arc<str>>, Vec<Arc<PodInfo>>) {
-        let Some((node, uids)) = &refusal.remedy.preempt else { return (None, Vec::new()) };
+        let Some((node, uids)) = &refusal.remedy.preempt else {
+            return (
+                refusal.remedy.awaits.map(|id| self.cluster.node(id).name.clone()),
+                Vec::new(),
+            );
+        };
         let info = self.cluster.node(*node);
         let victims = info.pods().iter().filter(|pod| uids.contains(&pod.uid)).cloned().collect();
         (Some(info.name.clone()), victims)

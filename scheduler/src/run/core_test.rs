@@ -388,3 +388,51 @@ fn a_waiting_pod_keeps_its_resources_until_it_is_denied() {
     assert!(world.profile.waiting.allow("hold", "Picky"));
     assert!(world.profile.waiting.held_by("Picky").is_empty());
 }
+
+/// `high` has preempted `a` and `b`, of which `a` is gone.
+fn halfway_through_a_preemption() -> World {
+    let mut world = World::with_node("2");
+    world.add(on_node(pod("a", "1")));
+    world.add(on_node(pod("b", "1")));
+    let mut high = pod("high", "2");
+    high["spec"]["priority"] = 10.into();
+    world.add(high);
+    assert_eq!(world.step(), "refuse high");
+    let mut leaving = on_node(pod("b", "1"));
+    leaving["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
+    world.add(leaving);
+    world.pod(Delta::Deleted(light(on_node(pod("a", "1")))));
+    assert_eq!(world.step(), "refuse high");
+    world
+}
+
+#[test]
+fn a_preemptor_keeps_its_room_while_it_exists() {
+    for (deleted, expected) in [("b", "bind high"), ("high", "bind replacement")] {
+        let mut world = halfway_through_a_preemption();
+        world.add(pod("replacement", "1"));
+        assert_eq!([world.step(), world.step()], ["refuse replacement", "idle"]);
+        world.pod(Delta::Deleted(light(pod(deleted, "1"))));
+        assert_eq!(world.step(), expected);
+    }
+}
+
+#[test]
+fn a_preemptor_whose_room_is_taken_preempts_again() {
+    let mut world = halfway_through_a_preemption();
+    world.add(on_node(pod("intruder", "1")));
+    world.pod(Delta::Deleted(light(on_node(pod("b", "1")))));
+    let Step::Refused { evict, .. } = world.core.step(&world.profile, world.now) else {
+        panic!("the preemptor was not woken");
+    };
+    assert_eq!(&*evict[0].uid, "intruder");
+}
+
+#[test]
+fn a_nomination_does_not_hold_against_a_higher_priority() {
+    let mut world = halfway_through_a_preemption();
+    let mut higher = pod("higher", "1");
+    higher["spec"]["priority"] = 11.into();
+    world.add(higher);
+    assert_eq!(world.step(), "bind higher");
+}

@@ -46,6 +46,8 @@ pub async fn explain(
             && other.metadata.uid != pod.metadata.uid
         {
             cluster.set_pod(Arc::new(PodInfo::of_assigned(&other)), node);
+        } else if let Some(node) = other.status.nominated_node_name.as_deref() {
+            cluster.nominations.insert(Arc::new(PodInfo::of(&other)), node.into());
         }
     }
     pod.spec.node_name = None;

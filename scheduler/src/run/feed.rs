@@ -30,7 +30,9 @@ impl Core {
                 }
             }
             Delta::Deleted(node) => {
-                self.cluster.remove_node(node.metadata.name.as_deref().unwrap_or_default());
+                let name = node.metadata.name.as_deref().unwrap_or_default();
+                self.cluster.remove_node(name);
+                self.wake_nominated(profile, name);
                 self.retry_all(Events::TOPOLOGY, profile);
             }
         }
@@ -59,6 +61,7 @@ impl Core {
 
     fn pod_gone(&mut self, uid: &str, profile: &Profile) {
         self.queue.remove(uid);
+        self.end_nomination(profile, uid);
         profile.waiting.forget(uid);
         if let Some(placed) = self.cluster.placed(uid).filter(|placed| placed.assumed) {
             let node = self.cluster.node(placed.node);
@@ -68,6 +71,8 @@ impl Core {
         }
         let Some(removed) = self.cluster.remove_pod(uid) else { return };
         if let Some(node) = removed.node {
+            let name = self.cluster.node(node).name.clone();
+            self.wake_nominated(profile, &name);
             self.resources_freed(profile, node);
         }
         self.pods_changed(profile, &removed.pod);
@@ -75,6 +80,7 @@ impl Core {
 
     fn pod_assigned(&mut self, pod: Arc<PodInfo>, node: &str, profile: &Profile) {
         self.queue.remove(&pod.uid);
+        self.end_nomination(profile, &pod.uid);
         let before = self.cluster.placed(&pod.uid).cloned();
         let mut known = None;
         if let Some(placed) = &before {
@@ -112,6 +118,7 @@ impl Core {
         // A pod that is being deleted only waits for its finalizers.
         if !ours || pod.metadata.deletion_timestamp.is_some() {
             self.queue.remove(uid);
+            self.end_nomination(profile, uid);
         } else if self.cluster.placed(uid).is_none() {
             self.queue.set(Arc::new(PodInfo::of(pod)), profile, now);
         }

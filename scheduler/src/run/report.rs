@@ -96,7 +96,10 @@ impl Report {
         message: &str,
         nominated: Option<&str>,
     ) {
-        let Some(current) = self.pods.get(&pod.key) else { return };
+        let Some(current) = self.pods.get(&pod.key).filter(|pod| pod.spec.node_name.is_none())
+        else {
+            return;
+        };
         let old = current.condition("PodScheduled");
         let same = old.is_some_and(|old| {
             old.status == "False"
@@ -112,10 +115,7 @@ impl Report {
         if let Some(generation) = current.metadata.generation {
             condition["observedGeneration"] = generation.into();
         }
-        let mut status = json!({"conditions": [condition]});
-        if let Some(node) = nominated {
-            status["nominatedNodeName"] = node.into();
-        }
+        let status = json!({"conditions": [condition], "nominatedNodeName": nominated});
         // With the uid, so that a new pod of the same name does not get this condition.
         let patch = Patch::Strategic(json!({"metadata": {"uid": &*pod.uid}, "status": status}));
         let result =

@@ -283,7 +283,9 @@ async fn ask_extenders(
 fn perform(shared: &Arc<Shared>, step: Step, started: Instant, writes: &mut JoinSet<()>) {
     if let Some(metrics) = &shared.metrics {
         metrics.algorithm.observe(started.elapsed().as_secs_f64());
-        if let Step::Refused { evict, node: Some(_), .. } = &step {
+        if let Step::Refused { evict, .. } = &step
+            && !evict.is_empty()
+        {
             metrics.victims.observe(evict.len() as f64);
         }
     }
