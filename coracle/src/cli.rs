@@ -87,6 +87,8 @@ pub enum Command {
     ///
     /// Also under the name `flanneld`. `up` and `kubelet` have it built in.
     Network(Box<crate::flanneld::Options>),
+    #[command(flatten)]
+    Kubeadm(crate::kubeadm::Command),
     /// Create, list and delete bootstrap tokens, with which nodes join
     Token(token::Arguments),
     /// Import, list and remove the container images of the node

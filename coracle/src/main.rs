@@ -19,6 +19,7 @@ mod go_flags;
 mod image;
 mod insecure_port;
 mod kube_proxy;
+mod kubeadm;
 mod kubelet;
 mod logging;
 mod operate;

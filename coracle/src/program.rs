@@ -26,6 +26,9 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if name == "ezctl" {
         return crate::operate::run_ezctl(arguments);
     }
+    if name == "kubeadm" && let Some(code) = crate::kubeadm::run_by_name(&arguments) {
+ return code;
+ }
     if name == "etcd" {
         return store::run(store::ProgramName::Etcd, arguments.into_iter().skip(1).collect());
     }
@@ -107,6 +110,7 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::Explain(arguments) => crate::explain::run(&arguments),
         Command::Proxy(options) => crate::kube_proxy::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
+        Command::Kubeadm(command) => crate::kubeadm::run(command),
         Command::Token(arguments) => token::run(&arguments),
         Command::Dns(options) => crate::coredns::run(&options),
         Command::Network(options) => crate::flanneld::run(&options),

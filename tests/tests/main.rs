@@ -10,6 +10,7 @@ mod custom_resources;
 mod dns;
 mod etcdctl;
 mod images;
+mod kubeadm;
 mod kubectl;
 mod lifecycle;
 mod links;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::exit::Usage;
 use crate::up::duration;
 
-use super::secret::Token;
+use super::secret::{DEFAULT_GROUP, Token, USAGES};
 
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
@@ -44,14 +44,23 @@ pub struct Create {
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = ttl)]
     pub ttl: Duration,
     /// Groups of the nodes that join with it; each begins with system:bootstrappers:
-    #[arg(long, value_name = "GROUP", value_delimiter = ',')]
+    #[arg(long, value_name = "GROUP", value_delimiter = ',', default_value = DEFAULT_GROUP)]
     pub groups: Vec<String>,
+    /// Uses of the token: signing cluster-info, and requests to the API
+    #[arg(long, value_delimiter = ',', value_parser = USAGES, default_values = USAGES)]
+    pub usages: Vec<String>,
     /// Description shown by `list`
     #[arg(long, value_name = "TEXT")]
     pub description: Option<String>,
     /// Print a kubeconfig for --bootstrap-kubeconfig instead of the token
     #[arg(long)]
     pub print_kubeconfig: bool,
+    /// Print a `join` command instead of the token
+    #[arg(long, conflicts_with = "print_kubeconfig")]
+    pub print_join_command: bool,
+    /// Make that the command for a server, with this key of uploaded certificates
+    #[arg(long, value_name = "KEY", requires = "print_join_command")]
+    pub certificate_key: Option<String>,
 }
 
 impl Arguments {

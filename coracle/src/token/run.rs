@@ -5,15 +5,13 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::https::Kubeconfig;
 use comfy_table::Table;
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
 use kube::api::{DeleteParams, ListParams, PostParams};
 
 use super::arguments::{Arguments, Command, Create};
-use super::secret::{self, Token};
-
-const GROUP_PREFIX: &str = "system:bootstrappers:";
+use super::secret::{self, GROUP_PREFIX, Token};
+use crate::kubeadm::join_command;
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if let Command::Generate = arguments.command {
@@ -42,20 +40,20 @@ async fn create_token(
         bail!("--groups: {other:?} does not begin with {GROUP_PREFIX}");
     }
     let token = create.token.clone().unwrap_or_else(Token::random);
-    let expiration = (!create.ttl.is_zero())
-        .then(|| Timestamp::now().checked_add(create.ttl))
-        .transpose()
-        .context("--ttl is too long")?
-        .map(|end| end.strftime("%Y-%m-%dT%H:%M:%SZ").to_string());
-    let object =
-        token.to_secret(expiration.as_deref(), &create.groups, create.description.as_deref());
+    let output = if create.print_kubeconfig {
+        render(kubeconfig, &token)?
+    } else if create.print_join_command {
+        let (admin, token, key) = (kubeconfig.clone(), token.reveal(), create.certificate_key.clone());
+        tokio::task::spawn_blocking(move || join_command(&admin, &token, key.as_deref())).await??
+    } else {
+        token.reveal()
+    };
+    let expiration = secret::expiration(create.ttl).context("--ttl is too long")?;
+    let mut object = token.to_secret(expiration.as_deref(), &create.groups, create.description.as_deref());
+    secret::set_usages(&mut object, &create.usages);
     let object: Secret = serde_json::from_value(object)?;
     secrets.create(&PostParams::default(), &object).await.context("cannot create the token")?;
-    if create.print_kubeconfig {
-        print!("{}", render(kubeconfig, &token)?);
-    } else {
-        println!("{}", token.reveal());
-    }
+    println!("{}", output.trim_end());
     Ok(())
 }
 

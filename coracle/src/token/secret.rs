@@ -9,6 +9,10 @@ use rand::seq::IndexedRandom;
 use serde_json::{Value, json};
 
 pub const TYPE: &str = "bootstrap.kubernetes.io/token";
+pub const GROUP_PREFIX: &str = "system:bootstrappers:";
+/// The group to which kubeadm's clusters give the permissions for joining.
+pub const DEFAULT_GROUP: &str = "system:bootstrappers:kubeadm:default-node-token";
+pub const USAGES: [&str; 2] = ["signing", "authentication"];
 const ID_LENGTH: usize = 6;
 const SECRET_LENGTH: usize = 16;
 const LETTERS: &[u8; 36] = b"abcdefghijklmnopqrstuvwxyz0123456789";
@@ -78,6 +82,19 @@ impl Token {
             "type": TYPE,
             "stringData": data,
         })
+    }
+}
+
+/// The end of a lifetime that begins now; none for zero.
+pub fn expiration(ttl: std::time::Duration) -> Result<Option<String>, jiff::Error> {
+    let end = (!ttl.is_zero()).then(|| jiff::Timestamp::now().checked_add(ttl)).transpose()?;
+    Ok(end.map(|end| end.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()))
+}
+
+pub fn set_usages(secret: &mut Value, usages: &[String]) {
+    for usage in USAGES {
+        let is_allowed = usages.iter().any(|given| given == usage);
+        secret["stringData"][format!("usage-bootstrap-{usage}")] = is_allowed.to_string().into();
     }
 }
 

@@ -62,7 +62,8 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let (bootstrap, kubeconfig) = (path.join(AGENT_KUBECONFIG), path.join("kubelet.kubeconfig"));
     let has_joined = kubeconfig.exists();
     options.hostname_override = Some(name(&path, options.hostname_override.take(), has_joined)?);
-    if !has_joined {
+    // `coracle join` has done the discovery, and written the bootstrap kubeconfig.
+    if !has_joined && (server.is_some() || !bootstrap.exists()) {
         let (Some(server), Some(token)) = (server, token.read()?) else {
             bail!(Usage("the first start needs --server, and --token or --token-file: the file agent-token of a server".to_owned()));
         };

@@ -25,3 +25,5 @@ pub use self::commands::run;
 pub use self::leading::{Work, lead};
 pub use self::life::Server;
 pub use self::options::{Arguments, Host};
+pub use self::protocol::SHARED_FILES;
+pub use self::token::pin_of;

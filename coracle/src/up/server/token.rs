@@ -156,7 +156,7 @@ pub fn is_same(one: &str, other: &str) -> bool {
 }
 
 /// As kubeadm's `--discovery-token-ca-cert-hash`.
-fn pin_of(authority: &Certificate) -> String {
+pub fn pin_of(authority: &Certificate) -> String {
     hex(digest::digest(&digest::SHA256, authority.public_key_der()).as_ref())
 }
 

@@ -1,0 +1,61 @@
+//! Files of several YAML documents.
+
+use anyhow::{Context, bail, ensure};
+use api::decode::{Format, decode};
+use api::resource::fields::{items, text};
+use serde_json::{Value, json};
+
+use super::{fields, migrate};
+
+pub const VERSION: &str = "kubeadm.k8s.io/v1beta4";
+
+/// The documents of a file in the current version. Their fields are known, and of the right type.
+pub fn documents(source: &str) -> anyhow::Result<Vec<Value>> {
+    let mut all: Vec<Value> = Vec::new();
+    for (index, part) in split(source).iter().enumerate() {
+        let parsed = parse(part).with_context(|| format!("document {}", index + 1))?;
+        for document in migrate::to_current(parsed)? {
+            let kind = text(&document, "kind");
+            ensure!(all.iter().all(|other| other["kind"] != kind), "{kind} is given twice");
+            all.push(document);
+        }
+    }
+    ensure!(!all.is_empty(), "it is empty; `config print init-defaults` prints an example");
+    migrate::move_timeout(&mut all);
+    all.iter().try_for_each(fields::check_types)?;
+    Ok(all)
+}
+
+fn split(source: &str) -> Vec<String> {
+    let is_blank = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');
+    let lines: Vec<&str> = source.lines().collect();
+    let parts = lines.split(|line| line.strip_prefix("---").is_some_and(is_blank));
+    parts.filter(|part| !part.iter().all(|line| is_blank(line))).map(|part| part.join("\n")).collect()
+}
+
+fn parse(source: &str) -> anyhow::Result<Value> {
+    let mut decoded = decode(Format::Yaml, source.as_bytes())?;
+    if let Some(field) = decoded.duplicate_fields.first() {
+        bail!("{field} is given twice");
+    }
+    ensure!(!text(&decoded.object, "kind").is_empty(), "apiVersion and kind are needed");
+    api::object::drop_nulls(&mut decoded.object);
+    Ok(decoded.object)
+}
+
+pub fn yaml(document: &Value) -> String {
+    let text = api::yaml::from_json(document.to_string().as_bytes()).expect("serde writes JSON");
+    String::from_utf8_lossy(&text).into_owned()
+}
+
+/// Sets the field at a dotted path, unless the value is null.
+pub fn set(document: &mut Value, path: &str, value: Value) {
+    if !value.is_null() {
+        let patch = path.rsplit('.').fold(value, |inner, name| json!({name: inner}));
+        *document = api::patch::merge(document, &patch);
+    }
+}
+
+pub fn texts<'a>(document: &'a Value, path: &str) -> Vec<&'a str> {
+    items(document, path).iter().filter_map(Value::as_str).collect()
+}

@@ -1,0 +1,79 @@
+use super::command::{example, render};
+use super::{Configuration, Role, documents};
+use crate::kubeadm::translate;
+
+const MASTER: &str = "
+apiVersion: kubeadm.k8s.io/v1alpha1
+kind: MasterConfiguration
+api: {advertiseAddress: 127.0.0.2, controlPlaneEndpoint: 'api.example.com:443'}
+etcd: {endpoints: ['https://a:2379', 'https://b:2379'], caFile: /ca.pem, dataDir: /var/lib/etcd}
+networking: {podSubnet: 10.200.0.0/16}
+apiServerCertSANs: [192.0.2.9]
+apiServerExtraArgs: {max-requests-inflight: 9, profiling: 'false'}
+token: abcdef.0123456789abcdef
+kubeProxy: {config: {mode: ipvs}}
+";
+
+const V1BETA3: &str = "--- # first
+apiVersion: kubeadm.k8s.io/v1beta3
+kind: InitConfiguration
+localAPIEndpoint: {advertiseAddress: 127.0.0.2, bindPort: 7443}
+nodeRegistration: {name: one, taints: null, kubeletExtraArgs: {node-labels: a=b, node-ip: 127.0.0.2}}
+skipPhases: [addon/kube-proxy]
+---
+apiVersion: kubeadm.k8s.io/v1beta3
+kind: ClusterConfiguration
+apiServer: {timeoutForControlPlane: 9s}
+scheduler: {}
+";
+
+/// The command line, or the error.
+fn outcome(source: &str) -> String {
+    let config = Configuration::parse(source, None).and_then(Configuration::checked);
+    let command = config.and_then(|config| translate::command(&config, &[]));
+    command.map_or_else(|error| format!("{error:#}"), |words| words.join(" "))
+}
+
+#[test]
+fn files_of_any_version_become_flags() {
+    let of_master = "--advertise-address=127.0.0.2 --tls-san=192.0.2.9,api.example.com --etcd-cafile=/ca.pem \
+        --etcd-servers=https://a:2379,https://b:2379 --cluster-cidr=10.200.0.0/16 --max-requests-inflight=9";
+    for (source, flags) in [(MASTER, of_master), (V1BETA3, "--secure-port=7443 --node-name=one --node-labels=a=b --no-proxy")] {
+        let command = outcome(source);
+        assert!(flags.split(' ').all(|flag| command.contains(flag)), "{command}");
+        assert_eq!(outcome(&render(&documents(source).unwrap())), command);
+    }
+    let [master, newer] = [MASTER, V1BETA3].map(|source| Configuration::parse(source, None).unwrap());
+    assert_eq!(master.server(), "https://api.example.com:443");
+    assert_eq!(master.proxy["mode"], "ipvs");
+    assert_eq!(newer.timeout("controlPlaneComponentHealthCheck").as_secs(), 9);
+}
+
+#[test]
+fn printed_defaults_are_accepted() {
+    for (role, command) in [(Role::Init, "server --"), (Role::Join, "agent --")] {
+        let found = outcome(&render(&example(role)).replace("0.0.0.0", "127.0.0.1"));
+        assert!(found.starts_with(command), "{found}");
+    }
+}
+
+#[test]
+fn errors_name_the_field() {
+    for (line, part) in [
+        ("networking: {podSubnets: x}", "networking.podSubnets is unknown"),
+        ("networking: {podSubnet: x}", "networking.podSubnet: "),
+        ("networking: []", "networking: an object"),
+        ("networking: {dnsDomain: a.b}", "only cluster.local"),
+        ("kubernetesVersion: v1.9.0", "kubernetesVersion: this binary"),
+        ("controlPlaneEndpoint: 'https://a'", "HOST:PORT"),
+        ("scheduler: {extraArgs: {bind-address: 0.0.0.0}}", "scheduler.extraArgs"),
+        ("apiServerExtraArgs: {sideways: x}", "apiServer.extraArgs: "),
+        ("etcd: {external: {caFile: /a}}", "endpoints"),
+        ("featureGates: {A: true}", "featureGates: remove it"),
+        ("---\n[1]", "document 3"),
+        ("---\n{apiVersion: kubeadm.k8s.io/v2, kind: JoinConfiguration}", "v1beta4 is expected"),
+    ] {
+        let found = outcome(&V1BETA3.replace("scheduler: {}", line));
+        assert!(found.contains(part), "{line}: {found}");
+    }
+}

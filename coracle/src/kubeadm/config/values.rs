@@ -1,0 +1,97 @@
+//! Checks of single texts. None quotes its text, which may be a secret.
+
+use std::net::{IpAddr, SocketAddr};
+
+use api::validation::names;
+
+use crate::token::Token;
+use crate::token::secret::{GROUP_PREFIX, USAGES};
+
+pub const DEFAULT_PORT: u16 = 6443;
+
+fn expect(holds: bool, what: &str) -> Result<(), String> {
+    if holds { Ok(()) } else { Err(format!("{what} is expected")) }
+}
+
+fn is_256_bits(text: &str) -> bool {
+    text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+pub fn absolute_path(text: &str) -> Result<(), String> {
+    expect(text.starts_with('/'), "an absolute path")
+}
+
+pub fn address(text: &str) -> Result<(), String> {
+    expect(text.parse::<IpAddr>().is_ok(), "an IP address")
+}
+
+pub fn certificate_key(text: &str) -> Result<(), String> {
+    expect(is_256_bits(text), "a key of 64 hexadecimal digits, as from `certs certificate-key`,")
+}
+
+pub fn duration(text: &str) -> Result<(), String> {
+    expect(text == "0" || store::maintenance::go_duration(text).is_some(), "a duration such as 24h")
+}
+
+pub fn endpoint(text: &str) -> Result<(), String> {
+    expect(host_and_port(text, DEFAULT_PORT).is_some(), "HOST or HOST:PORT")
+}
+
+pub fn group(text: &str) -> Result<(), String> {
+    expect(text.starts_with(GROUP_PREFIX), &format!("a name that begins with {GROUP_PREFIX}"))
+}
+
+pub fn hash(text: &str) -> Result<(), String> {
+    expect(text.strip_prefix("sha256:").is_some_and(is_256_bits), "sha256: with 64 hexadecimal digits")
+}
+
+pub fn label_key(text: &str) -> Result<(), String> {
+    expect(names::qualified_name(text).is_empty(), "a key such as example.com/gpu")
+}
+
+pub fn local_file(text: &str) -> Result<(), String> {
+    expect(!text.contains("://"), "download the file first: a path")
+}
+
+pub fn node_name(text: &str) -> Result<(), String> {
+    expect(names::dns1123_subdomain(text).is_empty(), "a lower-case DNS name")
+}
+
+pub fn time(text: &str) -> Result<(), String> {
+    expect(text.parse::<jiff::Timestamp>().is_ok(), "a time such as 2030-01-01T00:00:00Z")
+}
+
+pub fn token(text: &str) -> Result<(), String> {
+    Token::parse(text).map(drop)
+}
+
+pub fn usage(text: &str) -> Result<(), String> {
+    expect(USAGES.contains(&text), &USAGES.join(" or "))
+}
+
+/// Any patch release of this binary's minor version.
+pub fn version(text: &str) -> Result<(), String> {
+    let minor = |text: &str| text.trim_start_matches("stable-").trim_start_matches('v').split('.').take(2).collect::<Vec<_>>().join(".");
+    let own = minor(apiserver::GIT_VERSION);
+    let fits = minor(text) == own || ["stable", "stable-1", "latest"].contains(&text);
+    fits.then_some(()).ok_or_else(|| format!("this binary is Kubernetes {own}; leave the version out"))
+}
+
+pub fn host_and_port(text: &str, default_port: u16) -> Option<(String, u16)> {
+    if let Ok(address) = text.parse().or_else(|_| text.parse().map(|ip| SocketAddr::new(ip, default_port))) {
+        return Some((address.ip().to_string(), address.port()));
+    }
+    let (host, port) = match text.split_once(':') {
+        Some((host, port)) => (host, port.parse().ok()?),
+        None => (text, default_port),
+    };
+    names::caseless_subdomain(host).is_empty().then(|| (host.to_lowercase(), port))
+}
+
+pub fn url(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("https://[{host}]:{port}") } else { format!("https://{host}:{port}") }
+}
+
+pub fn server_url(endpoint: &str) -> Option<String> {
+    host_and_port(endpoint, DEFAULT_PORT).map(|(host, port)| url(&host, port))
+}

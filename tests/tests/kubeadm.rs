@@ -1,0 +1,80 @@
+//! A cluster of three hosts, made and taken apart with kubeadm's commands.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+use tests::{Answer, Namespace, built, eventually, kubectl, openssl, run};
+
+const CONFIG: &str = "
+apiVersion: kubeadm.k8s.io/v1beta3
+kind: ClusterConfiguration
+apiServer: {certSANs: [api.example.com]}
+---
+apiVersion: kubelet.config.k8s.io/v1beta1
+kind: KubeletConfiguration
+maxPods: 17
+";
+
+struct Host {
+    network: Namespace,
+    directory: TempDir,
+}
+
+impl Host {
+    fn new(number: u8) -> Self {
+        let directory = tempfile::tempdir().expect("a directory");
+        std::os::unix::fs::symlink(built("coracle"), directory.path().join("kubeadm")).expect("a link");
+        fs::write(directory.path().join("config"), CONFIG).expect("written");
+        Self { network: Namespace::host(number), directory }
+    }
+
+    fn kubeadm(&self, line: &str) -> Answer {
+        let mut command = Command::new(self.directory.path().join("kubeadm"));
+        command.args(line.trim().trim_start_matches("kubeadm ").split(' '));
+        command.current_dir(&self.directory).env("CORACLE_DATA_DIR", "data");
+        self.network.enter(|| run(&mut command, ""))
+    }
+
+    fn start(&self, line: &str, name: &str) -> Answer {
+        self.kubeadm(&format!("{} --node-name {name} -- --runtime hollow", line.trim()))
+    }
+
+    /// From another host, with the kubeconfig that `init` names.
+    fn nodes(&self, path: &str) -> String {
+        let (directory, output) = (self.directory.path(), format!("-o=jsonpath={path}"));
+        run(&mut kubectl(&directory.join("data/super-admin.conf"), directory, &["get", "nodes", &output]), "").stdout
+    }
+}
+
+impl Drop for Host {
+    fn drop(&mut self) {
+        self.kubeadm("reset -f --skip-phases remove-etcd-member");
+    }
+}
+
+#[test]
+fn hosts_join_by_the_printed_commands_and_leave_by_reset() {
+    let (first, second) = (Host::new(11), Host::new(12));
+    let worker = Host::new(13);
+    let printed = first.start("init --config config --upload-certs", "a").ok();
+    assert!(first.start("init", "a").err().contains("has a cluster already"));
+    let mut names = openssl(&["x509", "-noout", "-text", "-in", "data/pki/apiserver.crt"]);
+    assert!(run(names.current_dir(&first.directory), "").ok().contains("api.example.com"));
+
+    let as_server = printed.lines().find(|line| line.contains("--control-plane")).expect("a command");
+    let as_worker = first.kubeadm("token create --print-join-command").ok();
+    let spoiled = |line: &str| format!("{}{:064}", &line[..line.len() - 64], 0);
+    assert!(worker.start(&spoiled(as_worker.trim()), "c").err().contains("does not match"));
+    assert!(second.start(&spoiled(as_server), "b").err().contains("--certificate-key"));
+    assert!(worker.start(&as_worker, "a").err().contains("has a ready node"));
+    worker.start(&as_worker, "c").ok();
+    second.start(as_server, "b").ok();
+    eventually("the worker's configuration", || first.nodes("{.items[2].status.capacity.pods}") == "17");
+    eventually("two tainted servers", || first.nodes("{..taints[*].key}").matches("control-plane").count() == 2);
+
+    assert!(second.kubeadm("reset").err().contains("nothing was changed"));
+    second.kubeadm("reset -f").ok();
+    assert!(!second.directory.path().join("data/pki").exists());
+    eventually("a quorum without the second", || first.nodes("{.items[*].metadata.name}") == "a c");
+}
