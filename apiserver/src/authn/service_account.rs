@@ -28,7 +28,7 @@ pub async fn authenticate(
         serde_json::from_slice(&entry.value).ok()
     };
     tokens::check(&claims, registry.sources.now(), find)?;
-    token_secret::check_current(registry, &claims, token)?;
+    token_secret::check_current(registry, &claims, token).await?;
     Ok(Some(Holder { identity: claims.identity(), audiences }))
 }
 

@@ -28,9 +28,20 @@ pub async fn publish(state: Arc<State>) {
                 tracing::warn!(%error, "extension servers may not know this cluster's authorities");
             }
         }
+        state.stopping.run_until_cancelled(announce_tracking(&state)).await;
         if state.stopping.run_until_cancelled(tokio::time::sleep(CHECK_EVERY)).await.is_none() {
             return;
         }
+    }
+}
+
+/// Tells kube-controller-manager since when a token Secret without a date of use has been unused.
+async fn announce_tracking(state: &State) {
+    let since = state.registry.sources.now().strftime("%F").to_string();
+    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"since": since},
+        "metadata": {"namespace": NAMESPACE, "name": "kube-apiserver-legacy-service-account-token-tracking"}});
+    if let Err(error) = ensure(&state.registry, "", "configmaps", object, Existing::Keep).await {
+        tracing::warn!(%error, "unused token Secrets cannot be cleaned up yet");
     }
 }
 

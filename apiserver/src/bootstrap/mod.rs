@@ -19,4 +19,4 @@ pub use peers::Peers;
 pub use policy::parse_rule;
 pub use policy::{DefaultRoles, default_rules, reconcile as reconcile_roles};
 pub use run::{BootstrapError, keep, run};
-pub use write::Existing;
+pub use write::{Existing, modify_at};

@@ -86,9 +86,14 @@ pub async fn modify(
     endpoint: Endpoint,
     edit: &(dyn Fn(&mut Value) + Sync),
 ) -> Result<(), Status> {
+    modify_at(registry, kind, ("", name), endpoint, edit).await
+}
+
+/// The same for an object by namespace and name.
+pub async fn modify_at(registry: &Registry, kind: &Kind, place: (&str, &str), endpoint: Endpoint, edit: &(dyn Fn(&mut Value) + Sync)) -> Result<(), Status> {
     let (identity, options) = (identity(), WriteOptions::default());
     let subresource = if endpoint == Endpoint::Status { "status" } else { "" };
-    let scope = scope(kind, ("", name), subresource, &identity, &options);
+    let scope = scope(kind, place, subresource, &identity, &options);
     let mut change = |object: &Value, _: &mut Vec<String>| {
         let mut object = object.clone();
         edit(&mut object);

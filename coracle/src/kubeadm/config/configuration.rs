@@ -115,12 +115,10 @@ impl Configuration {
         text_or(&self.cluster, field, defaults::SERVICE_SUBNET).parse().context(field)
     }
 
-    /// The tenth address of the Service range.
-    fn dns_address(&self) -> anyhow::Result<IpAddr> {
-        Ok(match self.service_ranges()?.primary().network() {
-            IpAddr::V4(network) => IpAddr::V4((network.to_bits() | 10).into()),
-            IpAddr::V6(network) => IpAddr::V6((network.to_bits() | 10).into()),
-        })
+    /// The tenth address of the IPv4 Service range.
+    fn dns_address(&self) -> anyhow::Result<Ipv4Addr> {
+        let range = self.service_ranges()?.v4().context("networking.serviceSubnet: an IPv4 range is needed")?;
+        Ok((range.network().to_bits() | 10).into())
     }
 
     pub fn is_server(&self) -> bool {
