@@ -26,9 +26,11 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if name == "ezctl" {
         return crate::operate::run_ezctl(arguments);
     }
-    if name == "kubeadm" && let Some(code) = crate::kubeadm::run_by_name(&arguments) {
- return code;
- }
+    if name == "kubeadm"
+        && let Some(code) = crate::kubeadm::run_by_name(&arguments)
+    {
+        return code;
+    }
     if name == "etcd" {
         return store::run(store::ProgramName::Etcd, arguments.into_iter().skip(1).collect());
     }

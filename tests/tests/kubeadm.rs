@@ -24,7 +24,8 @@ struct Host {
 impl Host {
     fn new(number: u8) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
-        std::os::unix::fs::symlink(built("coracle"), directory.path().join("kubeadm")).expect("a link");
+        std::os::unix::fs::symlink(built("coracle"), directory.path().join("kubeadm"))
+            .expect("a link");
         fs::write(directory.path().join("config"), CONFIG).expect("written");
         Self { network: Namespace::host(number), directory }
     }
@@ -43,7 +44,15 @@ impl Host {
     /// From another host, with the kubeconfig that `init` names.
     fn nodes(&self, path: &str) -> String {
         let (directory, output) = (self.directory.path(), format!("-o=jsonpath={path}"));
-        run(&mut kubectl(&directory.join("data/super-admin.conf"), directory, &["get", "nodes", &output]), "").stdout
+        run(
+            &mut kubectl(
+                &directory.join("data/super-admin.conf"),
+                directory,
+                &["get", "nodes", &output],
+            ),
+            "",
+        )
+        .stdout
     }
 }
 
@@ -62,7 +71,8 @@ fn hosts_join_by_the_printed_commands_and_leave_by_reset() {
     let mut names = openssl(&["x509", "-noout", "-text", "-in", "data/pki/apiserver.crt"]);
     assert!(run(names.current_dir(&first.directory), "").ok().contains("api.example.com"));
 
-    let as_server = printed.lines().find(|line| line.contains("--control-plane")).expect("a command");
+    let as_server =
+        printed.lines().find(|line| line.contains("--control-plane")).expect("a command");
     let as_worker = first.kubeadm("token create --print-join-command").ok();
     let spoiled = |line: &str| format!("{}{:064}", &line[..line.len() - 64], 0);
     assert!(worker.start(&spoiled(as_worker.trim()), "c").err().contains("does not match"));
@@ -70,8 +80,12 @@ fn hosts_join_by_the_printed_commands_and_leave_by_reset() {
     assert!(worker.start(&as_worker, "a").err().contains("has a ready node"));
     worker.start(&as_worker, "c").ok();
     second.start(as_server, "b").ok();
-    eventually("the worker's configuration", || first.nodes("{.items[2].status.capacity.pods}") == "17");
-    eventually("two tainted servers", || first.nodes("{..taints[*].key}").matches("control-plane").count() == 2);
+    eventually("the worker's configuration", || {
+        first.nodes("{.items[2].status.capacity.pods}") == "17"
+    });
+    eventually("two tainted servers", || {
+        first.nodes("{..taints[*].key}").matches("control-plane").count() == 2
+    });
 
     assert!(second.kubeadm("reset").err().contains("nothing was changed"));
     second.kubeadm("reset -f").ok();

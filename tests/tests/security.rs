@@ -96,10 +96,17 @@ fn an_account_works_within_its_role_until_it_is_deleted() {
         assert_eq!(status(&api, &format!("/api/v1/namespaces/{path}"), &first), code, "{path}");
     }
     eventually("the day of its last use", || {
-        status(&api, leases, &first) == "200" && cluster.field(&["secret/app"], "{.metadata.labels}").contains("last-used")
+        status(&api, leases, &first) == "200"
+            && cluster.field(&["secret/app"], "{.metadata.labels}").contains("last-used")
     });
     for (change, code) in [("=2020-01-01", "401"), ("-", "200")] {
-        cluster.kubectl(&["label", "secret/app", &format!("kubernetes.io/legacy-token-invalid-since{change}")]).ok();
+        cluster
+            .kubectl(&[
+                "label",
+                "secret/app",
+                &format!("kubernetes.io/legacy-token-invalid-since{change}"),
+            ])
+            .ok();
         assert_eq!(status(&api, leases, &first), code);
     }
     cluster.kubectl(&["patch", "secret/app", "-p", r#"{"data": {"token": null}}"#]).ok();

@@ -45,7 +45,11 @@ pub async fn authenticate(state: &State, token: &str) -> Result<Option<Identity>
 }
 
 /// Refuses a token of our own controller that has been replaced in its Secret.
-pub async fn check_current(registry: &Registry, claims: &Claims, token: &str) -> Result<(), String> {
+pub async fn check_current(
+    registry: &Registry,
+    claims: &Claims,
+    token: &str,
+) -> Result<(), String> {
     let is_unlimited = claims.expires.saturating_sub(claims.issued) == UNLIMITED_SECONDS;
     let Some(bound) = claims.holder.secret.as_ref().filter(|_| is_unlimited) else { return Ok(()) };
     let secret = live(registry, "secrets", &claims.holder.namespace, &bound.name)?;
@@ -82,5 +86,9 @@ async fn note_use(registry: &Registry, secret: &Value, today: &str) {
     let Some(kind) = registry.resource("", "secrets") else { return };
     let place = (text(secret, "metadata.namespace"), text(secret, "metadata.name"));
     let label = |secret: &mut Value| secret["metadata"]["labels"][LAST_USED] = today.into();
-    let _ = tokio::time::timeout(LABEL_TIMEOUT, modify_at(registry, &kind, place, Endpoint::Main, &label)).await;
+    let _ = tokio::time::timeout(
+        LABEL_TIMEOUT,
+        modify_at(registry, &kind, place, Endpoint::Main, &label),
+    )
+    .await;
 }

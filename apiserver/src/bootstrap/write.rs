@@ -90,7 +90,13 @@ pub async fn modify(
 }
 
 /// The same for an object by namespace and name.
-pub async fn modify_at(registry: &Registry, kind: &Kind, place: (&str, &str), endpoint: Endpoint, edit: &(dyn Fn(&mut Value) + Sync)) -> Result<(), Status> {
+pub async fn modify_at(
+    registry: &Registry,
+    kind: &Kind,
+    place: (&str, &str),
+    endpoint: Endpoint,
+    edit: &(dyn Fn(&mut Value) + Sync),
+) -> Result<(), Status> {
     let (identity, options) = (identity(), WriteOptions::default());
     let subresource = if endpoint == Endpoint::Status { "status" } else { "" };
     let scope = scope(kind, place, subresource, &identity, &options);

@@ -126,7 +126,10 @@ pub struct Join {
 
 impl Common {
     fn read(&self, role: Role) -> anyhow::Result<Configuration> {
-        self.config.as_ref().map_or_else(|| Ok(Configuration::new(role)), |file| Configuration::read(file, Some(role)))
+        self.config.as_ref().map_or_else(
+            || Ok(Configuration::new(role)),
+            |file| Configuration::read(file, Some(role)),
+        )
     }
 
     fn apply(&self, config: &mut Configuration) -> anyhow::Result<()> {
@@ -148,7 +151,11 @@ impl Common {
 
     fn server_fields(&self) -> [(&str, &str, Value); 3] {
         [
-            ("--apiserver-advertise-address", "localAPIEndpoint.advertiseAddress", json!(self.apiserver_advertise_address)),
+            (
+                "--apiserver-advertise-address",
+                "localAPIEndpoint.advertiseAddress",
+                json!(self.apiserver_advertise_address),
+            ),
             ("--apiserver-bind-port", "localAPIEndpoint.bindPort", json!(self.apiserver_bind_port)),
             ("--certificate-key", "certificateKey", json!(self.certificate_key)),
         ]

@@ -16,21 +16,40 @@ use crate::token::secret::DEFAULT_GROUP;
 use crate::up::server::SHARED_FILES;
 
 const NAME: &str = "kubeadm-certs";
-const EXTERNAL_ETCD: [(&str, &str); 3] = [("external-etcd-ca.crt", "caFile"), ("external-etcd.crt", "certFile"), ("external-etcd.key", "keyFile")];
+const EXTERNAL_ETCD: [(&str, &str); 3] = [
+    ("external-etcd-ca.crt", "caFile"),
+    ("external-etcd.crt", "certFile"),
+    ("external-etcd.key", "keyFile"),
+];
 
 /// Keys of the Secret, with their files.
 fn files(config: &Configuration, pki: &Path) -> Vec<(String, PathBuf)> {
-    let etcd = EXTERNAL_ETCD.map(|(key, field)| (key.to_owned(), text(&config.cluster["etcd"]["external"], field).into()));
-    etcd.into_iter().chain(SHARED_FILES.map(|name| (name.replace('/', "-"), pki.join(name)))).collect()
+    let etcd = EXTERNAL_ETCD.map(|(key, field)| {
+        (key.to_owned(), text(&config.cluster["etcd"]["external"], field).into())
+    });
+    etcd.into_iter()
+        .chain(SHARED_FILES.map(|name| (name.replace('/', "-"), pki.join(name))))
+        .collect()
 }
 
 fn cipher(hex: &str) -> anyhow::Result<LessSafeKey> {
-    let bytes: Vec<u8> = (0..hex.len()).step_by(2).filter_map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok()).collect();
-    UnboundKey::new(&AES_256_GCM, &bytes).ok().map(LessSafeKey::new).context("the certificate key needs 64 hexadecimal digits")
+    let bytes: Vec<u8> = (0..hex.len())
+        .step_by(2)
+        .filter_map(|at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok())
+        .collect();
+    UnboundKey::new(&AES_256_GCM, &bytes)
+        .ok()
+        .map(LessSafeKey::new)
+        .context("the certificate key needs 64 hexadecimal digits")
 }
 
 /// The Secret belongs to a token without usages, and goes when that expires.
-pub fn upload(cluster: &Cluster, config: &Configuration, pki: &Path, key: &str) -> anyhow::Result<()> {
+pub fn upload(
+    cluster: &Cluster,
+    config: &Configuration,
+    pki: &Path,
+    key: &str,
+) -> anyhow::Result<()> {
     let (cipher, mut data) = (cipher(key)?, json!({}));
     for (name, path) in files(config, pki).iter().filter(|(_, path)| path.exists()) {
         let (nonce, mut content) = (rand::random::<[u8; 12]>(), textfile::read(path)?.into_bytes());
@@ -39,20 +58,30 @@ pub fn upload(cluster: &Cluster, config: &Configuration, pki: &Path, key: &str) 
     }
     let timer = json!({"ttl": "2h", "usages": [], "groups": [], "description": format!("Lifetime of the Secret {NAME}")});
     let owner = &cluster.apply(&objects::token(&timer)?.1)?["metadata"];
-    let owner = json!({"apiVersion": "v1", "kind": "Secret", "name": owner["name"], "uid": owner["uid"]});
+    let owner =
+        json!({"apiVersion": "v1", "kind": "Secret", "name": owner["name"], "uid": owner["uid"]});
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "data": data,
         "metadata": {"namespace": "kube-system", "name": NAME, "ownerReferences": [owner]}});
     cluster.apply_all(&objects::readable(secret, "kubeadm:kubeadm-certs", &[DEFAULT_GROUP]))
 }
 
-pub fn download(cluster: &Cluster, config: &Configuration, pki: &Path, key: &str) -> anyhow::Result<()> {
+pub fn download(
+    cluster: &Cluster,
+    config: &Configuration,
+    pki: &Path,
+    key: &str,
+) -> anyhow::Result<()> {
     let secret = cluster.get(&format!("/api/v1/namespaces/kube-system/secrets/{NAME}"));
-    let secret = secret.context("run `init phase upload-certs --upload-certs` on a server; the upload lasts two hours")?;
+    let secret = secret.context(
+        "run `init phase upload-certs --upload-certs` on a server; the upload lasts two hours",
+    )?;
     let cipher = cipher(key)?;
     for (name, path) in files(config, pki) {
         let Some(sealed) = secret["data"][&name].as_str() else { continue };
         let mut sealed = STANDARD.decode(sealed)?;
-        let (nonce, content) = sealed.split_first_chunk_mut::<12>().with_context(|| format!("{name} of {NAME} is damaged"))?;
+        let (nonce, content) = sealed
+            .split_first_chunk_mut::<12>()
+            .with_context(|| format!("{name} of {NAME} is damaged"))?;
         let plain = cipher.open_in_place(Nonce::from(&*nonce), Aad::empty(), content).ok();
         let plain = plain.context("--certificate-key is not the key of the last upload")?;
         // A host may have a client certificate of its own for etcd.
@@ -79,7 +108,11 @@ pub fn import(config: &Configuration, source: &Path, pki: &Path) -> anyhow::Resu
 /// Fails unless a joining server has the cluster's keys; it would make others.
 pub fn require_shared(pki: &Path, authorities: &str) -> anyhow::Result<()> {
     for name in ["ca.crt", "ca.key", "sa.key", "front-proxy-ca.key"] {
-        ensure!(pki.join(name).exists(), "{} is missing: add --certificate-key, or copy a server's authorities", pki.join(name).display());
+        ensure!(
+            pki.join(name).exists(),
+            "{} is missing: add --certificate-key, or copy a server's authorities",
+            pki.join(name).display()
+        );
     }
     let is_same = textfile::read(&pki.join("ca.crt"))?.contains(authorities.trim());
     ensure!(is_same, "{} has the authority of another cluster; run `reset` first", pki.display());

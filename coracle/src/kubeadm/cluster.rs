@@ -31,12 +31,22 @@ impl Cluster {
         Self::new(timeout, || Ok(kubeconfig.client("kubeadm")?))
     }
 
-    pub fn at(server: &str, trust: ServerTrust, token: Option<&str>, timeout: Duration) -> anyhow::Result<Self> {
+    pub fn at(
+        server: &str,
+        trust: ServerTrust,
+        token: Option<&str>,
+        timeout: Duration,
+    ) -> anyhow::Result<Self> {
         let tls = Arc::new(certs::client_config_trusting(trust, None)?);
-        Self::new(timeout, || client::https::client(server, tls.into(), token, "kubeadm").map_err(anyhow::Error::msg))
+        Self::new(timeout, || {
+            client::https::client(server, tls.into(), token, "kubeadm").map_err(anyhow::Error::msg)
+        })
     }
 
-    fn new(timeout: Duration, connect: impl FnOnce() -> anyhow::Result<kube::Client>) -> anyhow::Result<Self> {
+    fn new(
+        timeout: Duration,
+        connect: impl FnOnce() -> anyhow::Result<kube::Client>,
+    ) -> anyhow::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let _context = runtime.enter();
         Ok(Self { client: connect()?, runtime, timeout })
@@ -52,31 +62,43 @@ impl Cluster {
 
     /// Server-side apply of an object whose plural is regular.
     pub fn apply(&self, object: &Value) -> anyhow::Result<Value> {
-        let [version, kind, namespace, name] = ["apiVersion", "kind", "metadata.namespace", "metadata.name"].map(|path| text(object, path));
+        let [version, kind, namespace, name] =
+            ["apiVersion", "kind", "metadata.namespace", "metadata.name"]
+                .map(|path| text(object, path));
         let root = if version == "v1" { "api" } else { "apis" };
-        let scope = if namespace.is_empty() { String::new() } else { format!("/namespaces/{namespace}") };
-        let path = format!("/{root}/{version}{scope}/{}s/{name}?fieldManager=kubeadm&force=true", kind.to_lowercase());
+        let scope =
+            if namespace.is_empty() { String::new() } else { format!("/namespaces/{namespace}") };
+        let path = format!(
+            "/{root}/{version}{scope}/{}s/{name}?fieldManager=kubeadm&force=true",
+            kind.to_lowercase()
+        );
         self.send("PATCH", &path, "apply-patch+yaml", &object.to_string())
     }
 
     pub fn apply_all(&self, objects: &[Value]) -> anyhow::Result<()> {
- objects.iter().try_for_each(|object| self.apply(object).map(drop))
- }
+        objects.iter().try_for_each(|object| self.apply(object).map(drop))
+    }
 
     /// A document in a ConfigMap of kube-system.
     pub fn document(&self, name: &str, key: &str) -> anyhow::Result<Value> {
- let map = self.get(&format!("/api/v1/namespaces/kube-system/configmaps/{name}"));
- let map = map.context("cannot read what `init phase upload-config` publishes")?;
- let documents = super::config::documents(text(&map["data"], key));
- Ok(documents.with_context(|| format!("the ConfigMap {name}"))?.swap_remove(0))
- }
+        let map = self.get(&format!("/api/v1/namespaces/kube-system/configmaps/{name}"));
+        let map = map.context("cannot read what `init phase upload-config` publishes")?;
+        let documents = super::config::documents(text(&map["data"], key));
+        Ok(documents.with_context(|| format!("the ConfigMap {name}"))?.swap_remove(0))
+    }
 
     fn send(&self, method: &str, path: &str, format: &str, body: &str) -> anyhow::Result<Value> {
         let (started, mut told) = (Instant::now(), String::new());
         loop {
-            let request = Request::builder().method(method).uri(path).header("content-type", format!("application/{format}"));
+            let request = Request::builder()
+                .method(method)
+                .uri(path)
+                .header("content-type", format!("application/{format}"));
             match self.runtime.block_on(self.attempt(request.body(body.into())?)) {
-                Err(error) if matches!(code(&error), None | Some(429 | 500..)) && started.elapsed() < self.timeout => {
+                Err(error)
+                    if matches!(code(&error), None | Some(429 | 500..))
+                        && started.elapsed() < self.timeout =>
+                {
                     if told != error.to_string() {
                         told = error.to_string();
                         eprintln!("waiting up to {:?} for the API: {told}", self.timeout);
@@ -92,7 +114,9 @@ impl Cluster {
         let answer = tokio::time::timeout(REQUEST_TIMEOUT, self.client.request_text(request)).await;
         match answer.context("the server does not answer")? {
             Ok(body) => Ok(serde_json::from_str(&body)?),
-            Err(kube::Error::Api(status)) => Err(Refusal { code: status.code, message: status.message }.into()),
+            Err(kube::Error::Api(status)) => {
+                Err(Refusal { code: status.code, message: status.message }.into())
+            }
             Err(error) => Err(anyhow!("{}", anyhow::Error::from(error).root_cause())),
         }
     }

@@ -10,7 +10,8 @@ use super::{arguments, config, init, join, reset};
 use crate::cli::Cli;
 use crate::exit;
 
-const OF_KUBEADM: [&str; 8] = ["certs", "config", "init", "join", "reset", "token", "upgrade", "version"];
+const OF_KUBEADM: [&str; 8] =
+    ["certs", "config", "init", "join", "reset", "token", "upgrade", "version"];
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -48,15 +49,22 @@ struct Version {
 pub fn run_by_name(arguments: &[OsString]) -> Option<ExitCode> {
     match arguments.get(1).map_or(Some("--help"), |word| word.to_str())? {
         "-h" | "--help" => {
-            let program = Cli::command().about("Set up a cluster of Coracle with kubeadm's commands").long_about(None);
+            let program = Cli::command()
+                .about("Set up a cluster of Coracle with kubeadm's commands")
+                .long_about(None);
             let program = program.mut_subcommands(|command| {
                 let is_listed = OF_KUBEADM.contains(&command.get_name());
                 command.hide(!is_listed)
             });
             Some(exit::of_usage(&program.try_get_matches_from(["kubeadm", "-h"]).err()?))
         }
-        "kubeconfig" => Some(crate::program::run([&["coracle".into(), "certs".into()], &arguments[1..]].concat())),
-        "version" => Some(Version::try_parse_from(&arguments[1..]).map_or_else(|error| exit::of_usage(&error), print_version)),
+        "kubeconfig" => Some(crate::program::run(
+            [&["coracle".into(), "certs".into()], &arguments[1..]].concat(),
+        )),
+        "version" => Some(
+            Version::try_parse_from(&arguments[1..])
+                .map_or_else(|error| exit::of_usage(&error), print_version),
+        ),
         _ => None,
     }
 }

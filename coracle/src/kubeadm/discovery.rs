@@ -34,10 +34,17 @@ impl Discovered {
     /// Reads the only cluster of a kubeconfig without contexts.
     fn parse(kubeconfig: &str) -> anyhow::Result<Self> {
         let file = decode(Format::Yaml, kubeconfig.as_bytes())?.object;
-        let [entry] = items(&file, "clusters") else { bail!("a kubeconfig with one cluster is expected") };
+        let [entry] = items(&file, "clusters") else {
+            bail!("a kubeconfig with one cluster is expected")
+        };
         let field = "certificate-authority-data";
-        let authorities = decode_pem(field, text(&entry["cluster"], field)).map_err(anyhow::Error::msg)?;
-        Ok(Self { server: text(entry, "cluster.server").to_owned(), authorities, token: String::new() })
+        let authorities =
+            decode_pem(field, text(&entry["cluster"], field)).map_err(anyhow::Error::msg)?;
+        Ok(Self {
+            server: text(entry, "cluster.server").to_owned(),
+            authorities,
+            token: String::new(),
+        })
     }
 
     fn hashes(&self) -> anyhow::Result<Vec<(String, Certificate)>> {
@@ -53,7 +60,10 @@ pub fn discover(config: &Configuration) -> anyhow::Result<Discovered> {
         file => by_file(Path::new(file)).with_context(|| file.to_owned())?,
     };
     match text(settings, "tlsBootstrapToken") {
-        "" => ensure!(!found.token.is_empty(), "the discovery file has no token: add --tls-bootstrap-token"),
+        "" => ensure!(
+            !found.token.is_empty(),
+            "the discovery file has no token: add --tls-bootstrap-token"
+        ),
         token => token.clone_into(&mut found.token),
     }
     Ok(found)
@@ -61,7 +71,11 @@ pub fn discover(config: &Configuration) -> anyhow::Result<Discovered> {
 
 fn by_file(path: &Path) -> anyhow::Result<Discovered> {
     let Ok(file) = Kubeconfig::read(path) else { return Discovered::parse(&textfile::read(path)?) };
-    let token = if let Credentials::Token(token) = &file.credentials { token.clone() } else { String::new() };
+    let token = if let Credentials::Token(token) = &file.credentials {
+        token.clone()
+    } else {
+        String::new()
+    };
     Ok(Discovered { authorities: file.authority_pem()?, server: file.server, token })
 }
 
@@ -69,14 +83,23 @@ fn by_file(path: &Path) -> anyhow::Result<Discovered> {
 fn by_token(settings: &Value, timeout: Duration) -> anyhow::Result<Discovered> {
     let server = server_url(text(settings, "apiServerEndpoint")).context("HOST:PORT is needed")?;
     let (token, pins) = (text(settings, "token"), texts(settings, "caCertHashes"));
-    let read = |trust| signed_info(&Cluster::at(&server, trust, None, timeout)?, token, timeout.min(SIGNATURE_TIMEOUT));
+    let read = |trust| {
+        signed_info(
+            &Cluster::at(&server, trust, None, timeout)?,
+            token,
+            timeout.min(SIGNATURE_TIMEOUT),
+        )
+    };
     let unverified = read(ServerTrust::Anyone)?;
     if pins.is_empty() {
         return Ok(unverified);
     }
     let mut pinned = unverified.hashes()?;
     pinned.retain(|(hash, _)| pins.iter().any(|pin| pin.eq_ignore_ascii_case(hash)));
-    ensure!(!pinned.is_empty(), "the authority of {server} does not match --discovery-token-ca-cert-hash");
+    ensure!(
+        !pinned.is_empty(),
+        "the authority of {server} does not match --discovery-token-ca-cert-hash"
+    );
     // Whoever knows the token can sign a bundle that has the right authority beside their own.
     let pem: String = pinned.iter().map(|(_, authority)| authority.to_pem()).collect();
     read(ServerTrust::Pem(&pem))
@@ -93,9 +116,14 @@ fn signed_info(cluster: &Cluster, token: &str, timeout: Duration) -> anyhow::Res
             ensure!(fits, "the cluster has another token with the id {id}; check --token");
             return Ok(Discovered { token: token.to_owned(), ..Discovered::parse(kubeconfig)? });
         }
-        ensure!(started.elapsed() < timeout, "the token {id} is unknown or has expired; `token create --print-join-command` makes a new one");
+        ensure!(
+            started.elapsed() < timeout,
+            "the token {id} is unknown or has expired; `token create --print-join-command` makes a new one"
+        );
         eprintln!("waiting for the cluster's signature with the token {id}");
-        std::thread::sleep(started.elapsed().max(SIGNATURE_PAUSE).min(timeout.saturating_sub(started.elapsed())));
+        std::thread::sleep(
+            started.elapsed().max(SIGNATURE_PAUSE).min(timeout.saturating_sub(started.elapsed())),
+        );
     }
 }
 
@@ -105,12 +133,21 @@ fn read_info(cluster: &Cluster) -> anyhow::Result<Value> {
 }
 
 /// The command with which a worker joins, or with a certificate key a server.
-pub fn join_command(admin: &Kubeconfig, token: &str, certificate_key: Option<&str>) -> anyhow::Result<String> {
-    let info = Discovered::parse(text(&read_info(&Cluster::of(admin, Duration::ZERO)?)?, "kubeconfig"))?;
-    let is_kubeadm = std::env::args_os().next().is_some_and(|name| Path::new(&name).ends_with("kubeadm"));
+pub fn join_command(
+    admin: &Kubeconfig,
+    token: &str,
+    certificate_key: Option<&str>,
+) -> anyhow::Result<String> {
+    let info =
+        Discovered::parse(text(&read_info(&Cluster::of(admin, Duration::ZERO)?)?, "kubeconfig"))?;
+    let is_kubeadm =
+        std::env::args_os().next().is_some_and(|name| Path::new(&name).ends_with("kubeadm"));
     let program = if is_kubeadm { "kubeadm" } else { "coracle" };
-    let mut command = format!("{program} join {} --token {token}", info.server.trim_start_matches("https://"));
-    command.extend(info.hashes()?.iter().map(|(hash, _)| format!(" --discovery-token-ca-cert-hash {hash}")));
+    let mut command =
+        format!("{program} join {} --token {token}", info.server.trim_start_matches("https://"));
+    command.extend(
+        info.hashes()?.iter().map(|(hash, _)| format!(" --discovery-token-ca-cert-hash {hash}")),
+    );
     command.extend(certificate_key.map(|key| format!(" --control-plane --certificate-key {key}")));
     Ok(command)
 }

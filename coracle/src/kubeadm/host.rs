@@ -33,7 +33,9 @@ impl Host {
     pub fn new(data_dir: Option<&PathBuf>) -> anyhow::Result<Self> {
         Ok(Self {
             is_system_wide: data_dir.is_none() && rustix::process::geteuid().is_root(),
-            data_dir: std::path::absolute(data_dir.cloned().map_or_else(up::default_data_dir, Ok)?)?,
+            data_dir: std::path::absolute(
+                data_dir.cloned().map_or_else(up::default_data_dir, Ok)?,
+            )?,
         })
     }
 
@@ -46,7 +48,11 @@ impl Host {
     }
 
     pub fn remote_admin(&self) -> PathBuf {
-        if self.is_system_wide { Path::new(KUBERNETES).join("admin.conf") } else { self.data_dir.join(REMOTE_ADMIN) }
+        if self.is_system_wide {
+            Path::new(KUBERNETES).join("admin.conf")
+        } else {
+            self.data_dir.join(REMOTE_ADMIN)
+        }
     }
 
     pub fn kubelet_kubeconfig(&self) -> PathBuf {
@@ -69,17 +75,31 @@ impl Host {
     pub fn preflight(&self, config: &Configuration) -> anyhow::Result<()> {
         let mut failures = Vec::new();
         if self.local_admin().exists() || self.kubelet_kubeconfig().exists() {
-            failures.push(("DataDir".to_owned(), format!("{} has a cluster already; `reset` deletes it", self.data_dir.display())));
+            failures.push((
+                "DataDir".to_owned(),
+                format!("{} has a cluster already; `reset` deletes it", self.data_dir.display()),
+            ));
         }
-        if self.is_system_wide && fs::symlink_metadata(Path::new(KUBERNETES).join("kubelet.conf")).is_ok() {
-            failures.push(("Kubelet".to_owned(), format!("{KUBERNETES}/kubelet.conf belongs to a stock node; reset that first")));
+        if self.is_system_wide
+            && fs::symlink_metadata(Path::new(KUBERNETES).join("kubelet.conf")).is_ok()
+        {
+            failures.push((
+                "Kubelet".to_owned(),
+                format!("{KUBERNETES}/kubelet.conf belongs to a stock node; reset that first"),
+            ));
         }
-        if config.is_server() && let Err(error) = TcpListener::bind((config.address(), config.port())) {
-            failures.push((format!("Port-{}", config.port()), format!("cannot listen on {}: {error}", config.address())));
+        if config.is_server()
+            && let Err(error) = TcpListener::bind((config.address(), config.port()))
+        {
+            failures.push((
+                format!("Port-{}", config.port()),
+                format!("cannot listen on {}: {error}", config.address()),
+            ));
         }
         let ignored = texts(&config.node, "nodeRegistration.ignorePreflightErrors");
         for (check, failure) in failures {
-            let is_ignored = ignored.iter().any(|name| *name == "all" || name.eq_ignore_ascii_case(&check));
+            let is_ignored =
+                ignored.iter().any(|name| *name == "all" || name.eq_ignore_ascii_case(&check));
             ensure!(is_ignored, "{failure} (--ignore-preflight-errors={check} goes on)");
             eprintln!("warning: {failure}");
         }
@@ -92,7 +112,11 @@ impl Host {
         let default = Path::new(KUBERNETES).join("pki");
         let given = Some(text(&config.cluster, "certificatesDir")).filter(|path| !path.is_empty());
         match given.map_or(default.as_path(), Path::new) {
-            directory if directory == self.pki() || directory == default && !self.is_system_wide => Ok(()),
+            directory
+                if directory == self.pki() || directory == default && !self.is_system_wide =>
+            {
+                Ok(())
+            }
             directory if directory.is_dir() => certificates::import(config, directory, &self.pki()),
             directory => self.link(directory, &self.pki()),
         }
@@ -106,19 +130,31 @@ impl Host {
             addresses: vec![config.address()],
             service_address: Some(config.service_ranges()?.first()),
         };
-        Ok(certs::rotation::round(&self.pki(), &names, &settings(config), time::OffsetDateTime::now_utc())?.pki)
+        Ok(certs::rotation::round(
+            &self.pki(),
+            &names,
+            &settings(config),
+            time::OffsetDateTime::now_utc(),
+        )?
+        .pki)
     }
 
     pub fn write_kubeconfig(&self, config: &Configuration) -> anyhow::Result<()> {
-        let (spec, path) = (LeafSpec::named(REMOTE_ADMIN).expect("one of kubeadm's"), self.data_dir.join(REMOTE_ADMIN));
+        let (spec, path) = (
+            LeafSpec::named(REMOTE_ADMIN).expect("one of kubeadm's"),
+            self.data_dir.join(REMOTE_ADMIN),
+        );
         self.complete_pki(config)?.ensure_kubeconfig(spec, &path, &config.server())?;
         if self.is_system_wide { self.link(&self.remote_admin(), &path) } else { Ok(()) }
     }
 
     pub fn mark_control_plane(&self, config: &Configuration) -> anyhow::Result<()> {
-        let (cluster, path) = (self.cluster(config)?, format!("/api/v1/nodes/{}", config.node_name()));
+        let (cluster, path) =
+            (self.cluster(config)?, format!("/api/v1/nodes/{}", config.node_name()));
         for _ in 0..MAX_CONFLICTS {
-            let node = cluster.get(&path).context("check --node-name, or skip this phase for a server without a node")?;
+            let node = cluster
+                .get(&path)
+                .context("check --node-name, or skip this phase for a server without a node")?;
             match cluster.patch(&path, &objects::control_plane_marks(config, &node)) {
                 Err(error) if code(&error) == Some(409) => {}
                 outcome => return outcome.map(drop),
@@ -129,11 +165,17 @@ impl Host {
 
     fn link(&self, link: &Path, target: &Path) -> anyhow::Result<()> {
         let list = self.data_dir.join(LINKS);
-        fs::write(&list, format!("{}{}\n", fs::read_to_string(&list).unwrap_or_default(), link.display()))?;
+        fs::write(
+            &list,
+            format!("{}{}\n", fs::read_to_string(&list).unwrap_or_default(), link.display()),
+        )?;
         if fs::read_link(link).is_ok_and(|present| present == target) {
             return Ok(());
         }
-        let made = link.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| std::os::unix::fs::symlink(target, link));
+        let made = link
+            .parent()
+            .map_or(Ok(()), fs::create_dir_all)
+            .and_then(|()| std::os::unix::fs::symlink(target, link));
         made.with_context(|| format!("cannot make the link {}", link.display()))
     }
 
@@ -149,15 +191,17 @@ impl Host {
 
 /// The values have passed as the server's flags; empty ones mean its defaults.
 fn settings(config: &Configuration) -> Settings {
-let cluster = &config.cluster;
+    let cluster = &config.cluster;
     let lifetime = |field| up::duration(text(cluster, field)).ok()?.try_into().ok();
     let defaults = Settings::default();
     Settings {
-        key_algorithm: certs::cluster::key_algorithm(text(cluster, "encryptionAlgorithm")).unwrap_or_default(),
+        key_algorithm: certs::cluster::key_algorithm(text(cluster, "encryptionAlgorithm"))
+            .unwrap_or_default(),
         leaf_lifetime: lifetime("certificateValidityPeriod").unwrap_or(defaults.leaf_lifetime),
-        authority_lifetime: lifetime("caCertificateValidityPeriod").unwrap_or(defaults.authority_lifetime),
-api_names: config.api_names(),
-shares_authorities: true,
+        authority_lifetime: lifetime("caCertificateValidityPeriod")
+            .unwrap_or(defaults.authority_lifetime),
+        api_names: config.api_names(),
+        shares_authorities: true,
         cluster_name: text_or(cluster, "clusterName", "kubernetes").to_owned(),
     }
 }

@@ -13,17 +13,27 @@ use crate::exit::Usage;
 const WITHHELD: &str = "<value withheld>";
 
 pub const PHASES: &[Phase<Init>] = &[
-    ("preflight", "Check the data directory and the API's port", |init| init.host.preflight(&init.config)),
+    ("preflight", "Check the data directory and the API's port", |init| {
+        init.host.preflight(&init.config)
+    }),
     ("certs", "Make the certificates", |init| init.host.complete_pki(&init.config).map(drop)),
-    ("kubeconfig", "Write the administrator's kubeconfig", |init| init.host.write_kubeconfig(&init.config)),
+    ("kubeconfig", "Write the administrator's kubeconfig", |init| {
+        init.host.write_kubeconfig(&init.config)
+    }),
     ("control-plane", "Start the server, or restart it with this configuration", |init| {
         process::start_server(&init.host, &init.config, &init.command)
     }),
     ("upload-config", "Publish the configuration for joining nodes", |init| {
         init.host.cluster(&init.config)?.apply_all(&objects::configuration(&init.config))
     }),
-    ("upload-certs", "Upload the encrypted authorities, if --upload-certs is given", Init::upload_certs),
-    ("mark-control-plane", "Label and taint the node", |init| init.host.mark_control_plane(&init.config)),
+    (
+        "upload-certs",
+        "Upload the encrypted authorities, if --upload-certs is given",
+        Init::upload_certs,
+    ),
+    ("mark-control-plane", "Label and taint the node", |init| {
+        init.host.mark_control_plane(&init.config)
+    }),
     ("bootstrap-token", "Create the tokens and cluster-info", Init::create_tokens),
     ("show-join-command", "Print the next steps", Init::show_join_command),
 ];
@@ -72,7 +82,8 @@ impl Init {
             command: translate::command(&config, &arguments.common.flags)?,
             config,
             token_secrets,
-            shown_token: shown_token.map_or_else(|| WITHHELD.to_owned(), crate::token::Token::reveal),
+            shown_token: shown_token
+                .map_or_else(|| WITHHELD.to_owned(), crate::token::Token::reveal),
             certificate_key: arguments.upload_certs.then_some(key),
             hides_key: arguments.skip_certificate_key_print,
         })
@@ -95,7 +106,8 @@ impl Init {
         let cluster = self.host.cluster(&self.config)?;
         let authorities = Kubeconfig::read(&self.host.local_admin())?.authority_pem()?;
         // The address of the first run stays, if this phase runs alone without its flags.
-        let server = Kubeconfig::read(&self.host.remote_admin()).map_or_else(|_| self.config.server(), |file| file.server);
+        let server = Kubeconfig::read(&self.host.remote_admin())
+            .map_or_else(|_| self.config.server(), |file| file.server);
         cluster.apply_all(&self.token_secrets)?;
         cluster.apply_all(&objects::node_readers())?;
         cluster.apply_all(&objects::cluster_info(&server, &authorities))?;
@@ -111,7 +123,11 @@ impl Init {
         }
         let admin = Kubeconfig::read(&self.host.local_admin())?;
         if let Some(key) = &self.certificate_key {
-            let command = join_command(&admin, &self.shown_token, Some(if self.hides_key { WITHHELD } else { key }))?;
+            let command = join_command(
+                &admin,
+                &self.shown_token,
+                Some(if self.hides_key { WITHHELD } else { key }),
+            )?;
             println!("\nTo add a server, within two hours:\n\n  {command}");
         }
         println!("\nTo add a worker:\n\n{}", join_command(&admin, &self.shown_token, None)?);

@@ -19,9 +19,15 @@ const KUBELET_CONFIG: &str = "kubelet.yaml";
 
 pub const PHASES: &[Phase<Join>] = &[
     ("preflight", "Check the data directory and the node's name", Join::preflight),
-    ("control-plane-prepare", "Fetch the authorities and make a server's certificates", Join::prepare_server),
+    (
+        "control-plane-prepare",
+        "Fetch the authorities and make a server's certificates",
+        Join::prepare_server,
+    ),
     ("kubelet-start", "Start the agent or server", Join::start),
-    ("control-plane-join", "Label and taint a server's node", |join| join.host.mark_control_plane(&join.config)),
+    ("control-plane-join", "Label and taint a server's node", |join| {
+        join.host.mark_control_plane(&join.config)
+    }),
 ];
 
 pub struct Join {
@@ -56,11 +62,19 @@ impl Join {
         let host = Host::new(arguments.data_dir.as_ref())?;
         let discovered = discover(&config).context("discovery")?;
         let Discovered { server, authorities, token } = &discovered;
-        let cluster = Cluster::at(server, ServerTrust::Pem(authorities), Some(token), config.timeout("kubernetesAPICall"))?;
+        let cluster = Cluster::at(
+            server,
+            ServerTrust::Pem(authorities),
+            Some(token),
+            config.timeout("kubernetesAPICall"),
+        )?;
         config.cluster = cluster.document("kubeadm-config", "ClusterConfiguration")?;
         let own = if config.is_server() {
             let is_ours = text(&cluster.get("/version")?, "gitVersion").contains("coracle");
-            ensure!(is_ours, "a server cannot join a stock control plane; leave out --control-plane");
+            ensure!(
+                is_ours,
+                "a server cannot join a stock control plane; leave out --control-plane"
+            );
             format!("--server={server}")
         } else {
             format!("--config={}", host.data_dir.join(KUBELET_CONFIG).display())
@@ -80,7 +94,8 @@ impl Join {
             Err(error) if code(&error) == Some(404) => return Ok(()),
             found => found?,
         };
-        let is_ready = |condition: &Value| condition["type"] == "Ready" && condition["status"] == "True";
+        let is_ready =
+            |condition: &Value| condition["type"] == "Ready" && condition["status"] == "True";
         ensure!(
             !items(&node, "status.conditions").iter().any(is_ready),
             "the cluster has a ready node {}; delete it, or choose another --node-name",
@@ -119,7 +134,14 @@ impl Join {
             kubelet["authentication"]["x509"] = json!({});
         }
         let (name, credentials) = ("bootstrap", Credentials::Token(token));
-        let bootstrap = Kubeconfig { cluster: name, user: name, context: name, server, authorities, credentials };
+        let bootstrap = Kubeconfig {
+            cluster: name,
+            user: name,
+            context: name,
+            server,
+            authorities,
+            credentials,
+        };
         host.claim()?;
         process::stop(host)?;
         certs::write_public(&host.data_dir.join(KUBELET_CONFIG), yaml(&kubelet).as_bytes())?;
@@ -131,7 +153,10 @@ impl Join {
     }
 
     fn heartbeat(&self) -> Option<jiff::Timestamp> {
-        let lease = format!("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{}", self.config.node_name());
+        let lease = format!(
+            "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{}",
+            self.config.node_name()
+        );
         let cluster = Cluster::of_file(&self.host.kubelet_kubeconfig(), Duration::ZERO).ok()?;
         text(&cluster.get(&lease).ok()?, "spec.renewTime").parse().ok()
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{bail, ensure};
 
 use super::config::Configuration;
 use super::host::Host;
@@ -45,12 +45,16 @@ pub fn is_running(host: &Host) -> bool {
 
 /// The command as a shell takes it.
 pub fn shown(host: &Host, words: &[String]) -> String {
-    let quoted = |word: &String| match word.chars().all(|c| c.is_alphanumeric() || "-_=.,:/".contains(c)) {
-        true => word.clone(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
-    };
+    let quoted =
+        |word: &String| match word.chars().all(|c| c.is_alphanumeric() || "-_=.,:/".contains(c)) {
+            true => word.clone(),
+            false => format!("'{}'", word.replace('\'', r"'\''")),
+        };
     let directory = format!("--data-dir={}", host.data_dir.display());
-    words.iter().chain([&directory]).fold("coracle".to_owned(), |line, word| line + " " + &quoted(word))
+    words
+        .iter()
+        .chain([&directory])
+        .fold("coracle".to_owned(), |line, word| line + " " + &quoted(word))
 }
 
 pub fn start_server(host: &Host, config: &Configuration, words: &[String]) -> anyhow::Result<()> {
@@ -62,25 +66,41 @@ pub fn start_server(host: &Host, config: &Configuration, words: &[String]) -> an
     start(host, words, config.timeout("controlPlaneComponentHealthCheck"), &|| run_file.exists())
 }
 
-pub fn start(host: &Host, words: &[String], timeout: Duration, is_ready: &dyn Fn() -> bool) -> anyhow::Result<()> {
+pub fn start(
+    host: &Host,
+    words: &[String],
+    timeout: Duration,
+    is_ready: &dyn Fn() -> bool,
+) -> anyhow::Result<()> {
     let arguments: Vec<&str> = words.iter().map(String::as_str).collect();
     let log = host.data_dir.join(LOG);
     let (mut child, place) = if has_unit(host) {
         call(host, &[&["install"], &arguments[..]].concat())?;
         (None, "`journalctl -u 'coracle*'`".to_owned())
     } else {
-        (Some(lifecycle::process::spawn(&mut coracle(host, &arguments)?, &log)?), log.display().to_string())
+        (
+            Some(lifecycle::process::spawn(&mut coracle(host, &arguments)?, &log)?),
+            log.display().to_string(),
+        )
     };
     let started = Instant::now();
     while !is_ready() {
         if let Some(status) = child.as_mut().map(Child::try_wait).transpose()?.flatten() {
             bail!("the {} ended with {status}; see {place}\n{}", words[0], tail(&log));
         }
-        ensure!(started.elapsed() < timeout, "the {} is not ready after {timeout:?}; see {place}, `reset` stops it\n{}", words[0], tail(&log));
+        ensure!(
+            started.elapsed() < timeout,
+            "the {} is not ready after {timeout:?}; see {place}, `reset` stops it\n{}",
+            words[0],
+            tail(&log)
+        );
         std::thread::sleep(CHECK_EVERY);
     }
     if child.is_some() {
-        eprintln!("note: it logs to {place}, and has no systemd unit; after a reboot run\n  {}", shown(host, words));
+        eprintln!(
+            "note: it logs to {place}, and has no systemd unit; after a reboot run\n  {}",
+            shown(host, words)
+        );
     }
     Ok(())
 }
@@ -95,7 +115,9 @@ fn tail(log: &Path) -> String {
 pub fn stop(host: &Host) -> anyhow::Result<()> {
     if has_unit(host) {
         for role in ["server", "agent"] {
-            output(Command::new(std::env::current_exe()?).arg0("coracle").args(["uninstall", role]))?;
+            output(
+                Command::new(std::env::current_exe()?).arg0("coracle").args(["uninstall", role]),
+            )?;
         }
     }
     lifecycle::process::stop(&host.data_dir)

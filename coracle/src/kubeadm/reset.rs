@@ -44,15 +44,23 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         println!("nothing to reset in {directory}");
         return Ok(());
     }
-    ensure!(up::is_data_dir(&host.data_dir), "{directory} is no data directory of Coracle; check --data-dir");
+    ensure!(
+        up::is_data_dir(&host.data_dir),
+        "{directory} is no data directory of Coracle; check --data-dir"
+    );
     if arguments.dry_run {
         phases::describe(&chosen);
         return Ok(());
     }
     if !arguments.force {
-        eprint!("This deletes {directory}, with this host's store, keys and volumes. Proceed? [y/N]: ");
+        eprint!(
+            "This deletes {directory}, with this host's store, keys and volumes. Proceed? [y/N]: "
+        );
         let answer = std::io::stdin().lines().next().transpose()?.unwrap_or_default();
-        ensure!(["y", "yes"].contains(&answer.trim().to_lowercase().as_str()), "nothing was changed; --force does not ask");
+        ensure!(
+            ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()),
+            "nothing was changed; --force does not ask"
+        );
     }
     phases::run(&chosen, &host)
 }
@@ -62,12 +70,16 @@ fn leave(host: &Host) -> anyhow::Result<()> {
         return Ok(());
     }
     if !process::is_running(host) {
-        eprintln!("warning: this server does not run; if there are others, use `coracle server remove` on one");
+        eprintln!(
+            "warning: this server does not run; if there are others, use `coracle server remove` on one"
+        );
         return Ok(());
     }
     // A member that vanishes still counts towards the others' quorum.
     let hint = "cannot leave; --skip-phases=remove-etcd-member resets anyway";
-    let servers: Vec<Value> = serde_json::from_slice(&process::call(host, &["server", "list", "-o", "json"]).context(hint)?)?;
+    let servers: Vec<Value> = serde_json::from_slice(
+        &process::call(host, &["server", "list", "-o", "json"]).context(hint)?,
+    )?;
     if servers.len() > 1 {
         process::call(host, &["server", "leave"]).context(hint)?;
     }
@@ -79,12 +91,15 @@ fn clean(host: &Host) -> anyhow::Result<()> {
     process::stop(host)?;
     process::call(host, &["clean"])?;
     let mounts = fs::read("/proc/self/mounts")?;
-    if let Some(mount) = mount_below(&String::from_utf8_lossy(&mounts), &host.data_dir.canonicalize()?) {
+    if let Some(mount) =
+        mount_below(&String::from_utf8_lossy(&mounts), &host.data_dir.canonicalize()?)
+    {
         bail!("{mount} is still mounted, and its files would be deleted; unmount it");
     }
     host.remove_links()?;
     for path in contents(&host.data_dir)? {
-        let removed = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
+        let removed =
+            if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
         removed.with_context(|| format!("cannot remove {}", path.display()))?;
     }
     Ok(())
@@ -92,7 +107,8 @@ fn clean(host: &Host) -> anyhow::Result<()> {
 
 /// With the marker of a data directory last, so that an interrupted reset can be repeated.
 fn contents(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let entries = fs::read_dir(directory).with_context(|| format!("cannot read {}", directory.display()))?;
+    let entries =
+        fs::read_dir(directory).with_context(|| format!("cannot read {}", directory.display()))?;
     let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<anyhow::Result<Vec<_>>>()?;
     paths.retain(|path| !path.ends_with("lost+found"));
     paths.sort_by_key(|path| path.ends_with("format"));
@@ -100,9 +116,14 @@ fn contents(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
 }
 
 fn mount_below<'a>(mounts: &'a str, directory: &Path) -> Option<&'a str> {
-    let escape = |c: char| if " \t\n\\".contains(c) { format!("\\{:03o}", u32::from(c)) } else { c.to_string() };
+    let escape = |c: char| {
+        if " \t\n\\".contains(c) { format!("\\{:03o}", u32::from(c)) } else { c.to_string() }
+    };
     let prefix: String = format!("{}/", directory.display()).chars().map(escape).collect();
-    mounts.lines().filter_map(|line| line.split(' ').nth(1)).find(|point| point.starts_with(&prefix))
+    mounts
+        .lines()
+        .filter_map(|line| line.split(' ').nth(1))
+        .find(|point| point.starts_with(&prefix))
 }
 
 #[cfg(test)]

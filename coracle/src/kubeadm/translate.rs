@@ -10,7 +10,7 @@ use crate::cli::Cli;
 
 /// Fields of the ClusterConfiguration that are one flag each.
 const PLAIN: [(&str, &str); 8] = [
-("networking.serviceSubnet", "service-cluster-ip-range"),
+    ("networking.serviceSubnet", "service-cluster-ip-range"),
     ("networking.podSubnet", "cluster-cidr"),
     ("encryptionAlgorithm", "key-algorithm"),
     ("certificateValidityPeriod", "cert-lifetime"),
@@ -21,7 +21,10 @@ const PLAIN: [(&str, &str); 8] = [
 ];
 
 /// Flags of other components that mean the same to a server; `--bind-address`, for one, does not.
-const SHARED: [(&str, &[&str]); 2] = [("controllerManager.extraArgs", &["cluster-signing-duration", "node-cidr-mask-size"]), ("scheduler.extraArgs", &[])];
+const SHARED: [(&str, &[&str]); 2] = [
+    ("controllerManager.extraArgs", &["cluster-signing-duration", "node-cidr-mask-size"]),
+    ("scheduler.extraArgs", &[]),
+];
 const KUBELET_FLAGS: &str = "nodeRegistration.kubeletExtraArgs";
 
 /// Flags, each with the field that it comes from.
@@ -47,12 +50,18 @@ pub fn command(config: &Configuration, further: &[String]) -> anyhow::Result<Vec
     let words = [name.to_owned()].into_iter().chain(flags.0.iter().map(|(_, flag)| flag.clone()));
     let words: Vec<String> = words.chain(further.iter().cloned()).collect();
     let line = ["coracle".into()].into_iter().chain(words.iter().map(Into::into)).collect();
-    let line = if config.is_server() { line } else { crate::kubelet::translate(line).context(KUBELET_FLAGS)? };
+    let line = if config.is_server() {
+        line
+    } else {
+        crate::kubelet::translate(line).context(KUBELET_FLAGS)?
+    };
     let Err(error) = Cli::try_parse_from(line) else { return Ok(words) };
     let error = error.to_string();
     let reason = error.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
-    let is_named = |flag: &str| reason.split(['\'', ' ']).any(|word| flag.split('=').next() == Some(word));
-    let field = flags.0.iter().rfind(|(_, flag)| is_named(flag)).map_or("flags", |(field, _)| field);
+    let is_named =
+        |flag: &str| reason.split(['\'', ' ']).any(|word| flag.split('=').next() == Some(word));
+    let field =
+        flags.0.iter().rfind(|(_, flag)| is_named(flag)).map_or("flags", |(field, _)| field);
     bail!("{field}: {reason}; see `coracle {name} --help`")
 }
 
@@ -71,7 +80,10 @@ fn node_flags(config: &Configuration) -> anyhow::Result<Flags> {
     for (name, value) in extra(&config.node, KUBELET_FLAGS) {
         if name == "node-ip" && config.is_server() {
             let is_same = value.parse() == Ok(config.address());
-            ensure!(is_same, "{KUBELET_FLAGS}: a server has one address; make node-ip its advertiseAddress");
+            ensure!(
+                is_same,
+                "{KUBELET_FLAGS}: a server has one address; make node-ip its advertiseAddress"
+            );
         } else {
             flags.0.push((KUBELET_FLAGS, format!("--{name}={value}")));
         }
@@ -83,7 +95,11 @@ fn node_flags(config: &Configuration) -> anyhow::Result<Flags> {
 }
 
 fn add_server_flags(flags: &mut Flags, config: &Configuration) {
-    flags.add("localAPIEndpoint.advertiseAddress", "advertise-address", &config.address().to_string());
+    flags.add(
+        "localAPIEndpoint.advertiseAddress",
+        "advertise-address",
+        &config.address().to_string(),
+    );
     flags.add("localAPIEndpoint.bindPort", "secure-port", &config.port().to_string());
     flags.add("apiServer.certSANs", "tls-san", &config.api_names().join(","));
     let endpoints = "etcd.external.endpoints";
@@ -93,12 +109,18 @@ fn add_server_flags(flags: &mut Flags, config: &Configuration) {
 
 fn add_extra_flags(flags: &mut Flags, cluster: &Value) -> anyhow::Result<()> {
     let field = "apiServer.extraArgs";
-    let given = extra(cluster, field).into_iter().map(|(name, value)| format!("--{name}={value}").into());
+    let given =
+        extra(cluster, field).into_iter().map(|(name, value)| format!("--{name}={value}").into());
     let translated = crate::apiserver::translate(given.collect()).context(field)?;
     flags.0.extend(translated.iter().map(|flag| (field, flag.to_string_lossy().into_owned())));
     for (field, known) in SHARED {
-        for (name, value) in extra(cluster, field).into_iter().filter(|flag| *flag != ("profiling", "false")) {
-            ensure!(known.contains(&name), "{field}: {name} cannot be set within a server; remove it, or run the component alone");
+        for (name, value) in
+            extra(cluster, field).into_iter().filter(|flag| *flag != ("profiling", "false"))
+        {
+            ensure!(
+                known.contains(&name),
+                "{field}: {name} cannot be set within a server; remove it, or run the component alone"
+            );
             flags.add(field, name, value);
         }
     }

@@ -43,13 +43,15 @@ async fn create_token(
     let output = if create.print_kubeconfig {
         render(kubeconfig, &token)?
     } else if create.print_join_command {
-        let (admin, token, key) = (kubeconfig.clone(), token.reveal(), create.certificate_key.clone());
+        let (admin, token, key) =
+            (kubeconfig.clone(), token.reveal(), create.certificate_key.clone());
         tokio::task::spawn_blocking(move || join_command(&admin, &token, key.as_deref())).await??
     } else {
         token.reveal()
     };
     let expiration = secret::expiration(create.ttl).context("--ttl is too long")?;
-    let mut object = token.to_secret(expiration.as_deref(), &create.groups, create.description.as_deref());
+    let mut object =
+        token.to_secret(expiration.as_deref(), &create.groups, create.description.as_deref());
     secret::set_usages(&mut object, &create.usages);
     let object: Secret = serde_json::from_value(object)?;
     secrets.create(&PostParams::default(), &object).await.context("cannot create the token")?;

@@ -51,8 +51,8 @@ use crate::rootless;
 pub use self::authority::FilesAuthority;
 pub use self::control_plane::Group;
 pub use self::data_dir::{
-    AGENT_KUBECONFIG, claim as claim_data_dir, DataDirLock, default_path as default_data_dir, images_path, is_data_dir, is_temporary,
-    lock as lock_data_dir, runtime_path, store_path,
+    AGENT_KUBECONFIG, DataDirLock, claim as claim_data_dir, default_path as default_data_dir,
+    images_path, is_data_dir, is_temporary, lock as lock_data_dir, runtime_path, store_path,
 };
 pub use self::listeners::{advertised_address, local_url};
 pub use self::node::{NodePlan, containers_node, host_name, runtime_kind};

@@ -42,7 +42,8 @@ pub enum Command {
 pub fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Print { defaults, component_configs } => {
-            let mut all = example(if defaults == "init-defaults" { Role::Init } else { Role::Join });
+            let mut all =
+                example(if defaults == "init-defaults" { Role::Init } else { Role::Join });
             all.extend(component_configs.map(|_| super::defaults::kubelet()));
             print!("{}", render(&all));
         }
@@ -51,13 +52,18 @@ pub fn run(command: Command) -> anyhow::Result<()> {
             println!("ok");
         }
         Command::Migrate { old_config, new_config } => {
-            let all = documents(&textfile::read(&old_config)?).with_context(|| old_config.display().to_string())?;
+            let all = documents(&textfile::read(&old_config)?)
+                .with_context(|| old_config.display().to_string())?;
             match new_config {
-                Some(file) => certs::write_private(&std::path::absolute(file)?, render(&all).as_bytes())?,
+                Some(file) => {
+                    certs::write_private(&std::path::absolute(file)?, render(&all).as_bytes())?
+                }
                 None => print!("{}", render(&all)),
             }
         }
-        Command::Images { action } => eprintln!("no images to {action}: the control plane is in this binary"),
+        Command::Images { action } => {
+            eprintln!("no images to {action}: the control plane is in this binary")
+        }
     }
     Ok(())
 }
@@ -77,6 +83,7 @@ pub fn example(role: Role) -> Vec<Value> {
         return vec![node];
     }
     node["localAPIEndpoint"] = json!({"advertiseAddress": "0.0.0.0", "bindPort": config.port()});
-    node["bootstrapTokens"] = json!([{"groups": [DEFAULT_GROUP], "ttl": "24h0m0s", "usages": USAGES}]);
+    node["bootstrapTokens"] =
+        json!([{"groups": [DEFAULT_GROUP], "ttl": "24h0m0s", "usages": USAGES}]);
     vec![node, config.cluster]
 }

@@ -47,7 +47,13 @@ pub struct Configuration {
 
 impl Configuration {
     pub fn new(role: Role) -> Self {
-        Self { role, node: defaults::node(role), cluster: defaults::cluster(), kubelet: defaults::kubelet(), proxy: Value::Null }
+        Self {
+            role,
+            node: defaults::node(role),
+            cluster: defaults::cluster(),
+            kubelet: defaults::kubelet(),
+            proxy: Value::Null,
+        }
     }
 
     /// Without a role, the file's kinds decide.
@@ -59,7 +65,8 @@ impl Configuration {
         let all = documents(source)?;
         let joins = all.iter().any(|document| document["kind"] == Role::Join.kind());
         let only_joins = joins && all.len() == 1;
-        let mut config = Self::new(role.unwrap_or(if only_joins { Role::Join } else { Role::Init }));
+        let mut config =
+            Self::new(role.unwrap_or(if only_joins { Role::Join } else { Role::Init }));
         let fits = if config.role == Role::Join { joins } else { !only_joins };
         ensure!(fits, "it has no {}", config.role.kind());
         for document in &all {
@@ -84,10 +91,15 @@ impl Configuration {
             eprintln!("warning: {warning}");
         }
         if has(&self.cluster, "etcd.external") {
-            ensure!(self.has_external_etcd(), "ClusterConfiguration.etcd.external.endpoints: at least one is needed");
+            ensure!(
+                self.has_external_etcd(),
+                "ClusterConfiguration.etcd.external.endpoints: at least one is needed"
+            );
         }
         if self.kubelet != defaults::kubelet() {
-            eprintln!("warning: the KubeletConfiguration is for workers; the nodes of servers do not read it");
+            eprintln!(
+                "warning: the KubeletConfiguration is for workers; the nodes of servers do not read it"
+            );
         }
         if !has(&self.kubelet, "clusterDNS") {
             self.kubelet["clusterDNS"] = json!([self.dns_address()?]);
@@ -103,7 +115,8 @@ impl Configuration {
     /// The proxy is no phase here, but a setting that joining nodes follow.
     fn take_proxy_phase(&mut self) {
         let skipped = texts(&self.node, "skipPhases").into_iter();
-        let (proxy, others): (Vec<&str>, Vec<&str>) = skipped.partition(|phase| *phase == "addon/kube-proxy");
+        let (proxy, others): (Vec<&str>, Vec<&str>) =
+            skipped.partition(|phase| *phase == "addon/kube-proxy");
         if !proxy.is_empty() {
             set(&mut self.cluster, "proxy.disabled", true.into());
             self.node["skipPhases"] = json!(others);
@@ -117,7 +130,10 @@ impl Configuration {
 
     /// The tenth address of the IPv4 Service range.
     fn dns_address(&self) -> anyhow::Result<Ipv4Addr> {
-        let range = self.service_ranges()?.v4().context("networking.serviceSubnet: an IPv4 range is needed")?;
+        let range = self
+            .service_ranges()?
+            .v4()
+            .context("networking.serviceSubnet: an IPv4 range is needed")?;
         Ok((range.network().to_bits() | 10).into())
     }
 
@@ -156,7 +172,8 @@ impl Configuration {
 
     /// URL of the API for other hosts.
     pub fn server(&self) -> String {
-        let (host, port) = self.shared_endpoint().unwrap_or_else(|| (self.address().to_string(), self.port()));
+        let (host, port) =
+            self.shared_endpoint().unwrap_or_else(|| (self.address().to_string(), self.port()));
         url(&host, port)
     }
 
@@ -168,18 +185,29 @@ impl Configuration {
 
     pub fn timeout(&self, name: &str) -> Duration {
         let of = |node: &Value| up::duration(text(&node["timeouts"], name));
-        of(&self.node).or_else(|_| of(&defaults::node(self.role))).expect("a timeout with a default")
+        of(&self.node)
+            .or_else(|_| of(&defaults::node(self.role)))
+            .expect("a timeout with a default")
     }
 }
 
 fn check_discovery(discovery: &Value) -> anyhow::Result<()> {
     let by_token = &discovery["bootstrapToken"];
     if !text(discovery, "file.kubeConfigPath").is_empty() {
-        ensure!(by_token.is_null(), "--discovery-file names the server and its authority: leave out HOST:PORT and the discovery token");
+        ensure!(
+            by_token.is_null(),
+            "--discovery-file names the server and its authority: leave out HOST:PORT and the discovery token"
+        );
     } else if text(by_token, "token").is_empty() || text(by_token, "apiServerEndpoint").is_empty() {
-        bail!("HOST:PORT and --token are needed, or --discovery-file; `token create --print-join-command` on a server prints them");
-    } else if items(by_token, "caCertHashes").is_empty() && !flag(by_token, "unsafeSkipCAVerification") {
-        bail!("--discovery-token-ca-cert-hash is needed, or --discovery-token-unsafe-skip-ca-verification");
+        bail!(
+            "HOST:PORT and --token are needed, or --discovery-file; `token create --print-join-command` on a server prints them"
+        );
+    } else if items(by_token, "caCertHashes").is_empty()
+        && !flag(by_token, "unsafeSkipCAVerification")
+    {
+        bail!(
+            "--discovery-token-ca-cert-hash is needed, or --discovery-token-unsafe-skip-ca-verification"
+        );
     }
     Ok(())
 }

@@ -37,7 +37,8 @@ const IMAGE: Field = Moot("no images are pulled for the control plane");
 const NO_PODS: Field = Refused("the control plane is one process, not static pods");
 const FLAGS: Field = List(&Object(&[("name", TEXT), ("value", TEXT)]));
 const VOLUMES: Field = Moot("the server reads the host's files, so flags must name those");
-const COMPONENT: Field = Object(&[("extraArgs", FLAGS), ("extraEnvs", NO_PODS), ("extraVolumes", VOLUMES)]);
+const COMPONENT: Field =
+    Object(&[("extraArgs", FLAGS), ("extraEnvs", NO_PODS), ("extraVolumes", VOLUMES)]);
 const ENDPOINT: Field = Object(&[("advertiseAddress", Text(values::address)), ("bindPort", Port)]);
 const OWN_STORE: Field = Refused("the built-in store takes no settings; use etcd.external");
 
@@ -48,7 +49,10 @@ const REGISTRATION: Field = Object(&[
     ("imagePullSerial", IMAGE),
     ("kubeletExtraArgs", FLAGS),
     ("name", Text(values::node_name)),
-    ("taints", List(&Object(&[("effect", TEXT), ("key", Text(values::label_key)), ("value", TEXT)]))),
+    (
+        "taints",
+        List(&Object(&[("effect", TEXT), ("key", Text(values::label_key)), ("value", TEXT)])),
+    ),
 ]);
 
 const NO_STEP: Field = Moot("there is no such step");
@@ -93,7 +97,10 @@ const BY_FILE: Field = Object(&[("kubeConfigPath", Text(values::local_file))]);
 const JOIN: Fields = &[
     ("caCertPath", Moot("the authority is kept in the data directory")),
     ("controlPlane", Object(&[("certificateKey", KEY), ("localAPIEndpoint", ENDPOINT)])),
-    ("discovery", Object(&[("bootstrapToken", BY_TOKEN), ("file", BY_FILE), ("tlsBootstrapToken", TOKEN)])),
+    (
+        "discovery",
+        Object(&[("bootstrapToken", BY_TOKEN), ("file", BY_FILE), ("tlsBootstrapToken", TOKEN)]),
+    ),
     ("dryRun", Switch),
     ("nodeRegistration", REGISTRATION),
     ("patches", NO_PODS),
@@ -117,8 +124,17 @@ const EXTERNAL_ETCD: Field = Object(&[
     ("httpEndpoints", Moot("etcd is asked by gRPC alone")),
     ("keyFile", FILE),
 ]);
-const API_SERVER: Field = Object(&[("certSANs", TEXTS), ("extraArgs", FLAGS), ("extraEnvs", NO_PODS), ("extraVolumes", VOLUMES)]);
-const DNS: Field = Object(&[("disabled", Refused("DNS is part of the server")), ("imageRepository", IMAGE), ("imageTag", IMAGE)]);
+const API_SERVER: Field = Object(&[
+    ("certSANs", TEXTS),
+    ("extraArgs", FLAGS),
+    ("extraEnvs", NO_PODS),
+    ("extraVolumes", VOLUMES),
+]);
+const DNS: Field = Object(&[
+    ("disabled", Refused("DNS is part of the server")),
+    ("imageRepository", IMAGE),
+    ("imageTag", IMAGE),
+]);
 const NETWORKING: Field = Object(&[
     ("dnsDomain", Fixed("cluster.local", "a server has this one domain")),
     ("podSubnet", TEXT),
@@ -157,8 +173,12 @@ pub fn check_values(documents: &[&Value]) -> anyhow::Result<BTreeSet<String>> {
     let unset = [json!(""), json!({}), json!([]), json!(false)];
     let mut visit = |path: &str, field, value: &Value| match field {
         _ if unset.contains(value) && !path.ends_with(']') => {}
-        Text(check) => errors.extend(check(text(value, "")).err().map(|error| format!("{path}: {error}"))),
-        Fixed(only, reason) if value != only => errors.push(format!("{path}: only {only} is supported; {reason}")),
+        Text(check) => {
+            errors.extend(check(text(value, "")).err().map(|error| format!("{path}: {error}")))
+        }
+        Fixed(only, reason) if value != only => {
+            errors.push(format!("{path}: only {only} is supported; {reason}"))
+        }
         Moot(reason) => _ = warnings.insert(format!("{path} does not apply: {reason}")),
         Refused(reason) => errors.push(format!("{path}: remove it: {reason}")),
         Object(_) | List(_) | Switch | Port | Fixed(..) => {}
@@ -176,9 +196,12 @@ fn walk_document(document: &Value, visit: &mut Visit<'_>) -> anyhow::Result<()> 
         "ClusterConfiguration" => CLUSTER,
         // Their programs check them.
         _ if COMPONENTS.iter().any(|(name, _)| *name == kind) => return Ok(()),
-        _ => bail!("the kind {kind} is not supported, only Init-, Join-, Cluster-, Kubelet- and KubeProxyConfiguration"),
+        _ => bail!(
+            "the kind {kind} is not supported, only Init-, Join-, Cluster-, Kubelet- and KubeProxyConfiguration"
+        ),
     };
-    let body = api::patch::merge(document, &json!({"apiVersion": null, "kind": null, "metadata": null}));
+    let body =
+        api::patch::merge(document, &json!({"apiVersion": null, "kind": null, "metadata": null}));
     walk(kind, Object(fields), &body, visit)
 }
 
@@ -196,12 +219,17 @@ fn walk(path: &str, field: Field, value: &Value, visit: &mut Visit<'_>) -> anyho
             }
         }
         List(item) => {
-            for (index, value) in value.as_array().ok_or_else(|| expected("a list"))?.iter().enumerate() {
+            for (index, value) in
+                value.as_array().ok_or_else(|| expected("a list"))?.iter().enumerate()
+            {
                 walk(&format!("{path}[{index}]"), *item, value, visit)?;
             }
         }
         Switch => ensure!(value.is_boolean(), expected("true or false")),
-        Port => ensure!(value.as_u64().is_some_and(|port| port <= u64::from(u16::MAX)), expected("a port")),
+        Port => ensure!(
+            value.as_u64().is_some_and(|port| port <= u64::from(u16::MAX)),
+            expected("a port")
+        ),
         Text(_) | Fixed(..) => ensure!(value.is_string(), expected("a text in quotes")),
         Moot(_) | Refused(_) => {}
     }

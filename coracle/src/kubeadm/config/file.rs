@@ -30,7 +30,10 @@ fn split(source: &str) -> Vec<String> {
     let is_blank = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');
     let lines: Vec<&str> = source.lines().collect();
     let parts = lines.split(|line| line.strip_prefix("---").is_some_and(is_blank));
-    parts.filter(|part| !part.iter().all(|line| is_blank(line))).map(|part| part.join("\n")).collect()
+    parts
+        .filter(|part| !part.iter().all(|line| is_blank(line)))
+        .map(|part| part.join("\n"))
+        .collect()
 }
 
 fn parse(source: &str) -> anyhow::Result<Value> {

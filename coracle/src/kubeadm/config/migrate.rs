@@ -55,14 +55,21 @@ pub const COMPONENTS: [(&str, &str); 2] = [
 
 pub fn to_current(mut document: Value) -> anyhow::Result<Vec<Value>> {
     let (kind, version) = (text(&document, "kind").to_owned(), text(&document, "apiVersion"));
-    let current = COMPONENTS.iter().find(|(name, _)| *name == kind).map_or(VERSION, |(_, version)| version);
+    let current =
+        COMPONENTS.iter().find(|(name, _)| *name == kind).map_or(VERSION, |(_, version)| version);
     if version == current {
         return Ok(vec![document]);
     }
-    let is_earlier = version.strip_prefix("kubeadm.k8s.io/").is_some_and(|version| EARLIER.contains(&version));
-    ensure!(is_earlier && current == VERSION, "{kind}: apiVersion {current} is expected, not {version:?}");
+    let is_earlier =
+        version.strip_prefix("kubeadm.k8s.io/").is_some_and(|version| EARLIER.contains(&version));
+    ensure!(
+        is_earlier && current == VERSION,
+        "{kind}: apiVersion {current} is expected, not {version:?}"
+    );
     if kind == "NodeConfiguration" {
-        bail!("NodeConfiguration is JoinConfiguration now; `config print join-defaults` prints one");
+        bail!(
+            "NodeConfiguration is JoinConfiguration now; `config print join-defaults` prints one"
+        );
     }
     document["apiVersion"] = VERSION.into();
     move_fields(&mut document);
@@ -99,7 +106,10 @@ fn list_flags(document: &mut Value, path: &str) {
     let Some(flags) = at_mut(document, path) else { return };
     let Some(by_name) = flags.as_object() else { return };
     let as_text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    *flags = by_name.iter().map(|(name, value)| json!({"name": name, "value": as_text(value)})).collect();
+    *flags = by_name
+        .iter()
+        .map(|(name, value)| json!({"name": name, "value": as_text(value)}))
+        .collect();
 }
 
 fn split_master(mut cluster: Value) -> Vec<Value> {
@@ -110,7 +120,9 @@ fn split_master(mut cluster: Value) -> Vec<Value> {
     }
     let components = COMPONENTS.map(|(kind, version)| {
         let fields = take(&mut cluster, kind);
-        fields.is_object().then(|| api::patch::merge(&fields, &json!({"apiVersion": version, "kind": kind})))
+        fields
+            .is_object()
+            .then(|| api::patch::merge(&fields, &json!({"apiVersion": version, "kind": kind})))
     });
     [init, cluster].into_iter().chain(components.into_iter().flatten()).collect()
 }
@@ -118,17 +130,23 @@ fn split_master(mut cluster: Value) -> Vec<Value> {
 /// The timeout of the control plane has moved from the cluster's document to that of `init`.
 pub fn move_timeout(documents: &mut Vec<Value>) {
     let cluster = documents.iter_mut().find(|document| document["kind"] == "ClusterConfiguration");
-    let Some(timeouts @ Value::Object(_)) = cluster.map(|cluster| take(cluster, "timeouts")) else { return };
+    let Some(timeouts @ Value::Object(_)) = cluster.map(|cluster| take(cluster, "timeouts")) else {
+        return;
+    };
     match documents.iter_mut().find(|document| document["kind"] == "InitConfiguration") {
         Some(init) => set(init, "timeouts", timeouts),
-        None => documents.push(json!({"apiVersion": VERSION, "kind": "InitConfiguration", "timeouts": timeouts})),
+        None => documents.push(
+            json!({"apiVersion": VERSION, "kind": "InitConfiguration", "timeouts": timeouts}),
+        ),
     }
 }
 
 /// Removes a field, and the objects that it leaves empty.
 fn take(document: &mut Value, path: &str) -> Value {
     let Some(fields) = document.as_object_mut() else { return Value::Null };
-    let Some((first, rest)) = path.split_once('.') else { return fields.remove(path).unwrap_or_default() };
+    let Some((first, rest)) = path.split_once('.') else {
+        return fields.remove(path).unwrap_or_default();
+    };
     let taken = fields.get_mut(first).map(|inner| take(inner, rest)).unwrap_or_default();
     if !taken.is_null() && fields[first] == json!({}) {
         fields.remove(first);

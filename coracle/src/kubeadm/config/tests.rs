@@ -38,12 +38,16 @@ fn outcome(source: &str) -> String {
 fn files_of_any_version_become_flags() {
     let of_master = "--advertise-address=127.0.0.2 --tls-san=192.0.2.9,api.example.com --etcd-cafile=/ca.pem \
         --etcd-servers=https://a:2379,https://b:2379 --cluster-cidr=10.200.0.0/16 --max-requests-inflight=9";
-    for (source, flags) in [(MASTER, of_master), (V1BETA3, "--secure-port=7443 --node-name=one --node-labels=a=b --no-proxy")] {
+    for (source, flags) in [
+        (MASTER, of_master),
+        (V1BETA3, "--secure-port=7443 --node-name=one --node-labels=a=b --no-proxy"),
+    ] {
         let command = outcome(source);
         assert!(flags.split(' ').all(|flag| command.contains(flag)), "{command}");
         assert_eq!(outcome(&render(&documents(source).unwrap())), command);
     }
-    let [master, newer] = [MASTER, V1BETA3].map(|source| Configuration::parse(source, None).unwrap());
+    let [master, newer] =
+        [MASTER, V1BETA3].map(|source| Configuration::parse(source, None).unwrap());
     assert_eq!(master.server(), "https://api.example.com:443");
     assert_eq!(master.proxy["mode"], "ipvs");
     assert_eq!(newer.timeout("controlPlaneComponentHealthCheck").as_secs(), 9);

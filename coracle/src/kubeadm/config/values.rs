@@ -42,7 +42,10 @@ pub fn group(text: &str) -> Result<(), String> {
 }
 
 pub fn hash(text: &str) -> Result<(), String> {
-    expect(text.strip_prefix("sha256:").is_some_and(is_256_bits), "sha256: with 64 hexadecimal digits")
+    expect(
+        text.strip_prefix("sha256:").is_some_and(is_256_bits),
+        "sha256: with 64 hexadecimal digits",
+    )
 }
 
 pub fn label_key(text: &str) -> Result<(), String> {
@@ -71,14 +74,24 @@ pub fn usage(text: &str) -> Result<(), String> {
 
 /// Any patch release of this binary's minor version.
 pub fn version(text: &str) -> Result<(), String> {
-    let minor = |text: &str| text.trim_start_matches("stable-").trim_start_matches('v').split('.').take(2).collect::<Vec<_>>().join(".");
+    let minor = |text: &str| {
+        text.trim_start_matches("stable-")
+            .trim_start_matches('v')
+            .split('.')
+            .take(2)
+            .collect::<Vec<_>>()
+            .join(".")
+    };
     let own = minor(apiserver::GIT_VERSION);
     let fits = minor(text) == own || ["stable", "stable-1", "latest"].contains(&text);
-    fits.then_some(()).ok_or_else(|| format!("this binary is Kubernetes {own}; leave the version out"))
+    fits.then_some(())
+        .ok_or_else(|| format!("this binary is Kubernetes {own}; leave the version out"))
 }
 
 pub fn host_and_port(text: &str, default_port: u16) -> Option<(String, u16)> {
-    if let Ok(address) = text.parse().or_else(|_| text.parse().map(|ip| SocketAddr::new(ip, default_port))) {
+    if let Ok(address) =
+        text.parse().or_else(|_| text.parse().map(|ip| SocketAddr::new(ip, default_port)))
+    {
         return Some((address.ip().to_string(), address.port()));
     }
     let (host, port) = match text.split_once(':') {
@@ -89,7 +102,11 @@ pub fn host_and_port(text: &str, default_port: u16) -> Option<(String, u16)> {
 }
 
 pub fn url(host: &str, port: u16) -> String {
-    if host.contains(':') { format!("https://[{host}]:{port}") } else { format!("https://{host}:{port}") }
+    if host.contains(':') {
+        format!("https://[{host}]:{port}")
+    } else {
+        format!("https://{host}:{port}")
+    }
 }
 
 pub fn server_url(endpoint: &str) -> Option<String> {
