@@ -3,8 +3,10 @@ up
 
 # define MODULE FILE
 define() {
-    local file
-    file=$(go -C "$work" mod download -json "$1" | jq -r .Dir)/$2
+    local file=$work/definition.yaml module
+    # Go fails after the download if the module wants a newer compiler.
+    module=$(go -C "$work" mod download -json "$1") || contains '"Zip"' "$module"
+    unzip -p "$(jq -r .Zip <<< "$module")" "$1/$2" > "$file"
     [ "$(wc -c < "$file")" -gt 500000 ] || fail "$file is small"
     kubectl apply --server-side -f "$file"
     kubectl wait --for condition=Established -f "$file"
