@@ -103,6 +103,7 @@ impl ApiServer {
             kubelets: KubeletClient::new(config.kubelet_client_tls),
             token_keys,
             min_request_timeout: config.min_request_timeout,
+            components: Default::default(),
             tasks: tasks.clone(),
             stopping,
         });
@@ -152,6 +153,17 @@ impl ApiServer {
         }
         self.tasks.spawn(bootstrap::publish_authentication(self.state.clone()));
         Ok(())
+    }
+
+    /// Shows a component of this process, such as `kube-scheduler`, as healthy until `work` ends.
+    pub fn host<F: Future>(&self, name: &str, work: F) -> impl Future<Output = F::Output> + use<F> {
+        let running: Arc<str> = name.into();
+        let all = &self.state.components;
+        all.lock().expect("no code panics while it holds the list").push(Arc::downgrade(&running));
+        async move {
+            let _running = running;
+            work.await
+        }
     }
 
     /// The ranges that the cluster was founded with, if the configured ones contradict them.

@@ -1,6 +1,6 @@
 //! Shared state of all request handlers.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use certs::LiveTokenKeys;
@@ -22,6 +22,8 @@ pub struct State {
     pub token_keys: LiveTokenKeys,
     /// Minimum duration of a watch without `timeoutSeconds`.
     pub min_request_timeout: Duration,
+    /// Names of the components that run in this process.
+    pub components: Mutex<Vec<Weak<str>>>,
     /// Tasks that outlive their request.
     pub tasks: TaskTracker,
     /// Cancelled when the server stops: watches and followed logs end.

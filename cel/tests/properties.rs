@@ -178,6 +178,13 @@ fn join_is_charged_twice_its_estimate() {
     assert_eq!((program.estimate_cost().max, 100 - budget), (1 + 10, 1 + 10 * JOIN_FACTOR));
 }
 
+#[test]
+fn an_unlimited_budget_does_not_overflow() {
+    let program = Environment::new().variable("self", Schema::bool()).compile("true ? self : self");
+    let (program, object) = (program.unwrap(), json!(true));
+    program.evaluate(&Variables::new().json("self", &object), &mut { u64::MAX }).unwrap();
+}
+
 proptest! {
     // Runs are repeatable. `PROPTEST_CASES` tries more expressions.
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
@@ -193,9 +200,9 @@ proptest! {
         let program = program.map_err(|error| TestCaseError::fail(format!("{expression}\n{error}")))?;
         let estimate = program.estimate_cost();
         prop_assert!(estimate.min <= estimate.max);
-        let mut budget = u64::MAX;
+        let mut budget = CALL_LIMIT;
         let outcome = program.evaluate(&Variables::new().json("self", &object), &mut budget);
-        let cost = u64::MAX - budget;
+        let cost = CALL_LIMIT - budget;
         let factor = if expression.contains(".join(") { JOIN_FACTOR } else { 1 };
         let bound = estimate.max.saturating_mul(factor);
         prop_assert!(cost <= bound, "{expression}\ncosts {cost} of {estimate:?}: {outcome:?}");

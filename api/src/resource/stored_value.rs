@@ -89,12 +89,12 @@ impl Resource {
         let Some(schema) = self.table_schema() else { return Ok(object) };
         drop_nulls(&mut object);
         object["apiVersion"] = self.api_version().into();
-        // As upstream, a new version of a kind is stored in the one before it for a release. Those
-        // have the same fields.
-        if version != self.api_version()
-            && let Some(field) = schema.unknown_fields(&object).into_iter().next()
-        {
-            return Err(UnreadableValue::OtherVersion { version, field });
+        // Upstream stores some kinds in an older version, most with the same fields.
+        if version != self.api_version() {
+            self.strategy.upgrade_stored(&mut object);
+            if let Some(field) = schema.unknown_fields(&object).into_iter().next() {
+                return Err(UnreadableValue::OtherVersion { version, field });
+            }
         }
         schema.prune(&mut object);
         schema.check_types(&object)?;

@@ -19,6 +19,9 @@ pub enum Deletion {
 }
 
 pub trait Strategy: Send + Sync {
+    /// Moves the fields of an object that is stored in an older version to where this one has them.
+    fn upgrade_stored(&self, _object: &mut Value) {}
+
     /// Sets defaults that depend on other fields and so are not in the schema table
     /// (`imagePullPolicy` from the tag, `selector` from the template, …). Idempotent.
     fn default(&self, _object: &mut Value) {}

@@ -158,7 +158,7 @@ impl<'a> Evaluation<'a> {
             _ => return Err(Failure::new("no such overload")),
         };
         // A variable or field that is a result costs one less than elsewhere.
-        self.left += u64::from(branch.attribute);
+        self.left = self.left.saturating_add(u64::from(branch.attribute));
         self.value(branch.at)
     }
 

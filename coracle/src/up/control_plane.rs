@@ -98,7 +98,7 @@ impl ControlPlane {
                     connector(Identity::new(format!("system:{name}"), &["system:authenticated"]));
                 components.spawn(lead(client, name, work, components.token()));
             }
-            false => components.spawn(work(components.token())),
+            false => components.spawn(apiserver.host(name, work(components.token()))),
         };
         if !options.workloads.no_controller_manager {
             let mut controllers = controller_manager::Config::new(connector.clone());

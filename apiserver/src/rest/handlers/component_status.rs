@@ -1,10 +1,15 @@
-//! `componentstatuses`: the health of the store, the only component that the apiserver asks.
+//! `componentstatuses`: the health of the store, the scheduler and the controller manager.
+//!
+//! Upstream probes fixed ports of its own host. Here a component is healthy while it runs in this
+//! process or renews its Lease.
 
 use std::sync::Arc;
 
 use api::Status;
 use api::object::encode;
 use api::resource::Verb;
+use api::resource::age::unix_seconds;
+use api::resource::fields::{number, text};
 use axum::body::Body;
 use http::Response;
 use serde_json::{Value, json};
@@ -12,16 +17,15 @@ use store::KeyValue;
 
 use super::Route;
 use crate::cache::Entry;
-use crate::negotiation::Form;
 use crate::registry::Kind;
-use crate::rest::list::{object_response, table_options};
-use crate::rest::list_response::{ItemForm, list_body};
+use crate::rest::Call;
+use crate::rest::list::{object_response, page_response};
 use crate::rest::read::Page;
-use crate::rest::{Call, respond};
-use crate::table_form;
+use crate::state::State;
 
 /// The store's name in this list, as upstream.
 const STORE: &str = "etcd-0";
+const NAMES: [&str; 3] = ["controller-manager", STORE, "scheduler"];
 
 const RESOURCE: (&str, &str) = ("", "componentstatuses");
 
@@ -31,48 +35,59 @@ pub const ROUTES: &[Route] = &[
 ];
 
 async fn get(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
-    let form = call.accept().form(true)?;
-    if call.path.name != STORE {
-        return Err(Status::not_found(kind.target(&call.path.name)));
+    let (form, name) = (call.accept().form(true)?, call.path.name.as_str());
+    if !NAMES.contains(&name) {
+        return Err(Status::not_found(kind.target(name)));
     }
-    object_response(call, kind, 200, &store(call).await, form).await
+    object_response(call, kind, 200, &probe(&call.state, name).await, form).await
 }
 
 async fn list(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
-    let form = call.accept().form(true)?;
-    let entry = Entry::read(&kind.row, &store(call).await)
-        .map_err(|error| Status::internal(error.to_string()))?;
+    let output = call.accept().output(true)?;
+    let mut entries = Vec::new();
+    for name in NAMES {
+        let entry = Entry::read(&kind.row, &probe(&call.state, name).await);
+        entries.push(Arc::new(entry.map_err(|error| Status::internal(error.to_string()))?));
+    }
     let revision = call.state.registry.reflector.revision();
-    let page = Page { entries: vec![Arc::new(entry)], revision, next: None, remaining: None };
-    let body = match form {
-        Form::Objects => list_body(&kind.row, page, ItemForm::Object),
-        Form::Metadata { version } => list_body(&kind.row, page, ItemForm::Metadata { version }),
-        Form::Table { version } => {
-            table_form::list_body(&kind.row, page, version, table_options(call)?)
-        }
-    };
-    Ok(respond::json_response(200, body))
+    page_response(call, kind, Page { entries, revision, next: None, remaining: None }, output).await
 }
 
-/// Asks the store for its revision, which takes a quorum.
-async fn store(call: &Call) -> KeyValue {
-    let registry = &call.state.registry;
-    let answer = registry.storage.revision().await;
-    let object = status(answer.map_err(|status| status.message));
+async fn probe(state: &State, name: &str) -> KeyValue {
+    let fault = match name {
+        // Its revision takes a quorum.
+        STORE => state.registry.storage.revision().await.err().map(|status| status.message),
+        _ => absence(state, &format!("kube-{name}")),
+    };
+    let condition = match fault {
+        None => json!({"type": "Healthy", "status": "True", "message": "ok"}),
+        Some(error) => json!({"type": "Healthy", "status": "False", "error": error}),
+    };
+    let object = json!({"apiVersion": "v1", "kind": "ComponentStatus", "metadata": {"name": name},
+        "conditions": [condition]});
     KeyValue {
         value: encode(&object).into(),
-        mod_revision: registry.reflector.revision(),
+        mod_revision: state.registry.reflector.revision(),
         ..KeyValue::default()
     }
 }
 
-fn status(answer: Result<i64, String>) -> Value {
-    let condition = match answer {
-        Ok(_) => json!({"type": "Healthy", "status": "True", "message": "ok"}),
-        Err(error) => json!({"type": "Healthy", "status": "False", "error": error}),
-    };
-    json!({"apiVersion": "v1", "kind": "ComponentStatus", "metadata": {"name": STORE},
-        "conditions": [condition]})
+fn absence(state: &State, program: &str) -> Option<String> {
+    let own = state.components.lock().expect("no code panics while it holds the list");
+    if own.iter().any(|running| running.upgrade().is_some_and(|name| &*name == program)) {
+        return None;
+    }
+    let leases = state.registry.resource("coordination.k8s.io", "leases");
+    let lease = leases.and_then(|kind| kind.cache.get(&kind.suffix("kube-system", program))?.object());
+    let now = state.registry.sources.now().as_second();
+    (!is_held(&lease.unwrap_or_default(), now))
+        .then(|| format!("nobody holds the Lease kube-system/{program}"))
+}
+
+fn is_held(lease: &Value, now: i64) -> bool {
+    let renewed = unix_seconds(text(lease, "spec.renewTime"));
+    !text(lease, "spec.holderIdentity").is_empty()
+        && renewed.is_some_and(|renewed| now - renewed <= number(lease, "spec.leaseDurationSeconds"))
 }
 
 #[cfg(test)]
@@ -80,8 +95,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_store_that_does_not_answer_is_unhealthy() {
-        assert_eq!(status(Ok(7))["conditions"][0]["status"], "True");
-        assert_eq!(status(Err("no leader".to_owned()))["conditions"][0]["error"], "no leader");
+    fn a_lease_counts_until_it_expires() {
+        let lease = json!({"spec": {"holderIdentity": "a", "leaseDurationSeconds": 15,
+            "renewTime": "1970-01-01T00:01:00.000000Z"}});
+        assert!(is_held(&lease, 75) && !is_held(&lease, 76) && !is_held(&Value::Null, 0));
     }
 }

@@ -12,6 +12,7 @@ mod schema;
 mod spec;
 mod strategy;
 mod structure;
+mod v1beta1;
 #[cfg(test)]
 mod tests;
 

@@ -12,6 +12,10 @@ use crate::validation::FieldError;
 pub struct DefinitionStrategy;
 
 impl Strategy for DefinitionStrategy {
+    fn upgrade_stored(&self, definition: &mut Value) {
+        super::v1beta1::upgrade(definition);
+    }
+
     fn default(&self, definition: &mut Value) {
         let kind = text(definition, "spec.names.kind").to_owned();
         if !kind.is_empty() {
