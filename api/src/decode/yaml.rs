@@ -11,6 +11,9 @@ use super::{DecodeError, Decoded, json};
 /// Lower than JSON's limit: the parser takes some 10 KiB of stack for each level.
 const MAX_DEPTH: usize = 64;
 
+/// Events that aliases may repeat for each byte of a body, so that a small one is refused quickly.
+const MAX_EXPANSION: usize = 10;
+
 /// A key that an object has twice, with upstream's text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: key {key:?} already set in map")]
@@ -52,7 +55,7 @@ fn first_document(text: &str) -> &str {
 }
 
 fn first_duplicate(text: &str) -> Option<Duplicate> {
-    let mut options = options();
+    let mut options = options(text);
     options.duplicate_keys = DuplicateKeyPolicy::Error;
     let value = serde_saphyr::from_str_with_options::<serde::de::IgnoredAny>(text, options);
     match value.err()? {
@@ -76,14 +79,15 @@ fn decode_text(text: &str) -> Result<Decoded, DecodeError> {
     }
     let budget = Budget::default();
     let reader = Reader::new(&budget);
-    let object = serde_saphyr::with_deserializer_from_str_with_options(text, options(), |yaml| {
-        Tree(&reader).deserialize(yaml)
-    })
-    .map_err(|error| DecodeError::Yaml(error.to_string()))?;
+    let object =
+        serde_saphyr::with_deserializer_from_str_with_options(text, options(text), |yaml| {
+            Tree(&reader).deserialize(yaml)
+        })
+        .map_err(|error| DecodeError::Yaml(error.to_string()))?;
     Ok(Decoded { object, duplicate_fields: reader.into_duplicates() })
 }
 
-fn options() -> Options {
+fn options(text: &str) -> Options {
     let mut options = Options::default();
     options.legacy_octal_numbers = true;
     // `Tree` reports duplicates itself, with their paths.
@@ -94,6 +98,19 @@ fn options() -> Options {
     budget.max_depth = MAX_DEPTH;
     budget.max_nodes = 2 * MAX_VALUES; // Keys are nodes too.
     budget.max_events = 4 * MAX_VALUES; // And every list and object ends with an event.
+    options.alias_limits.max_total_replayed_events = text.len() * MAX_EXPANSION;
     options.budget = Some(budget);
     options
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn aliases_expand_in_proportion_to_the_body() {
+        let doubled = |times: u32| {
+            let lines = (0..times).map(|at| format!("- &a{} [*a{at}, *a{at}]\n", at + 1));
+            super::decode_text(&format!("- &a0 x\n{}", lines.collect::<String>()))
+        };
+        assert!(doubled(5).is_ok() && doubled(12).is_err());
+    }
 }

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use super::Resource;
-use super::fields::text;
-use crate::object::{drop_nulls, encode, is_stored_form};
+use super::fields::{at, text};
+use crate::object::{drop_nulls, encode_with, is_stored_form};
 use crate::protobuf;
 use crate::schema::{self, Schema};
 
@@ -39,7 +39,9 @@ impl Resource {
         if self.is_current(value) {
             return Ok(Cow::Borrowed(value));
         }
-        Ok(Cow::Owned(encode(&self.take_up(value)?).into()))
+        let object = self.take_up(value)?;
+        let managed = at(&object, "metadata.managedFields").map(Value::to_string);
+        Ok(Cow::Owned(encode_with(&object, &managed.unwrap_or_default()).into()))
     }
 
     /// A stored value as an object, as `stored_form`.
@@ -109,6 +111,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::object::encode;
     use crate::resource::builtin;
 
     fn row(plural: &str) -> std::sync::Arc<Resource> {
@@ -118,7 +121,8 @@ mod tests {
     fn deployment() -> Value {
         json!({
             "kind": "Deployment", "apiVersion": "apps/v1",
-            "metadata": {"name": "web", "namespace": "default", "uid": "u"},
+            "metadata": {"name": "web", "namespace": "default", "uid": "u",
+                "managedFields": [{"manager": "helm", "fieldsV1": {"f:spec": {}}}]},
             "spec": {
                 "selector": {"matchLabels": {"app": "web"}},
                 "template": {
@@ -141,6 +145,7 @@ mod tests {
         let object = row.stored_object(&protobuf).expect("readable");
         assert_eq!(object, row.stored_object(&stored).expect("readable"));
         assert_eq!(object["spec"]["replicas"], 1);
+        assert_eq!(object["metadata"], deployment()["metadata"]);
     }
 
     #[test]

@@ -17,7 +17,7 @@ for kubectl in ${KUBECTL:-kubectl}; do
     contains ScalingReplicaSet "$(k describe all)"
     contains deployment.apps/web "$(k get -A -o wide "$(k api-resources --verbs list -o name | paste -sd,)" 2>&1)"
     contains ENUM: "$(k explain pod.spec.restartPolicy)"
-    contains desired "$(k explain deployment.spec.replicas -o plaintext-openapiv2)"
+    contains desired "$(k explain deployment.spec.replicas --output plaintext-openapiv2)"
     k create token default > /dev/null
     refused no k auth can-i delete nodes --as nobody
 

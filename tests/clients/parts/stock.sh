@@ -32,7 +32,8 @@ ours wait --for condition=Established -f chart/crds
 for server in ours stock; do
     samples $server | $server create -f - > /dev/null
     $server create namespace $server
-    "${helm%% *}" template $server ./chart -n $server | $server -n $server apply --server-side -f - > /dev/null
+    "${helm%% *}" template $server ./chart -n $server --kube-version 1.37.0 |
+        $server -n $server apply --server-side -f - > /dev/null
     $server create service nodeport $server --tcp 80
     $server patch service $server -p '{"spec": {"ipFamilyPolicy": "RequireDualStack"}}'
 done
@@ -41,7 +42,8 @@ done
 kinds=$(ours api-resources --verbs watch -o name | grep -v '^leases\|^nodes' | paste -sd,)
 all() { $1 get -A "$kinds" -o json --show-managed-fields 2> "$work/errors" > "$work/$1.json" || fail "$(cat "$work/errors")"; }
 agree() { all ours; all stock; diff -U8 "$work/stock.json" "$work/ours.json"; }
-agree || agree
+# The servers may still be writing statuses.
+agree > /dev/null || agree
 echo "both servers show the same $(jq '.items | length' "$work/ours.json") objects"
 ours -n stock label all --all seen=yes > /dev/null
 stock -n ours label all --all seen=yes > /dev/null

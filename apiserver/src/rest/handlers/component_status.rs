@@ -78,7 +78,8 @@ fn absence(state: &State, program: &str) -> Option<String> {
         return None;
     }
     let leases = state.registry.resource("coordination.k8s.io", "leases");
-    let lease = leases.and_then(|kind| kind.cache.get(&kind.suffix("kube-system", program))?.object());
+    let lease =
+        leases.and_then(|kind| kind.cache.get(&kind.suffix("kube-system", program))?.object());
     let now = state.registry.sources.now().as_second();
     (!is_held(&lease.unwrap_or_default(), now))
         .then(|| format!("nobody holds the Lease kube-system/{program}"))
@@ -87,7 +88,8 @@ fn absence(state: &State, program: &str) -> Option<String> {
 fn is_held(lease: &Value, now: i64) -> bool {
     let renewed = unix_seconds(text(lease, "spec.renewTime"));
     !text(lease, "spec.holderIdentity").is_empty()
-        && renewed.is_some_and(|renewed| now - renewed <= number(lease, "spec.leaseDurationSeconds"))
+        && renewed
+            .is_some_and(|renewed| now - renewed <= number(lease, "spec.leaseDurationSeconds"))
 }
 
 #[cfg(test)]

@@ -12,9 +12,9 @@ mod schema;
 mod spec;
 mod strategy;
 mod structure;
-mod v1beta1;
 #[cfg(test)]
 mod tests;
+mod v1beta1;
 
 use serde_json::Value;
 

@@ -62,7 +62,8 @@ mod tests {
         assert_eq!(second["schema"], schema);
         assert_eq!(second["subresources"], json!({"status": {}}));
         assert_eq!(second["additionalPrinterColumns"][0]["jsonPath"], ".a");
-        let webhook = json!({"clientConfig": {"url": "https://a.io"}, "conversionReviewVersions": ["v1"]});
+        let webhook =
+            json!({"clientConfig": {"url": "https://a.io"}, "conversionReviewVersions": ["v1"]});
         assert_eq!(read["spec"]["conversion"]["webhook"], webhook);
     }
 }
