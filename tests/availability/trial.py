@@ -1,0 +1,115 @@
+"""A cluster under load, and the checks after each fault."""
+
+import json
+import threading
+import time
+from contextlib import ExitStack, contextmanager
+
+from hosts import VIP, Host, run, until
+from load import Load
+
+IMAGE = "coracle/hello:1"
+
+
+class Trial(ExitStack):
+    def __init__(self, options, out):
+        super().__init__()
+        self.options, self.out, self.kubeconfig = options, out, out / "kubeconfig"
+        self.hosts, self.servers, self.agents, self.created, self.faults = [], [], [], set(), 0
+
+    def host(self, name):
+        self.hosts.append(self.enter_context(Host(self.options.binary, self.out, name, 2 + len(self.hosts))))
+        return self.hosts[-1]
+
+    def join(self, host, role, *words):
+        if self.servers:
+            words += (f"--server={self.servers[0].url}", f"--token-file={self.servers[0].data}/{role}-token")
+        if role == "server":
+            words += (f"--vip={VIP}",)
+        host.start(role, "--runtime=containers", f"--node-name={host.name}", *words)
+        (self.servers if role == "server" else self.agents).append(host)
+
+    def kubectl(self, *words):
+        flags = [f"--kubeconfig={self.kubeconfig}", f"--cache-dir={self.out}/cache", "--request-timeout=3s"]
+        return run("kubectl", *flags, *words)
+
+    def leader(self):
+        """The server with the virtual address, which is the store's leader unless that is external."""
+        until("one holder of the virtual address", lambda: len(self.holders()) == 1)
+        return self.holders()[0]
+
+    def holders(self):
+        return [host for host in self.servers if VIP in run(*host.inside, "ip", "address")]
+
+    def containers(self, label):
+        pods = json.loads(self.kubectl("get", "pods", "-l", label, "-o", "json"))["items"]
+        found = [(pod["spec"], one) for pod in pods for one in pod["status"].get("containerStatuses", [])]
+        return {spec["nodeName"]: (one["containerID"], one["restartCount"]) for spec, one in found if one["ready"]}
+
+    def run_everywhere(self, name, hosts):
+        """Needs the controllers, the scheduler and the kubelet of each of `hosts`."""
+        spec = {"containers": [{"name": "c", "image": IMAGE}], "terminationGracePeriodSeconds": 1}
+        template = {"metadata": {"labels": {name: ""}}, "spec": spec}
+        daemons = {"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": name}}
+        daemons["spec"] = {"selector": {"matchLabels": {name: ""}}, "template": template}
+        (self.out / "daemons.json").write_text(json.dumps(daemons))
+        until("a DaemonSet", lambda: self.kubectl("apply", "--validate=false", "-f", self.out / "daemons.json"))
+        until(f"the pods of {name}", lambda: {host.name for host in hosts} <= self.containers(name).keys())
+
+    def begin(self, servers):
+        self.kubeconfig.write_text(self.servers[0].coracle("server", "kubeconfig"))
+        self.run_everywhere("stay", self.servers + self.agents)
+        self.first = self.containers("stay")
+        self.load = Load(self.kubeconfig, [VIP] + [host.address for host in servers])
+        self.load.clients.append(threading.Thread(target=self.create, daemon=True))
+        self.load.clients[-1].start()
+        print(f"{'seconds without':<36}{'any API':>9}{'--vip':>9}{'new pods':>10}")
+
+    def create(self):
+        while not self.load.done.wait(1):
+            try:
+                self.created.add(self.kubectl("create", "configmap", f"c{time.time_ns()}", "-o", "name").strip())
+            except RuntimeError:
+                pass
+
+    @contextmanager
+    def fault(self, text, away=None):
+        """After the body, the cluster has to work without the server `away`."""
+        begun, self.faults = time.monotonic(), self.faults + 1
+        self.load.lines.append(dict(type="fault", text=text))
+        yield
+        ended, serving = time.monotonic(), [host for host in self.servers if host is not away]
+        addresses = [host.address for host in serving]
+        until("writes", lambda: all(self.load.has_written(ended, one) for one in [VIP, *addresses]))
+        self.run_everywhere(f"probe{self.faults}", serving + self.agents)
+        gaps = [self.load.longest_gap(begun, address) for address in (None, VIP)]
+        print(f"{text:<36}{gaps[0]:>9.2f}{gaps[1]:>9.2f}{time.monotonic() - ended:>10.1f}", flush=True)
+        until("a deletion", lambda: [self.kubectl("delete", "ds", f"probe{self.faults}", "--ignore-not-found")])
+        until("the API's endpoints", lambda: self.endpoints("default", "kubernetes", "addresses[0]") == set(addresses))
+        names = {host.name for host in serving}
+        until("DNS endpoints", lambda: self.endpoints("kube-system", "kube-dns", "nodeName") == names)
+        query = ["dig", "+short", "+time=1", "@10.96.0.10", "kubernetes.default.svc.cluster.local"]
+        until("DNS on an agent", lambda: all("10.96.0.1\n" == run(*self.agents[0].inside, *query) for _ in range(6)))
+
+    def endpoints(self, namespace, name, field):
+        path = f"jsonpath={{.endpoints[*].{field}}}"
+        return set(self.kubectl("-n", namespace, "get", "endpointslice", name, "-o", path).split())
+
+    def judge(self):
+        load, history = self.load, self.out / "history.jsonl"
+        load.done.set()
+        for client in load.clients:
+            client.join()
+        until("the watch has the last write", lambda: load.watched == max(load.versions.copy()))
+        load.watching = False
+        load.watcher.join()
+        load.save(history)
+        print(run(self.options.checker, "check", history), end="")
+        for host in self.servers:
+            lost = self.created - set(self.kubectl("-s", host.url, "get", "configmaps", "-o", "name").split())
+            assert not lost, f"{host.name} lacks {lost}"
+        now = self.containers("stay")
+        kept = [host.name for host in self.servers + self.agents if host.name in self.first]
+        assert all(now[name] == self.first[name] for name in kept), f"pods restarted: {self.first} became {now}"
+        print(f"{len(load.writes)} writes and {len(self.created)} of kubectl kept; no restart on {', '.join(kept)}")
+        print(*(host.memory() for host in self.hosts if host.process.poll() is None), sep="\n")
