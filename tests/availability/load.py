@@ -87,17 +87,28 @@ class Load:
                 connection.close()
 
     def watch(self):
+        """Begins anew only if the version has expired everywhere, as after a restart of all servers."""
+        while self.watching:
+            self.follow(next(self.numbers))
+            self.watched = max(self.versions.copy())
+
+    def follow(self, watch):
         """All connections are one watch in the history, so a gap or a repetition between them is a fault."""
-        opened = dict(key="k", end="l", start_revision=2, prev_kv=False, continues=None)
-        self.lines.append(dict(type="watch_opened", watch=1, client=0, member="any", **opened))
-        self.lines.append(dict(type="watch_answered", watch=1, answer=dict(answer="created", revision=1)))
+        opened = dict(key="k", end="l", after=self.watched, prev_kv=False, continues=None)
+        self.lines.append(dict(type="watch_opened", watch=watch, client=0, member="any", **opened))
+        expired = set()
         for address in itertools.takewhile(lambda _: self.watching, itertools.cycle(self.addresses)):
             connection = self.connect(address)
             try:
                 connection.request("GET", f"{SELECTED}&watch=1&timeoutSeconds=3&resourceVersion={self.watched}")
                 for event in map(json.loads, connection.getresponse()):
-                    if event.get("type") in ("ADDED", "MODIFIED"):
-                        self.lines.append(dict(type="watch_answered", watch=1, found=event["object"]))
+                    if event.get("object", event).get("code") == 410:
+                        if address in expired:
+                            return self.lines.append(dict(type="watch_closed", watch=watch, reason="expired"))
+                        expired.add(address)
+                    elif event.get("type") in ("ADDED", "MODIFIED"):
+                        expired.clear()
+                        self.lines.append(dict(type="watch_answered", watch=watch, found=event["object"]))
                         self.watched = version(event["object"])
                         self.versions[self.watched] = event["object"]["metadata"]["name"]
             except FAILURES:
@@ -129,7 +140,9 @@ class Load:
         with path.open("w") as file:
             for at, line in enumerate(self.lines):
                 found = line.pop("found", None)
-                if found and line["type"] == "watch_answered":
+                if "after" in line:
+                    line["start_revision"] = revision(line.pop("after")) + 1
+                elif found and line["type"] == "watch_answered":
                     events = [dict(delete=False, kv=pair(found), prev_kv=None)]
                     line["answer"] = dict(answer="events", revision=revision(version(found)), events=events)
                 elif found:

@@ -38,11 +38,12 @@ impl Hosts {
         self.hosts[host - 2].enter(|| run(&mut self.command(host, line), ""))
     }
 
-    /// Returns after the first line of output.
+    /// Returns after the first line of output. A start fails if the store times out on a busy machine.
     fn start(&self, host: usize, line: &str) -> Follow {
-        let process = self.hosts[host - 2].enter(|| Follow::start(self.command(host, line)));
-        process.take(1);
-        process
+        until(line, || {
+            let process = self.hosts[host - 2].enter(|| Follow::start(self.command(host, line)));
+            process.next_line().map(|_| process).ok_or("it has ended")
+        })
     }
 
     fn node(&self, host: usize, line: &str) -> Follow {
@@ -133,5 +134,6 @@ fn a_cluster_of_up_grows_to_three_servers_and_outlives_the_first() {
     });
     while third.next_line().is_some() {}
     hosts.shows(&url(3), "get nodes -o jsonpath=<{.items[*].metadata.name}>", "<h3 h5 h6>");
+    hosts.shows(&url(3), "get node h6", "control-plane");
     assert!(hosts.run(4, "server").err().contains("was removed"));
 }
