@@ -99,7 +99,6 @@ impl Nodes {
                 plan,
                 options.host.dns_replicas.clone(),
             );
-            config.labels.extend(options.host.labels.clone());
             config.taints.clone_from(&options.host.taints);
             let kubelet = Kubelet::new(config);
             let handle = kubelet.handle();

@@ -16,6 +16,9 @@ use crate::up::control_plane::ControlPlane;
 use crate::up::host_name;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Time for the kubelet to register its Node, and the pause between looks.
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
+const REGISTRATION_PAUSE: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Default)]
 pub struct Duties {
@@ -83,4 +86,23 @@ pub fn provisioner(cluster: &ControlPlane, volumes: LocalVolumes) -> anyhow::Res
             crate::up::workloads::install_class(volumes.clone(), admin.clone(), stop.clone());
         Box::pin(async move { _ = tokio::join!(class, controller_manager::run(config, stop)) })
     }))
+}
+
+/// Labels this server's Node as soon as it exists. A kubelet may not give itself a role.
+pub async fn label_node(admin: kube::Client, labels: &[(String, String)]) -> anyhow::Result<()> {
+    let labels: serde_json::Value = labels.iter().cloned().collect();
+    let patch = kube::api::Patch::Merge(serde_json::json!({"metadata": {"labels": labels}}));
+    let (nodes, begun) = (kube::api::Request::new("/api/v1/nodes"), std::time::Instant::now());
+    loop {
+        match admin.request_text(nodes.patch(&host_name(), &Default::default(), &patch)?).await {
+            Err(kube::Error::Api(status))
+                if status.code != 422 && begun.elapsed() < REGISTRATION_TIMEOUT =>
+            {
+                tokio::time::sleep(REGISTRATION_PAUSE).await;
+            }
+            patched => {
+                return patched.map(drop).context("cannot give the Node its role and --node-labels");
+            }
+        }
+    }
 }

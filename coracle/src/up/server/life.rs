@@ -11,7 +11,7 @@ use kubelet_lite::RuntimeKind;
 use store::Embedded;
 use tokio::net::TcpListener;
 
-use super::duties::{Duties, provisioner};
+use super::duties::{Duties, label_node, provisioner};
 use super::leading::{lead, whenever};
 use super::listener::Listener;
 use super::membership::Membership;
@@ -124,13 +124,15 @@ impl<'a> Server<'a> {
             ("--etcd-servers", given(etcd.is_external())),
             ("--etcd-prefix", Some(etcd.etcd_prefix.clone())),
             ("--encryption-provider-config", given(access.encryption_provider_config.is_some())),
+            ("--service-cluster-ip-range", Some(self.options.service_ranges.get().to_string())),
             ("--vip", self.flags.vip.map(|vip| vip.to_string())),
         ];
         Applicant {
             name: host_name(),
             address: SocketAddr::new(self.options.node_address(), port),
             peer_url,
-            replaces: self.flags.replace.clone(),
+            // A unit file keeps the flag, and the name may be in use again.
+            replaces: self.flags.replace.clone().filter(|_| self.state.name.is_empty()),
             flags: flags
                 .map(|(flag, value)| (flag.to_owned(), value.unwrap_or("not given".into())))
                 .into(),
@@ -299,6 +301,9 @@ impl<'a> Server<'a> {
             ));
         }
         self.offer_vip(cluster);
+        if nodes.names().next().is_some() {
+            label_node(cluster.admin(), &options.host.labels).await?;
+        }
         serving.wait_for(|all| all.contains(&record.address)).await?;
         Ok(())
     }
