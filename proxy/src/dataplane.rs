@@ -130,8 +130,10 @@ impl Dataplane {
     fn write(&mut self, mode: Mode, changes: Vec<Change>) -> Result<(), Error> {
         let (v4, v6): (Vec<_>, _) = changes.into_iter().partition(|c| c.frontend.address.is_ipv4());
         for (family, changes) in [(Family::V4, v4), (Family::V6, v6)] {
-            // IPv4 is set up at once, IPv6 with its first Service.
-            if changes.is_empty() && !self.backends.is_empty() {
+            // IPv4 is set up at once; IPv6 too in a dual-stack cluster, else with its first Service.
+            let is_due = family == Family::V4
+                || family.ranges(&self.settings.service_ranges).next().is_some();
+            if changes.is_empty() && (!is_due || self.backends.contains_key(&family)) {
                 continue;
             }
             let backend = match self.backends.entry(family) {

@@ -21,7 +21,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::config::Mode;
 use crate::http_listener::{self, Handler, Response};
-use crate::model::{Family, HealthCheck};
+use crate::model::HealthCheck;
 use crate::{Notices, Settings};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -110,7 +110,7 @@ impl State {
 
     fn plan_sites(&mut self, settings: &Settings) -> Vec<SocketAddr> {
         self.sites.clear();
-        for ip in settings.listen_addresses(Family::V4) {
+        for ip in settings.health_addresses() {
             for (service, check) in &self.checks {
                 let site = Site::Service(service.clone(), check.local_endpoints);
                 self.sites.insert((ip, check.port).into(), site);

@@ -29,6 +29,8 @@ pub struct Kind {
 
 const NETWORKING: &str = "networking.k8s.io";
 
+pub const CLUSTER_ROLE_BINDING: Kind =
+    Kind::new("rbac.authorization.k8s.io", "ClusterRoleBinding", "clusterrolebindings");
 pub const CONFIG_MAP: Kind = Kind::new("", "ConfigMap", "configmaps");
 pub const ENDPOINT_SLICE: Kind = Kind::new("discovery.k8s.io", "EndpointSlice", "endpointslices");
 pub const INGRESS: Kind = Kind::new(NETWORKING, "Ingress", "ingresses");
@@ -84,19 +86,24 @@ impl Kind {
         }
     }
 
-    /// Writes `status.loadBalancer.ingress` of a Service or an Ingress, unless it has changed meanwhile.
-    pub async fn publish(
+    /// An object without a namespace, or null. It is listed, because kube-proxy's role may not get it.
+    pub async fn named(self, client: &kube::Client, name: &str) -> kube::Result<Value> {
+        let only = kube::api::ListParams::default().fields(&format!("metadata.name={name}"));
+        let request = self.request(None).list(&only).map_err(kube::Error::BuildRequest)?;
+        Ok(client.request::<Value>(request).await?["items"][0].clone())
+    }
+
+    /// Merges a patch through the subresource `status`, unless the object has changed meanwhile.
+    pub async fn patch_status(
         self,
         client: &kube::Client,
         object: &Object,
-        address: Option<IpAddr>,
+        mut patch: Value,
     ) -> kube::Result<()> {
-        let patch = Patch::Merge(json!({
-            "metadata": {"resourceVersion": object.metadata.resource_version},
-            "status": {"loadBalancer": {"ingress": address.map(|ip| json!([{"ip": ip}]))}},
-        }));
+        patch["metadata"]["resourceVersion"] = json!(object.metadata.resource_version);
         let name = object.metadata.name.as_deref().unwrap_or_default();
-        let request = self.request(Some(object.namespace()));
+        let (request, patch) =
+            (self.request(object.metadata.namespace.as_deref()), Patch::Merge(patch));
         let request = request.patch_subresource("status", name, &Default::default(), &patch);
         client.request_text(request.map_err(kube::Error::BuildRequest)?).await.map(drop)
     }
@@ -115,15 +122,25 @@ impl Object {
         self.metadata.namespace.as_deref().unwrap_or_default()
     }
 
-    /// The first address in `status.loadBalancer`.
-    pub fn published(&self) -> Option<IpAddr> {
-        text(&parsed(&self.status)["loadBalancer"]["ingress"][0]["ip"]).parse().ok()
+    /// The addresses in `status.loadBalancer`.
+    pub fn published(&self) -> Vec<IpAddr> {
+        let status = parsed(&self.status);
+        items(&status["loadBalancer"]["ingress"])
+            .iter()
+            .flat_map(|one| text(&one["ip"]).parse())
+            .collect()
     }
 
     #[cfg(test)]
     pub fn of(object: Value) -> Arc<Self> {
         serde_json::from_str(&object.to_string()).expect("an object with metadata")
     }
+}
+
+/// The patch that makes these the addresses of a Service's or an Ingress's load balancer.
+pub fn publication(addresses: &[IpAddr]) -> Value {
+    let list: Vec<_> = addresses.iter().map(|ip| json!({"ip": ip})).collect();
+    json!({"status": {"loadBalancer": {"ingress": (!list.is_empty()).then_some(list)}}})
 }
 
 /// A field of an [`Object`]; null if it is absent.

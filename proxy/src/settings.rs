@@ -1,27 +1,39 @@
 //! The configuration together with the facts about node and cluster that rules depend on.
 
 use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
 
-use ipnet::{IpNet, Ipv4Net};
-use network::Names;
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use network::{Names, PodSettings};
 
 use crate::config::{Config, Mode};
 use crate::model::Family;
 use crate::netlink::link;
-use crate::objects::{Object, addresses, items, parsed, text};
+use crate::objects::{Object, SERVICE_CIDR, addresses, items, parsed, text};
+use crate::policy::Gate;
 use crate::{Error, ipvs, program, userspace};
 
 /// Name of the table of a proxy that has the host to itself.
 pub const TABLE: &str = "kube-proxy";
 /// The sysctl that shows bridged packets to the hooks of IPv4.
 pub const BRIDGE_NETFILTER: &str = "bridge/bridge-nf-call-iptables";
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// The cluster in whose process the proxy runs. Such a proxy shares the host with others.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Embedding {
     pub names: Names,
+    /// The range of this node.
     pub pod_range: Ipv4Net,
+    pub ipv6_pod_range: Option<Ipv6Net>,
+    /// The runtime's directory, which tells further address blocks.
+    pub directory: PathBuf,
+    /// The range of all pods, in each family that they have.
+    pub cluster_ranges: Vec<IpNet>,
     pub service_range: Ipv4Net,
+    pub ipv6_service_range: Option<Ipv6Net>,
+    pub gate: Gate,
     /// Endpoint of `default/kubernetes` for an API on loopback, which no EndpointSlice can name.
     pub api: Option<SocketAddr>,
 }
@@ -41,11 +53,37 @@ impl Embedding {
     /// Routes the service range to the bridge: hosts without a default route reach Services, and in no
     /// mode does a packet for the range leave the host. The route goes with the bridge.
     pub async fn add_route(&self) -> Result<(), Error> {
-        let (range, bridge) = (self.service_range, self.names.bridge());
-        program::on_node(move || {
+        let (ranges, bridge) = (self.service_ranges(), self.names.bridge());
+        let add = move |range| {
             link::append_route(range, &bridge).map_err(Error::io(format!("route {range}")))
-        })
-        .await
+        };
+        program::on_node(move || ranges.into_iter().try_for_each(add)).await
+    }
+
+    /// With the ranges of the ServiceCIDR `kubernetes`, if this user may read one. Waits for the API.
+    pub async fn with_service_ranges(mut self, client: &kube::Client) -> Self {
+        let ranges = loop {
+            match SERVICE_CIDR.named(client, "kubernetes").await {
+                Ok(found) => break found["spec"]["cidrs"].clone(),
+                Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => return self,
+                Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
+            }
+        };
+        self.service_range = addresses(&ranges).pop().unwrap_or(self.service_range);
+        self.ipv6_service_range = addresses(&ranges).pop();
+        self
+    }
+
+    pub(crate) fn node_ranges(&self) -> Vec<IpNet> {
+        let ipv4 = PodSettings::read(&self.directory).blocks.into_iter().chain([self.pod_range]);
+        ipv4.map(IpNet::V4).chain(self.ipv6_pod_range.map(IpNet::V6)).collect()
+    }
+
+    pub(crate) fn service_ranges(&self) -> Vec<IpNet> {
+        [self.service_range.into()]
+            .into_iter()
+            .chain(self.ipv6_service_range.map(IpNet::V6))
+            .collect()
     }
 }
 
@@ -62,8 +100,8 @@ impl Settings {
             (false, _) => config.cluster_ranges.clone(),
         };
         if let Some(cluster) = &embedding {
-            pod_ranges.push(cluster.pod_range.into());
-            service_ranges.push(cluster.service_range.into());
+            pod_ranges.extend(&cluster.cluster_ranges);
+            service_ranges.extend(cluster.service_ranges());
         }
         service_ranges.sort_unstable();
         let node_addresses = node_addresses(&config, node);
@@ -83,6 +121,15 @@ impl Settings {
     pub(crate) fn routed_node_addresses(&self, family: Family) -> Option<Vec<IpAddr>> {
         let all = self.node_addresses.as_ref()?.iter().copied();
         Some(all.filter(|ip| Family::of(*ip) == family && !ip.is_loopback()).collect())
+    }
+
+    /// The addresses to bind a health check node port to. IPv6's wildcard takes both families.
+    pub(crate) fn health_addresses(&self) -> Vec<IpAddr> {
+        let has_ipv6 = Family::V6.ranges(&self.service_ranges).next().is_some();
+        let widest = if has_ipv6 { Family::V6 } else { Family::V4 };
+        let mut all = self.node_addresses.clone().unwrap_or(vec![widest.unspecified()]);
+        all.retain(|address| has_ipv6 || address.is_ipv4());
+        all
     }
 
     /// The addresses to bind a node port to.

@@ -1,6 +1,6 @@
 //! Services with their EndpointSlices, and the record of those that have changed.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use client::cache::Config;
@@ -9,7 +9,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::model::{Endpoint, Locality};
-use crate::objects::{ENDPOINT_SLICE, Object, SERVICE, SERVICE_NAME};
+use crate::objects::{ENDPOINT_SLICE, Object, SERVICE, SERVICE_NAME, items, parsed, text};
 
 pub struct Sources {
     pub services: Cache<Object>,
@@ -64,6 +64,15 @@ impl Sources {
     pub fn mark_all_changed(&self) {
         let all = self.services.list();
         lock(&self.index).changed.extend(all.iter().map(|service| ObjectKey::of(&**service)));
+    }
+
+    /// The nodes with a ready endpoint of a Service.
+    pub fn nodes_of(&self, service: &Object) -> BTreeSet<String> {
+        let slices =
+            lock(&self.index).slices.get(&ObjectKey::of(service)).cloned().unwrap_or_default();
+        let lists: Vec<_> = slices.values().map(|slice| parsed(&slice.endpoints)).collect();
+        let ready = lists.iter().flat_map(items).filter(|one| one["conditions"]["ready"] != false);
+        ready.map(|one| text(&one["nodeName"]).to_owned()).collect()
     }
 
     pub fn endpoints(&self, service: &ObjectKey, here: &Locality) -> Vec<Endpoint> {

@@ -17,11 +17,13 @@ use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use network::Protocol;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use super::routes::{Routes, climbs};
 use crate::http_listener::{Handler, Request, Response};
+use crate::policy::{Connection, Gate};
 
 /// Time for sending a request and getting the head of its answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(300);
@@ -47,6 +49,7 @@ pub struct Backend {
 struct Forwarder {
     scheme: &'static str,
     routes: watch::Receiver<Routes<Backend>>,
+    gate: Gate,
     client: Client<Connector, Incoming>,
 }
 
@@ -55,16 +58,21 @@ type Refusal = (StatusCode, &'static str);
 const BAD_REQUEST: Refusal = (StatusCode::BAD_REQUEST, "invalid method, host or path\n");
 const NO_RULE: Refusal = (StatusCode::NOT_FOUND, "no Ingress has this host and path\n");
 const NO_ENDPOINT: Refusal = (StatusCode::SERVICE_UNAVAILABLE, "the Service has no endpoints\n");
+const DENIED: Refusal = (StatusCode::FORBIDDEN, "a NetworkPolicy does not allow this client\n");
 const FAILED: Refusal = (StatusCode::BAD_GATEWAY, "the endpoint did not answer\n");
 const TIMED_OUT: Refusal = (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time\n");
 
-pub fn handler(scheme: &'static str, routes: watch::Receiver<Routes<Backend>>) -> Handler {
+pub fn handler(
+    scheme: &'static str,
+    routes: watch::Receiver<Routes<Backend>>,
+    gate: Gate,
+) -> Handler {
     let client = Client::builder(TokioExecutor::new())
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(IDLE_TIMEOUT)
         .pool_max_idle_per_host(MAX_IDLE_PER_ENDPOINT)
         .build(Connector);
-    let forwarder = Arc::new(Forwarder { scheme, routes, client });
+    let forwarder = Arc::new(Forwarder { scheme, routes, gate, client });
     Arc::new(move |request, from| {
         let forwarder = forwarder.clone();
         Box::pin(async move { forwarder.forward(request, from).await.into_response() })
@@ -79,7 +87,12 @@ impl Forwarder {
     ) -> Result<Response, Refusal> {
         let in_header = || Authority::try_from(request.headers().get(HOST)?.as_bytes()).ok();
         let host = request.uri().authority().cloned().or_else(in_header).ok_or(BAD_REQUEST)?;
-        *request.uri_mut() = self.target(&request, &host)?;
+        let (uri, server) = self.target(&request, &host)?;
+        let connection = Connection::new(from.ok_or(DENIED)?, server, Protocol::Tcp);
+        if !self.gate.allows(connection) {
+            return Err(DENIED);
+        }
+        *request.uri_mut() = uri;
         *request.version_mut() = Version::HTTP_11;
         // Other upgrades, h2c above all, would carry requests that no rule has seen.
         let is_websocket = (request.headers().get(UPGRADE))
@@ -94,14 +107,15 @@ impl Forwarder {
         let mut answer = answer.map_err(|_| TIMED_OUT)?.map_err(|_| FAILED)?;
         *answer.version_mut() = Version::HTTP_11;
         if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
-            tokio::spawn(tunnel(upgrade.ok_or(FAILED)?, hyper::upgrade::on(&mut answer)));
+            let tunnel = tunnel(upgrade.ok_or(FAILED)?, hyper::upgrade::on(&mut answer));
+            tokio::spawn(self.gate.clone().while_allowed(connection, tunnel));
         } else {
             remove_hop_by_hop(answer.headers_mut());
         }
         Ok(answer.map(axum::body::Body::new))
     }
 
-    fn target(&self, request: &Request, host: &Authority) -> Result<Uri, Refusal> {
+    fn target(&self, request: &Request, host: &Authority) -> Result<(Uri, SocketAddr), Refusal> {
         let path = request.uri().path_and_query().ok_or(BAD_REQUEST)?;
         if request.method() == Method::CONNECT || climbs(path.path()) || host.as_str().contains('@')
         {
@@ -110,9 +124,9 @@ impl Forwarder {
         let routes = self.routes.borrow();
         let Backend { endpoints, turn } = routes.find(host.host(), path.path()).ok_or(NO_RULE)?;
         let at = turn.fetch_add(1, Ordering::Relaxed).checked_rem(endpoints.len());
-        let uri =
-            Uri::builder().scheme("http").authority(endpoints[at.ok_or(NO_ENDPOINT)?].to_string());
-        uri.path_and_query(path.clone()).build().map_err(|_| BAD_REQUEST)
+        let endpoint = endpoints[at.ok_or(NO_ENDPOINT)?];
+        let uri = Uri::builder().scheme("http").authority(endpoint.to_string());
+        Ok((uri.path_and_query(path.clone()).build().map_err(|_| BAD_REQUEST)?, endpoint))
     }
 }
 
@@ -204,7 +218,7 @@ mod tests {
         });
         let mut client = TcpStream::connect(front.local_addr().unwrap()).await.unwrap();
         let (handler, plain) =
-            (handler("http", watch::channel(routes).1), http_server::Security::Plain);
+            (handler("http", watch::channel(routes).1, Gate::open()), http_server::Security::Plain);
         tokio::spawn(crate::http_listener::serve(front, plain, handler, Default::default()));
 
         let upgrade = "connection: upgrade, hop\r\nupgrade: websocket\r\nhop: gone\r\n\r\n";

@@ -20,7 +20,10 @@ use crate::Notices;
 use crate::http_listener::serve;
 use crate::model::{Endpoint, Locality, Policy, protocol};
 use crate::notices::{Fault, Reported};
-use crate::objects::{INGRESS, INGRESS_CLASS, Object, SECRET, by_age, items, parsed, text};
+use crate::objects::{
+    INGRESS, INGRESS_CLASS, Object, SECRET, by_age, items, parsed, publication, text,
+};
+use crate::policy::Gate;
 use crate::sources::Sources;
 
 const CLASS: &str = "coracle";
@@ -49,6 +52,7 @@ pub async fn run(
     client: kube::Client,
     notices: Notices,
     listeners: Listeners,
+    gate: Gate,
     stop: CancellationToken,
 ) {
     let wake = Arc::default();
@@ -62,8 +66,8 @@ pub async fn run(
     };
     stop.run_until_cancelled(controller.prepare(&client)).await;
     let tls = Security::Tls(certificates::server(controller.certificates.subscribe()));
-    let [http, https] =
-        ["http", "https"].map(|scheme| handler(scheme, controller.routes.subscribe()));
+    let [http, https] = ["http", "https"]
+        .map(|scheme| handler(scheme, controller.routes.subscribe(), gate.clone()));
     tokio::join!(
         stop.run_until_cancelled(controller.follow(&client, &notices, listeners.address)),
         serve(listeners.http, Security::Plain, http, stop.clone()),
@@ -99,9 +103,19 @@ impl Controller {
             let ingresses: Vec<_> = by_age(&self.ingresses).into_iter().filter(is_ours).collect();
             reported.update(notices, INGRESS, self.build(&ingresses));
             let mut is_done = true;
+            // Each server of a cluster adds its own address, and removes those of servers that are gone.
+            let servers = self
+                .sources
+                .endpoints(&ObjectKey::new("default", "kubernetes"), &Locality::default());
             for ingress in &ingresses {
-                is_done &= ingress.published() == Some(address)
-                    || INGRESS.publish(client, ingress, Some(address)).await.is_ok();
+                let published = ingress.published();
+                let mut all = published.clone();
+                all.extend((!published.contains(&address)).then_some(address));
+                all.retain(|ip| {
+                    *ip == address || servers.iter().any(|one| one.address.ip() == *ip)
+                });
+                is_done &= all == published
+                    || INGRESS.patch_status(client, ingress, publication(&all)).await.is_ok();
             }
             tokio::time::sleep(PASS_PAUSE).await;
             tokio::select! {

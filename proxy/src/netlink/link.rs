@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use nix::errno::Errno;
 use nix::libc;
 use nix::net::if_::if_nametoindex;
@@ -48,12 +48,12 @@ pub fn set_alias(link: &str, alias: &str) -> io::Result<()> {
 }
 
 /// Routes a range to a link, behind the routes that it has already. Idempotent.
-pub fn append_route(range: Ipv4Net, link: &str) -> io::Result<()> {
-    let destination = [Family::V4 as u8, range.prefix_len(), 0, 0];
+pub fn append_route(range: IpNet, link: &str) -> io::Result<()> {
+    let destination = [Family::of(range.addr()) as u8, range.prefix_len(), 0, 0];
     let kind = [libc::RT_TABLE_MAIN, libc::RTPROT_STATIC, libc::RT_SCOPE_LINK, libc::RTN_UNICAST];
     let header = [destination, kind, [0; 4]].concat();
     let route = Message::new(libc::RTM_NEWROUTE, CREATE | APPEND, &header)
-        .bytes(libc::RTA_DST, &range.network().octets())
+        .address(libc::RTA_DST, range.network())
         .bytes(libc::RTA_OIF, &if_nametoindex(link)?.to_ne_bytes());
     tolerate(&[Errno::EEXIST], execute(route))
 }
@@ -83,12 +83,12 @@ pub fn addresses(is_wanted: impl Fn(&str) -> bool) -> BTreeSet<IpAddr> {
 }
 
 /// Idempotent.
-pub fn add_address(link: &str, address: IpAddr) -> io::Result<()> {
+fn add_address(link: &str, address: IpAddr) -> io::Result<()> {
     tolerate(&[Errno::EEXIST], change_address(libc::RTM_NEWADDR, CREATE, link, address))
 }
 
 /// Idempotent.
-pub fn remove_address(link: &str, address: IpAddr) -> io::Result<()> {
+fn remove_address(link: &str, address: IpAddr) -> io::Result<()> {
     tolerate(&[Errno::EADDRNOTAVAIL], change_address(libc::RTM_DELADDR, 0, link, address))
 }
 

@@ -180,15 +180,21 @@ impl Ruleset<'_> {
 
     fn hooks(&self, script: &mut Script) {
         let (mut incoming, mut outgoing) = (vec![], vec![]);
-        if let (Some(cluster), Family::V4) = (&self.settings.embedding, self.family) {
+        if let Some(cluster) = &self.settings.embedding
+            && let Some(range) = self.family.ranges(&cluster.service_ranges()).next()
+        {
             // Clusters of a host share the service range. Pods belong to the cluster of their bridge; for
             // other clients the route decides. With IPVS the addresses are local, and this cluster's.
-            let (range, bridge) = (cluster.service_range, cluster.names.bridge());
-            let foreign = format!("ip daddr {range} iifname != \"{bridge}\"");
-            incoming.push(format!("{foreign} iifname \"cora-*\" return"));
+            let (ip, bridge, routed) =
+                (self.family.keyword(), cluster.names.bridge(), cluster.names.veth_prefix());
+            let foreign =
+                format!("{ip} daddr {range} iifname != \"{bridge}\" iifname != \"{routed}*\"");
+            incoming.extend(
+                ["cora-*", "cv*"].map(|pods| format!("{foreign} iifname \"{pods}\" return")),
+            );
             if self.balancer == Balancer::Nftables {
                 incoming.push(format!("{foreign} fib daddr oifname != \"{bridge}\" return"));
-                outgoing.push(format!("ip daddr {range} oifname != \"{bridge}\" return"));
+                outgoing.push(format!("{ip} daddr {range} oifname != \"{bridge}\" return"));
             }
         }
         for (hook, mut rules) in [("prerouting", incoming), ("output", outgoing)] {

@@ -1,11 +1,17 @@
 //! NetworkPolicy, enforced in an nftables table of its own for the pods of this node.
 //!
-//! `rules` derives the table from policies, pods and namespaces; `run` replaces it, in one transaction,
-//! when its text changes. Without a policy there is no table, and pods are not watched.
+//! `world` derives `rules` from policies, pods and namespaces; `run` replaces the table, in one transaction,
+//! when its text changes, and hands the same rules to the `gate` of relays. Without a policy there is no
+//! table, and pods are not watched.
 
+mod gate;
 mod pod;
 mod rules;
 mod run;
+mod table;
+mod world;
 
-pub(crate) use run::remove;
+pub use gate::Gate;
+pub(crate) use rules::Connection;
 pub use run::run;
+pub(crate) use table::remove;

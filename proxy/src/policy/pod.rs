@@ -1,6 +1,7 @@
 //! A pod as policies see it.
 
-use std::net::Ipv4Addr;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use network::Protocol;
@@ -10,7 +11,7 @@ use crate::objects::{Object, items, parsed, port_number, text};
 
 pub struct Pod {
     pub object: Arc<Object>,
-    pub address: Option<Ipv4Addr>,
+    pub addresses: BTreeSet<IpAddr>,
     pub is_local: bool,
     ports: Vec<(String, Protocol, u16)>,
 }
@@ -28,9 +29,10 @@ impl Pod {
                 let name = port["name"].as_str()?.to_owned();
                 Some((name, protocol(port), port_number(&port["containerPort"])?))
             });
+        let all = items(&status["podIPs"]).iter().map(|one| &one["ip"]).chain([&status["podIP"]]);
         Some(Self {
             object: object.clone(),
-            address: text(&status["podIP"]).parse().ok(),
+            addresses: all.flat_map(|ip| text(ip).parse()).collect(),
             is_local: spec["nodeName"] == node,
             ports: ports.collect(),
         })

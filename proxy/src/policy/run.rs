@@ -6,29 +6,33 @@ use std::time::Duration;
 
 use client::cache::Config as Selectors;
 use client::{Cache, Delta, ObjectKey};
-use network::Names;
+use serde_json::json;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use super::gate::Verdicts;
 use super::pod::Pod;
-use super::rules::{EGRESS, INGRESS, World};
-use crate::model::Family;
-use crate::nftables::{self, Script};
+use super::rules::{Chain, Direction};
+use super::table::{self, remove};
+use super::world::World;
+use crate::netlink::link;
 use crate::notices::{Fault, Reported};
-use crate::objects::{NAMESPACE, NETWORK_POLICY, Object, POD, by_age};
-use crate::settings::BRIDGE_NETFILTER;
+use crate::objects::{CLUSTER_ROLE_BINDING, NAMESPACE, NETWORK_POLICY, Object, POD, by_age};
 use crate::{Embedding, Error, Notices, program};
 
 /// Time between checks that the table is still there, and between attempts after a failure.
 const CHECK_PERIOD: Duration = Duration::from_secs(10);
 /// Time without the list of pods after which the policies get an event.
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
+/// The ClusterRole that shows all pods and namespaces.
+const ROLE: &str = "coracle:network-policy";
 
 type Pods = Arc<Mutex<HashMap<ObjectKey, Pod>>>;
 
 struct Enforcer {
     client: kube::Client,
+    admin: Option<kube::Client>,
     notices: Notices,
     cluster: Embedding,
     policies: Cache<Object>,
@@ -37,8 +41,11 @@ struct Enforcer {
 }
 
 /// Enforces the cluster's policies until `stop`. The table stays: pods may outlive this process.
+///
+/// On the control plane, `admin` lets other nodes read pods once there is a policy.
 pub async fn run(
     client: kube::Client,
+    admin: Option<kube::Client>,
     notices: Notices,
     cluster: Embedding,
     stop: CancellationToken,
@@ -47,28 +54,19 @@ pub async fn run(
     let policies = NETWORK_POLICY.watch(&client, Selectors::default(), &wake, &stop);
     stop.run_until_cancelled(policies.synced()).await;
     let reported = Reported::default();
-    let mut enforcer = Enforcer { client, notices, cluster, policies, wake, reported };
+    let mut enforcer = Enforcer { client, admin, notices, cluster, policies, wake, reported };
     while !stop.is_cancelled() {
         if !enforcer.policies.is_empty() {
             enforcer.enforce(stop.child_token()).await;
             continue;
         }
+        enforcer.cluster.gate.set(Verdicts::default());
         let names = enforcer.cluster.names.clone();
         if let Err(error) = program::on_node(move || remove(&names)).await {
             tracing::warn!(%error, "deleted network policies stay in force");
         }
         stop.run_until_cancelled(enforcer.wake.notified()).await;
     }
-}
-
-fn table(names: &Names) -> String {
-    format!("{}-policy", names.nft_table())
-}
-
-/// Idempotent.
-pub fn remove(names: &Names) -> Result<(), Error> {
-    let delete = |family| nftables::delete_table(family, &table(names));
-    Family::ALL.into_iter().try_for_each(delete).map_err(Error::io("remove the policy table"))
 }
 
 impl Enforcer {
@@ -79,23 +77,45 @@ impl Enforcer {
         let (cache, pods) = self.watch_pods(&stop);
         let mut written = None;
         while !stop.is_cancelled() && !self.policies.is_empty() {
+            stop.run_until_cancelled(self.bind_role()).await;
             let listed = async { tokio::join!(cache.synced(), namespaces.synced()) };
             match stop.run_until_cancelled(timeout(LIST_TIMEOUT, listed)).await {
                 None => return,
-                Some(Err(_)) => self.report(Some(
-                    "it cannot list pods; bind the ClusterRole coracle:network-policy to it"
-                        .to_owned(),
-                )),
+                Some(Err(_)) => {
+                    self.cluster.gate.set(Verdicts::default());
+                    self.report(Some(format!(
+                        "it cannot list pods; bind the ClusterRole {ROLE} to it"
+                    )));
+                }
                 Some(Ok(_)) => {
-                    let (script, names) =
-                        (self.script(&pods, &namespaces), self.cluster.names.clone());
-                    let former = written.take();
-                    let result = program::on_node(move || write(&names, script, former)).await;
+                    let (chains, cluster) = (self.chains(&pods, &namespaces), self.cluster.clone());
+                    let (script, former) = (table::script(&cluster.names, &chains), written.take());
+                    let write = move || {
+                        cluster.gate.set(Verdicts { chains, node: link::addresses(|_| true) });
+                        table::write(&cluster.names, script, former)
+                    };
+                    let result = program::on_node(write).await;
                     self.report(result.as_ref().err().map(Error::to_string));
                     written = result.ok();
                 }
             }
             stop.run_until_cancelled(timeout(CHECK_PERIOD, self.wake.notified())).await;
+        }
+    }
+
+    /// A binding that exists stays as it is, so an operator can empty it.
+    async fn bind_role(&mut self) {
+        let Some(admin) = &self.admin else { return };
+        let binding = json!({
+            "apiVersion": "rbac.authorization.k8s.io/v1",
+            "kind": "ClusterRoleBinding",
+            "metadata": {"name": format!("{ROLE}-nodes")},
+            "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": ROLE},
+            "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": "system:nodes"}],
+        });
+        match CLUSTER_ROLE_BINDING.ensure(admin, &binding).await {
+            Ok(()) => self.admin = None,
+            Err(error) => tracing::warn!(%error, "other nodes cannot enforce network policies yet"),
         }
     }
 
@@ -125,39 +145,10 @@ impl Enforcer {
         self.reported.update(&self.notices, NETWORK_POLICY, faults);
     }
 
-    fn script(&self, pods: &Pods, namespaces: &Cache<Object>) -> String {
-        let Embedding { names, pod_range, .. } = &self.cluster;
-        let policies = &by_age(&self.policies);
+    fn chains(&self, pods: &Pods, namespaces: &Cache<Object>) -> Vec<Chain> {
+        let (policies, ranges) = (&by_age(&self.policies), self.cluster.node_ranges());
         let pods = pods.lock().unwrap_or_else(PoisonError::into_inner);
-        let world =
-            World { policies, pods: pods.values().collect(), namespaces, pod_range: *pod_range };
-        let [mut v4, mut v6] = Family::ALL.map(|family| {
-            let mut script = Script::new(family, &table(names));
-            script.reset();
-            script.command("add chain", "postrouting { type filter hook postrouting priority 0; }");
-            script
-        });
-        let passes = ["ct direction reply", "ct state related", "fib saddr type local", "oif lo"];
-        let mut hook = passes.map(|condition| format!("{condition} accept")).to_vec();
-        for direction in [EGRESS, INGRESS] {
-            v4.chain(direction.name, &world.rules(&direction));
-            hook.push(format!("jump {}", direction.name));
-        }
-        v4.chain("postrouting", &hook);
-        // Pods have link-local IPv6 addresses, which would lead around every policy.
-        v6.chain("postrouting", &[format!("oifname \"{}\" drop", names.bridge())]);
-        v4.text + &v6.text
+        let world = World { policies, pods: pods.values().collect(), namespaces, ranges };
+        Direction::ALL.map(|direction| world.chain(direction)).into()
     }
-}
-
-/// Returns the script that is in force.
-fn write(names: &Names, script: String, former: Option<String>) -> Result<String, Error> {
-    if former.as_ref() != Some(&script) || !nftables::has_table(Family::V4, &table(names)) {
-        program::run("nft", &["-f", "-"], &script)?;
-        // Packets between pods of one bridge meet the table only this way.
-        program::require_module("br_netfilter", BRIDGE_NETFILTER)?;
-        program::set_sysctl(BRIDGE_NETFILTER, 1)?;
-        program::set_sysctl("bridge/bridge-nf-call-ip6tables", 1)?;
-    }
-    Ok(script)
 }

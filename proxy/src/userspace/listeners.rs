@@ -17,6 +17,7 @@ use super::balancer::Balancer;
 use super::relay::Relay;
 use crate::Settings;
 use crate::model::{Frontend, Route};
+use crate::policy::Gate;
 
 /// Frontends, and connections, at a time. Fewer if that is more than a fifth of the file descriptors: a
 /// connection takes two, and the API server needs its share.
@@ -90,7 +91,9 @@ impl Listeners {
             vec![node_netns::open(move || bind(frontend))?]
         };
         let balancer = Balancer::new(route.clone(), settings.pod_range(frontend.family()));
-        let (relay, mut tasks) = (Relay::new(balancer, self.room.clone()), JoinSet::new());
+        let gate =
+            settings.embedding.as_ref().map_or_else(Gate::open, |cluster| cluster.gate.clone());
+        let (relay, mut tasks) = (Relay::new(balancer, self.room.clone(), gate), JoinSet::new());
         for socket in sockets {
             if frontend.protocol == Protocol::Tcp {
                 tasks.spawn(relay.clone().serve_tcp(TcpListener::from_std(socket.into())?));

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use network::node_netns;
+use network::{Protocol, node_netns};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
@@ -14,6 +14,7 @@ use tokio::time::timeout;
 
 use super::balancer::Balancer;
 use crate::model::Family;
+use crate::policy::{Connection, Gate};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Endpoints that are tried for one connection.
@@ -33,6 +34,7 @@ pub struct Relay {
     balancer: Arc<Mutex<Balancer>>,
     /// Connections and flows of all frontends.
     room: Arc<Semaphore>,
+    gate: Gate,
 }
 
 struct Flow {
@@ -50,8 +52,8 @@ pub async fn connect(endpoint: SocketAddr) -> io::Result<TcpStream> {
 }
 
 impl Relay {
-    pub fn new(balancer: Balancer, room: Arc<Semaphore>) -> Self {
-        Self { balancer: Arc::new(Mutex::new(balancer)), room }
+    pub fn new(balancer: Balancer, room: Arc<Semaphore>, gate: Gate) -> Self {
+        Self { balancer: Arc::new(Mutex::new(balancer)), room, gate }
     }
 
     pub fn balancer(&self) -> MutexGuard<'_, Balancer> {
@@ -78,8 +80,18 @@ impl Relay {
         client.set_nodelay(true)?;
         for _ in 0..CONNECT_ATTEMPTS {
             let Some(endpoint) = self.balancer().choose(from.ip(), Instant::now()) else { break };
-            if let Ok(mut server) = connect(endpoint).await {
-                return tokio::io::copy_bidirectional(&mut client, &mut server).await.map(drop);
+            let connection = Connection::new(from, endpoint, Protocol::Tcp);
+            if self.gate.allows(connection)
+                && let Ok(mut server) = connect(endpoint).await
+            {
+                let copy = tokio::io::copy_bidirectional(&mut client, &mut server);
+                return self
+                    .gate
+                    .clone()
+                    .while_allowed(connection, copy)
+                    .await
+                    .transpose()
+                    .map(drop);
             }
             self.balancer().forget(from.ip());
         }
@@ -114,13 +126,17 @@ impl Relay {
         answers: &mpsc::Sender<(Vec<u8>, SocketAddr)>,
     ) -> Option<Flow> {
         let used = Instant::now();
+        let is_allowed = |endpoint: &SocketAddr| {
+            self.gate.allows(Connection::new(client, *endpoint, Protocol::Udp))
+        };
         if let Some(flow) = flows.remove(&client)
             && !flow.datagrams.is_closed()
             && self.balancer().route.port.has(flow.endpoint)
+            && is_allowed(&flow.endpoint)
         {
             return Some(Flow { used, ..flow });
         }
-        let endpoint = self.balancer().choose(client.ip(), used)?;
+        let endpoint = self.balancer().choose(client.ip(), used).filter(is_allowed)?;
         if flows.len() >= MAX_FLOWS || self.room.available_permits() == 0 {
             let oldest = *flows.iter().min_by_key(|(_, flow)| flow.used)?.0;
             flows.remove(&oldest);

@@ -1,0 +1,92 @@
+//! The order in which nodes hold an address. It follows from objects that all nodes see.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+
+use ipnet::IpNet;
+use sha2::{Digest, Sha256};
+
+use crate::objects::{Object, items, parsed, port_number, text};
+
+/// Annotation of a node that announces addresses: its networks that have some, separated by commas.
+pub const LINKS: &str = "coracle.io/load-balancer-links";
+const EXCLUDED: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+/// The holder and those that watch it. Others move up once a lost node is not ready.
+const MAX_CANDIDATES: usize = 3;
+
+pub struct Candidate {
+    pub name: String,
+    /// Its kubelet's port, which tells that the process is alive.
+    pub probe: SocketAddr,
+    links: Vec<IpNet>,
+    is_ready: bool,
+    is_excluded: bool,
+}
+
+pub fn links_of(node: &Object) -> Option<&String> {
+    node.metadata.annotations.as_ref()?.get(LINKS)
+}
+
+impl Candidate {
+    pub fn of(node: &Object) -> Option<Self> {
+        let links = links_of(node)?.split(',').flat_map(str::parse).collect();
+        let status = parsed(&node.status);
+        let find =
+            |list: &str, kind: &str| items(&status[list]).iter().find(|one| one["type"] == kind);
+        let address = text(&find("addresses", "InternalIP")?["address"]).parse().ok()?;
+        Some(Self {
+            name: node.metadata.name.clone()?,
+            probe: SocketAddr::new(
+                address,
+                port_number(&status["daemonEndpoints"]["kubeletEndpoint"]["Port"])?,
+            ),
+            links,
+            is_ready: find("conditions", "Ready").is_some_and(|ready| ready["status"] == "True"),
+            is_excluded: node.label(EXCLUDED).is_some(),
+        })
+    }
+}
+
+/// The best nodes for an address. `preferred` are those with endpoints, where the traffic policy is Local.
+///
+/// The order among equals is by a hash of both, so addresses spread, and a new node takes only its share.
+pub fn rank<'a>(
+    nodes: &'a [Candidate],
+    address: IpAddr,
+    preferred: &BTreeSet<String>,
+) -> Vec<&'a Candidate> {
+    let mut ranked: Vec<_> = nodes.iter().collect();
+    ranked.sort_by_cached_key(|node| {
+        let is_on_link = node.links.iter().any(|link| link.contains(&address));
+        let hash = Sha256::digest(format!("{address} {}", node.name));
+        (!is_on_link, !node.is_ready, !preferred.contains(&node.name), node.is_excluded, hash)
+    });
+    ranked.truncate(MAX_CANDIDATES);
+    ranked
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_link_counts_first_then_readiness_then_endpoints() {
+        let nodes = ["far", "lost", "a", "b"].map(|name| Candidate {
+            name: name.into(),
+            probe: ([0, 0, 0, 0], 1).into(),
+            links: "192.0.2.0/24".parse().into_iter().filter(|_| name != "far").collect(),
+            is_ready: name != "lost",
+            is_excluded: false,
+        });
+        for (preferred, orders) in
+            [("", &["a b lost", "b a lost"][..]), ("b far lost", &["b a lost"])]
+        {
+            let preferred = preferred.split(' ').map(str::to_owned).collect();
+            let order = |host: u8| {
+                let ranked = rank(&nodes, [192, 0, 2, host].into(), &preferred);
+                Vec::from_iter(ranked.iter().map(|node| &*node.name)).join(" ")
+            };
+            assert_eq!(Vec::from_iter(BTreeSet::from_iter((1..30).map(order))), orders);
+        }
+    }
+}

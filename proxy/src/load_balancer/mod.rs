@@ -1,0 +1,14 @@
+//! Addresses for LoadBalancer Services.
+//!
+//! The control plane allocates them from a pool, with the statuses of Services as the only record. Each node
+//! ranks the nodes for an address in the same way, and holds it while none before it is alive. That takes no
+//! write to the API, so an address moves also when the host of the control plane is the one that is lost.
+
+mod allocator;
+mod announcer;
+mod election;
+mod pool;
+
+pub use allocator::allocate;
+pub use announcer::announce;
+pub use pool::Pool;

@@ -1,0 +1,70 @@
+//! Policies for connections that this process relays, in which the kernel sees only the node.
+
+use tokio::sync::watch;
+
+use super::rules::{Addresses, Chain, Connection};
+
+/// Judges a relayed connection as if its client had connected to the pod itself.
+#[derive(Clone)]
+pub struct Gate(watch::Sender<Option<Verdicts>>);
+
+#[derive(Default, PartialEq)]
+pub(super) struct Verdicts {
+    pub chains: Vec<Chain>,
+    /// The node's own addresses, which no policy keeps from its pods.
+    pub node: Addresses,
+}
+
+impl Gate {
+    /// For a proxy beside which nothing enforces policies.
+    pub(crate) fn open() -> Self {
+        Self(watch::Sender::new(Some(Verdicts::default())))
+    }
+
+    /// Lets only clients on loopback pass until the policies are known.
+    pub fn closed() -> Self {
+        Self(watch::Sender::new(None))
+    }
+
+    pub(super) fn set(&self, verdicts: Verdicts) {
+        self.0.send_if_modified(|known| known.replace(verdicts) != *known);
+    }
+
+    pub(crate) fn allows(&self, connection: Connection) -> bool {
+        let passes = |Verdicts { chains, node }: &Verdicts| {
+            let has_node =
+                [connection.client, connection.server.ip()].iter().any(|end| node.contains(end));
+            has_node || chains.iter().all(|chain| chain.allows(connection))
+        };
+        connection.client.is_loopback() || self.0.borrow().as_ref().is_some_and(passes)
+    }
+
+    /// Runs `relay` until it ends or a policy forbids the connection.
+    pub(crate) async fn while_allowed<T>(
+        self,
+        connection: Connection,
+        relay: impl Future<Output = T>,
+    ) -> Option<T> {
+        let mut changes = self.0.subscribe();
+        let forbidden =
+            async { while self.allows(connection) && changes.changed().await.is_ok() {} };
+        tokio::select! {
+            () = forbidden => None,
+            result = relay => Some(result),
+        }
+    }
+}
+
+impl PartialEq for Gate {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.same_channel(&other.0)
+    }
+}
+
+impl Eq for Gate {}
+
+impl std::fmt::Debug for Gate {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Gate")
+    }
+}
