@@ -18,7 +18,7 @@ pub struct Config {
     /// Signing authority for approved certificate requests. `None` leaves them unsigned.
     pub signing: Option<Signing>,
     /// Range from which Nodes get their `spec.podCIDR`, as soon as it is `Some` (`--cluster-cidr`).
-    pub cluster_cidr: watch::Sender<Option<ipnet::Ipv4Net>>,
+    pub cluster_cidr: watch::Sender<Option<crate::PodRanges>>,
     pub timings: Timings,
     /// Controllers that do not run; see [`unselected`](crate::unselected).
     pub disabled: Vec<&'static str>,

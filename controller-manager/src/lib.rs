@@ -57,6 +57,6 @@ pub use certificates::{Authority, Signing};
 pub use clock::{Clock, SystemClock};
 pub use config::{Config, Timings};
 pub use controllers::unselected;
-pub use node_ipam::{CLUSTER_CIDR_ANNOTATION, NODE_PREFIX_LEN};
+pub use node_ipam::{CLUSTER_CIDR_ANNOTATION, IPV6_CIDR_ANNOTATION, PodRanges};
 pub use run::run;
 pub use volume::LocalVolumes;

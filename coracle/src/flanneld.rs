@@ -59,7 +59,7 @@ pub struct Options {
     /// File that tells CNI plug-ins this host's range
     #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH)]
     subnet_file: PathBuf,
-    /// Password of the sessions of the back end bgp (TCP-MD5)
+    /// Password of BGP sessions (TCP-MD5)
     #[arg(long, value_name = "FILE")]
     bgp_password_file: Option<PathBuf>,
     /// Write 10-flannel.conflist there, for the CNI plug-ins `coracle` and `portmap`

@@ -62,6 +62,15 @@ impl ClusterDns {
 }
 
 impl KubeletConfig {
+    /// The node's address and, where pods have two ranges, the IPv6 address of its interface after a comma.
+    pub(crate) fn node_ips(&self) -> String {
+        let is_dual_stack = self.pod_cidr.contains(',') && self.node_ip.is_ipv4();
+        match is_dual_stack.then(|| network::interfaces::ipv6_beside(self.node_ip)).flatten() {
+            Some(second) => format!("{},{second}", self.node_ip),
+            None => self.node_ip.to_string(),
+        }
+    }
+
     /// A node of this machine with upstream's defaults.
     pub fn new(
         node_name: impl Into<String>,

@@ -139,6 +139,7 @@ impl Kubelet {
             services: ServiceCache::new(client.clone(), cancel.clone()),
             layout: Layout::new(&config.root_dir),
             node_ip: config.node_ip.to_string(),
+            node_ips: config.node_ips(),
             allocatable: config.capacity.list(),
             pods: registry.clone(),
             mirrors: watch::Sender::default(),

@@ -54,9 +54,9 @@ pub fn overlaps(a: &Ipv4Net, b: &Ipv4Net) -> bool {
     a.contains(&b.network()) || b.contains(&a.network())
 }
 
-/// The first /24 of a cluster's range that overlaps none of `taken`.
-pub fn free_node_cidr(cluster: Ipv4Net, taken: &[Ipv4Net]) -> Option<Ipv4Net> {
-    let mut in_order = cluster.subnets(24.max(cluster.prefix_len())).ok()?;
+/// The first part of a cluster's range that overlaps none of `taken`.
+pub fn free_node_cidr(cluster: Ipv4Net, prefix_len: u8, taken: &[Ipv4Net]) -> Option<Ipv4Net> {
+    let mut in_order = cluster.subnets(prefix_len.max(cluster.prefix_len())).ok()?;
     in_order.find(|range| !taken.iter().any(|other| overlaps(range, other)))
 }
 
@@ -99,7 +99,7 @@ mod tests {
             (nets(&["10.244.0.0/25"]), Some("10.244.1.0/24")),
             (nets(&["10.0.0.0/8"]), None),
         ] {
-            let free = free_node_cidr(cluster, &taken).map(|net| net.to_string());
+            let free = free_node_cidr(cluster, 24, &taken).map(|net| net.to_string());
             assert_eq!(free.as_deref(), expected, "taken {taken:?}");
         }
     }

@@ -49,6 +49,7 @@ pub async fn cleanup(names: &Names) -> Result<(), Error> {
         }
     };
     note(crate::overlay::remove_tunnels(&names.bridge(), None).await);
+    note(crate::overlay::remove_routes(&names.bridge()));
     for link in &found.links {
         note(netlink.delete(link).await);
     }

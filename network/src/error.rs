@@ -15,7 +15,7 @@ pub enum Error {
     #[error("no interface with an IPv4 address is {wanted}")]
     NoUnderlay { wanted: String },
     #[error(
-        "interface {name} belongs to {owner}: choose another Backend.VNI, or delete it if nothing uses it"
+        "interface {name} belongs to {owner}: use vxlan with another Backend.VNI, or delete it if nothing uses it"
     )]
     ForeignTunnel { name: String, owner: String },
     #[error("no free address is left in {cidr}")]

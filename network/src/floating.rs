@@ -52,7 +52,13 @@ impl Drop for Floating {
     }
 }
 
-fn change(kind: u16, flags: u16, address: IpAddr, interface: u32, lifetime: Duration) -> io::Result<()> {
+fn change(
+    kind: u16,
+    flags: u16,
+    address: IpAddr,
+    interface: u32,
+    lifetime: Duration,
+) -> io::Result<()> {
     let start = [family(address), IpNet::from(address).prefix_len(), libc::IFA_F_NODAD as u8, 0];
     let valid = u32::try_from(lifetime.as_secs()).unwrap_or(u32::MAX).max(1);
     let message = Message::new(kind, flags, &[start, interface.to_ne_bytes()].concat())
@@ -63,7 +69,8 @@ fn change(kind: u16, flags: u16, address: IpAddr, interface: u32, lifetime: Dura
 }
 
 fn announce(address: IpAddr, interface: u32) -> nix::Result<usize> {
-    let mut links = nix::ifaddrs::getifaddrs()?.filter_map(|one| one.address?.as_link_addr().copied());
+    let mut links =
+        nix::ifaddrs::getifaddrs()?.filter_map(|one| one.address?.as_link_addr().copied());
     let link = links.find(|link| link.ifindex() == interface as usize);
     let link = link.filter(|link| link.hatype() == libc::ARPHRD_ETHER).ok_or(Errno::ENODEV)?;
     let mac = link.addr().ok_or(Errno::ENODEV)?;

@@ -3,9 +3,9 @@
 //! Rules are made of the numbers and addresses parsed here, never of a user's text.
 
 use std::fmt;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
@@ -77,21 +77,25 @@ impl HostPort {
     }
 
     /// The rule that sends packets for the node's port to the pod.
-    pub(crate) fn forward(&self, pod: Ipv4Addr) -> String {
+    pub(crate) fn forward(&self, pod: IpAddr) -> String {
         let Self { host_port, container_port, .. } = self;
         let protocol = self.protocol.keyword();
         let address = self.host_ip.map(|address| format!("ip daddr {address} "));
         let address = address.unwrap_or_default();
-        format!("{address}{protocol} dport {host_port} dnat to {pod}:{container_port}")
+        format!(
+            "{address}{protocol} dport {host_port} dnat to {}",
+            SocketAddr::new(pod, *container_port)
+        )
     }
 
     /// The rule that makes the pod answer by way of the node, where the connection came from the
     /// node's loopback or from a pod beside it: only the node can put its own address back.
-    pub(crate) fn masquerade(&self, pod: Ipv4Addr, pods: Ipv4Net) -> String {
+    pub(crate) fn masquerade(&self, pod: IpAddr, pods: IpNet) -> String {
         let Self { host_port, container_port, .. } = self;
         let protocol = self.protocol.keyword();
+        let (ip, loopback) = if pod.is_ipv4() { ("ip", "127.0.0.0/8") } else { ("ip6", "::1") };
         format!(
-            "ip saddr {{ 127.0.0.0/8, {pods} }} ip daddr {pod} {protocol} dport {container_port} \
+            "{ip} saddr {{ {loopback}, {pods} }} {ip} daddr {pod} {protocol} dport {container_port} \
              ct status dnat ct original proto-dst {host_port} masquerade"
         )
     }
@@ -146,7 +150,7 @@ mod tests {
             ("192.0.2.1", "UDP", "ip daddr 192.0.2.1 udp dport 8080 dnat to 10.244.0.5:80"),
             ("127.0.0.1", "SCTP", "ip daddr 127.0.0.1 sctp dport 8080 dnat to 10.244.0.5:80"),
         ] {
-            assert_eq!(port(ip, 8080, protocol).forward(pod), rule);
+            assert_eq!(port(ip, 8080, protocol).forward(pod.into()), rule);
         }
     }
 

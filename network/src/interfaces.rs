@@ -47,3 +47,8 @@ pub fn ipv6_of(interface: u32) -> Option<Ipv6Addr> {
     });
     all.min_by_key(|address| (address.is_unicast_link_local(), *address))
 }
+
+/// The routable IPv6 address of the interface that has `address`.
+pub fn ipv6_beside(address: IpAddr) -> Option<Ipv6Addr> {
+    ipv6_of(on_link(address)?).filter(|found| !found.is_unicast_link_local())
+}

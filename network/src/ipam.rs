@@ -18,6 +18,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
+/// Name of the file in a runtime's directory.
+pub const FILE: &str = "ipam.json";
+
 /// Addresses of a node's range and their holders.
 #[derive(Debug)]
 pub struct Ipam {
@@ -62,15 +65,26 @@ impl Ipam {
 
     /// Assigns a free address to `holder`; one that holds an address already gets the same again.
     pub fn assign(&mut self, holder: &str) -> Result<Ipv4Addr, Error> {
+        self.assign_with(holder, &[])
+    }
+
+    /// As [`Self::assign`], and from `blocks` once the range is full.
+    pub fn assign_with(&mut self, holder: &str, blocks: &[Ipv4Net]) -> Result<Ipv4Addr, Error> {
         if let Some(address) = self.of(holder) {
             return Ok(address);
         }
-        let address = self.pool.next_free().ok_or(Error::PoolExhausted { cidr: self.pool.cidr })?;
+        let address =
+            self.free(blocks).next().ok_or(Error::PoolExhausted { cidr: self.pool.cidr })?;
         let mut pool = self.pool.clone();
         pool.holders.insert(address, holder.to_owned());
         pool.last = Some(address);
         self.replace(pool)?;
         Ok(address)
+    }
+
+    /// The free addresses of the range and of `blocks`, in the order of their assignment.
+    pub fn free(&self, blocks: &[Ipv4Net]) -> impl Iterator<Item = Ipv4Addr> {
+        std::iter::once(&self.pool.cidr).chain(blocks).flat_map(|range| self.pool.free(*range))
     }
 
     /// Releases the address of `holder`. Idempotent.
@@ -102,19 +116,19 @@ impl Ipam {
 }
 
 impl Pool {
-    /// The first free address after the last assigned one, wrapping around. Network, gateway and
+    /// The free addresses after the last assigned one, wrapping around. Network, gateway and
     /// broadcast address are never given out.
-    fn next_free(&self) -> Option<Ipv4Addr> {
-        let first = u32::from(self.cidr.network()) + 2;
-        let end = u32::from(self.cidr.broadcast());
-        let start = match self.last {
+    fn free(&self, range: Ipv4Net) -> impl Iterator<Item = Ipv4Addr> {
+        let first = u32::from(range.network()).saturating_add(2);
+        let end = u32::from(range.broadcast());
+        let start = match self.last.filter(|last| range.contains(last)) {
             Some(last) if u32::from(last) + 1 < end => u32::from(last) + 1,
             _ => first,
         };
         (start..end)
             .chain(first..start)
             .map(Ipv4Addr::from)
-            .find(|address| !self.holders.contains_key(address))
+            .filter(|address| !self.holders.contains_key(address))
     }
 }
 
@@ -134,8 +148,8 @@ fn read(path: &Path) -> Result<Option<Pool>, Error> {
     }
 }
 
-fn write(path: &Path, pool: &Pool) -> Result<(), Error> {
-    let bytes = serde_json::to_vec(pool).expect("addresses and strings always encode");
+pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), Error> {
+    let bytes = serde_json::to_vec(value).expect("addresses and strings always encode");
     let temporary = path.with_extension("new");
     fs::write(&temporary, bytes)
         .and_then(|()| fs::rename(&temporary, path))
@@ -178,6 +192,9 @@ mod tests {
         }
         let error = ipam.assign("g").unwrap_err();
         assert_eq!(error.to_string(), "no free address is left in 10.0.0.0/29");
+        let blocks = ["10.0.9.8/29".parse().unwrap()];
+        assert_eq!(ipam.assign_with("g", &blocks).unwrap(), Ipv4Addr::new(10, 0, 9, 10));
+        assert_eq!(ipam.free(&blocks).count(), 4);
     }
 
     #[test]

@@ -1,23 +1,25 @@
 //! Links and addresses by netlink.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::os::fd::RawFd;
 
 use futures::TryStreamExt;
 use ipnet::Ipv4Net;
 use nix::errno::Errno;
+use rtnetlink::packet_route::address::AddressHeaderFlags;
 use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute, LinkMessage};
-use rtnetlink::{
-    Handle, LinkBridge, LinkBridgePort, LinkMessageBuilder, LinkUnspec, LinkVeth,
-    RouteMessageBuilder,
-};
+use rtnetlink::packet_route::route::RouteMessage;
+use rtnetlink::{Handle, LinkBridge, LinkBridgePort, LinkMessageBuilder, LinkUnspec, LinkVeth};
 
 use crate::error::is_errno;
 use crate::{Error, Names, ipam, netns, node_netns};
 
 /// Interface of a namespace to itself.
 pub(crate) const LOOPBACK: &str = "lo";
+
+/// Hardware address of the host's end of a pair that is on no bridge, as in Calico.
+pub(crate) const ROUTER_MAC: [u8; 6] = [0xee; 6];
 
 /// A netlink socket of one namespace. Its driver ends with the value.
 pub(crate) struct Netlink {
@@ -117,14 +119,25 @@ impl Netlink {
             .map_err(Error::netlink("add address", format!("{address}/{prefix_len}")))
     }
 
-    pub(crate) async fn default_route(&self, gateway: Ipv4Addr) -> Result<(), Error> {
-        let route = RouteMessageBuilder::<Ipv4Addr>::new().gateway(gateway).build();
+    /// Without the second of duplicate address detection.
+    pub(crate) async fn address6(
+        &self,
+        index: u32,
+        address: Ipv6Addr,
+        prefix_len: u8,
+    ) -> Result<(), Error> {
+        let mut request = self.handle.address().add(index, address.into(), prefix_len).replace();
+        request.message_mut().header.flags = AddressHeaderFlags::Nodad;
+        request.execute().await.map_err(Error::netlink("add address", address.to_string()))
+    }
+
+    pub(crate) async fn route(&self, route: RouteMessage, link: &str) -> Result<(), Error> {
         self.handle
             .route()
             .add(route)
             .execute()
             .await
-            .map_err(Error::netlink("add default route via", gateway.to_string()))
+            .map_err(Error::netlink("add a route on", link))
     }
 
     /// See [`ensure_bridge`].
@@ -143,11 +156,11 @@ impl Netlink {
         Ok(index)
     }
 
-    /// Creates a pair: `name` here, up, on `bridge`, and `peer` in the namespace behind `netns`.
+    /// Creates a pair: `name` here, up, on `bridge` if any, and `peer` in the namespace behind `netns`.
     pub(crate) async fn veth(
         &self,
         name: &str,
-        bridge: u32,
+        bridge: Option<u32>,
         peer: &str,
         peer_mac: [u8; 6],
         netns: RawFd,
@@ -157,11 +170,12 @@ impl Netlink {
             .address(peer_mac.to_vec())
             .setns_by_fd(netns)
             .build();
-        let message = LinkVeth::new(name, "")
-            .set_info_data(InfoData::Veth(InfoVeth::Peer(peer)))
-            .controller(bridge)
-            .up()
-            .build();
+        let message =
+            LinkVeth::new(name, "").set_info_data(InfoData::Veth(InfoVeth::Peer(peer))).up();
+        let message = match bridge {
+            Some(bridge) => message.controller(bridge).build(),
+            None => message.address(ROUTER_MAC.to_vec()).build(),
+        };
         let added = self.handle.link().add(message).execute().await;
         added.map_err(Error::netlink("create link", name))
     }

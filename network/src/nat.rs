@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs;
 use std::io::Write;
+use std::net::IpAddr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 
-use crate::{Error, Names, PodPorts, host_port, node_netns};
+use crate::{Error, HostPort, Names, PodPorts, host_port, ipv6, node_netns};
 
 const IP_FORWARD: &str = "/proc/sys/net/ipv4/ip_forward";
 /// Searched after PATH, which a service's environment may cut short.
@@ -29,15 +30,15 @@ pub enum Masquerade {
 /// Lets the kernel route between the pods and the world. Stays set when the cluster ends, since
 /// others may have come to rely on it.
 pub fn enable_forwarding() -> Result<(), Error> {
-    enable(IP_FORWARD)
+    set(IP_FORWARD, "1")
 }
 
-fn enable(sysctl: &str) -> Result<(), Error> {
+pub(crate) fn set(sysctl: &str, value: &str) -> Result<(), Error> {
     let current = fs::read_to_string(sysctl).map_err(Error::io("read", sysctl))?;
-    if current.trim() == "1" {
+    if current.trim() == value {
         return Ok(());
     }
-    fs::write(sysctl, "1").map_err(Error::io("write", sysctl))
+    fs::write(sysctl, value).map_err(Error::io("write", sysctl))
 }
 
 /// The cluster's nftables table. Every change replaces it as a whole, atomically.
@@ -48,6 +49,7 @@ pub struct NatTable {
     names: Names,
     pods: Ipv4Net,
     cluster: Ipv4Net,
+    ipv6: Option<ipv6::Ranges>,
     /// By sandbox id. Locked while `nft` runs, so that the kernel gets changes in their order.
     host_ports: Mutex<BTreeMap<String, PodPorts>>,
 }
@@ -55,7 +57,12 @@ pub struct NatTable {
 impl NatTable {
     /// For pods of `pods`: what they send beyond `cluster` is masqueraded. Writes nothing yet.
     pub fn new(names: Names, pods: Ipv4Net, cluster: Ipv4Net) -> Self {
-        Self { names, pods, cluster, host_ports: Mutex::default() }
+        Self { names, pods, cluster, ipv6: None, host_ports: Mutex::default() }
+    }
+
+    /// With a second table for the IPv6 addresses of pods.
+    pub fn with_ipv6(self, ipv6: Option<ipv6::Ranges>) -> Self {
+        Self { ipv6, ..self }
     }
 
     /// Writes the table with the host ports that are open.
@@ -105,77 +112,87 @@ impl NatTable {
     }
 
     fn write(&self, host_ports: &BTreeMap<String, PodPorts>) -> Result<Masquerade, Error> {
-        let rules = ruleset(&self.names, self.pods, self.cluster, host_ports.values());
+        let rules = self.rules(&Vec::from_iter(host_ports.values()));
         if !run_nft(&self.names.nft_table(), &rules)? {
             return Ok(Masquerade::NoNft);
         }
         if !host_ports.is_empty() {
             // For connections from the node to its own 127.0.0.1. After the table, which has the
             // guard that this needs.
-            enable(&format!("/proc/sys/net/ipv4/conf/{}/route_localnet", self.names.bridge()))?;
+            let allow = |link| set(&format!("/proc/sys/net/ipv4/conf/{link}/route_localnet"), "1");
+            allow(self.names.bridge())?;
+            for sandbox_id in host_ports.keys() {
+                let _ = allow(self.names.veth(sandbox_id)); // For routed pods; one may have ended.
+            }
         }
         Ok(Masquerade::Installed)
     }
+
+    fn rules(&self, pods: &[&PodPorts]) -> String {
+        let ports =
+            || pods.iter().flat_map(|pod| pod.ports.iter().map(|port| (pod.address, *port)));
+        let v4: Vec<_> = ports().map(|(pod, port)| (pod.into(), port)).collect();
+        let mut rules = ruleset(&self.names, self.cluster.into(), &v4);
+        if let Some(ipv6::Ranges { cluster, node }) = self.ipv6 {
+            let v6 = ports().filter(|(_, port)| port.host_ip.is_none());
+            let v6 = v6.map(|(pod, port)| (ipv6::address(node, self.pods, pod).into(), port));
+            rules += &ruleset(&self.names, cluster.into(), &Vec::from_iter(v6));
+        }
+        rules
+    }
 }
 
-/// Removes the cluster's table. Idempotent.
+/// Removes the cluster's tables. Idempotent.
 pub fn remove_table(names: &Names) -> Result<(), Error> {
     let table = names.nft_table();
-    run_nft(&table, &format!("add table ip {table}\ndelete table ip {table}\n")).map(|_| ())
+    let families =
+        if Path::new("/proc/sys/net/ipv6").exists() { &["ip", "ip6"][..] } else { &["ip"] };
+    let rules: String = families.iter().map(|ip| deletion(ip, &table)).collect();
+    run_nft(&table, &rules).map(drop)
 }
 
 /// Adding a table before its deletion makes the deletion good whether or not there was one.
+fn deletion(ip: &str, table: &str) -> String {
+    format!("add table {ip} {table}\ndelete table {ip} {table}\n")
+}
+
+/// The table of one family.
 ///
 /// `martians` does what the kernel does by itself until `route_localnet` is set: without it, pods
 /// could reach services that listen on the node's 127.0.0.1 only.
-fn ruleset<'a>(
-    names: &Names,
-    pods: Ipv4Net,
-    cluster: Ipv4Net,
-    host_ports: impl Iterator<Item = &'a PodPorts>,
-) -> String {
-    let (table, bridge) = (names.nft_table(), names.bridge());
-    let (mut forwards, mut masquerades) = (String::new(), String::new());
-    for pod in host_ports {
-        for port in &pod.ports {
-            forwards += &format!("\t\t{}\n", port.forward(pod.address));
-            masquerades += &format!("\t\t{}\n", port.masquerade(pod.address, pods));
+fn ruleset(names: &Names, cluster: IpNet, host_ports: &[(IpAddr, HostPort)]) -> String {
+    let (ip, multicast, local) = match cluster {
+        IpNet::V4(_) => ("ip", "224.0.0.0/4", "fib daddr type local"),
+        // IPv6 routes nothing from loopback. A refusal sends clients of localhost on to 127.0.0.1.
+        IpNet::V6(_) => ("ip6", "ff00::/8", "ip6 daddr != ::1 fib daddr type local"),
+    };
+    let mut chains = String::new();
+    let mut chain = |name: &str, head: &str, rules: &[String]| {
+        chains += &format!("\tchain {name} {{ {head}\n\t\t{}\n\t}}\n", rules.join("\n\t\t"));
+    };
+    if cluster.addr().is_ipv4() {
+        let drops = [names.bridge(), names.veth_prefix() + "*"].map(|link| {
+            ["saddr", "daddr"]
+                .map(|field| format!("iifname \"{link}\" ip {field} 127.0.0.0/8 drop"))
+        });
+        chain("martians", "type filter hook prerouting priority raw;", drops.as_flattened());
+    }
+    let of_port =
+        |(pod, port): &(_, HostPort)| (port.forward(*pod), port.masquerade(*pod, cluster));
+    let (forwards, mut masquerades): (Vec<_>, Vec<_>) = host_ports.iter().map(of_port).unzip();
+    if !forwards.is_empty() {
+        chain("host_ports", "", &forwards);
+        for hook in ["prerouting", "output"] {
+            // -100 is dstnat, a name that nft takes for prerouting only.
+            let head = format!("type nat hook {hook} priority -100;");
+            chain(hook, &head, &[format!("{local} jump host_ports")]);
         }
     }
-    let host_port_chains = match forwards.is_empty() {
-        true => String::new(),
-        // -100 is dstnat, a name that nft takes for prerouting only.
-        false => format!(
-            "\tchain host_ports {{\n\
-             {forwards}\
-             \t}}\n\
-             \tchain prerouting {{\n\
-             \t\ttype nat hook prerouting priority -100; policy accept;\n\
-             \t\tfib daddr type local jump host_ports\n\
-             \t}}\n\
-             \tchain output {{\n\
-             \t\ttype nat hook output priority -100; policy accept;\n\
-             \t\tfib daddr type local jump host_ports\n\
-             \t}}\n"
-        ),
-    };
-    format!(
-        "add table ip {table}\n\
-         delete table ip {table}\n\
-         table ip {table} {{\n\
-         \tchain martians {{\n\
-         \t\ttype filter hook prerouting priority raw; policy accept;\n\
-         \t\tiifname \"{bridge}\" ip saddr 127.0.0.0/8 drop\n\
-         \t\tiifname \"{bridge}\" ip daddr 127.0.0.0/8 drop\n\
-         \t}}\n\
-         {host_port_chains}\
-         \tchain postrouting {{\n\
-         \t\ttype nat hook postrouting priority srcnat; policy accept;\n\
-         {masquerades}\
-         \t\tip saddr {pods} ip daddr != {cluster} ip daddr != 224.0.0.0/4 masquerade\n\
-         \t}}\n\
-         }}\n"
-    )
+    let beyond = format!("{ip} daddr != {cluster} {ip} daddr != {multicast}");
+    masquerades.push(format!("{ip} saddr {cluster} {beyond} masquerade"));
+    chain("postrouting", "type nat hook postrouting priority srcnat;", &masquerades);
+    let table = names.nft_table();
+    format!("{}table {ip} {table} {{\n{chains}}}\n", deletion(ip, &table))
 }
 
 /// False without an `nft` to run. A separate network has no way to the world that needs rules.
@@ -224,18 +241,17 @@ fn is_executable(file: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::HostPort;
 
     fn rules(host_ports: &[PodPorts]) -> String {
         let net = |text: &str| text.parse().expect("a literal network");
         let (pods, cluster) = (net("10.244.0.0/24"), net("10.244.0.0/16"));
-        ruleset(&Names::of("abcd"), pods, cluster, host_ports.iter())
+        NatTable::new(Names::of("abcd"), pods, cluster).rules(&Vec::from_iter(host_ports))
     }
 
     #[test]
     fn rules_name_the_pods_and_spare_the_cluster() {
         let rules = rules(&[]);
-        assert!(rules.contains("ip saddr 10.244.0.0/24 ip daddr != 10.244.0.0/16"));
+        assert!(rules.contains("ip saddr 10.244.0.0/16 ip daddr != 10.244.0.0/16"));
         assert_eq!(rules.matches('{').count(), rules.matches('}').count());
         // The kernel's fib module is needed by host ports alone.
         assert!(!rules.contains("fib") && !rules.contains("dnat"));
@@ -251,7 +267,7 @@ mod tests {
             ("\t\tfib daddr type local jump host_ports\n", 2),
             ("\t\tiifname \"cora-abcd\" ip daddr 127.0.0.0/8 drop\n", 1),
             (
-                "\t\tip saddr { 127.0.0.0/8, 10.244.0.0/24 } ip daddr 10.244.0.5 tcp dport 80 \
+                "\t\tip saddr { 127.0.0.0/8, 10.244.0.0/16 } ip daddr 10.244.0.5 tcp dport 80 \
                  ct status dnat ct original proto-dst 8080 masquerade\n",
                 1,
             ),

@@ -37,6 +37,7 @@ async fn pods_reach_each_other_and_nothing_stays() {
             address: ipam.assign(id).unwrap(),
             prefix_len: cidr.prefix_len(),
             gateway: ipam.gateway(),
+            options: Default::default(),
         };
         let attached = link.clone();
         tokio::task::spawn_blocking(move || attach_pod(attached)).await.unwrap().unwrap();
@@ -80,6 +81,7 @@ async fn a_failed_attachment_leaves_nothing() {
         address: Ipv4Addr::new(198, 51, 100, 9),
         prefix_len: 24,
         gateway: Ipv4Addr::new(198, 51, 100, 1),
+        options: Default::default(),
     };
     let failed = tokio::task::spawn_blocking(move || attach_pod(link)).await.unwrap();
     assert!(failed.is_err());
@@ -132,6 +134,7 @@ async fn host_port_leads_to_its_pod() {
             address,
             prefix_len: cidr.prefix_len(),
             gateway: network::ipam::gateway(cidr),
+            options: Default::default(),
         };
         tokio::task::spawn_blocking(move || attach_pod(link)).await.unwrap().unwrap();
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use client::backoff::{Backoff, Bounds};
 use ipnet::Ipv4Net;
+use network::ipv6;
 use network::overlay::{RouteChanges, Underlay};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
@@ -14,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use crate::Error;
 use crate::bgp::Speaker;
 use crate::datapath::Datapath;
+use crate::lease::Host;
 use crate::plan::{View, plan};
 
 const RETRY: Bounds = Bounds { base: Duration::from_millis(100), max: Duration::from_secs(5) };
@@ -37,7 +39,14 @@ pub struct Config {
 pub enum Role {
     /// Part of a kubelet, which has the bridge and masquerades. Touches the host only while a node on
     /// another host exists.
-    Kubelet { bridge: String, subnet: Ipv4Net, network: Ipv4Net },
+    Kubelet {
+        bridge: String,
+        subnet: Ipv4Net,
+        network: Ipv4Net,
+        ipv6: Option<ipv6::Ranges>,
+        /// The runtime's, with its addresses and [`network::PodSettings`].
+        directory: PathBuf,
+    },
     /// A program of its own, for pods that CNI plug-ins attach.
     Daemon { masquerades: bool },
 }
@@ -45,11 +54,7 @@ pub enum Role {
 /// The place of the configuration and of all leases.
 pub trait Registry {
     /// Reads them, and publishes this node's lease.
-    async fn exchange(
-        &mut self,
-        public_ip: Ipv4Addr,
-        problems: &mut Vec<String>,
-    ) -> Result<View, Error>;
+    async fn exchange(&mut self, host: Host, problems: &mut Vec<String>) -> Result<View, Error>;
 
     /// Tells operators the outcome of a round.
     async fn report(&self, _is_up: bool, _problems: &[String]) -> Result<(), Error> {
@@ -77,13 +82,13 @@ pub async fn run(
             break;
         };
         // Not cancelled halfway: a new tunnel has to get the alias by which it is removed.
-        let result = match read {
-            Ok((view, underlay)) => {
-                speaker.apply(&view, underlay.address, &mut problems);
-                datapath.apply(&view, &underlay, plan(&view, &underlay, &mut problems)).await
-            }
-            Err(error) => Err(error),
+        let round = async {
+            let (view, underlay) = read?;
+            let mut routes = speaker.apply(&view, &underlay, &mut problems).await?;
+            routes.hops.extend(plan(&view, &underlay, &mut problems));
+            datapath.apply(&view, &underlay, routes).await
         };
+        let result = round.await;
         problems.truncate(MAX_PROBLEMS);
         problems.extend(result.as_ref().err().map(Error::to_string));
         for problem in problems.iter().filter(|problem| !told.contains(*problem)) {
@@ -112,5 +117,8 @@ async fn read(
     let mut underlay = Underlay::find(&config.interfaces).await?;
     let public_ip = config.public_ip.unwrap_or(underlay.address);
     underlay.local.push(public_ip);
-    Ok((registry.exchange(public_ip, problems).await?, underlay))
+    Ok((
+        registry.exchange(Host { ipv4: public_ip, ipv6: underlay.ipv6 }, problems).await?,
+        underlay,
+    ))
 }

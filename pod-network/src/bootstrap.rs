@@ -1,15 +1,16 @@
 //! The control plane's part: a cluster of one node has no network between hosts, and no objects for it.
 
-use ipnet::Ipv4Net;
+use ipnet::{Ipv4Net, Ipv6Net};
 use kube::Client;
 use kube::api::{PostParams, Request};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::kubernetes::{CONFIG_MAP, KEY, NAMESPACE, peer, watch_nodes};
+use crate::config_maps::{self, CALICO, FLANNEL, KEY};
+use crate::kubernetes::{peer, watch_nodes};
 
-/// Returns once a node other than `own` has published a lease.
-pub async fn second_node(client: &Client, own: Option<String>) {
+/// Returns once a node other than `own` has published a lease, or Calico's way is asked for.
+pub async fn needed(client: &Client, own: Option<String>) {
     let found = CancellationToken::new();
     let (_guard, signal) = (found.clone().drop_guard(), found.clone());
     watch_nodes(client, &found).on_change(move |delta| {
@@ -17,18 +18,36 @@ pub async fn second_node(client: &Client, own: Option<String>) {
             signal.cancel();
         }
     });
+    let signal = found.clone();
+    CALICO.watch(client, &found).on_change(move |delta| {
+        if config_maps::text(delta.object()).is_some() {
+            signal.cancel();
+        }
+    });
     found.cancelled().await;
 }
 
-/// Creates the ConfigMap, unless it exists. It says what nodes do without one.
-pub async fn create_config_map(client: &Client, network: Ipv4Net) -> kube::Result<()> {
+/// Creates flannel's ConfigMap, unless it or Calico's exists. It says what nodes do without one.
+pub async fn create_config_map(
+    client: &Client,
+    network: Ipv4Net,
+    ipv6: Option<Ipv6Net>,
+) -> kube::Result<()> {
+    if CALICO.status(client).await == Some(200) {
+        return Ok(());
+    }
+    let ipv6 =
+        ipv6.map(|range| format!("  \"EnableIPv6\": true,\n  \"IPv6Network\": \"{range}\",\n"));
+    let ipv6 = ipv6.unwrap_or_default();
     let conf = format!(
-        "{{\n  \"Network\": \"{network}\",\n  \"Backend\": {{\n    \"Type\": \"vxlan\"\n  }}\n}}\n"
+        "{{\n  \"Network\": \"{network}\",\n{ipv6}  \"Backend\": {{\n    \"Type\": \"vxlan\"\n  }}\n}}\n"
     );
     let namespace =
-        json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}});
-    let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": CONFIG_MAP}, "data": {KEY: conf}});
-    for (path, object) in [(String::new(), namespace), (format!("/{NAMESPACE}/configmaps"), map)] {
+        json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": FLANNEL.namespace}});
+    let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": FLANNEL.name}, "data": {KEY: conf}});
+    for (path, object) in
+        [(String::new(), namespace), (format!("/{}/configmaps", FLANNEL.namespace), map)]
+    {
         let request = Request::new(format!("/api/v1/namespaces{path}"));
         let request = request.create(&PostParams::default(), object.to_string().into_bytes());
         match client.request_text(request.map_err(kube::Error::BuildRequest)?).await {

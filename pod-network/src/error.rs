@@ -23,6 +23,12 @@ pub enum Error {
     Raced(Ipv4Net),
     #[error("cannot relay packets at {0}: {1}; choose another Backend.Port")]
     Relay(SocketAddrV4, std::io::Error),
+    #[error("--bgp-password-file: {0}")]
+    Password(String),
+    #[error(
+        "cannot listen for BGP on port 179: {0}; stop the routing daemon of this host, or use vxlan"
+    )]
+    Listen(std::io::Error),
     #[error("{0}: choose another --subnet-file")]
     File(#[from] certs::Error),
     #[error(transparent)]

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use ipnet::Ipv4Net;
 use network::cidr::overlaps;
-use network::overlay::SubnetEnv;
+use network::ipv6;
+use network::overlay::{SubnetEnv, wireguard};
 use store::{
     Compare, CompareResult, CompareTarget, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp,
     SortOrder, SortTarget, Store, Txn, WatchRequest,
@@ -15,7 +16,7 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::agent::{self, Registry};
-use crate::lease::{Lease, Peer};
+use crate::lease::{Host, Lease, Peer};
 use crate::net_conf::{InForce, NetConf};
 use crate::plan::View;
 use crate::{Config, Error};
@@ -65,11 +66,7 @@ async fn watch(store: &dyn Store, prefix: &str, changed: &Notify) {
 }
 
 impl Registry for Keys<'_> {
-    async fn exchange(
-        &mut self,
-        public_ip: Ipv4Addr,
-        problems: &mut Vec<String>,
-    ) -> Result<View, Error> {
+    async fn exchange(&mut self, host: Host, problems: &mut Vec<String>) -> Result<View, Error> {
         let request = RangeRequest {
             range: KeyRange::prefix(self.prefix.to_owned()),
             sort_target: SortTarget::CreateRevision,
@@ -83,12 +80,20 @@ impl Registry for Keys<'_> {
             None => Err(r#"no such key: put one such as {"Network": "10.244.0.0/16"}"#.to_owned()),
         };
         let conf = self.conf.update(&origin, read, problems)?;
-        let peers: Vec<_> = keys.iter().filter_map(|one| self.peer(one)).collect();
-        let subnet = choose(&conf, &peers, public_ip, self.previous)
+        let beside = |subnet| ipv6::Ranges::beside(conf.network6?, conf.network, subnet);
+        let mut peers: Vec<_> = keys.iter().filter_map(|one| self.peer(one)).collect();
+        for peer in &mut peers {
+            peer.subnet6 = beside(peer.subnet).map(|ranges| ranges.node);
+        }
+        let subnet = choose(&conf, &peers, host.ipv4, self.previous)
             .ok_or(Error::Exhausted(conf.network))?;
-        self.hold(&keys, subnet, &Lease::new(public_ip, subnet, conf.backend)).await?;
+        let ipv6 = beside(subnet);
+        if conf.network6.is_some() && ipv6.is_none() {
+            problems.push("widen IPv6Network: it needs a /64 for each range of Network".to_owned());
+        }
+        self.hold(&keys, subnet, &Lease::new(host, subnet, &conf, wireguard::public_key)).await?;
         self.previous = Some(subnet);
-        Ok(View { conf, subnet, peers })
+        Ok(View { conf, name: host.ipv4.to_string(), subnet, ipv6, blocks: Vec::new(), peers })
     }
 }
 
@@ -99,7 +104,13 @@ impl Keys<'_> {
         // flannel appends `&` and an IPv6 range.
         let subnet = name.split('&').next()?.replace('-', "/").parse::<Ipv4Net>().ok()?.trunc();
         let lease: Lease = serde_json::from_slice(&one.value).ok()?;
-        Some(Peer { name: lease.public_ip.to_string(), subnet, lease })
+        Some(Peer {
+            name: lease.public_ip.to_string(),
+            subnet,
+            subnet6: None,
+            blocks: Vec::new(),
+            lease,
+        })
     }
 
     /// Takes, updates or renews the key of a range. One without a lease is a reservation, and stays so.

@@ -1,6 +1,5 @@
-//! Leases as annotations of Nodes, and the configuration from the ConfigMap `kube-flannel-cfg`.
+//! Leases as annotations of Nodes, and the configuration from a ConfigMap.
 
-use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,23 +7,26 @@ use std::time::Duration;
 use client::cache::Config as Selection;
 use client::light::Node;
 use client::{Cache, Delta};
-use ipnet::Ipv4Net;
+use ipnet::{Ipv4Net, Ipv6Net};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client};
+use network::ipv6;
+use network::overlay::wireguard;
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::agent::{self, Registry};
-use crate::lease::{Lease, Peer};
-use crate::net_conf::{InForce, NetConf};
+use crate::blocks::{self, Claims, Pool};
+use crate::config_maps::{self, CALICO, FLANNEL, KEY};
+use crate::lease::{Host, Lease, Peer};
+use crate::net_conf::{Backend, InForce, NetConf};
 use crate::plan::View;
 use crate::{Config, Error, Role};
 
-pub(crate) const NAMESPACE: &str = "kube-flannel";
-pub(crate) const CONFIG_MAP: &str = "kube-flannel-cfg";
-pub(crate) const KEY: &str = "net-conf.json";
+/// Pause between questions whether a ConfigMap that has not been listed may be read.
+const ACCESS_PAUSE: Duration = Duration::from_millis(500);
 /// Time for the first lists, after which the log tells what is awaited.
 const SYNC_NOTICE: Duration = Duration::from_secs(20);
 
@@ -39,14 +41,20 @@ struct Nodes<'a> {
     cluster: Cluster,
     role: &'a Role,
     nodes: Cache<Node>,
-    config_maps: Cache<ConfigMap>,
+    flannel: Cache<ConfigMap>,
+    calico: Cache<ConfigMap>,
+    is_synced: bool,
+    claims: Claims,
     conf: InForce,
 }
 
 /// Runs until `cancel`.
 pub async fn run(config: Config, cluster: Cluster, cancel: CancellationToken) {
     let nodes = watch_nodes(&cluster.client, &cancel);
-    let selection = Selection::fields(&format!("metadata.name={CONFIG_MAP}"));
+    let [flannel, calico] = [FLANNEL, CALICO].map(|place| match cluster.file {
+        Some(_) => Cache::of([]),
+        None => place.watch(&cluster.client, &cancel),
+    });
     let config_maps = match cluster.file {
         Some(_) => Cache::of([]),
         None => Cache::start(
@@ -59,7 +67,16 @@ pub async fn run(config: Config, cluster: Cluster, cancel: CancellationToken) {
         Role::Kubelet { network, .. } => Some(NetConf::vxlan(network)),
         Role::Daemon { .. } => None,
     });
-    let registry = Nodes { cluster, role: &config.role, nodes, config_maps, conf };
+    let registry = Nodes {
+        cluster,
+        role: &config.role,
+        nodes,
+        flannel,
+        calico,
+        is_synced: false,
+        claims: Claims::default(),
+        conf,
+    };
     let changed = registry.changes();
     agent::run(&config, registry, changed, &cancel).await;
 }
@@ -83,9 +100,20 @@ pub fn range_of(node: &Node) -> Option<Ipv4Net> {
     ranges.find_map(|text| text.parse::<Ipv4Net>().ok()).map(|range| range.trunc())
 }
 
+/// The IPv6 range of a Node.
+pub fn ipv6_range_of(node: &Node) -> Option<Ipv6Net> {
+    node.spec.pod_cidrs.iter().find_map(|text| Some(text.parse::<Ipv6Net>().ok()?.trunc()))
+}
+
 pub(crate) fn peer(node: &Node) -> Option<Peer> {
     let lease = Lease::of_annotations(node.metadata.annotations.as_ref())?;
-    Some(Peer { name: node.metadata.name.clone()?, subnet: range_of(node)?, lease })
+    Some(Peer {
+        name: node.metadata.name.clone()?,
+        subnet: range_of(node)?,
+        subnet6: ipv6_range_of(node),
+        blocks: blocks::of(node),
+        lease,
+    })
 }
 
 impl Nodes<'_> {
@@ -99,39 +127,57 @@ impl Nodes<'_> {
                 notify.notify_one();
             }
         });
-        let notify = changed.clone();
-        self.config_maps.on_change(move |_| notify.notify_one());
+        for cache in [&self.flannel, &self.calico] {
+            let notify = changed.clone();
+            cache.on_change(move |_| notify.notify_one());
+        }
         changed
     }
 
     async fn synced(&self) {
-        let both = || async { tokio::join!(self.nodes.synced(), self.config_maps.synced()) };
-        if tokio::time::timeout(SYNC_NOTICE, both()).await.is_err() {
+        // Older and stock control planes do not let a node read Calico's ConfigMap.
+        let calico = || async {
+            while tokio::time::timeout(ACCESS_PAUSE, self.calico.synced()).await.is_err()
+                && CALICO.status(&self.cluster.client).await != Some(403)
+            {}
+        };
+        let all = || async { tokio::join!(self.nodes.synced(), self.flannel.synced(), calico()) };
+        if tokio::time::timeout(SYNC_NOTICE, all()).await.is_err() {
             tracing::warn!(
-                "pod network: cannot list Nodes and the ConfigMap {NAMESPACE}/{CONFIG_MAP} yet; check the way \
+                "pod network: cannot list Nodes and the ConfigMap {FLANNEL} yet; check the way \
                  to the API, and that this user may list and watch them"
             );
-            both().await;
+            all().await;
         }
     }
 
-    fn net_conf(&mut self, subnet: Ipv4Net, problems: &mut Vec<String>) -> Result<NetConf, Error> {
-        let text = match (
-            &self.cluster.file,
-            self.config_maps.find(NAMESPACE, CONFIG_MAP),
-            &self.conf.0,
-        ) {
+    fn net_conf(
+        &mut self,
+        subnet: Ipv4Net,
+        subnet6: Option<Ipv6Net>,
+        problems: &mut Vec<String>,
+    ) -> Result<NetConf, Error> {
+        let calico = self.calico.list().pop().filter(|map| config_maps::text(map).is_some());
+        let text = match (&self.cluster.file, calico.or(self.flannel.list().pop()), &self.conf.0) {
             (Some(path), ..) => textfile::read(path).map_err(|error| error.to_string()),
             (None, None, Some(kept)) => return Ok(kept.clone()),
             (None, map, _) => map
-                .and_then(|map| map.data.as_ref()?.get(KEY).cloned())
-                .ok_or_else(|| format!("missing from the ConfigMap {NAMESPACE}/{CONFIG_MAP}")),
+                .and_then(|map| config_maps::text(&map))
+                .ok_or_else(|| format!("missing from the ConfigMap {FLANNEL}")),
         };
-        self.conf.update(
-            KEY,
-            text.and_then(|text| NetConf::parse(&text)?.for_node(subnet)),
-            problems,
-        )
+        let read = text.and_then(|text| NetConf::parse(&text)?.for_node(subnet, subnet6));
+        self.conf.update(KEY, read, problems)
+    }
+
+    /// Only a kubelet has further blocks: the CNI plug-in keeps to the node's range.
+    async fn claim_blocks(&mut self, pool: Pool, problems: &mut Vec<String>) -> Result<(), Error> {
+        let Role::Kubelet { directory, .. } = self.role else { return Ok(()) };
+        let claims = self.claims.update(directory, &pool, problems)?;
+        if claims == pool.published {
+            return Ok(());
+        }
+        let list = Vec::from_iter(claims.iter().map(Ipv4Net::to_string)).join(",");
+        self.patch_status(json!({"metadata": {"annotations": {blocks::ANNOTATION: list}}})).await
     }
 
     /// flannel's role allows no other write than this, which takes annotations too.
@@ -147,12 +193,11 @@ impl Nodes<'_> {
 }
 
 impl Registry for Nodes<'_> {
-    async fn exchange(
-        &mut self,
-        public_ip: Ipv4Addr,
-        problems: &mut Vec<String>,
-    ) -> Result<View, Error> {
-        self.synced().await;
+    async fn exchange(&mut self, host: Host, problems: &mut Vec<String>) -> Result<View, Error> {
+        if !self.is_synced {
+            self.synced().await;
+            self.is_synced = true;
+        }
         let name = self.cluster.node_name.clone();
         let own = self.nodes.find("", &name).unwrap_or_default();
         let subnet = range_of(&own).ok_or_else(|| Error::NoRange(name.clone()))?;
@@ -161,8 +206,13 @@ impl Registry for Nodes<'_> {
         {
             return Err(Error::OtherRange { used, assigned: subnet });
         }
-        let conf = self.net_conf(subnet, problems)?;
-        let lease = Lease::new(public_ip, subnet, conf.backend);
+        let subnet6 = ipv6_range_of(&own);
+        let mut conf = self.net_conf(subnet, subnet6, problems)?;
+        if let Role::Kubelet { ipv6, .. } = self.role {
+            conf.network6 = ipv6.map(|ranges| conf.network6.unwrap_or(ranges.cluster));
+        }
+        let ipv6 = conf.network6.zip(subnet6).map(|(cluster, node)| ipv6::Ranges { cluster, node });
+        let lease = Lease::new(host, subnet, &conf, wireguard::public_key);
         if peer(&own).is_none_or(|published| published.lease != lease) {
             self.patch_status(json!({"metadata": {"annotations": lease.annotations()}})).await?;
         }
@@ -170,9 +220,20 @@ impl Registry for Nodes<'_> {
         nodes.sort_by_cached_key(|node| {
             (node.metadata.creation_timestamp.clone(), node.metadata.name.clone())
         });
-        let peers =
-            nodes.iter().filter_map(|node| peer(node)).filter(|peer| peer.name != name).collect();
-        Ok(View { conf, subnet, peers })
+        nodes.retain(|node| node.metadata.name != own.metadata.name);
+        let pool = Pool {
+            network: conf.network,
+            subnet,
+            published: blocks::of(&own),
+            taken: nodes
+                .iter()
+                .flat_map(|node| range_of(node).into_iter().chain(blocks::of(node)))
+                .collect(),
+            grows: matches!(conf.backend, Backend::Calico { .. }),
+        };
+        self.claim_blocks(pool, problems).await?;
+        let peers = nodes.iter().filter_map(|node| peer(node)).collect();
+        Ok(View { conf, name, subnet, ipv6, blocks: self.claims.held.clone(), peers })
     }
 
     /// Problems have a condition of their own: `NetworkUnavailable` would keep pods off a node that only

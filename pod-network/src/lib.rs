@@ -1,8 +1,8 @@
-//! The pod network between hosts, compatible with flannel.
+//! The pod network between hosts, compatible with flannel, or routed by BGP in Calico's way.
 //!
 //! ```text
 //! kubernetes (Nodes, ConfigMap) ─┐            ┌─► plan (pure): a next hop for each node
-//!                                ├─► agent ───┤
+//!                                ├─► agent ───┼─► bgp: sessions, and the routes that they learn
 //! etcd (/coreos.com/network) ────┘  one loop  └─► datapath: tunnel, routes, subnet.env
 //! ```
 //!
@@ -11,7 +11,9 @@
 
 mod agent;
 mod bgp;
+mod blocks;
 pub mod bootstrap;
+mod config_maps;
 mod datapath;
 mod error;
 pub mod etcd;

@@ -3,15 +3,19 @@
 use std::net::Ipv4Addr;
 use std::num::{NonZeroU16, NonZeroU32};
 
-use ipnet::Ipv4Net;
-use network::overlay::Vxlan;
+use ipnet::{Ipv4Net, Ipv6Net};
+use network::overlay::{Vxlan, wireguard};
 use serde::Deserialize;
 
 use crate::Error;
-use crate::bgp::Router;
+use crate::bgp::{Peering, Router};
+use crate::lease::read_key;
 
 const VXLAN: Vxlan = Vxlan { vni: 1, port: 8472 };
 const UDP_PORT: u16 = 8285;
+const WIREGUARD_PORT: u16 = 51820;
+/// Least MTU of an interface that has IPv6.
+const IPV6_MTU: u32 = 1280;
 /// The first private AS number.
 const ASN: u32 = 64512;
 const MAX_ROUTERS: usize = 256;
@@ -25,7 +29,8 @@ const MAX_SUBNET_LEN: u8 = 29;
 pub struct NetConf {
     pub network: Ipv4Net,
     pub backend: Backend,
-    pub routers: Vec<Router>,
+    pub network6: Option<Ipv6Net>,
+    pub peering: Peering,
     /// In place of the MTU of the host's interface.
     pub mtu: Option<u32>,
     subnet_len: Option<u8>,
@@ -35,10 +40,23 @@ pub struct NetConf {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Backend {
-    Vxlan { vxlan: Vxlan, direct_routing: bool },
+    Vxlan {
+        vxlan: Vxlan,
+        direct_routing: bool,
+    },
     HostGateway,
-    Udp { port: u16 },
-    Bgp { asn: u32 },
+    Udp {
+        port: u16,
+    },
+    Wireguard(wireguard::Settings),
+    /// Announces to routers, and takes no routes.
+    Bgp {
+        asn: u32,
+    },
+    /// A host route for each pod, and all routes between nodes by BGP.
+    Calico {
+        asn: u32,
+    },
 }
 
 #[derive(Deserialize)]
@@ -48,6 +66,10 @@ struct Document {
     subnet_len: Option<u8>,
     subnet_min: Option<Ipv4Addr>,
     subnet_max: Option<Ipv4Addr>,
+    #[serde(rename = "EnableIPv6")]
+    has_ipv6: Option<bool>,
+    #[serde(rename = "IPv6Network")]
+    network6: Option<Ipv6Net>,
     /// In flannel's manifest. The rules have the same effect either way.
     #[serde(rename = "EnableNFTables")]
     _nftables: Option<bool>,
@@ -68,6 +90,13 @@ struct BackendDocument {
     asn: Option<NonZeroU32>,
     #[serde(default)]
     peers: Vec<Router>,
+    node_to_node_mesh: Option<bool>,
+    #[serde(default)]
+    route_reflectors: Vec<String>,
+    listen_port: Option<NonZeroU16>,
+    #[serde(rename = "PSK")]
+    preshared_key: Option<String>,
+    persistent_keepalive_interval: Option<u16>,
     #[serde(rename = "MTU")]
     mtu: Option<u32>,
 }
@@ -78,7 +107,8 @@ impl NetConf {
         Self {
             network,
             backend,
-            routers: Vec::new(),
+            network6: None,
+            peering: Peering::default(),
             mtu: None,
             subnet_len: None,
             subnet_min: None,
@@ -88,14 +118,26 @@ impl NetConf {
 
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut json = serde_json::Deserializer::from_str(text);
-        let Document { network, subnet_len, subnet_min, subnet_max, backend, .. } =
-            serde_path_to_error::deserialize(&mut json).map_err(|error| error.to_string())?;
+        let Document {
+            network,
+            subnet_len,
+            subnet_min,
+            subnet_max,
+            backend,
+            has_ipv6,
+            network6,
+            ..
+        } = serde_path_to_error::deserialize(&mut json).map_err(|error| error.to_string())?;
         json.end().map_err(|error| error.to_string())?;
+        if has_ipv6.unwrap_or(false) != network6.is_some() {
+            return Err("give both \"EnableIPv6\": true and an IPv6Network, or neither".to_owned());
+        }
         let (network, mtu) = (network.trunc(), backend.mtu);
         let conf = Self {
             network,
             backend: backend.check()?,
-            routers: backend.peers,
+            network6: network6.map(|range| range.trunc()),
+            peering: backend.peering()?,
             mtu,
             subnet_len,
             subnet_min,
@@ -110,7 +152,14 @@ impl NetConf {
     }
 
     /// For a node whose range the controller manager has chosen.
-    pub fn for_node(self, subnet: Ipv4Net) -> Result<Self, String> {
+    pub fn for_node(self, subnet: Ipv4Net, subnet6: Option<Ipv6Net>) -> Result<Self, String> {
+        if self.network6.is_some_and(|all| !subnet6.is_some_and(|own| all.contains(&own))) {
+            return Err("IPv6Network must contain one of this node's spec.podCIDRs".to_owned());
+        }
+        let least = IPV6_MTU + self.backend.overhead();
+        if subnet6.and(self.mtu).is_some_and(|mtu| mtu < least) {
+            return Err(format!("with IPv6, Backend.MTU is {least} at least"));
+        }
         if !self.network.contains(&subnet) {
             return Err(format!(
                 "Network {} must contain this node's range {subnet}",
@@ -151,8 +200,18 @@ impl BackendDocument {
             ("VNI", self.vni.is_some(), &["vxlan"][..]),
             ("DirectRouting", self.direct_routing.is_some(), &["vxlan"]),
             ("Port", port.is_some(), &["vxlan", "udp"]),
-            ("ASN", self.asn.is_some(), &["bgp"]),
-            ("Peers", !self.peers.is_empty(), &["bgp"]),
+            ("ASN", self.asn.is_some(), &["bgp", "calico"]),
+            ("Peers", !self.peers.is_empty(), &["bgp", "calico"]),
+            ("Peers[].Import", self.peers.iter().any(|peer| !peer.import.is_empty()), &["calico"]),
+            ("NodeToNodeMesh", self.node_to_node_mesh.is_some(), &["calico"]),
+            ("RouteReflectors", !self.route_reflectors.is_empty(), &["calico"]),
+            ("ListenPort", self.listen_port.is_some(), &["wireguard"]),
+            ("PSK", self.preshared_key.is_some(), &["wireguard"]),
+            (
+                "PersistentKeepaliveInterval",
+                self.persistent_keepalive_interval.is_some(),
+                &["wireguard"],
+            ),
         ] {
             if is_given && !kinds.contains(&kind) {
                 return Err(format!("Backend.{field} is for {} only", kinds.join(" and ")));
@@ -164,16 +223,42 @@ impl BackendDocument {
                 vxlan: Vxlan { vni, port: port.unwrap_or(VXLAN.port) },
                 direct_routing: self.direct_routing.unwrap_or(false),
             }),
-            "bgp" if !(1..=MAX_ROUTERS).contains(&self.peers.len()) => {
-                Err(format!("bgp needs 1 to {MAX_ROUTERS} Backend.Peers"))
-            }
+            "wireguard" => self.wireguard().map(Backend::Wireguard),
+            "calico" => Ok(Backend::Calico { asn: self.asn.map_or(ASN, NonZeroU32::get) }),
             "bgp" => Ok(Backend::Bgp { asn: self.asn.map_or(ASN, NonZeroU32::get) }),
             "host-gw" => Ok(Backend::HostGateway),
             "udp" => Ok(Backend::Udp { port: port.unwrap_or(UDP_PORT) }),
             other => Err(format!(
-                "Backend.Type {other:?} is not supported: use vxlan, host-gw, udp or bgp"
+                "Backend.Type {other:?} is not supported: use vxlan, host-gw, udp, wireguard, calico or bgp"
             )),
         }
+    }
+
+    fn wireguard(&self) -> Result<wireguard::Settings, String> {
+        let key = self.preshared_key.as_deref().map_or(Some([0; 32]), read_key);
+        Ok(wireguard::Settings {
+            port: self.listen_port.map_or(WIREGUARD_PORT, NonZeroU16::get),
+            preshared_key: key.ok_or("Backend.PSK must be a key as `wg genpsk` prints it")?,
+            keepalive: self.persistent_keepalive_interval.unwrap_or(0),
+        })
+    }
+
+    fn peering(self) -> Result<Peering, String> {
+        let (kind, reflectors, routers) = (self.kind.as_deref(), self.route_reflectors, self.peers);
+        let is_mesh =
+            self.node_to_node_mesh.unwrap_or(kind == Some("calico") && reflectors.is_empty());
+        if is_mesh && !reflectors.is_empty() {
+            return Err(
+                "Backend.RouteReflectors replace the mesh: leave out NodeToNodeMesh".to_owned()
+            );
+        }
+        let least = usize::from(
+            matches!(kind, Some("bgp" | "calico")) && !is_mesh && reflectors.is_empty(),
+        );
+        if !(least..=MAX_ROUTERS).contains(&routers.len()) {
+            return Err(format!("this configuration needs {least} to {MAX_ROUTERS} Backend.Peers"));
+        }
+        Ok(Peering { is_mesh, reflectors, routers })
     }
 }
 
@@ -184,6 +269,8 @@ impl Backend {
             Self::HostGateway => "host-gw",
             Self::Udp { .. } => "udp",
             Self::Bgp { .. } => "bgp",
+            Self::Wireguard(_) => "wireguard",
+            Self::Calico { .. } => "calico",
         }
     }
 
@@ -191,7 +278,8 @@ impl Backend {
     pub fn overhead(self) -> u32 {
         match self {
             Self::Vxlan { .. } => 50,
-            Self::HostGateway | Self::Bgp { .. } => 0,
+            Self::HostGateway | Self::Bgp { .. } | Self::Calico { .. } => 0,
+            Self::Wireguard(_) => 80,
             Self::Udp { .. } => 28,
         }
     }
@@ -207,6 +295,12 @@ impl InForce {
         read: Result<NetConf, String>,
         problems: &mut Vec<String>,
     ) -> Result<NetConf, Error> {
+        let read = read.and_then(|conf| match conf.backend {
+            Backend::Wireguard(_) if !wireguard::is_available() => {
+                Err("this kernel lacks the module wireguard".to_owned())
+            }
+            _ => Ok(conf),
+        });
         match (read, self.0.clone()) {
             (Ok(conf), _) => Ok(self.0.insert(conf).clone()),
             (Err(reason), Some(kept)) => {
@@ -243,14 +337,18 @@ mod tests {
             (",", "line 1"),
             (r#", "EnableIPv6": true"#, "EnableIPv6"),
             (r#", "SubnetLen": 16"#, "SubnetLen"),
-            (r#", "Backend": {"Type": "wireguard"}"#, "use vxlan, host-gw, udp or bgp"),
+            (r#", "Backend": {"Type": "ipip"}"#, "use vxlan, host-gw"),
+            (r#", "EnableIPv6": true, "IPv6Network": "fd00::/56""#, "spec.podCIDRs"),
+            (r#", "Backend": {"Type": "wireguard", "PSK": "short"}"#, "Backend.PSK"),
+            (r#", "Backend": {"Type": "calico", "NodeToNodeMesh": false}"#, "Backend.Peers"),
+            (r#", "Backend": {"Type": "bgp", "RouteReflectors": ["a"]}"#, "for calico only"),
             (r#", "Backend": {"Type": "vxlan", "Port": 0}"#, "Backend.Port"),
             (r#", "Backend": {"Type": "vxlan", "MTU": 9}"#, "Backend.MTU"),
             (r#", "Backend": {"Type": "udp", "VNI": 2}"#, "for vxlan only"),
             ("", "must contain this node's range"),
         ] {
             let subnet = "10.9.0.0/24".parse().expect("a range");
-            let fault = parse(rest).and_then(|conf| conf.for_node(subnet)).expect_err(rest);
+            let fault = parse(rest).and_then(|conf| conf.for_node(subnet, None)).expect_err(rest);
             assert!(fault.contains(part), "{fault}");
         }
     }

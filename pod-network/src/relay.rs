@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use network::overlay::{NextHop, Tun};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
@@ -34,8 +34,10 @@ pub struct Relay {
 #[derive(Default)]
 struct Peers {
     /// Sorted and disjoint.
-    ranges: Vec<(Ipv4Net, Ipv4Addr)>,
+    ranges: Vec<(IpNet, Ipv4Addr)>,
     hosts: BTreeSet<IpAddr>,
+    /// The ranges of this node.
+    own: Vec<IpNet>,
 }
 
 struct Pump {
@@ -61,8 +63,8 @@ impl Relay {
         self.endpoint == endpoint && !self.task.is_finished()
     }
 
-    pub fn set_peers(&self, hops: &Hops) {
-        self.peers.send_replace(Peers::of(hops));
+    pub fn set_peers(&self, hops: &Hops, own: Vec<IpNet>) {
+        self.peers.send_replace(Peers::of(hops, own));
     }
 
     /// Returns when the interface and the port are free.
@@ -73,8 +75,8 @@ impl Relay {
 }
 
 impl Peers {
-    fn of(hops: &Hops) -> Self {
-        let mut peers = Self::default();
+    fn of(hops: &Hops, own: Vec<IpNet>) -> Self {
+        let mut peers = Self { own, ..Self::default() };
         for (range, hop) in hops {
             if let NextHop::Tun(host) = *hop {
                 peers.ranges.push((*range, host));
@@ -92,8 +94,9 @@ impl Peers {
     }
 
     /// Only nodes may send, and only to this node's pods: the port must not be a way into other networks.
-    fn admit(&self, sender: IpAddr, packet: &[u8], subnet: Ipv4Net) -> bool {
-        self.hosts.contains(&sender) && destination(packet).is_some_and(|to| subnet.contains(&to))
+    fn admit(&self, sender: IpAddr, packet: &[u8]) -> bool {
+        self.hosts.contains(&sender)
+            && destination(packet).is_some_and(|to| self.own.iter().any(|own| own.contains(&to)))
     }
 }
 
@@ -116,17 +119,19 @@ impl Pump {
         let mut packet = vec![0; MAX_PACKET];
         loop {
             let (length, sender) = self.socket.recv_from(&mut packet).await?;
-            if self.peers.borrow().admit(sender.ip(), &packet[..length], self.endpoint.subnet) {
+            if self.peers.borrow().admit(sender.ip(), &packet[..length]) {
                 let _ = self.tun.get_ref().write_all(&packet[..length]);
             }
         }
     }
 }
 
-/// `None` for anything but IPv4.
-fn destination(packet: &[u8]) -> Option<Ipv4Addr> {
-    let octets: [u8; 4] = packet.get(16..20)?.try_into().ok()?;
-    (packet[0] >> 4 == 4).then_some(octets.into())
+fn destination(packet: &[u8]) -> Option<IpAddr> {
+    match packet.first()? >> 4 {
+        4 => packet.get(16..)?.first_chunk::<4>().copied().map(IpAddr::from),
+        6 => packet.get(24..)?.first_chunk::<16>().copied().map(IpAddr::from),
+        _ => None,
+    }
 }
 
 #[cfg(test)]
@@ -135,17 +140,19 @@ mod tests {
 
     #[test]
     fn packets_pass_only_between_nodes_and_their_pods() {
-        let range = |third| Ipv4Net::new_assert([10, 1, third, 0].into(), 24);
+        let range = |third| IpNet::new_assert([10u8, 1, third, 0].into(), 24);
         let host = |last| Ipv4Addr::new(192, 0, 2, last);
         let packet = |third| [&[0x45; 16][..], &[10, 1, third, 255]].concat();
-        let peers =
-            Peers::of(&[1, 3].map(|number| (range(number), NextHop::Tun(host(number)))).into());
+        let peers = Peers::of(
+            &[1, 3].map(|number| (range(number), NextHop::Tun(host(number)))).into(),
+            vec![range(0)],
+        );
         let hosts = [1, 2, 3, 4].map(|third| peers.host_of(&packet(third)));
         assert_eq!(hosts, [Some(host(1)), None, Some(host(3)), None]);
         for (sender, packet, passes) in
             [(1, packet(0), true), (2, packet(0), false), (1, packet(3), false), (1, vec![], false)]
         {
-            assert_eq!(peers.admit(host(sender).into(), &packet, range(0)), passes);
+            assert_eq!(peers.admit(host(sender).into(), &packet), passes);
         }
     }
 }

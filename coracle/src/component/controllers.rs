@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use certs::x509::Certificate;
 use client::https::Kubeconfig;
-use controller_manager::{Authority, Config, NODE_PREFIX_LEN, Signing};
+use controller_manager::{Authority, Config, PodRanges, Signing};
 
 use super::accounts;
 use super::election::Election;
@@ -37,12 +37,15 @@ struct Controllers {
     /// Controllers to run: `*` for all, NAME adds one, -NAME removes one
     #[arg(long, value_name = "LIST", default_value = "*", value_delimiter = ',')]
     controllers: Vec<String>,
-    /// Give each node a /24 of --cluster-cidr [default: false]
+    /// Give each node a range of --cluster-cidr [default: false]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     allocate_node_cidrs: Option<bool>,
-    /// IPv4 range of all pods
+    /// IPv4 range of all pods, and for dual stack an IPv6 range after a comma
     #[arg(long, value_name = "CIDR")]
-    cluster_cidr: Option<ipnet::Ipv4Net>,
+    cluster_cidr: Option<PodRanges>,
+    /// Prefix length of a node's IPv4 range [default: 24]
+    #[arg(long, alias = "node-cidr-mask-size-ipv4", value_name = "N", requires = "cluster_cidr")]
+    node_cidr_mask_size: Option<u8>,
     /// Run each controller as its own service account [default: false]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     use_service_account_credentials: Option<bool>,
@@ -80,13 +83,14 @@ pub fn run(options: Options) -> anyhow::Result<()> {
 }
 
 impl Controllers {
-    fn pod_range(&self) -> Result<Option<ipnet::Ipv4Net>, Usage> {
+    fn pod_range(&self) -> Result<Option<PodRanges>, Usage> {
         match (self.allocate_node_cidrs.unwrap_or(false), self.cluster_cidr) {
             (false, None) => Ok(None),
-            (true, Some(range)) if range.prefix_len() <= NODE_PREFIX_LEN => Ok(Some(range.trunc())),
+            (true, Some(ranges)) => {
+                ranges.divided(self.node_cidr_mask_size).map(Some).map_err(Usage)
+            }
             _ => Err(Usage(
-                "give both --allocate-node-cidrs and a --cluster-cidr of /24 or wider, or neither"
-                    .to_owned(),
+                "give both --allocate-node-cidrs and --cluster-cidr, or neither".to_owned(),
             )),
         }
     }

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use client::light::Node;
-use controller_manager::CLUSTER_CIDR_ANNOTATION;
+use controller_manager::{CLUSTER_CIDR_ANNOTATION, IPV6_CIDR_ANNOTATION, PodRanges};
 use ipnet::Ipv4Net;
 use kube::api::{GetParams, ListParams, PostParams, Request};
 use kube::{Api, Client};
 use network::cidr::overlaps;
-use pod_network::kubernetes::range_of;
+use pod_network::kubernetes::{ipv6_range_of, range_of};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -62,8 +62,11 @@ async fn ask(
     loop {
         let node = nodes.get(name).await?;
         let annotations = node.metadata.annotations.as_ref();
-        ranges.cluster = annotations.and_then(|all| all.get(CLUSTER_CIDR_ANNOTATION)?.parse().ok());
-        ranges.own = range_of(&node);
+        ranges.cluster = annotations.and_then(|all| {
+            let ipv6 = all.get(IPV6_CIDR_ANNOTATION).and_then(|text| text.parse().ok());
+            Some(PodRanges { ipv6, ..all.get(CLUSTER_CIDR_ANNOTATION)?.parse().ok()? })
+        });
+        (ranges.own, ranges.own_ipv6) = (range_of(&node), ipv6_range_of(&node));
         if ranges.own.is_some() {
             return Ok(());
         }

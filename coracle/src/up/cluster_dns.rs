@@ -14,7 +14,8 @@ const SERVICE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
 /// Serves DNS on a node with real containers, and returns what its kubelet tells pods. The server starts
 /// after the cluster is ready, which does not wait for it.
 pub fn start(group: &Group, cluster: &ControlPlane, node: &NodePlan) -> Option<ClusterDns> {
-    let pod_cidr = node.pod_cidr.parse().ok().filter(|_| !node.runtime.pretends())?;
+    let pod_cidr =
+        node.pod_cidr.split(',').next()?.parse().ok().filter(|_| !node.runtime.pretends())?;
     let config = dns::addon::Config {
         reader: (cluster.connector)(Identity::service_account("kube-system", "coredns")),
         writer: (cluster.connector)(Identity::new("system:apiserver", &["system:masters"])),

@@ -51,7 +51,7 @@ pub struct ControlPlane {
     /// Cancelled once the cluster is ready: the start of parts that readiness does not wait for.
     pub ready: CancellationToken,
     /// Range of all pods, for the controller manager.
-    pub cluster_cidr: watch::Sender<Option<Ipv4Net>>,
+    pub cluster_cidr: watch::Sender<Option<controller_manager::PodRanges>>,
     apiserver: Arc<ApiServer>,
     store: ClusterStore,
     /// Controllers and scheduler, which stop before the listeners.

@@ -171,7 +171,7 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
         RuntimeKind::None => Ok(Vec::new()),
         RuntimeKind::Containers => {
             // The first node of its cluster has no others to respect.
-            let ranges = AssignedRanges { cluster: options.cluster_cidr, ..Default::default() };
+            let ranges = AssignedRanges { cluster: options.pod_ranges(), ..Default::default() };
             Ok(vec![containers_node(&data_dir.runtime(), &ranges, &options.network).await?])
         }
         RuntimeKind::Hollow => Ok(hollow_nodes(options.nodes)),
@@ -204,20 +204,26 @@ pub async fn containers_node(
     let shim = std::env::current_exe().context("cannot find this program's own file")?;
     let config = ContainersConfig::new(
         runtime_dir.to_owned(),
-        network.cluster_id,
+        network.cluster_id.clone(),
         network.cluster_cidr,
         network.pod_cidr,
         shim,
     );
     let names = Names::of(&config.cluster_id);
-    let runtime = match Containers::open(ContainersConfig { cni: options.cni(), ..config }).await {
+    let runtime = match Containers::open(ContainersConfig {
+        cni: options.cni(),
+        ipv6: network.ipv6,
+        ..config
+    })
+    .await
+    {
         Ok(runtime) => runtime,
         Err(error) => {
             pod_network::release(&names).await;
             return Err(error).context("cannot run containers");
         }
     };
-    Ok(NodePlan { name: host_name(), runtime, pod_cidr: network.pod_cidr.to_string() })
+    Ok(NodePlan { name: host_name(), runtime, pod_cidr: network.pod_cidrs() })
 }
 
 fn hollow_nodes(count: u32) -> Vec<NodePlan> {

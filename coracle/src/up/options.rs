@@ -33,9 +33,13 @@ pub struct Options {
     /// Container runtime; `hollow` simulates pods without running anything, `none` starts no node
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     pub runtime: RuntimeKind,
-    /// Addresses of all pods; each node gets a /24 [default: 10.244.0.0/16, or the next that is free here]
-    #[arg(long, alias = "pod-network-cidr", value_name = "CIDR", value_parser = super::overlay::cluster_cidr)]
-    pub cluster_cidr: Option<ipnet::Ipv4Net>,
+    /// Addresses of all pods: an IPv4 range, and for dual stack an IPv6 range after a comma
+    /// [default: 10.244.0.0/16, or the next that is free here]
+    #[arg(long, alias = "pod-network-cidr", value_name = "CIDR")]
+    pub cluster_cidr: Option<controller_manager::PodRanges>,
+    /// Prefix length of each node's part of the IPv4 range [default: 24]
+    #[arg(long, value_name = "N", requires = "cluster_cidr")]
+    pub node_cidr_mask_size: Option<u8>,
     #[command(flatten)]
     pub network: super::NetworkOptions,
     /// Address to listen on
@@ -105,6 +109,7 @@ impl Options {
             return Err(Usage("--runtime none starts no node, so leave out --nodes".to_owned()));
         }
         self.check_lifetimes()?;
+        self.check_pod_ranges().map_err(Usage)?;
         let of_own_store = [
             ("--memory", self.memory),
             ("--client-port", self.client_port.is_some()),

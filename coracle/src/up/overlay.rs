@@ -4,8 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 
 use api::Identity;
-use controller_manager::NODE_PREFIX_LEN;
-use ipnet::Ipv4Net;
+use controller_manager::PodRanges;
 use kube::Client;
 use network::cidr::{DEFAULT_CLUSTER_CIDR, overlaps};
 use network::overlay::SubnetEnv;
@@ -15,9 +14,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::control_plane::{ControlPlane, Group, SERVICE_CIDR};
 use super::{NodePlan, Options, PodNetwork, advertised_address};
-
-/// Shortest prefix of a cluster's range: 65,536 nodes, as upstream allows.
-const MIN_PREFIX_LEN: u8 = 8;
 
 /// Flags of `up` and `kubelet`.
 #[derive(Clone, Debug, clap::Args)]
@@ -37,7 +33,7 @@ pub struct NetworkOptions {
     /// File that tells the node's range once the cluster spans hosts
     #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH, conflicts_with = "cni_conf_dir")]
     subnet_file: PathBuf,
-    /// Password of the sessions of the back end bgp (TCP-MD5)
+    /// Password of BGP sessions (TCP-MD5)
     #[arg(long, value_name = "FILE", conflicts_with = "cni_conf_dir")]
     bgp_password_file: Option<PathBuf>,
 }
@@ -49,19 +45,18 @@ impl NetworkOptions {
     }
 }
 
-pub fn cluster_cidr(text: &str) -> Result<Ipv4Net, String> {
-    let range = Some(range_for_nodes(text)?).filter(|range| !overlaps(range, &SERVICE_CIDR));
-    range.ok_or_else(|| format!("it overlaps the Services' {SERVICE_CIDR}"))
-}
+impl Options {
+    /// `--cluster-cidr` with `--node-cidr-mask-size`.
+    pub fn pod_ranges(&self) -> Option<PodRanges> {
+        self.cluster_cidr?.divided(self.node_cidr_mask_size).ok()
+    }
 
-fn range_for_nodes(text: &str) -> Result<Ipv4Net, String> {
-    match text.parse::<Ipv4Net>() {
-        Ok(range) if (MIN_PREFIX_LEN..=NODE_PREFIX_LEN).contains(&range.prefix_len()) => {
-            Ok(range.trunc())
+    pub(super) fn check_pod_ranges(&self) -> Result<(), String> {
+        let Some(ranges) = self.cluster_cidr else { return Ok(()) };
+        if overlaps(&ranges.ipv4, &SERVICE_CIDR) {
+            return Err(format!("--cluster-cidr overlaps the Services' {SERVICE_CIDR}"));
         }
-        _ => Err(format!(
-            "an IPv4 range from /{MIN_PREFIX_LEN} to /{NODE_PREFIX_LEN} is expected: each node gets a /{NODE_PREFIX_LEN}"
-        )),
+        ranges.divided(self.node_cidr_mask_size).map(drop)
     }
 }
 
@@ -77,7 +72,13 @@ impl Overlay {
         let interfaces = [address, advertised_address(Ipv4Addr::UNSPECIFIED.into())];
         is_used.then(|| {
             Self(pod_network::Config {
-                role: Role::Kubelet { bridge, subnet, network: network.cluster_cidr },
+                role: Role::Kubelet {
+                    bridge,
+                    subnet,
+                    network: network.cluster_cidr,
+                    ipv6: network.ipv6,
+                    directory: network.directory.clone(),
+                },
                 interfaces: interfaces.map(|address| address.to_string()).into(),
                 public_ip: if let IpAddr::V4(address) = address { Some(address) } else { None },
                 subnet_file: options.subnet_file.clone(),
@@ -101,10 +102,8 @@ pub fn start(
     runtime_dir: &Path,
 ) {
     let kept = PodNetwork::read(runtime_dir).ok().flatten();
-    let range = options
-        .cluster_cidr
-        .or(kept.as_ref().map(|kept| kept.cluster_cidr))
-        .unwrap_or(DEFAULT_CLUSTER_CIDR);
+    let range = options.pod_ranges().or(kept.as_ref().map(PodNetwork::ranges));
+    let range = range.unwrap_or(DEFAULT_CLUSTER_CIDR.into());
     let own = plans.iter().find(|plan| !plan.runtime.pretends()).map(|plan| plan.name.clone());
     let (connector, ready, ranges) =
         (cluster.connector.clone(), cluster.ready.clone(), cluster.cluster_cidr.clone());
@@ -115,8 +114,8 @@ pub fn start(
         stop.run_until_cancelled(ready.cancelled()).await?;
         ranges.send_replace(Some(range));
         let admin = expects_hosts.then(|| connector(Identity::new("system:apiserver", &["system:masters"])))?;
-        stop.run_until_cancelled(bootstrap::second_node(&admin, own.clone())).await?;
-        if let Err(error) = stop.run_until_cancelled(bootstrap::create_config_map(&admin, range)).await? {
+        stop.run_until_cancelled(bootstrap::needed(&admin, own.clone())).await?;
+        if let Err(error) = stop.run_until_cancelled(bootstrap::create_config_map(&admin, range.ipv4, range.ipv6)).await? {
             tracing::warn!(%error, "cannot create the ConfigMap kube-flannel-cfg; nodes use vxlan without it");
         }
         let name = own?;

@@ -7,11 +7,12 @@
 
 use std::fs::File;
 use std::io::ErrorKind;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use ipnet::Ipv4Net;
-use network::{Names, node_netns};
+use controller_manager::PodRanges;
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use network::{Names, ipv6, node_netns};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
@@ -30,14 +31,20 @@ pub struct PodNetwork {
     pub cluster_id: String,
     pub cluster_cidr: Ipv4Net,
     pub pod_cidr: Ipv4Net,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ipv6: Option<ipv6::Ranges>,
+    /// The runtime directory that has the file.
+    #[serde(skip)]
+    pub directory: PathBuf,
 }
 
 /// Ranges that the cluster or a flag has decided.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AssignedRanges {
-    pub cluster: Option<Ipv4Net>,
+    pub cluster: Option<PodRanges>,
     /// This node's `spec.podCIDR`. The first node of a cluster has none yet.
     pub own: Option<Ipv4Net>,
+    pub own_ipv6: Option<Ipv6Net>,
     pub others: Vec<Ipv4Net>,
 }
 
@@ -49,27 +56,57 @@ impl AssignedRanges {
         routes: &[Ipv4Net],
     ) -> anyhow::Result<(Ipv4Net, Ipv4Net)> {
         if let Some(own) = self.own.filter(|own| !is_taken(*own, routes)) {
-            let mut known = self.cluster.into_iter().chain(kept.map(|kept| kept.cluster_cidr));
+            let mut known = self.known(kept).map(|ranges| ranges.ipv4);
             let around = Ipv4Net::new(own.network(), own.prefix_len().min(16))?.trunc();
             return Ok((known.find(|cluster| cluster.contains(&own)).unwrap_or(around), own));
         }
         let flag = self.cluster.filter(|_| self.own.is_none());
         if let Some(kept) = kept.filter(|kept| !is_taken(kept.pod_cidr, routes)) {
             anyhow::ensure!(
-                flag.is_none_or(|flag| flag == kept.cluster_cidr),
-                "this cluster's pods have {}: leave out --cluster-cidr, or use another --data-dir",
-                kept.cluster_cidr
+                flag.is_none_or(|flag| flag == kept.ranges()),
+                "this cluster's pods have {}, a /{} for each node: leave out --cluster-cidr, or use another --data-dir",
+                kept.ranges(),
+                kept.pod_cidr.prefix_len()
             );
             return Ok((kept.cluster_cidr, kept.pod_cidr));
         }
-        let cluster = flag.map_or_else(|| network::choose_cluster_cidr(routes), Ok)?;
+        let PodRanges { ipv4: cluster, node_prefix_len, .. } =
+            flag.map_or_else(|| network::choose_cluster_cidr(routes).map(PodRanges::from), Ok)?;
         anyhow::ensure!(
             !is_taken(cluster, routes),
             "--cluster-cidr {cluster} overlaps a route of this host (see `ip route`): choose another"
         );
-        let own = network::free_node_cidr(cluster, &self.others)
+        let own = network::free_node_cidr(cluster, node_prefix_len, &self.others)
             .context("the chosen range of pod addresses has no room for a node")?;
         Ok((cluster, own))
+    }
+
+    /// The IPv6 ranges that go with those that [`Self::choose`] has returned.
+    fn choose_ipv6(
+        &self,
+        kept: Option<&PodNetwork>,
+        (network, subnet): (Ipv4Net, Ipv4Net),
+    ) -> anyhow::Result<Option<ipv6::Ranges>> {
+        let mut known = self.known(kept).filter_map(|ranges| ranges.ipv6);
+        if let Some(node) = self.own_ipv6 {
+            let around = Ipv6Net::new(node.network(), node.prefix_len().min(48))?.trunc();
+            let cluster = known.find(|cluster| cluster.contains(&node)).unwrap_or(around);
+            return Ok(Some(ipv6::Ranges { cluster, node }));
+        }
+        let Some(cluster) = known.next().filter(|_| self.own.is_none()) else { return Ok(None) };
+        if let Some(kept) = kept {
+            return Ok(kept.ipv6);
+        }
+        let (all, host) = (IpNet::V6(cluster), network::interfaces::addresses()?);
+        anyhow::ensure!(
+            !host.iter().any(|own| own.range.contains(&all) || all.contains(&own.range)),
+            "--cluster-cidr {cluster} overlaps a network of this host (see `ip address`): choose another"
+        );
+        Ok(ipv6::Ranges::beside(cluster, network, subnet))
+    }
+
+    fn known(&self, kept: Option<&PodNetwork>) -> impl Iterator<Item = PodRanges> {
+        self.cluster.into_iter().chain(kept.map(PodNetwork::ranges))
     }
 }
 
@@ -111,7 +148,9 @@ impl PodNetwork {
         };
         let (cluster_cidr, pod_cidr) = assigned.choose(kept.as_ref(), &routes)?;
         let cluster_id = kept.as_ref().map_or_else(new_id, |kept| kept.cluster_id.clone());
-        let chosen = Self { cluster_id, cluster_cidr, pod_cidr };
+        let ipv6 = assigned.choose_ipv6(kept.as_ref(), (cluster_cidr, pod_cidr))?;
+        let chosen =
+            Self { cluster_id, cluster_cidr, pod_cidr, ipv6, directory: runtime_dir.to_owned() };
         if kept.is_none() {
             chosen.write(runtime_dir)?;
         }
@@ -130,14 +169,21 @@ impl PodNetwork {
         network::ensure_bridge(&chosen.names(), bridged)
             .await
             .context("cannot create the bridge of the pods")?;
+        if let Some(ranges) = ipv6.filter(|_| !uses_cni)
+            && let Err(error) = ipv6::prepare_bridge(&chosen.names().bridge(), ranges.node).await
+        {
+            release(&chosen.names()).await;
+            return Err(error).context("a dual-stack cluster needs IPv6 on this host");
+        }
         Ok(chosen)
     }
 
     /// The network of a runtime directory, if it has one.
     pub fn read(runtime_dir: &Path) -> anyhow::Result<Option<Self>> {
         let path = runtime_dir.join(FILE);
+        let placed = |read| Some(Self { directory: runtime_dir.to_owned(), ..read });
         match std::fs::read(&path) {
-            Ok(text) => serde_json::from_slice(&text).map(Some).with_context(|| {
+            Ok(text) => serde_json::from_slice(&text).map(placed).with_context(|| {
                 format!(
                     "{} is damaged; remove it, and a new address range is chosen",
                     path.display()
@@ -155,6 +201,17 @@ impl PodNetwork {
             // Damaged or unreadable: its owner decides.
             Err(_) => true,
         }
+    }
+
+    pub fn ranges(&self) -> PodRanges {
+        let ipv6 = self.ipv6.map(|ranges| ranges.cluster);
+        PodRanges { ipv4: self.cluster_cidr, ipv6, node_prefix_len: self.pod_cidr.prefix_len() }
+    }
+
+    /// This node's ranges, separated by a comma.
+    pub fn pod_cidrs(&self) -> String {
+        let ipv4 = self.pod_cidr;
+        self.ipv6.map_or(ipv4.to_string(), |ipv6| format!("{ipv4},{}", ipv6.node))
     }
 
     pub fn names(&self) -> Names {
@@ -255,12 +312,18 @@ mod tests {
             ("10.8.0.0/14", "", "", "10.9.0.0/16", "overlaps a route"),
             ("10.8.0.0/14", "", "10.244.0.0/24", "", "leave out --cluster-cidr"),
         ] {
-            let ranges = AssignedRanges { cluster: net(cluster), own: net(own), others: vec![] };
+            let ranges = AssignedRanges {
+                cluster: cluster.parse().ok(),
+                own: net(own),
+                ..Default::default()
+            };
             let cluster_cidr = network::cidr::DEFAULT_CLUSTER_CIDR;
             let kept = net(kept).map(|pod_cidr| PodNetwork {
                 cluster_id: String::new(),
                 cluster_cidr,
                 pod_cidr,
+                ipv6: None,
+                directory: PathBuf::new(),
             });
             let chosen = ranges.choose(kept.as_ref(), net(route).as_slice());
             let chosen =

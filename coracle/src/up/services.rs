@@ -5,6 +5,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use api::Identity;
+use ipnet::IpNet;
 use kubelet_lite::RuntimeKind;
 use network::node_netns;
 use proxy::config::ConfigMap;
@@ -26,8 +27,9 @@ pub struct ServiceOptions {
     /// Leave Services to another proxy, such as a stock kube-proxy
     #[arg(long)]
     no_proxy: bool,
-    /// Free addresses of this host's network for LoadBalancer Services: a CIDR, or FIRST-LAST
-    #[arg(long, value_name = "RANGE")]
+    /// Free addresses of this host's network for LoadBalancer Services: CIDRs or FIRST-LAST, IPv4 or IPv6,
+    /// separated by commas
+    #[arg(long, value_name = "RANGES")]
     load_balancer_pool: Option<load_balancer::Pool>,
     /// Serve Ingress objects
     #[arg(long)]
@@ -90,7 +92,7 @@ impl Services {
 
     /// Called once the cluster is ready, which does not wait for any of this.
     pub fn start(&mut self, cluster: &ControlPlane) {
-        let (listeners, pool) = (self.ingress.take(), self.options.load_balancer_pool);
+        let (listeners, pool) = (self.ingress.take(), self.options.load_balancer_pool.take());
         let Some(embedding) = self.embedding.clone() else {
             if listeners.is_some() || pool.is_some() {
                 tracing::warn!("simulated pods get neither Ingresses nor load balancers");
@@ -107,20 +109,18 @@ impl Services {
             tasks.spawn(async move { ConfigMap::create(&controller).await });
         }
         if let Some(pool) = pool {
-            let (client, bridge) = (controller.clone(), embedding.names.bridge());
-            if pool.overlaps(embedding.pod_range) {
-                tracing::error!(
-                    "--load-balancer-pool is unused: pods have {}",
-                    embedding.pod_range
-                );
+            if let Some(pods) = embedding.cluster_ranges.iter().find(|pods| pool.overlaps(**pods)) {
+                tracing::error!("--load-balancer-pool is unused: pods have {pods}");
             } else {
-                tasks.spawn(load_balancer::run(
-                    client,
+                let (node, bridge) =
+                    ((cluster.connector)(Identity::node(&host_name())), embedding.names.bridge());
+                tasks.spawn(load_balancer::allocate(
+                    controller.clone(),
                     notices.clone(),
                     pool,
-                    bridge,
                     tasks.token(),
                 ));
+                tasks.spawn(load_balancer::announce(node, notices.clone(), bridge, tasks.token()));
             }
         }
         if let Some(listeners) = listeners {
@@ -128,10 +128,12 @@ impl Services {
                 controller.clone(),
                 notices.clone(),
                 listeners,
+                embedding.gate.clone(),
                 tasks.token(),
             ));
         }
-        tasks.spawn(proxy::policy::run(controller, notices, embedding, tasks.token()));
+        let admin = (cluster.connector)(Identity::new("system:apiserver", &["system:masters"]));
+        tasks.spawn(proxy::policy::run(controller, Some(admin), notices, embedding, tasks.token()));
     }
 
     /// Before the node stops: the bridge tells which rules are this cluster's.
@@ -146,14 +148,14 @@ impl Services {
 }
 
 fn check(all: &Options) -> Result<(), &'static str> {
-    let ServiceOptions { ingress, load_balancer_pool: pool, .. } = all.services;
+    let ServiceOptions { ingress, load_balancer_pool: ref pool, .. } = all.services;
     let is_simulated =
         all.nodes > 1 || matches!(all.runtime, RuntimeKind::Hollow | RuntimeKind::None);
     if is_simulated && (ingress || pool.is_some()) {
         return Err("--ingress and --load-balancer-pool need --runtime containers");
     }
     match pool {
-        Some(pool) if pool.overlaps(SERVICE_CIDR) => {
+        Some(pool) if pool.overlaps(SERVICE_CIDR.into()) => {
             Err("--load-balancer-pool overlaps the range of cluster IPs: choose another")
         }
         Some(_) if rootless::is_entered() => {
@@ -167,8 +169,22 @@ fn check(all: &Options) -> Result<(), &'static str> {
 pub fn start_on_joined_node(tasks: &Group, client: kube::Client, node: &str, runtime_dir: &Path) {
     let Some(embedding) = embedding(runtime_dir) else { return };
     let notices = Notices::start(client.clone(), node, tasks.token());
-    tasks.spawn(serve(client.clone(), notices.clone(), embedding.clone(), tasks.token()));
-    tasks.spawn(proxy::policy::run(client, notices, embedding, tasks.token()));
+    let (bridge, stop) = (embedding.names.bridge(), tasks.token());
+    tasks.spawn(load_balancer::announce(client.clone(), notices.clone(), bridge, stop.clone()));
+    tasks.spawn(proxy::policy::run(
+        client.clone(),
+        None,
+        notices.clone(),
+        embedding.clone(),
+        stop.clone(),
+    ));
+    tasks.spawn(async move {
+        if let Some(embedding) =
+            stop.run_until_cancelled(embedding.with_service_ranges(&client)).await
+        {
+            serve(client, notices, embedding, stop).await;
+        }
+    });
 }
 
 /// Does nothing under a control plane that does not let a node read the ConfigMap, as a stock one.
@@ -194,6 +210,16 @@ async fn add_route(cluster: &Embedding) {
 
 fn embedding(runtime_dir: &Path) -> Option<Embedding> {
     let network = PodNetwork::read(runtime_dir).ok()??;
-    let (names, pod_range) = (network.names(), network.pod_cidr);
-    Some(Embedding { names, pod_range, service_range: SERVICE_CIDR, api: None })
+    let ipv6 = network.ipv6.map(|ranges| IpNet::V6(ranges.cluster));
+    Some(Embedding {
+        names: network.names(),
+        pod_range: network.pod_cidr,
+        ipv6_pod_range: network.ipv6.map(|ranges| ranges.node),
+        directory: network.directory,
+        cluster_ranges: [network.cluster_cidr.into()].into_iter().chain(ipv6).collect(),
+        service_range: SERVICE_CIDR,
+        ipv6_service_range: None,
+        api: None,
+        gate: proxy::policy::Gate::closed(),
+    })
 }

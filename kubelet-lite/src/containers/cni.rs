@@ -43,6 +43,7 @@ impl Containers {
             netns: self.names.netns(id),
             veth: self.names.veth(id),
             address: std::net::Ipv4Addr::UNSPECIFIED,
+            address6: None,
             host_ports: Vec::new(),
             cni: Some(Box::new(
                 Attachment::plan(directories, id, arguments, runtime).map_err(failed(SET_UP))?,
@@ -56,6 +57,7 @@ pub(super) async fn add(pod: &Pod) -> Result<(), Error> {
     let Some(mut network) = pod.state().record.network.clone() else { return Ok(()) };
     if let Some(attachment) = &mut network.cni {
         network.address = attachment.add(&network.netns).await.map_err(failed(SET_UP))?;
+        network.address6 = attachment.ipv6();
         pod.update(|state| state.record.network = Some(network));
     }
     Ok(())

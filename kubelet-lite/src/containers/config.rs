@@ -17,6 +17,8 @@ pub struct ContainersConfig {
     pub cluster_cidr: Ipv4Net,
     /// Address range of this node's pods.
     pub pod_cidr: Ipv4Net,
+    /// Both ranges in IPv6, on a dual-stack node.
+    pub ipv6: Option<network::ipv6::Ranges>,
     /// CNI plug-ins that attach pods, in place of the bridge.
     pub cni: Option<network::cni::Directories>,
     /// Program to run as a pod's shim: this binary, whose first argument `shim` leads to
@@ -39,6 +41,7 @@ impl ContainersConfig {
             cluster_id: cluster_id.into(),
             cluster_cidr,
             pod_cidr,
+            ipv6: None,
             cni: None,
             shim_exe: shim_exe.into(),
             shim_args: vec!["shim".into()],

@@ -63,6 +63,7 @@ pub(crate) struct NetworkRecord {
     pub netns: String,
     pub veth: String,
     pub address: std::net::Ipv4Addr,
+    pub address6: Option<std::net::Ipv6Addr>,
     #[serde(default)]
     pub host_ports: Vec<network::HostPort>,
     pub cni: Option<Box<network::cni::Attachment>>,

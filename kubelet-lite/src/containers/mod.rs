@@ -40,6 +40,7 @@ mod host_namespaces;
 mod host_ports;
 pub mod leftovers;
 mod pod;
+mod pod_link;
 mod port_proxy;
 mod protocol;
 mod recover;

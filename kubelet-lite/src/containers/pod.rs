@@ -151,7 +151,7 @@ impl PodState {
                 false => SandboxState::NotReady,
             },
             created_at: record.created_at,
-            ips: network.map(|network| network.address.to_string()).collect(),
+            ips: network.flat_map(|network| network.addresses()).collect(),
         }
     }
 

@@ -7,11 +7,9 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-use network::PodLink;
-
 use super::cgroup;
 use super::client::{Listener, ShimClient, ShimError};
-use super::directory::{DnsRecord, NetworkRecord, SandboxDirectory, SandboxRecord, save};
+use super::directory::{DnsRecord, SandboxDirectory, SandboxRecord, save};
 use super::host_namespaces::HostNamespaces;
 use super::pod::Pod;
 use super::protocol::{Reply, Request, SHIM_VERSION, StartPause};
@@ -64,13 +62,7 @@ impl Containers {
         let network = match config.host_network {
             true => None,
             false if self.config.cni.is_some() => self.plan_cni(id, config)?,
-            false => Some(NetworkRecord {
-                netns: self.names.netns(id),
-                veth: self.names.veth(id),
-                address: self.ipam().assign(id).map_err(failed(CREATE))?,
-                host_ports: config.host_ports.clone(),
-                cni: None,
-            }),
+            false => Some(self.plan_link(id, config).map_err(failed(CREATE))?),
         };
         Ok(SandboxRecord {
             id: id.to_owned(),
@@ -139,14 +131,7 @@ impl Containers {
             return Ok(());
         };
         let bridge = *self.bridge.get_or_try_init(|| self.make_bridge()).await?;
-        let link = PodLink {
-            netns: network.netns.clone(),
-            veth: network.veth.clone(),
-            bridge,
-            address: network.address,
-            prefix_len: self.config.pod_cidr.prefix_len(),
-            gateway: network::ipam::gateway(self.config.pod_cidr),
-        };
+        let link = self.link(network, bridge);
         blocking(CREATE, move || network::attach_pod(link).map_err(failed(CREATE))).await
     }
 

@@ -52,13 +52,16 @@ impl Containers {
         })?;
         let names = Names::of(&config.cluster_id);
         let containers = Arc::new(Self {
-            nat: Arc::new(NatTable::new(names.clone(), config.pod_cidr, config.cluster_cidr)),
+            nat: Arc::new(
+                NatTable::new(names.clone(), config.pod_cidr, config.cluster_cidr)
+                    .with_ipv6(config.ipv6),
+            ),
             proxy: PortProxy::default(),
             rootless: Rootless::detect(),
             stopping: CancellationToken::new(),
             names,
             store: Store::open(config.root.join("images"))?,
-            ipam: Mutex::new(Ipam::open(config.root.join("ipam.json"), config.pod_cidr)?),
+            ipam: Mutex::new(Ipam::open(config.root.join(network::ipam::FILE), config.pod_cidr)?),
             available: capability::available(),
             events: Arc::new(Events::default()),
             pause_rootfs: OnceCell::new(),

@@ -49,8 +49,8 @@ pub fn node(facts: &Facts<'_>) -> Value {
     }
     let mut spec = json!({});
     if !facts.pod_cidr.is_empty() {
-        spec["podCIDR"] = json!(facts.pod_cidr);
-        spec["podCIDRs"] = json!([facts.pod_cidr]);
+        spec["podCIDR"] = json!(facts.pod_cidr.split(',').next());
+        spec["podCIDRs"] = facts.pod_cidr.split(',').collect();
     }
     if !facts.taints.is_empty() {
         spec["taints"] = json!(facts.taints);
@@ -83,11 +83,9 @@ pub fn status(facts: &Facts<'_>, images: &[Image]) -> Value {
     if let Some(swap) = machine.swap_bytes.filter(|bytes| *bytes > 0) {
         info["swap"] = json!({"capacity": swap});
     }
+    let internal = facts.ip.split(',').map(|ip| json!({"type": "InternalIP", "address": ip}));
     json!({
-        "addresses": [
-            {"type": "InternalIP", "address": facts.ip},
-            {"type": "Hostname", "address": facts.name},
-        ],
+        "addresses": Value::from_iter(internal.chain([json!({"type": "Hostname", "address": facts.name})])),
         "capacity": list,
         "allocatable": list,
         "daemonEndpoints": {"kubeletEndpoint": {"Port": facts.port}},

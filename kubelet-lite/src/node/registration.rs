@@ -195,7 +195,7 @@ impl Registration {
         let config = &self.config;
         Facts {
             name: &config.node_name,
-            ip: config.node_ip.to_string(),
+            ip: config.node_ips(),
             port: config.kubelet_port,
             pod_cidr: &config.pod_cidr,
             labels: &config.labels,

@@ -47,13 +47,13 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
     };
     let security = security::security(pod, spec, input.image, node)?;
     let pod_ips = if pod.spec.host_network {
-        vec![shared.node_ip.clone()]
+        shared.node_ips.split(',').map(str::to_owned).collect()
     } else {
         input.sandbox.ips.clone()
     };
     let facts = Facts {
         node_name: &shared.config.node_name,
-        host_ip: &shared.node_ip,
+        host_ip: &shared.node_ips,
         pod_ips: &pod_ips,
         allocatable: &shared.allocatable,
     };

@@ -19,7 +19,8 @@ pub fn env_value(pod: &Pod, path: &str, facts: &Facts<'_>) -> Option<String> {
     let value = match path {
         "spec.nodeName" => facts.node_name.to_owned(),
         "spec.serviceAccountName" => pod.spec.service_account_name.clone().unwrap_or_default(),
-        "status.hostIP" | "status.hostIPs" => facts.host_ip.to_owned(),
+        "status.hostIP" => facts.host_ip.split(',').take(1).collect(),
+        "status.hostIPs" => facts.host_ip.to_owned(),
         "status.podIP" => facts.pod_ips.first().cloned().unwrap_or_default(),
         "status.podIPs" => facts.pod_ips.join(","),
         // Whole maps are for files only.

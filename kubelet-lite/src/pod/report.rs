@@ -30,6 +30,7 @@ pub struct Input<'a> {
     /// Termination messages by container id.
     pub messages: &'a BTreeMap<String, String>,
     pub start_time: Time,
+    /// One of each family, separated by a comma.
     pub node_ip: &'a str,
     /// `coracle://`, before container ids.
     pub id_prefix: &'a str,
@@ -53,8 +54,8 @@ pub fn report(input: Input<'_>) -> PodStatus {
         ephemeral_container_statuses: ephemeral.map(|spec| ephemeral_status(input, spec)).collect(),
         start_time: Some(input.start_time),
         qos_class: old.qos_class.clone().or_else(|| Some(super::qos::class(pod).to_owned())),
-        host_ip: Some(input.node_ip.to_owned()),
-        host_ips: vec![Address { ip: input.node_ip.to_owned() }],
+        host_ip: input.node_ip.split(',').next().map(str::to_owned),
+        host_ips: input.node_ip.split(',').map(|ip| Address { ip: ip.to_owned() }).collect(),
         ..PodStatus::default()
     };
     let phase = phase(input, &status);

@@ -30,6 +30,8 @@ pub struct Shared {
     /// `coracle://`, before container ids.
     pub id_prefix: String,
     pub node_ip: String,
+    /// One of each family, separated by a comma.
+    pub node_ips: String,
     /// Node's allocatable, for `resourceFieldRef`.
     pub allocatable: std::collections::BTreeMap<String, String>,
 }

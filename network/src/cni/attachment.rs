@@ -1,12 +1,12 @@
 //! A pod's attachment to a network by CNI plug-ins.
 
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use ipnet::Ipv4Net;
+use ipnet::{Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
@@ -69,14 +69,17 @@ impl Attachment {
         for plugin in &self.list.plugins {
             self.result = self.call(plugin, "ADD", netns).await?;
         }
-        let addresses = self.result.as_ref().and_then(|result| result["ips"].as_array());
-        let range = |one: &Value| one["address"].as_str()?.parse::<Ipv4Net>().ok();
-        addresses
-            .into_iter()
-            .flatten()
-            .find_map(range)
-            .map(|range| range.addr())
-            .ok_or(Error::NoAddress)
+        self.address::<Ipv4Net>().map(|range| range.addr()).ok_or(Error::NoAddress)
+    }
+
+    /// The pod's IPv6 address, if [`Self::add`] has given it one.
+    pub fn ipv6(&self) -> Option<Ipv6Addr> {
+        self.address::<Ipv6Net>().map(|range| range.addr())
+    }
+
+    fn address<T: std::str::FromStr>(&self) -> Option<T> {
+        let all = self.result.as_ref()?["ips"].as_array()?;
+        all.iter().find_map(|one| one["address"].as_str()?.parse().ok())
     }
 
     /// Runs all plug-ins in reverse, and returns the first failure. Leaves the namespace. Idempotent.

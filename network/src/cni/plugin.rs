@@ -3,19 +3,18 @@
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::Ipv4Addr;
-use std::os::fd::AsRawFd;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use ipnet::Ipv4Net;
+use ipnet::{Ipv4Net, Ipv6Net};
 use rtnetlink::LinkUnspec;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::link::{Netlink, mac_of};
+use crate::link::Netlink;
 use crate::names::fnv1a;
 use crate::overlay::SubnetEnv;
-use crate::{Error, Ipam, ipam, nat, netns};
+use crate::{Error, Ipam, LinkOptions, PodLink, ipam, ipv6, nat, netns};
 
 const VERSIONS: [&str; 4] = ["0.3.0", "0.3.1", "0.4.0", "1.0.0"];
 const MAX_INPUT: u64 = 1 << 20;
@@ -26,6 +25,8 @@ struct Config {
     cni_version: String,
     name: String,
     subnet: Option<Ipv4Net>,
+    subnet6: Option<Ipv6Net>,
+    routed: Option<bool>,
     subnet_file: Option<PathBuf>,
     bridge: Option<String>,
     mtu: Option<u32>,
@@ -116,6 +117,14 @@ fn sandbox() -> Result<String, Failure> {
         .ok_or(Failure::Variable("CNI_NETNS"))
 }
 
+/// The configuration, completed from `subnet.env`.
+struct Node {
+    subnet: Ipv4Net,
+    subnet6: Option<Ipv6Net>,
+    routed: bool,
+    mtu: Option<u32>,
+}
+
 struct Call {
     config: Config,
     interface: String,
@@ -147,65 +156,81 @@ impl Call {
         Ok(Self { config, interface, holder, veth, addresses, _lock })
     }
 
-    /// The node's range, and the MTU.
-    fn subnet(&self) -> Result<(Ipv4Net, Option<u32>), Failure> {
-        let Config { subnet, subnet_file, mtu, .. } = &self.config;
+    fn node(&self) -> Result<Node, Failure> {
+        let Config { subnet, subnet6, routed, mtu, ref subnet_file, .. } = self.config;
         if let Some(subnet) = subnet {
-            return Ok((subnet.trunc(), *mtu));
+            return Ok(Node { subnet: subnet.trunc(), subnet6, routed: routed == Some(true), mtu });
         }
         let path = subnet_file.clone().unwrap_or_else(|| SubnetEnv::PATH.into());
         let env = SubnetEnv::parse(&fs::read_to_string(&path).unwrap_or_default());
-        env.map(|env| (env.subnet, mtu.or(Some(env.mtu)))).ok_or(Failure::NoSubnet(path))
+        let env = env.ok_or(Failure::NoSubnet(path))?;
+        Ok(Node {
+            subnet: env.subnet,
+            subnet6: subnet6.or(env.ipv6.map(|ranges| ranges.node)),
+            routed: routed.unwrap_or(env.routed),
+            mtu: mtu.or(Some(env.mtu)),
+        })
     }
 
     async fn add(&self) -> Result<Value, Failure> {
-        let ((subnet, mtu), sandbox) = (self.subnet()?, sandbox()?);
-        let mut addresses = Ipam::open(&self.addresses, subnet)?;
+        let (node, sandbox) = (self.node()?, sandbox()?);
+        let mut addresses = Ipam::open(&self.addresses, node.subnet)?;
         let is_new = addresses.of(&self.holder).is_none();
-        let address = addresses.assign(&self.holder)?;
-        let attached = self.attach(&sandbox, subnet, address, mtu).await;
+        let attached = self.attach(sandbox, node, addresses.assign(&self.holder)?).await;
         if attached.is_err() && is_new {
             let _ = self.delete().await; // The first failure is the one to report.
         }
-        attached?;
-        let gateway = ipam::gateway(subnet);
-        let mut ip = json!({"address": format!("{address}/{}", subnet.prefix_len()), "gateway": gateway, "interface": 1});
-        if self.config.cni_version.starts_with("0.") {
-            ip["version"] = json!("4");
-        }
-        Ok(json!({
-            "cniVersion": self.config.cni_version,
-            "interfaces": [{"name": self.veth}, {"name": self.interface, "sandbox": sandbox}],
-            "ips": [ip],
-            "routes": [{"dst": "0.0.0.0/0", "gw": gateway}],
-        }))
+        Ok(self.result(&attached?))
     }
 
-    async fn attach(
-        &self,
-        sandbox: &str,
-        subnet: Ipv4Net,
-        address: Ipv4Addr,
-        mtu: Option<u32>,
-    ) -> Result<(), Error> {
-        let (host, pod) = (Netlink::open()?, Netlink::open_in(sandbox)?);
-        let namespace = File::open(sandbox).map_err(Error::io("open namespace", sandbox))?;
-        let bridge = host.bridge(self.config.bridge.as_deref().unwrap_or("cni0"), subnet).await?;
-        host.veth(&self.veth, bridge, &self.interface, mac_of(address), namespace.as_raw_fd())
-            .await?;
-        let (outer, inner) = (host.index(&self.veth).await?, pod.index(&self.interface).await?);
-        if let Some(mtu) = mtu {
-            for (netlink, index) in [(&host, outer), (&pod, inner)] {
-                let set =
-                    netlink.handle.link().set(LinkUnspec::new_with_index(index).mtu(mtu).build());
-                set.execute().await.map_err(Error::netlink("set the MTU", mtu.to_string()))?;
+    fn result(&self, link: &PodLink) -> Value {
+        let (mut ips, mut routes) = (Vec::new(), Vec::new());
+        let mut add = |version: &str, address: String, gateway: Value, all: &str| {
+            let mut ip = json!({"address": address, "gateway": gateway, "interface": 1});
+            if self.config.cni_version.starts_with("0.") {
+                ip["version"] = json!(version);
             }
+            ips.push(ip);
+            routes.push(json!({"dst": all, "gw": gateway}));
+        };
+        let (prefix_len, gateway) = link.ipv4();
+        add("4", format!("{}/{prefix_len}", link.address), json!(gateway), "0.0.0.0/0");
+        if let Some((address, gateway)) = link.ipv6() {
+            add("6", format!("{address}/128"), json!(gateway), "::/0");
         }
-        pod.address(inner, address, subnet.prefix_len()).await?;
-        pod.up(inner, &self.interface).await?;
-        pod.default_route(ipam::gateway(subnet)).await?;
-        host.hairpin(outer, &self.veth).await?;
-        nat::enable_forwarding()
+        json!({
+            "cniVersion": self.config.cni_version,
+            "interfaces": [{"name": self.veth}, {"name": self.interface, "sandbox": link.netns}],
+            "ips": ips,
+            "routes": routes,
+        })
+    }
+
+    async fn attach(&self, netns: String, node: Node, address: Ipv4Addr) -> Result<PodLink, Error> {
+        let Node { subnet, subnet6, routed, mtu } = node;
+        let (host, pod) = (Netlink::open()?, Netlink::open_in(&netns)?);
+        let namespace = File::open(&netns).map_err(Error::io("open namespace", netns.as_str()))?;
+        let name = self.config.bridge.as_deref().unwrap_or("cni0");
+        let ipv6 = subnet6.map(|node| (ipv6::address(node, subnet, address), ipv6::gateway(node)));
+        let link = PodLink {
+            netns,
+            veth: self.veth.clone(),
+            bridge: host.bridge(name, subnet).await?,
+            address,
+            prefix_len: subnet.prefix_len(),
+            gateway: ipam::gateway(subnet),
+            options: LinkOptions { routed, mtu: None, ipv6 },
+        };
+        link.prepare_bridge()?;
+        if let Some(node) = subnet6 {
+            ipv6::prepare_bridge(name, node).await?;
+        }
+        for (netlink, index) in link.connect(&host, &pod, &namespace, &self.interface).await? {
+            let Some(mtu) = mtu else { break };
+            let set = netlink.handle.link().set(LinkUnspec::new_with_index(index).mtu(mtu).build());
+            set.execute().await.map_err(Error::netlink("set the MTU", mtu.to_string()))?;
+        }
+        nat::enable_forwarding().map(|()| link)
     }
 
     /// Needs neither the namespace nor `subnet.env`, which a reboot takes away.

@@ -1,41 +1,48 @@
-//! Routes to the ranges of other nodes, and the ARP and forwarding entries that VXLAN needs for them.
+//! Routes to the ranges of other nodes, and the neighbour and forwarding entries that VXLAN needs for them.
 
-use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
 
-use futures::{StreamExt, TryStreamExt};
-use ipnet::Ipv4Net;
-use rtnetlink::packet_route::AddressFamily;
-use rtnetlink::packet_route::neighbour::{
-    NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourMessage, NeighbourState,
-};
-use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteProtocol};
-use rtnetlink::{MulticastGroup, RouteMessageBuilder};
-use tokio::sync::Notify;
-use tokio::task::JoinHandle;
+use ipnet::IpNet;
+use nix::libc::{RTM_DELNEIGH, RTM_DELROUTE, RTM_NEWNEIGH, RTM_NEWROUTE};
+use nix::sys::socket::SockProtocol;
 
-use crate::Error;
-use crate::link::Netlink;
+use super::entries::{FORWARDING, Neighbour, Route};
+use super::wireguard::Key;
+use crate::names::fnv1a;
+use crate::netlink::{CREATE, EXCLUSIVE, REPLACE, Socket, family};
+use crate::{Error, node_netns};
 
-/// Marks our routes, as `ip route show proto 67` lists them. No routing daemon has this number.
-const PROTOCOL: RouteProtocol = RouteProtocol::Other(67);
+/// Messages of one batch, which has to fit a socket's default buffer.
+const MAX_BATCH: usize = 1024;
+/// The kernel's default for IPv6 routes.
+const BASE_METRIC: u32 = 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NextHop {
     /// A host on the link.
-    Direct(Ipv4Addr),
+    Direct(IpAddr),
     Vxlan {
         host: Ipv4Addr,
         mac: [u8; 6],
     },
     Tun(Ipv4Addr),
+    Wireguard {
+        host: Ipv4Addr,
+        key: Key,
+    },
+    /// For a block of this node: a packet to an unused address must not go back to the router.
+    Blackhole,
 }
 
 /// All routes of one node.
 #[derive(Debug)]
 pub struct Routes<'a> {
-    pub hops: &'a BTreeMap<Ipv4Net, NextHop>,
+    pub owner: &'a str,
+    pub hops: &'a BTreeMap<IpNet, NextHop>,
+    /// True while `hops` may lack some ranges, whose routes then stay.
+    pub is_partial: bool,
     /// Indexes of the interfaces.
     pub underlay: u32,
     pub tunnel: Option<u32>,
@@ -43,172 +50,108 @@ pub struct Routes<'a> {
     pub source: Option<Ipv4Addr>,
 }
 
-/// A hardware address with its IP address.
-type Neighbour = (Vec<u8>, Ipv4Addr);
+/// An operation and its subject, for an error, with the message.
+type Step = (&'static str, IpNet, Vec<u8>);
 
 impl Routes<'_> {
-    /// Writes the difference to the kernel. Goes on past a failure and returns the first.
-    pub async fn apply(&self) -> Result<(), Error> {
-        let netlink = Netlink::open()?;
-        let (mut arp, mut forwarding) = (Vec::new(), Vec::new());
-        for (range, hop) in self.hops {
-            if let NextHop::Vxlan { host, mac } = hop {
-                arp.push((mac.to_vec(), range.network()));
-                forwarding.push((mac.to_vec(), *host));
-            }
-        }
+    /// Writes the difference to the kernel in one batch. Goes on past a failure and returns the first.
+    pub fn apply(&self) -> Result<(), Error> {
+        let socket = open()?;
+        let steps = || self.steps(&open()?).map_err(Error::io("list", "routes and neighbours"));
+        let send = |batch: &[Step]| {
+            let bytes: Vec<u8> = batch.iter().flat_map(|step| &step.2).copied().collect();
+            socket.exchange(&bytes, &mut |_| {})
+        };
         let mut result = Ok(());
-        if let Some(tunnel) = self.tunnel {
-            result = set_neighbours(&netlink, tunnel, AddressFamily::Inet, arp).await;
-            result = result
-                .and(set_neighbours(&netlink, tunnel, AddressFamily::Bridge, forwarding).await);
-        }
-        result.and(self.set_routes(&netlink).await)
-    }
-
-    async fn set_routes(&self, netlink: &Netlink) -> Result<(), Error> {
-        let routes = netlink.handle.route();
-        let all = RouteMessageBuilder::<Ipv4Addr>::new().build();
-        let found: Result<Vec<_>, _> = routes.get(all).execute().try_collect().await;
-        let (mut missing, mut result) = (self.hops.clone(), Ok(()));
-        for route in found.map_err(Error::netlink("list", "routes"))? {
-            let Some(range) = self.own_range(&route) else { continue };
-            let wanted = missing.get(&range).map(|hop| self.message(range, *hop));
-            if wanted.is_some_and(|wanted| {
-                wanted.attributes.iter().all(|one| route.attributes.contains(one))
-            }) {
-                missing.remove(&range);
-            } else {
-                let deleted = routes.del(route).execute().await;
-                result = result
-                    .and(deleted.map_err(Error::netlink("delete the route to", range.to_string())));
+        if steps()?.chunks(MAX_BATCH).try_for_each(send).is_err() {
+            // The rest one by one, to name the entry that fails.
+            for (operation, subject, message) in steps()? {
+                let sent = open()?.exchange(&message, &mut |_| {});
+                result = result.and(sent.map_err(Error::io(operation, subject.to_string())));
             }
-        }
-        for (range, hop) in missing {
-            let request = routes.add(self.message(range, hop));
-            let request = if self.source.is_none() { request.replace() } else { request };
-            let added = request.execute().await;
-            result = result.and(added.map_err(Error::netlink("add a route to", range.to_string())));
         }
         result
     }
 
-    /// The destination of a route, if it is this node's route.
-    fn own_range(&self, route: &RouteMessage) -> Option<Ipv4Net> {
-        let (mut destination, mut source) = (None, None);
-        for attribute in &route.attributes {
-            match attribute {
-                RouteAttribute::Destination(RouteAddress::Inet(address)) => {
-                    destination = Some(*address)
-                }
-                RouteAttribute::PrefSource(RouteAddress::Inet(address)) => source = Some(*address),
-                _ => {}
+    fn steps(&self, socket: &Socket) -> io::Result<Vec<Step>> {
+        let mut steps = self.neighbour_steps(socket)?;
+        let mut missing: BTreeSet<_> =
+            self.hops.iter().map(|(range, hop)| self.route(*range, *hop)).collect();
+        for route in Route::list(socket)? {
+            let is_own = (route.source, route.metric) == self.mark(route.range);
+            let is_decided = !self.is_partial || self.hops.contains_key(&route.range);
+            if is_own && is_decided && !missing.remove(&route) {
+                steps.push(("delete the route to", route.range, route.message(RTM_DELROUTE, 0)));
             }
         }
-        let range = Ipv4Net::new(destination?, route.header.destination_prefix_length).ok();
-        range.filter(|_| route.header.protocol == PROTOCOL && source == self.source)
+        let flags = CREATE | if self.source.is_none() { REPLACE } else { EXCLUSIVE };
+        let add =
+            |route: Route| ("add a route to", route.range, route.message(RTM_NEWROUTE, flags));
+        steps.extend(missing.into_iter().map(add));
+        Ok(steps)
     }
 
-    fn message(&self, range: Ipv4Net, hop: NextHop) -> RouteMessage {
-        let mut route = RouteMessageBuilder::<Ipv4Addr>::new()
-            .destination_prefix(range.network(), range.prefix_len())
-            .protocol(PROTOCOL);
-        if let Some(source) = self.source {
-            route = route.pref_source(source);
-        }
-        let tunnel = self.tunnel.unwrap_or_default();
-        match hop {
-            NextHop::Direct(host) => route.gateway(host).output_interface(self.underlay),
-            NextHop::Vxlan { .. } => {
-                route.gateway(range.network()).output_interface(tunnel).onlink()
+    fn neighbour_steps(&self, socket: &Socket) -> io::Result<Vec<Step>> {
+        let (mut steps, mut missing) = (Vec::new(), BTreeSet::new());
+        let Some(interface) = self.tunnel else { return Ok(steps) };
+        for (range, hop) in self.hops {
+            if let NextHop::Vxlan { host, mac } = *hop {
+                let entry = |table, address| Neighbour { table, interface, address, mac };
+                missing.insert(entry(family(range.addr()), range.network()));
+                missing.insert(entry(FORWARDING, host.into()));
             }
-            NextHop::Tun(_) => route.output_interface(tunnel),
         }
-        .build()
+        for entry in Neighbour::list(socket, interface)? {
+            if !missing.remove(&entry) {
+                steps.push((
+                    "delete neighbour",
+                    entry.address.into(),
+                    entry.message(RTM_DELNEIGH, 0),
+                ));
+            }
+        }
+        for entry in missing {
+            let message = entry.message(RTM_NEWNEIGH, CREATE | REPLACE);
+            steps.push(("add neighbour", entry.address.into(), message));
+        }
+        Ok(steps)
     }
-}
 
-/// Makes `missing` the permanent entries of an interface in one table.
-async fn set_neighbours(
-    netlink: &Netlink,
-    index: u32,
-    table: AddressFamily,
-    mut missing: Vec<Neighbour>,
-) -> Result<(), Error> {
-    let (neighbours, mut result) = (netlink.handle.neighbours(), Ok(()));
-    let found: Result<Vec<_>, _> =
-        neighbours.get().set_address_family(table).execute().try_collect().await;
-    for mut entry in found.map_err(Error::netlink("list", "neighbours"))? {
-        let Some(known) = neighbour(&entry, index) else { continue };
-        if let Some(at) = missing.iter().position(|wanted| *wanted == known) {
-            missing.swap_remove(at);
-            continue;
+    /// Source and metric, which tell this node's routes from those of another cluster on the host.
+    fn mark(&self, range: IpNet) -> (Option<IpAddr>, u32) {
+        match range {
+            IpNet::V4(_) => (self.source.map(IpAddr::V4), 0),
+            IpNet::V6(_) => (None, metric(self.owner)),
         }
-        entry.attributes.retain(|one| {
-            matches!(
-                one,
-                NeighbourAttribute::Destination(_) | NeighbourAttribute::LinkLayerAddress(_)
-            )
-        });
-        let deleted = neighbours.del(entry).execute().await;
-        result =
-            result.and(deleted.map_err(Error::netlink("delete neighbour", known.1.to_string())));
     }
-    for (mac, address) in missing {
-        let request = match table {
-            AddressFamily::Bridge => neighbours
-                .add_bridge(index, &mac)
-                .destination(address.into())
-                .flags(NeighbourFlags::Own),
-            _ => neighbours.add(index, address.into()).link_layer_address(&mac),
+
+    fn route(&self, range: IpNet, hop: NextHop) -> Route {
+        let (gateway, on_link, interface) = match hop {
+            NextHop::Direct(host) => (Some(host), host.is_ipv6(), Some(self.underlay)),
+            NextHop::Vxlan { .. } => (Some(range.network()), true, self.tunnel),
+            NextHop::Tun(_) | NextHop::Wireguard { .. } => (None, false, self.tunnel),
+            NextHop::Blackhole => (None, false, None),
         };
-        let added = request.replace().execute().await;
-        result = result.and(added.map_err(Error::netlink("add neighbour", address.to_string())));
+        let (source, metric) = self.mark(range);
+        Route { range, gateway, on_link, interface, source, metric }
     }
-    result
 }
 
-fn neighbour(entry: &NeighbourMessage, index: u32) -> Option<Neighbour> {
-    let (mut mac, mut address) = (None, None);
-    for attribute in &entry.attributes {
-        match attribute {
-            NeighbourAttribute::LinkLayerAddress(bytes) => mac = Some(bytes.clone()),
-            NeighbourAttribute::Destination(NeighbourAddress::Inet(own)) => address = Some(*own),
-            // The forwarding table's family does not tell the kind of its addresses.
-            NeighbourAttribute::Destination(NeighbourAddress::Other(bytes)) => {
-                address = <[u8; 4]>::try_from(bytes.as_slice()).ok().map(Ipv4Addr::from);
-            }
-            _ => {}
-        }
-    }
-    mac.zip(address).filter(|_| {
-        entry.header.ifindex == index && entry.header.state == NeighbourState::Permanent
+/// Deletes the IPv6 routes of an owner, which do not go with its bridge.
+pub fn remove_routes(owner: &str) -> Result<(), Error> {
+    let socket = open()?;
+    let all = Route::list(&socket).map_err(Error::io("list", "routes"))?;
+    all.iter().filter(|route| route.metric == metric(owner)).try_for_each(|route| {
+        let deleted = socket.exchange(&route.message(RTM_DELROUTE, 0), &mut |_| {});
+        deleted.map_err(Error::io("delete the route to", route.range.to_string()))
     })
 }
 
-/// Notice of changes of the host's IPv4 routes, which follow those of its links and addresses.
-#[derive(Debug)]
-pub struct RouteChanges(JoinHandle<()>);
-
-impl RouteChanges {
-    /// Notifies `changed` until the value is dropped.
-    pub fn watch(changed: Arc<Notify>) -> Result<Self, Error> {
-        let opened = rtnetlink::new_multicast_connection(&[MulticastGroup::Ipv4Route]);
-        let (connection, handle, mut messages) = opened.map_err(Error::io("open", "netlink"))?;
-        Ok(Self(tokio::spawn(async move {
-            let _open = handle;
-            let notify = async {
-                while messages.next().await.is_some() {
-                    changed.notify_one();
-                }
-            };
-            tokio::join!(connection, notify);
-        })))
-    }
+fn metric(owner: &str) -> u32 {
+    BASE_METRIC + u32::from(fnv1a(owner.as_bytes()) as u16)
 }
 
-impl Drop for RouteChanges {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
+fn open() -> Result<Socket, Error> {
+    node_netns::open(|| Socket::open(SockProtocol::NetlinkRoute))
+        .map_err(Error::io("open", "netlink"))
 }

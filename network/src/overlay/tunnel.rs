@@ -11,7 +11,7 @@ use ipnet::Ipv4Net;
 use nix::errno::Errno;
 use nix::libc;
 use rtnetlink::packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkInfo, LinkMessage};
-use rtnetlink::{LinkUnspec, LinkVxlan};
+use rtnetlink::{LinkUnspec, LinkVxlan, LinkWireguard};
 
 use super::Underlay;
 use crate::Error;
@@ -66,10 +66,7 @@ impl Tunnel<'_> {
             InfoVxlan::Local(underlay.address),
         ];
         if let Some(link) = netlink.find(&name).await? {
-            if !alias(&link).map_or(self.takes_over, |alias| alias == self.owner) {
-                let owner = alias(&link).unwrap_or("another program").to_owned();
-                return Err(Error::ForeignTunnel { name, owner });
-            }
+            self.check_owner(&link)?;
             let has_mac = link.attributes.contains(&LinkAttribute::Address(mac.clone()));
             if has_mac && wanted.iter().all(|info| has_info(&link, info)) {
                 return self.configure(&netlink, &name).await;
@@ -81,6 +78,26 @@ impl Tunnel<'_> {
         let added = netlink.handle.link().add(link.build()).execute().await;
         added.map_err(Error::netlink("create link", name.as_str()))?;
         self.configure(&netlink, &name).await
+    }
+
+    /// Creates or adopts `flannel-wg`. Returns its index.
+    pub async fn wireguard(&self) -> Result<u32, Error> {
+        let (netlink, name) = (Netlink::open()?, super::wireguard::NAME);
+        if let Some(link) = netlink.find(name).await? {
+            self.check_owner(&link)?;
+        } else {
+            let added = netlink.handle.link().add(LinkWireguard::new(name).build()).execute().await;
+            added.map_err(Error::netlink("create link", name))?;
+        }
+        self.configure(&netlink, name).await
+    }
+
+    fn check_owner(&self, link: &LinkMessage) -> Result<(), Error> {
+        if alias(link).map_or(self.takes_over, |alias| alias == self.owner) {
+            return Ok(());
+        }
+        let owner = alias(link).unwrap_or("another program").to_owned();
+        Err(Error::ForeignTunnel { name: name_of(link).unwrap_or_default(), owner })
     }
 
     /// Creates `flannel0`.

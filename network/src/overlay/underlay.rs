@@ -1,8 +1,8 @@
 //! The interface through which other hosts are reached.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, Ipv6Addr};
 
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use rtnetlink::packet_route::link::LinkAttribute;
 
 use crate::Error;
@@ -12,9 +12,11 @@ use crate::link::Netlink;
 pub struct Underlay {
     pub index: u32,
     pub address: Ipv4Addr,
+    /// Next hop for the IPv6 range of this node; link-local if the interface has no other.
+    pub ipv6: Option<Ipv6Addr>,
     pub mtu: u32,
     /// Ranges that it reaches without a router.
-    pub on_link: Vec<Ipv4Net>,
+    pub on_link: Vec<IpNet>,
     /// Addresses of all interfaces of this host.
     pub local: Vec<Ipv4Addr>,
 }
@@ -33,15 +35,14 @@ impl Underlay {
             LinkAttribute::Mtu(mtu) => Some(*mtu),
             _ => None,
         });
+        let lasting = crate::interfaces::addresses().map_err(Error::io("list", "addresses"))?;
+        let on_link = lasting.iter().filter(|one| one.interface == link.header.index);
         Ok(Self {
             index: link.header.index,
             address: own.addr(),
+            ipv6: crate::interfaces::ipv6_of(link.header.index),
             mtu: mtu.ok_or_else(missing)?,
-            on_link: all
-                .iter()
-                .filter(|(other, _)| other == name)
-                .map(|(_, range)| *range)
-                .collect(),
+            on_link: on_link.map(|one| one.range).collect(),
             local: all.iter().map(|(_, range)| range.addr()).collect(),
         })
     }

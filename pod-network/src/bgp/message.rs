@@ -1,16 +1,14 @@
-//! The bytes of BGP messages.
+//! The framing of BGP messages, and OPEN.
 
 use std::net::Ipv4Addr;
-
-use ipnet::Ipv4Net;
 
 pub const OPEN: u8 = 1;
 pub const UPDATE: u8 = 2;
 pub const NOTIFICATION: u8 = 3;
 pub const KEEPALIVE: u8 = 4;
 pub const HEADER_SIZE: usize = 19;
-/// Seconds of silence after which a session ends, unless the router asks for fewer.
-pub const HOLD_TIME: u16 = 90;
+/// Address family and its kind of routes.
+pub const IPV6_UNICAST: [u8; 3] = [0, 2, 1];
 
 const MARKER: [u8; 16] = [0xff; 16];
 const MAX_SIZE: usize = 4096;
@@ -18,7 +16,7 @@ const VERSION: u8 = 4;
 /// Stands for a number above 65535 in a field of two bytes (RFC 6793).
 const AS_TRANS: u16 = 23456;
 /// Seconds for which a router keeps the route of a node that restarts (RFC 4724).
-const RESTART_TIME: u8 = 120;
+pub const RESTART_TIME: u16 = 120;
 
 /// An optional parameter of OPEN, and the capabilities in it.
 const CAPABILITIES: u8 = 2;
@@ -26,18 +24,15 @@ const MULTIPROTOCOL: u8 = 1;
 const GRACEFUL_RESTART: u8 = 64;
 const FOUR_OCTET_AS: u8 = 65;
 
-/// Path attributes, and the flags of all of them.
-const ORIGIN: u8 = 1;
-const AS_PATH: u8 = 2;
-const NEXT_HOP: u8 = 3;
-const LOCAL_PREF: u8 = 5;
-const WELL_KNOWN: u8 = 0x40;
-const AS_SEQUENCE: u8 = 2;
-
 #[derive(Debug, PartialEq)]
 pub struct Open {
     pub asn: u32,
+    pub id: Ipv4Addr,
+    /// Seconds of silence after which the session ends. The lower of both sides counts.
     pub hold_time: u16,
+    pub has_ipv6: bool,
+    /// Seconds for which its routes outlast the session.
+    pub restart_time: u16,
 }
 
 pub fn frame(kind: u8, body: &[u8]) -> Vec<u8> {
@@ -51,17 +46,19 @@ pub fn read_header(header: [u8; HEADER_SIZE]) -> Option<(u8, usize)> {
     (marker == MARKER && size <= MAX_SIZE).then_some((kind, size.checked_sub(HEADER_SIZE)?))
 }
 
-pub fn open(asn: u32, id: Ipv4Addr) -> Vec<u8> {
-    let capabilities = [
-        // IPv4 unicast, whose forwarding outlasts a restart.
-        field(MULTIPROTOCOL, &[0, 1, 0, 1]),
-        field(GRACEFUL_RESTART, &[0, RESTART_TIME, 0, 1, 1, 0x80]),
-        field(FOUR_OCTET_AS, &asn.to_be_bytes()),
-    ];
+pub fn open(&Open { asn, id, hold_time, has_ipv6, restart_time }: &Open) -> Vec<u8> {
+    let (mut capabilities, mut restart) = (Vec::new(), restart_time.to_be_bytes().to_vec());
+    for family in [1].into_iter().chain(has_ipv6.then_some(2)) {
+        // Unicast, whose forwarding outlasts a restart.
+        capabilities.push(field(MULTIPROTOCOL, &[0, family, 0, 1]));
+        restart.extend([0, family, 1, 0x80]);
+    }
+    capabilities
+        .extend([field(GRACEFUL_RESTART, &restart), field(FOUR_OCTET_AS, &asn.to_be_bytes())]);
     let parameters = field(CAPABILITIES, &capabilities.concat());
     let mut body = vec![VERSION];
     body.extend(u16::try_from(asn).unwrap_or(AS_TRANS).to_be_bytes());
-    body.extend(HOLD_TIME.to_be_bytes());
+    body.extend(hold_time.to_be_bytes());
     body.extend(id.octets());
     body.push(parameters.len() as u8);
     frame(OPEN, &[body, parameters].concat())
@@ -69,30 +66,18 @@ pub fn open(asn: u32, id: Ipv4Addr) -> Vec<u8> {
 
 /// `None` unless it is BGP-4 with AS numbers of four bytes.
 pub fn read_open(body: &[u8]) -> Option<Open> {
-    let (&[version, _, _, high, low, ..], parameters) = body.split_first_chunk::<10>()?;
-    let asn = fields(parameters, CAPABILITIES).flat_map(|all| fields(all, FOUR_OCTET_AS)).next()?;
+    let (&[version, _, _, high, low, id @ .., _], parameters) = body.split_first_chunk::<10>()?;
+    let capability = |kind| fields(parameters, CAPABILITIES).flat_map(move |all| fields(all, kind));
+    // Without a family it only helps others to restart.
+    let restart = capability(GRACEFUL_RESTART).find_map(<[u8]>::first_chunk::<6>);
     let open = Open {
-        asn: u32::from_be_bytes(asn.try_into().ok()?),
+        asn: u32::from_be_bytes(capability(FOUR_OCTET_AS).next()?.try_into().ok()?),
+        id: id.into(),
+        has_ipv6: capability(MULTIPROTOCOL).any(|family| family == [0, 2, 0, 1]),
+        restart_time: restart.map_or(0, |&[high, low, ..]| u16::from_be_bytes([high & 0x0f, low])),
         hold_time: u16::from_be_bytes([high, low]),
     };
     (version == VERSION && !matches!(open.hold_time, 1 | 2)).then_some(open)
-}
-
-/// One route, then the end of the table. `path` is the own AS for a router of another, else `None`.
-pub fn announcement(range: Ipv4Net, next_hop: Ipv4Addr, path: Option<u32>) -> Vec<u8> {
-    let attribute = |kind, value: &[u8]| [vec![WELL_KNOWN], field(kind, value)].concat();
-    let segment = path.map(|asn| [&[AS_SEQUENCE, 1][..], &asn.to_be_bytes()].concat());
-    let mut attributes = attribute(ORIGIN, &[0]);
-    attributes.extend(attribute(AS_PATH, &segment.unwrap_or_default()));
-    attributes.extend(attribute(NEXT_HOP, &next_hop.octets()));
-    if path.is_none() {
-        attributes.extend(attribute(LOCAL_PREF, &100u32.to_be_bytes()));
-    }
-    let mut body = vec![0, 0, 0, attributes.len() as u8];
-    body.extend(attributes);
-    body.push(range.prefix_len());
-    body.extend(range.network().octets().into_iter().take(range.prefix_len().div_ceil(8).into()));
-    [frame(UPDATE, &body), frame(UPDATE, &[0; 4])].concat()
 }
 
 fn field(kind: u8, value: &[u8]) -> Vec<u8> {
@@ -116,11 +101,18 @@ mod tests {
 
     #[test]
     fn only_a_whole_open_is_read() {
-        let message = open(4_200_000_000, Ipv4Addr::LOCALHOST);
+        let sent = Open {
+            asn: 4_200_000_000,
+            id: Ipv4Addr::LOCALHOST,
+            hold_time: 9,
+            has_ipv6: true,
+            restart_time: 300,
+        };
+        let message = open(&sent);
         let (header, body) = message.split_first_chunk().expect("a header");
         assert_eq!(read_header(*header), Some((OPEN, body.len())));
         assert_eq!(read_header([0xff; HEADER_SIZE]), None);
-        assert_eq!(read_open(body), Some(Open { asn: 4_200_000_000, hold_time: HOLD_TIME }));
+        assert_eq!(read_open(body), Some(sent));
         assert!((0..body.len()).all(|end| read_open(&body[..end]).is_none()));
     }
 }

@@ -1,10 +1,23 @@
-//! A BGP speaker (RFC 4271) that announces the node's range to routers.
+//! A BGP speaker (RFC 4271) for IPv4 and IPv6 routes, with route reflection and graceful restart.
 //!
-//! It only connects, and takes no routes: nodes on one link know each other by their leases, and all else
-//! goes to the host's router anyway. So there is no mesh to scale, and no peer can redirect pods' traffic.
+//! ```text
+//! topology: the neighbours ─► speaker ─► one session each ─► learned routes ─► rib: the best ─► kernel
+//!                                              ▲                                 │
+//!                                              └──── own and reflected routes ◄──┘
+//! ```
+//!
+//! Of two nodes the one with the lower address connects, and nodes connect to routers, so no two
+//! connections collide. A neighbour is believed only about the pod network and the ranges of its `Import`.
 
+mod failure;
+mod learned;
 mod message;
+mod rib;
 mod session;
 mod speaker;
+mod topology;
+mod transport;
+mod update;
 
-pub use speaker::{Router, Speaker};
+pub use speaker::Speaker;
+pub use topology::{Peering, Router};

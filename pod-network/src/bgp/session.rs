@@ -1,114 +1,203 @@
-//! One session with a router.
+//! The sessions with one neighbour, one after another.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4};
-use std::os::fd::AsRawFd;
-use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
-use ipnet::Ipv4Net;
-use nix::errno::Errno;
-use nix::libc;
+use client::backoff::{Backoff, Bounds};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
-use tokio::net::{TcpSocket, TcpStream};
-use tokio::time::timeout;
+use tokio::sync::{Notify, mpsc, watch};
+use tokio::time::{Instant, timeout, timeout_at};
 
-use super::Router;
-use super::message::{self, HEADER_SIZE, HOLD_TIME, KEEPALIVE, NOTIFICATION, OPEN, frame};
+use super::failure::{BAD_PEER_AS, Failure};
+use super::learned::Learned;
+use super::message::{
+    self, HEADER_SIZE, KEEPALIVE, NOTIFICATION, OPEN, Open, RESTART_TIME, UPDATE, frame,
+};
+use super::rib::Rib;
+use super::topology::Neighbour;
+use super::transport::{CONNECT_TIMEOUT, Local};
+use super::update::{self, Family};
 
-const PORT: u16 = 179;
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-const OPEN_TIMEOUT: Duration = Duration::from_secs(HOLD_TIME as u64);
-/// Code and subcode of a notification.
-const BAD_PEER_AS: [u8; 2] = [2, 2];
-const MAX_PASSWORD: usize = 80;
+const RETRY: Bounds = Bounds { base: Duration::from_millis(100), max: Duration::from_secs(5) };
+/// Seconds, as RFC 4271 suggests.
+const ROUTER_HOLD_TIME: u16 = 90;
+/// Shorter, because a host that has rebooted is noticed only by a keepalive.
+const NODE_HOLD_TIME: u16 = 30;
+const OPEN_TIMEOUT: Duration = Duration::from_secs(30);
 
-#[derive(Debug, thiserror::Error)]
-pub enum Failure {
-    #[error("no answer: check its address, and that both sides have the same password or none")]
-    NoAnswer,
-    #[error("it is in AS {0}: correct its ASN in Backend.Peers")]
-    OtherAs(u32),
-    #[error("it expects this node in another AS: correct Backend.ASN")]
-    OwnAs,
-    #[error("it ended the session with the error code and subcode {0:?}: see its log")]
-    Notified(Vec<u8>),
-    #[error("it has been silent for the hold time")]
-    Silent,
-    #[error("it does not speak BGP-4 with 4-octet AS numbers")]
-    Protocol,
-    #[error("--bgp-password-file: {0}")]
-    Password(String),
-    #[error("{0}: does it have this node as a neighbour?")]
-    Io(#[from] io::Error),
-}
-
-#[derive(Clone, PartialEq)]
 pub struct Session {
-    pub router: Router,
-    pub asn: u32,
-    pub address: Ipv4Addr,
-    pub subnet: Ipv4Net,
-    pub password_file: Option<PathBuf>,
+    pub local: Local,
+    pub neighbour: Neighbour,
+    pub rib: watch::Receiver<Rib>,
+    pub learned: watch::Sender<Learned>,
+    /// Notified when `learned` has changed.
+    pub changed: Arc<Notify>,
 }
 
 impl Session {
-    /// Announces the range, calls `established`, and keeps the session until it fails.
-    pub async fn run(&self, established: impl FnOnce()) -> Result<Infallible, Failure> {
-        let mut stream = self.connect().await?;
+    /// Connects, unless the neighbour's connections come in through `incoming`.
+    pub async fn keep(self, incoming: Option<mpsc::Receiver<TcpStream>>) {
+        let sessions = async {
+            match incoming {
+                Some(incoming) => self.accept(incoming).await,
+                None => self.connect().await,
+            }
+        };
+        tokio::join!(sessions, self.expire());
+    }
+
+    async fn connect(&self) {
+        let mut backoff = Backoff::new(RETRY);
+        loop {
+            let started = Instant::now();
+            self.failed(match self.local.connect(self.neighbour.address).await {
+                Ok(stream) => self.run(stream).await,
+                Err(failure) => failure,
+            });
+            if started.elapsed() > RETRY.max {
+                backoff.reset();
+            }
+            tokio::time::sleep(backoff.next(rand::random())).await;
+        }
+    }
+
+    /// A new connection replaces the one before, of which a neighbour that has rebooted knows nothing.
+    async fn accept(&self, mut incoming: mpsc::Receiver<TcpStream>) {
+        let mut next = timeout(CONNECT_TIMEOUT, incoming.recv()).await.ok().flatten();
+        if next.is_none() {
+            self.failed(Failure::NotConnected);
+            next = incoming.recv().await;
+        }
+        while let Some(stream) = next {
+            next = tokio::select! {
+                failure = self.run(stream) => {
+                    self.failed(failure);
+                    incoming.recv().await
+                }
+                newer = incoming.recv() => {
+                    self.failed(Failure::NotConnected);
+                    newer
+                }
+            };
+        }
+    }
+
+    async fn expire(&self) {
+        let mut learned = self.learned.subscribe();
+        loop {
+            let expiry = learned.borrow_and_update().expiry;
+            match expiry {
+                None => _ = learned.changed().await,
+                Some(at) if at <= Instant::now() => self.note(Learned::remove_stale),
+                Some(at) => _ = timeout_at(at, learned.changed()).await,
+            }
+        }
+    }
+
+    fn failed(&self, failure: Failure) {
+        self.note(|learned| learned.failed(&failure, Instant::now()));
+    }
+
+    fn note(&self, change: impl FnOnce(&mut Learned)) {
+        self.learned.send_modify(change);
+        self.changed.notify_one();
+    }
+
+    async fn run(&self, mut stream: TcpStream) -> Failure {
+        let Err(failure) = self.talk(&mut stream).await;
+        if let Some(code) = failure.notification() {
+            let _ = stream.try_write(&frame(NOTIFICATION, &code));
+        }
+        failure
+    }
+
+    async fn talk(&self, stream: &mut TcpStream) -> Result<Infallible, Failure> {
         let (mut reader, mut writer) = stream.split();
-        let hold = self.open(&mut reader, &mut writer).await?;
-        let path = Some(self.asn).filter(|own| *own != self.router.asn.get());
-        writer.write_all(&message::announcement(self.subnet, self.address, path)).await?;
-        established();
-        let listen = async {
-            loop {
-                receive(&mut reader, hold).await?;
-            }
-        };
-        let keep_alive = async {
-            loop {
-                tokio::time::sleep(hold / 3).await;
-                writer.write_all(&frame(KEEPALIVE, &[])).await?;
-            }
-        };
+        let agreed = self.open(&mut reader, &mut writer).await?;
+        let families = if agreed.has_ipv6 { &[Family::V4, Family::V6][..] } else { &[Family::V4] };
+        let hold = Duration::from_secs(match agreed.hold_time {
+            0 => u32::MAX.into(),
+            seconds => seconds.into(),
+        });
+        tracing::info!("pod network: the session with BGP peer {} is up", self.neighbour.address);
+        self.note(|learned| learned.established(&agreed, families));
         tokio::select! {
-            failed = listen => failed,
-            failed = keep_alive => failed,
+            failed = self.learn(reader, hold) => failed,
+            failed = self.announce(writer, hold, families) => failed,
         }
     }
 
-    async fn connect(&self) -> Result<TcpStream, Failure> {
-        let (socket, router) = (TcpSocket::new_v4()?, SocketAddrV4::new(self.router.address, PORT));
-        socket.bind((self.address, 0).into())?;
-        if let Some(path) = &self.password_file {
-            sign(&socket, router, path).map_err(Failure::Password)?;
-        }
-        Ok(timeout(CONNECT_TIMEOUT, socket.connect(router.into()))
-            .await
-            .map_err(|_| Failure::NoAnswer)??)
-    }
-
-    /// Returns the hold time that both have agreed on.
+    /// Returns the neighbour's OPEN, with the hold time and the families that both have agreed on.
     async fn open(
         &self,
         reader: &mut ReadHalf<'_>,
         writer: &mut WriteHalf<'_>,
-    ) -> Result<Duration, Failure> {
-        writer.write_all(&message::open(self.asn, self.address)).await?;
+    ) -> Result<Open, Failure> {
+        let (Local { asn, address: id, .. }, has_ipv6) =
+            (self.local.clone(), self.neighbour.has_ipv6);
+        let hold_time =
+            if self.neighbour.relation.is_node() { NODE_HOLD_TIME } else { ROUTER_HOLD_TIME };
+        let own = Open { asn, id, hold_time, has_ipv6, restart_time: RESTART_TIME };
+        writer.write_all(&message::open(&own)).await?;
         let (kind, body) = receive(reader, OPEN_TIMEOUT).await?;
         let open = message::read_open(&body).filter(|_| kind == OPEN).ok_or(Failure::Protocol)?;
-        if open.asn != self.router.asn.get() {
-            let _ = writer.write_all(&frame(NOTIFICATION, &BAD_PEER_AS)).await;
+        if open.asn != self.neighbour.asn {
             return Err(Failure::OtherAs(open.asn));
         }
         writer.write_all(&frame(KEEPALIVE, &[])).await?;
-        match (receive(reader, OPEN_TIMEOUT).await?.0, open.hold_time.min(HOLD_TIME)) {
-            (KEEPALIVE, 0) => Ok(Duration::from_secs(u32::MAX.into())),
-            (KEEPALIVE, seconds) => Ok(Duration::from_secs(seconds.into())),
-            _ => Err(Failure::Protocol),
+        if receive(reader, OPEN_TIMEOUT).await?.0 != KEEPALIVE {
+            return Err(Failure::Protocol);
+        }
+        Ok(Open {
+            hold_time: hold_time.min(open.hold_time),
+            has_ipv6: has_ipv6 && open.has_ipv6,
+            ..open
+        })
+    }
+
+    async fn learn(&self, mut reader: ReadHalf<'_>, hold: Duration) -> Result<Infallible, Failure> {
+        loop {
+            let (kind, body) = receive(&mut reader, hold).await?;
+            if kind == UPDATE && !self.neighbour.import.is_empty() {
+                let (update, mut result) = (update::read(&body).ok_or(Failure::Malformed)?, Ok(()));
+                self.note(|learned| result = learned.update(update, &self.local, &self.neighbour));
+                result?;
+            }
+        }
+    }
+
+    async fn announce(
+        &self,
+        mut writer: WriteHalf<'_>,
+        hold: Duration,
+        families: &[Family],
+    ) -> Result<Infallible, Failure> {
+        let (mut rib, mut told, mut unfinished) =
+            (self.rib.clone(), BTreeMap::new(), families.to_vec());
+        let mut keepalive = Instant::now() + hold / 3;
+        loop {
+            let is_complete = rib.borrow_and_update().is_complete;
+            let mut routes = rib.borrow().exports(&self.local, &self.neighbour);
+            routes.retain(|range, _| range.addr().is_ipv4() || families.contains(&Family::V6));
+            let new =
+                routes.iter().filter(|(range, path)| told.remove(*range).as_ref() != Some(*path));
+            let mut bytes: Vec<_> =
+                new.flat_map(|(range, path)| update::announcement(*range, path)).collect();
+            bytes.extend(
+                std::mem::replace(&mut told, routes).into_keys().flat_map(update::withdrawal),
+            );
+            if is_complete {
+                bytes.extend(unfinished.drain(..).flat_map(update::end));
+            }
+            writer.write_all(&bytes).await?;
+            while timeout_at(keepalive, rib.changed()).await.is_err() {
+                writer.write_all(&frame(KEEPALIVE, &[])).await?;
+                keepalive = Instant::now() + hold / 3;
+            }
         }
     }
 }
@@ -127,34 +216,4 @@ async fn receive(reader: &mut ReadHalf<'_>, within: Duration) -> Result<(u8, Vec
         }
     };
     timeout(within, read).await.unwrap_or(Err(Failure::Silent))
-}
-
-/// Linux's `struct tcp_md5sig` for an IPv4 peer.
-#[repr(C)]
-struct Signature {
-    peer: libc::sockaddr_in,
-    /// The rest of a `sockaddr_storage`, flags and prefix length.
-    unused: [u8; 114],
-    key_length: u16,
-    interface: i32,
-    key: [u8; MAX_PASSWORD],
-}
-
-/// Has the kernel sign and check every segment (RFC 2385).
-fn sign(socket: &TcpSocket, router: SocketAddrV4, password_file: &Path) -> Result<(), String> {
-    let text = textfile::read(password_file).map_err(|error| error.to_string())?;
-    let (password, mut key) = (text.trim().as_bytes(), [0; MAX_PASSWORD]);
-    if !(1..=MAX_PASSWORD).contains(&password.len()) {
-        return Err(format!("a password has 1 to {MAX_PASSWORD} bytes"));
-    }
-    key[..password.len()].copy_from_slice(password);
-    let peer = nix::sys::socket::SockaddrIn::from(router).into();
-    let signature =
-        Signature { peer, unused: [0; 114], key_length: password.len() as u16, interface: 0, key };
-    let (value, size) = ((&raw const signature).cast(), size_of::<Signature>() as libc::socklen_t);
-    // SAFETY: the kernel reads `size` bytes of `signature`, which outlives the call.
-    let set = unsafe {
-        libc::setsockopt(socket.as_raw_fd(), libc::IPPROTO_TCP, libc::TCP_MD5SIG, value, size)
-    };
-    Errno::result(set).map(drop).map_err(|errno| format!("the kernel refuses TCP-MD5: {errno}"))
 }

@@ -1,99 +1,154 @@
 //! The sessions of a node. One that a new configuration has too is not interrupted.
 
-use std::net::Ipv4Addr;
-use std::num::NonZeroU32;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::backoff::{Backoff, Bounds};
-use serde::Deserialize;
-use tokio::sync::{Notify, watch};
+use network::overlay::Underlay;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Notify, mpsc, watch};
+use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::learned::Learned;
+use super::rib::Rib;
 use super::session::Session;
+use super::topology::{Neighbour, Relation, neighbours};
+use super::transport::Local;
+use crate::Error;
 use crate::net_conf::Backend;
-use crate::plan::View;
+use crate::plan::{Plan, View};
 
-const RETRY: Bounds = Bounds { base: Duration::from_millis(500), max: Duration::from_secs(30) };
+/// Time for new neighbours to send their routes. Meanwhile those in the kernel stay.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Pause after a failed `accept`, which is for want of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// An item of `Backend.Peers`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Router {
-    #[serde(rename = "Address")]
-    pub address: Ipv4Addr,
-    #[serde(rename = "ASN")]
-    pub asn: NonZeroU32,
-    /// Addresses of the nodes that talk to it, such as those of its rack. `None` for all.
-    #[serde(rename = "Nodes")]
-    nodes: Option<ipnet::Ipv4Net>,
-}
+/// Sessions that wait for their neighbour to connect, by its address.
+type Callers = BTreeMap<IpAddr, mpsc::Sender<TcpStream>>;
 
 pub struct Speaker {
     password_file: Option<PathBuf>,
-    /// Notified when a session begins or fails.
     changed: Arc<Notify>,
-    running: Vec<Running>,
+    local: Option<Local>,
+    running: BTreeMap<Ipv4Addr, Running>,
+    listener: Option<AbortOnDropHandle<()>>,
+    callers: watch::Sender<Callers>,
+    rib: watch::Sender<Rib>,
 }
 
 struct Running {
-    session: Session,
-    problem: watch::Receiver<Option<String>>,
+    neighbour: Neighbour,
+    learned: watch::Receiver<Learned>,
+    deadline: Instant,
     _task: AbortOnDropHandle<()>,
 }
 
 impl Speaker {
+    /// `changed` is notified when a session or its routes have changed.
     pub fn new(password_file: Option<PathBuf>, changed: Arc<Notify>) -> Self {
-        Self { password_file, changed, running: Vec::new() }
+        let (local, running, listener, callers, rib) = Default::default();
+        Self { password_file, changed, local, running, listener, callers, rib }
     }
 
-    pub fn apply(&mut self, view: &View, address: Ipv4Addr, problems: &mut Vec<String>) {
-        let Backend::Bgp { asn } = view.conf.backend else { return self.running.clear() };
-        let routers = view
-            .conf
-            .routers
-            .iter()
-            .filter(|one| one.nodes.is_none_or(|nodes| nodes.contains(&address)));
-        let session = |&router| Session {
-            router,
-            asn,
-            address,
-            subnet: view.subnet,
-            password_file: self.password_file.clone(),
+    /// Starts and ends sessions, and returns the routes that they have learned so far.
+    pub async fn apply(
+        &mut self,
+        view: &View,
+        underlay: &Underlay,
+        problems: &mut Vec<String>,
+    ) -> Result<Plan, Error> {
+        let (Backend::Bgp { asn } | Backend::Calico { asn }) = view.conf.backend else {
+            self.reset(None).await;
+            return Ok(Plan::default());
         };
-        let wanted: Vec<_> = routers.map(session).collect();
-        if wanted.is_empty() {
-            problems.push(format!("no item of Backend.Peers has {address} among its Nodes"));
+        let local = Local::new(asn, underlay.address, self.password_file.as_deref());
+        let local = local.map_err(Error::Password)?;
+        if self.local.as_ref() != Some(&local) {
+            self.reset(Some(local.clone())).await;
         }
-        self.running.retain(|running| wanted.contains(&running.session));
-        for session in wanted {
-            if self.running.iter().all(|running| running.session != session) {
-                let (tell, problem) = watch::channel(None);
-                let task = tokio::spawn(keep(session.clone(), tell, self.changed.clone()));
-                self.running.push(Running {
-                    session,
-                    problem,
-                    _task: AbortOnDropHandle::new(task),
-                });
+        self.meet(&local, neighbours(view, underlay, asn, problems));
+        let plan = self.decide(view, underlay, problems);
+        if self.listener.is_none() && !self.callers.borrow().is_empty() {
+            let accept = accept(local.listen().map_err(Error::Listen)?, self.callers.subscribe());
+            self.listener = Some(AbortOnDropHandle::new(tokio::spawn(accept)));
+        }
+        Ok(plan)
+    }
+
+    /// Returns when the port is free.
+    async fn reset(&mut self, local: Option<Local>) {
+        let listener = self.listener.take();
+        *self = Self { local, ..Self::new(self.password_file.take(), self.changed.clone()) };
+        if let Some(listener) = listener {
+            listener.abort();
+            let _ = listener.await;
+        }
+    }
+
+    fn meet(&mut self, local: &Local, wanted: Vec<Neighbour>) {
+        let mut former = std::mem::take(&mut self.running);
+        for neighbour in wanted {
+            let kept = former.remove(&neighbour.address).filter(|kept| kept.neighbour == neighbour);
+            let running = kept.unwrap_or_else(|| self.start(local, neighbour));
+            self.running.insert(running.neighbour.address, running);
+        }
+        self.callers.send_modify(|callers| callers.retain(|_, session| !session.is_closed()));
+    }
+
+    fn start(&self, local: &Local, neighbour: Neighbour) -> Running {
+        let incoming =
+            (neighbour.relation.is_node() && neighbour.address < local.address).then(|| {
+                let (sender, incoming) = mpsc::channel(1);
+                self.callers
+                    .send_modify(|callers| _ = callers.insert(neighbour.address.into(), sender));
+                incoming
+            });
+        let session = Session {
+            local: local.clone(),
+            neighbour: neighbour.clone(),
+            rib: self.rib.subscribe(),
+            learned: watch::Sender::default(),
+            changed: self.changed.clone(),
+        };
+        let (learned, changed) = (session.learned.subscribe(), self.changed.clone());
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
+        let settle = async move {
+            tokio::time::sleep_until(deadline).await;
+            changed.notify_one();
+        };
+        let task = tokio::spawn(async move { tokio::join!(session.keep(incoming), settle).0 });
+        Running { neighbour, learned, deadline, _task: AbortOnDropHandle::new(task) }
+    }
+
+    fn decide(&self, view: &View, underlay: &Underlay, problems: &mut Vec<String>) -> Plan {
+        let (mut rib, mut awaited) = (Rib::new(view, underlay), Vec::new());
+        for Running { neighbour, learned, deadline, .. } in self.running.values() {
+            let (learned, address) = (learned.borrow(), neighbour.address);
+            rib.consider(neighbour, &learned.routes, underlay);
+            problems.extend(learned.problem.iter().map(|why| format!("BGP peer {address}: {why}")));
+            if !learned.is_complete && !neighbour.import.is_empty() && Instant::now() < *deadline {
+                awaited.push(neighbour.relation);
             }
         }
-        problems.extend(self.running.iter().filter_map(|running| running.problem.borrow().clone()));
+        rib.is_complete = !awaited.contains(&Relation::Client);
+        let plan = Plan { hops: rib.hops(), is_partial: !awaited.is_empty() };
+        self.rib.send_if_modified(|known| std::mem::replace(known, rib) != *known);
+        plan
     }
 }
 
-async fn keep(session: Session, problem: watch::Sender<Option<String>>, changed: Arc<Notify>) {
-    let (mut backoff, router) = (Backoff::new(RETRY), session.router.address);
+/// Hands each connection to the session of its address, and closes those of strangers.
+async fn accept(listener: TcpListener, callers: watch::Receiver<Callers>) {
     loop {
-        let established = || {
-            tracing::info!("pod network: announced {} to BGP peer {router}", session.subnet);
-            backoff.reset();
-            problem.send_replace(None);
-            changed.notify_one();
+        let Ok((stream, from)) = listener.accept().await else {
+            tokio::time::sleep(ACCEPT_PAUSE).await;
+            continue;
         };
-        let Err(failure) = session.run(established).await;
-        problem.send_replace(Some(format!("BGP peer {router}: {failure}")));
-        changed.notify_one();
-        tokio::time::sleep(backoff.next(rand::random())).await;
+        if let Some(session) = callers.borrow().get(&from.ip()) {
+            let _ = session.try_send(stream);
+        }
     }
 }

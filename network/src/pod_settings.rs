@@ -1,0 +1,43 @@
+//! The way in which new pods are attached. The network between hosts decides it, and the runtime reads it.
+//!
+//! It is a file, so that it holds from the start of a node, before the API is reached.
+
+use std::fs;
+use std::path::Path;
+
+use ipnet::Ipv4Net;
+use serde::{Deserialize, Serialize};
+
+use crate::Error;
+
+const FILE: &str = "attachment.json";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PodSettings {
+    /// True for a host route to each pod, in place of a port of the bridge.
+    pub routed: bool,
+    /// MTU of the way to other hosts.
+    pub mtu: Option<u32>,
+    /// Address blocks beyond the node's own range.
+    pub blocks: Vec<Ipv4Net>,
+}
+
+impl PodSettings {
+    /// The defaults, unless the runtime's directory has the file.
+    pub fn read(directory: &Path) -> Self {
+        serde_json::from_slice(&fs::read(directory.join(FILE)).unwrap_or_default())
+            .unwrap_or_default()
+    }
+
+    /// Replaces the file atomically, if `change` changes anything.
+    pub fn update(directory: &Path, change: impl FnOnce(&mut Self)) -> Result<(), Error> {
+        let former = Self::read(directory);
+        let mut settings = former.clone();
+        change(&mut settings);
+        if settings == former {
+            Ok(())
+        } else {
+            crate::ipam::write(&directory.join(FILE), &settings)
+        }
+    }
+}
