@@ -83,7 +83,7 @@ impl Ipam {
     }
 
     /// The free addresses of the range and of `blocks`, in the order of their assignment.
-    pub fn free(&self, blocks: &[Ipv4Net]) -> impl Iterator<Item = Ipv4Addr> {
+    pub fn free<'a>(&'a self, blocks: &'a [Ipv4Net]) -> impl Iterator<Item = Ipv4Addr> {
         std::iter::once(&self.pool.cidr).chain(blocks).flat_map(|range| self.pool.free(*range))
     }
 

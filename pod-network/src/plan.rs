@@ -43,7 +43,7 @@ impl View {
     }
 
     /// The bridge of a node on this host has its route already.
-    pub fn remote_peers(&self, underlay: &Underlay) -> impl Iterator<Item = &Peer> {
+    pub fn remote_peers<'a>(&'a self, underlay: &'a Underlay) -> impl Iterator<Item = &'a Peer> {
         self.peers.iter().filter(|Peer { lease, .. }| {
             !lease.public_ip.is_loopback() && !underlay.local.contains(&lease.public_ip)
         })

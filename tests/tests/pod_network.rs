@@ -15,7 +15,7 @@ use tests::{
 };
 
 /// Timeout of one attempt among many.
-const ATTEMPT: Duration = Duration::from_secs(1);
+const ATTEMPT: Duration = Duration::from_millis(500);
 
 fn directory() -> TempDir {
     tempfile::tempdir().expect("a temporary directory can be made")
@@ -45,7 +45,7 @@ fn call(address: &str) -> String {
     let attempt = || -> io::Result<String> {
         let mut stream =
             TcpStream::connect_timeout(&address.parse().expect("an address"), ATTEMPT)?;
-        stream.set_read_timeout(Some(ATTEMPT))?;
+        stream.set_read_timeout(Some(2 * ATTEMPT))?;
         stream.write_all(
             format!("GET / HTTP/1.0\r\nFill: {}\r\n\r\n", "x".repeat(8000)).as_bytes(),
         )?;
@@ -117,8 +117,8 @@ fn set_backend(cluster: &Cluster, backend: &str) {
 fn pods_of_two_hosts_talk_over_each_back_end() {
     let files = directory();
     let env = files.path().join("subnet.env");
-    let mut cluster =
-        Up::containers().on_all_addresses().arg(format!("--subnet-file={}", env.display())).start();
+    let up = Up::containers().on_all_addresses().arg("--cluster-cidr=10.244.0.0/16,fd00::/56");
+    let mut cluster = up.arg(format!("--subnet-file={}", env.display())).start();
     kubectl(&cluster, "run a --image=coracle/hello:1").ok();
     let (a, in_a) = running(&cluster, "a");
     eventually("DNS", || kubectl(&cluster, "-n kube-system get service kube-dns").succeeded());
@@ -133,16 +133,18 @@ fn pods_of_two_hosts_talk_over_each_back_end() {
     .ok();
     kubectl(&cluster, "expose pod b --port=8080 --type=NodePort --cluster-ip=10.96.0.80").ok();
     let (b, in_b) = running(&cluster, "b");
+    let ipv6_of_a = cluster.field(&["pod", "a"], "[{.status.podIPs[1].ip}]:8080");
     let talk = || {
         in_a.enter(|| shows("hello from b", || call(&format!("{b}:8080"))));
         in_b.enter(|| shows("hello from a", || call(&format!("{a}:8080"))));
+        in_b.enter(|| shows("hello from a", || call(&ipv6_of_a)));
     };
     // By falling MTU, so that pods have to learn each.
     for (backend, interface, mtu) in
         [("host-gw", "eth0", 1500), ("udp", "flannel0", 1472), ("vxlan", "flannel.1", 1450)]
     {
         set_backend(&cluster, backend);
-        shows(&format!("SUBNET=10.244.0.1/24\nFLANNEL_MTU={mtu}"), || {
+        shows(&format!("SUBNET=fd00::1/64\nFLANNEL_MTU={mtu}"), || {
             fs::read_to_string(&env).unwrap_or_default()
         });
         second.host.enter(|| shows(interface, || ip("route show 10.244.0.0/24")));
@@ -170,10 +172,28 @@ fn pods_of_two_hosts_talk_over_each_back_end() {
     shows("10.244.1.0/24 via 10.244.1.0 dev flannel.1", || ip("route"));
     in_a.enter(|| shows("refused", || call("10.244.1.1:1")));
 
+    calico_replaces_flannel(&cluster, &second, &in_a);
+
     drop(second);
     cluster.stop();
-    let left = ip("link\nroute");
-    assert!(!left.contains("flannel") && !left.contains("10.244") && !env.exists(), "{left}");
+    let left = ip("link\nroute show table all");
+    assert!(!left.contains("fd00") && !left.contains("flannel") && !left.contains("10.244") && !env.exists(), "{left}");
+}
+
+/// A new pod has a host route, BGP leads to it, and its node enforces policies.
+fn calico_replaces_flannel(cluster: &Cluster, second: &Joined, client: &Namespace) {
+    cluster.kubectl_with(&["create", "-f", "-"], include_str!("../../examples/calico.yaml")).ok();
+    second.host.enter(|| shows(&format!("10.244.0.0/24 via {HOST_ADDRESS}"), || ip("route")));
+    kubectl(cluster, r#"run c --image=coracle/hello:1 --overrides={"spec":{"nodeName":"second"}}"#).ok();
+    let (c, in_c) = running(cluster, "c");
+    assert!(in_c.enter(|| ip("route")).contains("default via 169.254.1.1"));
+    let ipv6 = cluster.field(&["pod", "c"], "[{.status.podIPs[1].ip}]:8080");
+    for address in [&format!("{c}:8080"), &ipv6] {
+        client.enter(|| shows("hello from c", || call(address)));
+    }
+    let policy = "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: none}, spec: {podSelector: {}}}";
+    cluster.kubectl_with(&["create", "-f", "-"], &format!("---\n{policy}")).ok();
+    client.enter(|| shows("timed out", || call(&ipv6)));
 }
 
 #[test]
@@ -265,22 +285,23 @@ fn hosts_without_kubernetes_lease_their_ranges_in_etcd() {
 }
 
 #[test]
-fn a_stock_bird_learns_the_range_of_a_node() {
+fn a_node_and_a_stock_bird_learn_routes_from_each_other() {
     let (router, files) = (Namespace::host(2), directory());
     let cluster = Up::bare().arg("--cluster-cidr=10.5.0.0/16").start();
     let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}});
     cluster.kubectl_with(&["create", "-f", "-"], &node.to_string()).ok();
     let config = format!(
         "router id 198.51.100.2; protocol device {{}} protocol kernel {{ ipv4 {{ export all; }}; }}
+         protocol static {{ ipv4; route 10.5.9.0/24 blackhole; }}
          protocol bgp {{ local as 65000; neighbor {HOST_ADDRESS} as 64512; passive; error wait time 0, 0;
-                         ipv4 {{ import all; export none; }}; }}"
+                         ipv4 {{ import all; export all; }}; }}"
     );
     fs::write(files.path().join("bird.conf"), config).expect("writable");
     let mut bird = Command::new(tests::require_tool("bird"));
     bird.current_dir(&files).args(["-f", "-c", "bird.conf", "-s", "bird.socket"]);
     let _bird = router.enter(|| Follow::start(bird));
-    let start = |asn: u32| {
-        let backend = json!({"Type": "bgp", "Peers": [{"Address": "198.51.100.2", "ASN": asn}]});
+    let start = |kind: &str, asn: u32| {
+        let backend = json!({"Type": kind, "Peers": [{"Address": "198.51.100.2", "ASN": asn}]});
         let conf = json!({"Network": "10.5.0.0/16", "Backend": backend});
         fs::write(files.path().join("conf"), conf.to_string()).expect("writable");
         let line = "network -kube-subnet-mgr -node-name n -net-config-path conf -subnet-file env";
@@ -288,9 +309,10 @@ fn a_stock_bird_learns_the_range_of_a_node() {
         flanneld.arg("-kubeconfig-file").arg(cluster.kubeconfig());
         Follow::start(flanneld)
     };
-    let mistaken = start(65001);
+    let mistaken = start("bgp", 65001);
     shows("it is in AS 65000", || cluster.field(&["node", "n"], "{.status.conditions[*].message}"));
     drop(mistaken);
-    let _flanneld = start(65000);
+    let _flanneld = start("calico", 65000);
+    shows("10.5.9.0/24 via 198.51.100.2", || ip("route"));
     router.enter(|| shows(&format!("10.5.0.0/24 via {HOST_ADDRESS}"), || ip("route")));
 }

@@ -155,11 +155,12 @@ fn two_clusters_share_a_host() {
 #[test]
 fn load_balancers_and_ingresses_lead_to_pods_and_policies_guard_them() {
     let mut cluster =
-        Up::containers().arg("--ingress").arg("--load-balancer-pool=198.51.100.240").start();
+        Up::containers().on_all_addresses().arg("--ingress").arg("--load-balancer-pool=198.51.100.240").start();
     let [a, b] = ["a", "b"].map(|name| pod(&cluster, name));
     kubectl(&cluster, "expose pod a --port=81 --target-port=8080 --type=LoadBalancer");
     let balancer = "198.51.100.240:81";
     answered_by(balancer, &["a"]);
+    tests::Namespace::host(2).enter(|| answered_by(balancer, &["a"]));
     kubectl(&cluster, r#"patch service a -p {"spec":{"externalTrafficPolicy":"Local"}}"#);
     let check = cluster.field(&["service", "a"], "127.0.0.1:{.spec.healthCheckNodePort}");
     curl_finds(r#""localEndpoints":1"#, &check);
@@ -201,6 +202,8 @@ fn load_balancers_and_ingresses_lead_to_pods_and_policies_guard_them() {
         for address in [&direct, balancer] {
             in_pod(&cluster, &b, || eventually(&spec.to_string(), || connect(address) == expected));
         }
+        let through_ingress = if expected.is_ok() { "hello from a" } else { "HTTP/1.1 403" };
+        in_pod(&cluster, &b, || curl_finds(through_ingress, &format!("-H Host:a.test {HOST_ADDRESS}")));
         answered_by(&direct, &["a"]);
     }
     cluster.stop();

@@ -56,7 +56,7 @@ impl Rib {
         underlay: &Underlay,
     ) {
         let reaches =
-            |host| underlay.on_link.iter().any(|link| link.contains(&host) && link.addr() != host);
+            |host: IpAddr| underlay.on_link.iter().any(|link| link.contains(&host) && link.addr() != host);
         for (range, path) in routes {
             if self.own.keys().any(|own| own.contains(range))
                 || underlay.on_link.iter().any(|link| overlap(link, range))
