@@ -55,14 +55,6 @@ pub async fn run(config: Config, cluster: Cluster, cancel: CancellationToken) {
         Some(_) => Cache::of([]),
         None => place.watch(&cluster.client, &cancel),
     });
-    let config_maps = match cluster.file {
-        Some(_) => Cache::of([]),
-        None => Cache::start(
-            Api::namespaced(cluster.client.clone(), NAMESPACE),
-            selection,
-            cancel.clone(),
-        ),
-    };
     let conf = InForce(match config.role {
         Role::Kubelet { network, .. } => Some(NetConf::vxlan(network)),
         Role::Daemon { .. } => None,
