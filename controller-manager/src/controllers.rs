@@ -19,7 +19,12 @@ type Start = fn(Context, &Config) -> Option<BoxFuture<'static, ()>>;
 pub const CONTROLLERS: &[(&str, Start)] = &[
     ("serviceaccount", |context, _| Some(Box::pin(service_account::run(context)))),
     ("serviceaccount-token", |context, config| {
-        Some(Box::pin(token_secret::run(context, reader(), config.root_ca.clone())))
+        Some(Box::pin(token_secret::run(
+            context,
+            reader(),
+            config.root_ca.clone(),
+            config.token_keys.clone(),
+        )))
     }),
     ("root-ca-certificate-publisher", |context, config| {
         Some(Box::pin(root_ca::run(context, config.root_ca.clone()?)))
@@ -37,6 +42,9 @@ pub const CONTROLLERS: &[(&str, Start)] = &[
         Some(Box::pin(certificates::run_cleaner(context)))
     }),
     ("clusterrole-aggregation", |context, _| Some(Box::pin(role_aggregation::run(context)))),
+    ("bootstrap-signer", |context, config| {
+        Some(Box::pin(bootstrap_token::run_signer(context, config.root_ca.clone())))
+    }),
     ("token-cleaner", |context, _| Some(Box::pin(bootstrap_token::run(context)))),
     ("endpoints", |context, _| Some(Box::pin(endpoints::run_subsets(context)))),
     ("endpointslice", |context, _| Some(Box::pin(endpoints::run_slices(context)))),
@@ -67,8 +75,19 @@ pub const CONTROLLERS: &[(&str, Start)] = &[
     ("cronjob", |context, _| Some(Box::pin(cron_job::run(context)))),
     ("statefulset", |context, _| Some(Box::pin(stateful_set::run(context)))),
     ("daemonset", |context, _| Some(Box::pin(daemon_set::run(context)))),
+    ("resourceclaim", |context, _| Some(Box::pin(crate::resource_claim::run_templates(context)))),
+    ("resourceclaim", |context, _| Some(Box::pin(crate::resource_claim::run_release(context)))),
+    ("device-taint-eviction", |context, _| {
+        Some(Box::pin(crate::resource_claim::run_eviction(context)))
+    }),
+    ("storage-version-migrator", |context, _| {
+        Some(Box::pin(crate::storage_migration::run(context)))
+    }),
     ("horizontal-pod-autoscaler", |context, _| Some(Box::pin(autoscaler::run(context)))),
     ("persistentvolume-binder", |context, _| Some(Box::pin(volume::run_binder(context)))),
+    ("persistentvolume-attach-detach", |context, _| {
+        Some(Box::pin(crate::attach_detach::run(context)))
+    }),
     ("ephemeral-volume", |context, _| Some(Box::pin(volume::run_ephemeral(context)))),
     ("local-path", |context, config| {
         Some(Box::pin(volume::run_local(context, config.local_volumes.clone()?)))

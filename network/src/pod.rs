@@ -65,8 +65,7 @@ pub fn attach_pod(link: PodLink) -> Result<(), Error> {
 async fn attach(link: PodLink) -> Result<(), Error> {
     let host = Netlink::open()?;
     link.prepare_bridge()?;
-    netns::enter_new()?;
-    netns::bind_current(&link.netns)?;
+    netns::enter_or_create(&link.netns)?;
     let here = File::open("/proc/thread-self/ns/net")
         .map_err(Error::io("open namespace", link.netns.as_str()))?;
     let pod = Netlink::open_here()?;

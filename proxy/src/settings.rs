@@ -70,7 +70,7 @@ impl Embedding {
             }
         };
         self.service_range = addresses(&ranges).pop().unwrap_or(self.service_range);
-        self.ipv6_service_range = addresses(&ranges).pop();
+        self.ipv6_service_range = addresses(&ranges).pop().or(self.ipv6_service_range);
         self
     }
 

@@ -177,14 +177,21 @@ fn pods_of_two_hosts_talk_over_each_back_end() {
     drop(second);
     cluster.stop();
     let left = ip("link\nroute show table all");
-    assert!(!left.contains("fd00") && !left.contains("flannel") && !left.contains("10.244") && !env.exists(), "{left}");
+    assert!(
+        !left.contains("fd00")
+            && !left.contains("flannel")
+            && !left.contains("10.244")
+            && !env.exists(),
+        "{left}"
+    );
 }
 
 /// A new pod has a host route, BGP leads to it, and its node enforces policies.
 fn calico_replaces_flannel(cluster: &Cluster, second: &Joined, client: &Namespace) {
     cluster.kubectl_with(&["create", "-f", "-"], include_str!("../../examples/calico.yaml")).ok();
     second.host.enter(|| shows(&format!("10.244.0.0/24 via {HOST_ADDRESS}"), || ip("route")));
-    kubectl(cluster, r#"run c --image=coracle/hello:1 --overrides={"spec":{"nodeName":"second"}}"#).ok();
+    kubectl(cluster, r#"run c --image=coracle/hello:1 --overrides={"spec":{"nodeName":"second"}}"#)
+        .ok();
     let (c, in_c) = running(cluster, "c");
     assert!(in_c.enter(|| ip("route")).contains("default via 169.254.1.1"));
     let ipv6 = cluster.field(&["pod", "c"], "[{.status.podIPs[1].ip}]:8080");

@@ -61,6 +61,10 @@ impl fmt::Display for PodRanges {
 }
 
 impl PodRanges {
+    pub fn iter(self) -> impl Iterator<Item = IpNet> {
+        [IpNet::V4(self.ipv4)].into_iter().chain(self.ipv6.map(IpNet::V6))
+    }
+
     /// With the size of a node's range, if a flag gives one. Fails unless such ranges fit.
     pub fn divided(self, mask_size: Option<u8>) -> Result<Self, String> {
         let length = mask_size.unwrap_or(self.node_prefix_len);

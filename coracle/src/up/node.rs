@@ -101,6 +101,7 @@ impl Nodes {
             );
             config.labels.extend(options.host.labels.clone());
             config.taints.clone_from(&options.host.taints);
+            config.policy = options.containers.policy();
             let kubelet = Kubelet::new(config);
             let handle = kubelet.handle();
             layouts.push(handle.layout.clone());
@@ -179,7 +180,7 @@ async fn serve_pods(cluster: &ControlPlane, tls: &Tls) -> anyhow::Result<()> {
 }
 
 async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodePlan>> {
-    let requested = match options.runtime {
+    let requested = match options.containers.kind(options.runtime) {
         // Only one node of a host can run real containers.
         RuntimeKind::Auto if options.nodes > 1 => RuntimeKind::Hollow,
         kind => kind,
@@ -191,11 +192,15 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
     }
     match runtime_kind(requested)? {
         RuntimeKind::None => Ok(Vec::new()),
-        RuntimeKind::Containers => {
+        kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
             // The first node of its cluster has no others to respect.
             let ranges = AssignedRanges { cluster: options.pod_ranges(), ..Default::default() };
             let ranges = options.host.ranges.clone().unwrap_or(ranges);
-            Ok(vec![containers_node(&data_dir.runtime(), &ranges, &options.network).await?])
+            let (directory, Options { containers, network, .. }) = (data_dir.runtime(), options);
+            Ok(vec![match kind {
+                RuntimeKind::Cri => containers.cri_node(&directory, &ranges, network).await?,
+                _ => containers_node(&directory, &ranges, network, containers).await?,
+            }])
         }
         RuntimeKind::Hollow => {
             Ok(match options.host.ranges.as_ref().and_then(|ranges| ranges.own) {
@@ -203,7 +208,7 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
                 None => hollow_nodes(options.nodes),
             })
         }
-        kind @ (RuntimeKind::Auto | RuntimeKind::Cri) => {
+        kind @ RuntimeKind::Auto => {
             anyhow::bail!("runtime {kind} is not supported here")
         }
     }
@@ -227,6 +232,7 @@ pub async fn containers_node(
     runtime_dir: &Path,
     assigned: &AssignedRanges,
     options: &super::NetworkOptions,
+    runtime: &super::RuntimeOptions,
 ) -> anyhow::Result<NodePlan> {
     let network = PodNetwork::claim(runtime_dir, assigned, options).await?;
     let shim = std::env::current_exe().context("cannot find this program's own file")?;
@@ -237,6 +243,7 @@ pub async fn containers_node(
         network.pod_cidr,
         shim,
     );
+    let config = ContainersConfig { handlers: runtime.handlers(), ..config };
     let names = Names::of(&config.cluster_id);
     let runtime = match Containers::open(ContainersConfig {
         cni: options.cni(),

@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use api::Identity;
 use controller_manager::PodRanges;
 use kube::Client;
-use network::cidr::{DEFAULT_CLUSTER_CIDR, overlaps};
+use network::cidr::DEFAULT_CLUSTER_CIDR;
 use network::overlay::SubnetEnv;
 use pod_network::kubernetes::Cluster;
 use pod_network::{Role, bootstrap};
 use tokio_util::sync::CancellationToken;
 
-use super::control_plane::{ControlPlane, Group, SERVICE_CIDR};
+use super::control_plane::{ControlPlane, Group};
 use super::{NodePlan, Options, PodNetwork, advertised_address};
 
 /// Flags of `up` and `kubelet`.
@@ -53,8 +53,10 @@ impl Options {
 
     pub(super) fn check_pod_ranges(&self) -> Result<(), String> {
         let Some(ranges) = self.cluster_cidr else { return Ok(()) };
-        if overlaps(&ranges.ipv4, &SERVICE_CIDR) {
-            return Err(format!("--cluster-cidr overlaps the Services' {SERVICE_CIDR}"));
+        for services in self.service_ranges.get().iter() {
+            if ranges.iter().any(|pods| pods.contains(&services) || services.contains(&pods)) {
+                return Err(format!("--cluster-cidr overlaps the Services' {services}"));
+            }
         }
         ranges.divided(self.node_cidr_mask_size).map(drop)
     }

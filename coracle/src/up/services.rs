@@ -5,7 +5,6 @@ use std::path::Path;
 
 use anyhow::Context;
 use api::Identity;
-use ipnet::IpNet;
 use kubelet_lite::RuntimeKind;
 use network::node_netns;
 use proxy::config::ConfigMap;
@@ -14,6 +13,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::control_plane::{ControlPlane, Group, SERVICE_CIDR};
+use super::service_ranges::RangeOption;
 use super::tls::Tls;
 use super::{Options, PodNetwork, host_name};
 use crate::exit::Usage;
@@ -44,6 +44,7 @@ pub struct ServiceOptions {
 
 pub struct Services {
     options: ServiceOptions,
+    ranges: RangeOption,
     bind_address: IpAddr,
     ingress: Option<ingress::Listeners>,
     embedding: Option<Embedding>,
@@ -67,12 +68,21 @@ impl Services {
                 address: all.host.vip.unwrap_or_else(|| all.node_address()),
             }),
         };
-        Ok(Self { options, bind_address, ingress, embedding: None, tasks: Group::default() })
+        Ok(Self {
+            options,
+            ranges: all.service_ranges.clone(),
+            bind_address,
+            ingress,
+            embedding: None,
+            tasks: Group::default(),
+        })
     }
 
     /// Notes the pod network of a node with containers, and routes the service range to it.
     pub async fn attach(&mut self, runtime_dir: &Path, cluster: &ControlPlane, tls: &Tls) {
         let Some(mut embedding) = embedding(runtime_dir) else { return };
+        (embedding.service_range, embedding.ipv6_service_range) =
+            (self.ranges.v4(), self.ranges.get().v6());
         if !self.options.no_proxy {
             add_route(&embedding).await;
         }
@@ -160,7 +170,7 @@ fn check(all: &Options) -> Result<(), &'static str> {
         return Err("--ingress and --load-balancer-pool need --runtime containers");
     }
     match pool {
-        Some(pool) if pool.overlaps(SERVICE_CIDR.into()) => {
+        Some(pool) if all.service_ranges.get().iter().any(|range| pool.overlaps(range)) => {
             Err("--load-balancer-pool overlaps the range of cluster IPs: choose another")
         }
         Some(_) if rootless::is_entered() => {
@@ -183,13 +193,7 @@ pub fn start_on_joined_node(tasks: &Group, client: kube::Client, node: &str, run
         embedding.clone(),
         stop.clone(),
     ));
-    tasks.spawn(async move {
-        if let Some(embedding) =
-            stop.run_until_cancelled(embedding.with_service_ranges(&client)).await
-        {
-            serve(client, notices, embedding, stop).await;
-        }
-    });
+    tasks.spawn(serve(client, notices, embedding, stop));
 }
 
 /// Does nothing under a control plane that does not let a node read the ConfigMap, as a stock one.
@@ -201,6 +205,9 @@ async fn serve(
 ) {
     let opened = stop.run_until_cancelled(ConfigMap::open(&client, notices.clone(), &stop)).await;
     let Some(config_map) = opened else { return };
+    let Some(cluster) = stop.run_until_cancelled(cluster.with_service_ranges(&client)).await else {
+        return;
+    };
     add_route(&cluster).await;
     let config = config_map.subscribe();
     let options = proxy::Options { client, notices, config, embedding: Some(cluster) };
@@ -215,13 +222,12 @@ async fn add_route(cluster: &Embedding) {
 
 fn embedding(runtime_dir: &Path) -> Option<Embedding> {
     let network = PodNetwork::read(runtime_dir).ok()??;
-    let ipv6 = network.ipv6.map(|ranges| IpNet::V6(ranges.cluster));
     Some(Embedding {
         names: network.names(),
         pod_range: network.pod_cidr,
         ipv6_pod_range: network.ipv6.map(|ranges| ranges.node),
-        directory: network.directory,
-        cluster_ranges: [network.cluster_cidr.into()].into_iter().chain(ipv6).collect(),
+        directory: runtime_dir.to_owned(),
+        cluster_ranges: network.ranges().iter().collect(),
         service_range: SERVICE_CIDR,
         ipv6_service_range: None,
         api: None,

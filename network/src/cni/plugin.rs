@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::link::Netlink;
 use crate::names::fnv1a;
 use crate::overlay::SubnetEnv;
-use crate::{Error, Ipam, LinkOptions, PodLink, ipam, ipv6, nat, netns};
+use crate::{Error, Ipam, LinkOptions, PodLink, PodSettings, ipam, ipv6, nat, netns};
 
 const VERSIONS: [&str; 4] = ["0.3.0", "0.3.1", "0.4.0", "1.0.0"];
 const MAX_INPUT: u64 = 1 << 20;
@@ -30,6 +30,8 @@ struct Config {
     subnet_file: Option<PathBuf>,
     bridge: Option<String>,
     mtu: Option<u32>,
+    /// Runtime directory of a kubelet of ours, with which addresses and settings are shared.
+    node_dir: Option<PathBuf>,
     data_dir: Option<PathBuf>,
 }
 
@@ -132,6 +134,7 @@ struct Call {
     holder: String,
     veth: String,
     addresses: PathBuf,
+    settings: PodSettings,
     /// Runtimes call for many pods at once.
     _lock: File,
 }
@@ -152,8 +155,11 @@ impl Call {
         let opened = fs::create_dir_all(&directory).and_then(|()| File::open(&directory));
         let locked = opened.and_then(|file| file.lock().map(|()| file));
         let _lock = locked.map_err(Error::io("lock", directory.to_string_lossy()))?;
-        let addresses = directory.join(format!("{}.json", config.name));
-        Ok(Self { config, interface, holder, veth, addresses, _lock })
+        let (addresses, settings) = match &config.node_dir {
+            Some(node) => (node.join(ipam::FILE), PodSettings::read(node)),
+            None => (directory.join(format!("{}.json", config.name)), PodSettings::default()),
+        };
+        Ok(Self { config, interface, holder, veth, addresses, settings, _lock })
     }
 
     fn node(&self) -> Result<Node, Failure> {
@@ -176,7 +182,8 @@ impl Call {
         let (node, sandbox) = (self.node()?, sandbox()?);
         let mut addresses = Ipam::open(&self.addresses, node.subnet)?;
         let is_new = addresses.of(&self.holder).is_none();
-        let attached = self.attach(sandbox, node, addresses.assign(&self.holder)?).await;
+        let address = addresses.assign_with(&self.holder, &self.settings.blocks)?;
+        let attached = self.attach(sandbox, node, address).await;
         if attached.is_err() && is_new {
             let _ = self.delete().await; // The first failure is the one to report.
         }
@@ -212,6 +219,7 @@ impl Call {
         let namespace = File::open(&netns).map_err(Error::io("open namespace", netns.as_str()))?;
         let name = self.config.bridge.as_deref().unwrap_or("cni0");
         let ipv6 = subnet6.map(|node| (ipv6::address(node, subnet, address), ipv6::gateway(node)));
+        let routed = routed || self.settings.routed || !subnet.contains(&address);
         let link = PodLink {
             netns,
             veth: self.veth.clone(),
@@ -219,7 +227,7 @@ impl Call {
             address,
             prefix_len: subnet.prefix_len(),
             gateway: ipam::gateway(subnet),
-            options: LinkOptions { routed, mtu: None, ipv6 },
+            options: LinkOptions { routed, mtu: self.settings.mtu, ipv6 },
         };
         link.prepare_bridge()?;
         if let Some(node) = subnet6 {

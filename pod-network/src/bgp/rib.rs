@@ -55,8 +55,9 @@ impl Rib {
         routes: &BTreeMap<IpNet, Path>,
         underlay: &Underlay,
     ) {
-        let reaches =
-            |host: IpAddr| underlay.on_link.iter().any(|link| link.contains(&host) && link.addr() != host);
+        let reaches = |host: IpAddr| {
+            underlay.on_link.iter().any(|link| link.contains(&host) && link.addr() != host)
+        };
         for (range, path) in routes {
             if self.own.keys().any(|own| own.contains(range))
                 || underlay.on_link.iter().any(|link| overlap(link, range))

@@ -88,6 +88,8 @@ pub struct PostFilterResult {
     pub message: String,
     /// Pods to evict (by uid), after which the pod fits on this node.
     pub preempt: Option<(NodeId, Vec<std::sync::Arc<str>>)>,
+    /// The node on which the pod will fit once pods that are terminating are gone.
+    pub awaits: Option<NodeId>,
 }
 
 /// Runs when no node passed the filters. The first plug-in that finds pods to evict ends the round.
@@ -149,6 +151,8 @@ pub enum BindError {
     Api(#[from] kube::Error),
     #[error("{plugin} denied the pod: {reason}")]
     Denied { plugin: &'static str, reason: String },
+    #[error("extender {url} failed: {reason}")]
+    Extender { url: String, reason: String },
     #[error("no plug-in bound the pod")]
     Unhandled,
 }

@@ -232,7 +232,7 @@ impl<'a> Server<'a> {
             return Ok(options);
         };
         let range = known.cluster_cidr;
-options.cluster_cidr = options.pod_ranges();
+        options.cluster_cidr = options.pod_ranges();
         ensure!(
             *options.cluster_cidr.get_or_insert(range) == range,
             "this cluster's pods have {range}: leave out --cluster-cidr"
