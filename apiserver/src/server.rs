@@ -99,6 +99,7 @@ impl ApiServer {
             gate,
             registry,
             authorizer,
+            encryption: encrypted.as_ref().map(|layer| layer.encryption.clone()),
             metrics: Metrics::new(config.certificate_ends),
             kubelets: KubeletClient::new(config.kubelet_client_tls),
             token_keys,
@@ -164,6 +165,11 @@ impl ApiServer {
     pub fn router(&self) -> Router {
         let state = self.state.clone();
         Router::new().fallback(move |request: Request<Body>| handle(state.clone(), request))
+    }
+
+    /// The chain of authorizers that decides on requests.
+    pub fn authorizer(&self) -> &dyn crate::Authorizer {
+        &*self.state.authorizer
     }
 
     /// To be run while this apiserver serves, if it shares its store.

@@ -23,6 +23,9 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
             Err(error) => ctl::refuse(name, &error),
         };
     }
+    if name == "ezctl" {
+        return crate::operate::run_ezctl(arguments);
+    }
     if name == "etcd" {
         return store::run(store::ProgramName::Etcd, arguments.into_iter().skip(1).collect());
     }
@@ -36,11 +39,12 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if arguments.get(1).is_some_and(|command| command == "store") {
         return store::run(store::ProgramName::Coracle, arguments.into_iter().skip(2).collect());
     }
-    if (name == "kubelet" || arguments.get(1).is_some_and(|command| command == "kubelet"))
-        && let Err(refusal) = kubelet::refuse_unsupported(&arguments)
-    {
-        return exit::of_result(Err(refusal.into()));
-    }
+    let is_kubelet = name == "kubelet"
+        || arguments.get(1).is_some_and(|command| command == "kubelet" || command == "agent");
+    let arguments = match if is_kubelet { kubelet::translate(arguments) } else { Ok(arguments) } {
+        Ok(arguments) => arguments,
+        Err(refusal) => return exit::of_result(Err(refusal.into())),
+    };
     if name == "kubelet" {
         return run_kubelet(arguments);
     }
@@ -108,6 +112,7 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::Network(options) => crate::flanneld::run(&options),
         Command::Image(arguments) => image::run(arguments),
         Command::Clean(arguments) => clean::run(arguments),
+        Command::Lifecycle(command) => crate::operate::run(&command),
         Command::Completion(arguments) => completion::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),
     };

@@ -28,10 +28,11 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("dns", &["certs", "client", "http-server", "textfile"]),
     ("pod-network", &["certs", "client", "network", "store", "textfile"]),
     ("controller-manager", &["api", "cel", "certs", "client"]),
-    ("scheduler", &["api", "client"]),
+    ("scheduler", &["api", "cel", "client"]),
     ("kubelet-lite", &["api", "certs", "client", "http-server", "network", "textfile"]),
     ("proxy", &["api", "certs", "client", "http-server", "network"]),
     ("ctl", &["certs", "store-proto", "textfile"]),
+    ("lifecycle", &["api", "certs", "client", "store", "textfile"]),
     (
         "coracle",
         &[
@@ -45,6 +46,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "dns",
             "http-server",
             "kubelet-lite",
+            "lifecycle",
             "network",
             "pod-network",
             "proxy",

@@ -28,7 +28,7 @@ pub struct Container {
     pub ports: Vec<ContainerPort>,
     pub resources: ResourceRequirements,
     pub volume_mounts: Vec<VolumeMount>,
-    pub volume_devices: Vec<IgnoredAny>,
+    pub volume_devices: Vec<VolumeDevice>,
     pub liveness_probe: Option<Box<Probe>>,
     pub readiness_probe: Option<Box<Probe>>,
     pub startup_probe: Option<Box<Probe>>,
@@ -68,7 +68,7 @@ impl Container {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct RestartRule {
-    /// `Restart`, the only one that is supported.
+    /// `Restart` or `RestartAllContainers`.
     pub action: String,
     pub exit_codes: ExitCodes,
 }
@@ -111,7 +111,16 @@ pub struct EnvSource {
     pub resource_field_ref: Option<ResourceFieldRef>,
     pub config_map_key_ref: Option<KeyRef>,
     pub secret_key_ref: Option<KeyRef>,
-    pub file_key_ref: Option<IgnoredAny>,
+    pub file_key_ref: Option<FileKeyRef>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct FileKeyRef {
+    pub volume_name: String,
+    pub path: String,
+    pub key: String,
+    pub optional: bool,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -174,6 +183,13 @@ pub struct ResourceRequirements {
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
+pub struct VolumeDevice {
+    pub name: String,
+    pub device_path: String,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 pub struct VolumeMount {
     pub name: String,
     pub mount_path: String,
@@ -183,6 +199,16 @@ pub struct VolumeMount {
     pub mount_propagation: Option<String>,
     pub recursive_read_only: Option<String>,
     pub bind_mount_options: Vec<String>,
+}
+
+impl VolumeMount {
+    pub fn is_recursively_read_only(&self, features: crate::runtime::Features) -> bool {
+        match self.recursive_read_only.as_deref() {
+            Some("Enabled") => true,
+            Some("IfPossible") => features.recursive_readonly,
+            _ => false,
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

@@ -234,6 +234,7 @@ impl<'a> Server<'a> {
             return Ok(options);
         };
         let range = known.cluster_cidr;
+        options.cluster_cidr = options.pod_ranges();
         ensure!(
             *options.cluster_cidr.get_or_insert(range) == range,
             "this cluster's pods have {range}: leave out --cluster-cidr"
@@ -268,11 +269,11 @@ impl<'a> Server<'a> {
             PodNetwork::read(&self.data_dir.runtime())?.filter(|_| nodes.run_containers());
         let volumes = options.workloads.local_volumes(self.data_dir).filter(|_| network.is_some());
         let own = self.applicant(cluster.port, None);
-        let range = options.cluster_cidr.or(network.as_ref().map(|network| network.cluster_cidr));
+        let range = options.pod_ranges().or(network.as_ref().map(PodNetwork::ranges));
         let record = Record {
             name: host_name(),
             address: own.address,
-            cluster_cidr: range.unwrap_or(network::cidr::DEFAULT_CLUSTER_CIDR),
+            cluster_cidr: range.unwrap_or(network::cidr::DEFAULT_CLUSTER_CIDR.into()),
             vip: self.flags.vip,
             dns: network.map(|own| network::ipam::gateway(own.pod_cidr)),
             has_volumes: volumes.is_some(),
