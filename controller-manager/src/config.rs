@@ -19,12 +19,15 @@ pub struct Config {
     /// Signing authority for approved certificate requests. `None` leaves them unsigned.
     pub signing: Option<Signing>,
     /// Range from which Nodes get their `spec.podCIDR`, as soon as it is `Some` (`--cluster-cidr`).
-    pub cluster_cidr: watch::Sender<Option<ipnet::Ipv4Net>>,
+    pub cluster_cidr: watch::Sender<Option<crate::PodRanges>>,
     pub timings: Timings,
     /// Controllers that do not run; see [`unselected`](crate::unselected).
     pub disabled: Vec<&'static str>,
     /// The built-in provisioner. `None` leaves all provisioning to others.
     pub local_volumes: Option<crate::LocalVolumes>,
+    /// Key that signs the tokens in Secrets. `None` asks the API server for them.
+    pub token_keys: Option<certs::LiveTokenKeys>,
+    pub metrics: Option<crate::Metrics>,
     pub clock: Arc<dyn Clock>,
 }
 
@@ -38,6 +41,8 @@ impl Config {
             timings: Timings::default(),
             local_volumes: None,
             disabled: Vec::new(),
+            token_keys: None,
+            metrics: None,
             clock: Arc::new(SystemClock::default()),
         }
     }

@@ -6,8 +6,8 @@ use client::https::Kubeconfig;
 use scheduler::configuration::Configuration;
 
 use super::election::Election;
-use super::health::Health;
 use super::run::Replica;
+use super::secure_port::SecurePort;
 use crate::exit::Usage;
 
 const PROGRAM: &str = "kube-scheduler";
@@ -24,7 +24,7 @@ pub struct Options {
     #[command(flatten)]
     election: Election,
     #[command(flatten)]
-    health: Health,
+    port: SecurePort,
 }
 
 pub fn run(options: Options) -> anyhow::Result<()> {
@@ -35,16 +35,13 @@ pub fn run(options: Options) -> anyhow::Result<()> {
         Usage("give --kubeconfig, or clientConnection.kubeconfig in --config".to_owned())
     })?;
     let kubeconfig = &Kubeconfig::read(&path)?;
-    let replica = Replica {
-        program: PROGRAM,
-        kubeconfig,
-        health: options.health,
-        default_port: PORT,
-        election,
-    };
-    replica.run(Box::new(move |cancel| {
+    let replica =
+        Replica { program: PROGRAM, kubeconfig, port: options.port, default_port: PORT, election };
+    replica.run(Box::new(move |metrics, cancel| {
         let mut config = scheduler::Config::new(kubeconfig.connector(PROGRAM)?);
         config.profiles = file.profiles;
+        config.extenders = file.extenders;
+        config.metrics = Some(scheduler::Metrics::register(metrics));
         config.percentage_of_nodes_to_score = file.percentage_of_nodes_to_score;
         Ok(Box::pin(scheduler::run(config, cancel)))
     }))

@@ -124,6 +124,7 @@ pub fn container_resources(pod: &Pod, container: &Container, memory_capacity: i6
         cpu_quota: cpu_limit.map(cpu_quota),
         cpu_period: cpu_limit.and(u64::try_from(CPU_PERIOD).ok()),
         memory_limit_bytes: limit("memory").map(|memory| memory.value()),
+        swap_bytes: None,
         pids_limit: None,
         oom_score_adj: Some(oom_score(pod, container, memory_capacity)),
     }
@@ -146,6 +147,7 @@ pub fn pod_resources(pod: &Pod) -> Resources {
         cpu_quota: cpu_limit.map(cpu_quota),
         cpu_period: cpu_limit.and(u64::try_from(CPU_PERIOD).ok()),
         memory_limit_bytes: limits("memory"),
+        swap_bytes: None,
         pids_limit: None,
         oom_score_adj: None,
     }
@@ -155,6 +157,11 @@ pub fn pod_resources(pod: &Pod) -> Resources {
 pub fn requested(pod: &Pod, name: &str) -> i64 {
     let of_containers = || total(pod, &|container| Some(amount(name, request(container, name))));
     pod_request(pod, name).or_else(of_containers).unwrap_or(0).saturating_add(overhead(pod, name))
+}
+
+/// The sum of the limits that containers have, in the same units.
+pub fn summed_limits(pod: &Pod, name: &str) -> i64 {
+    total(pod, &|container| Some(amount(name, limit(container, name)))).unwrap_or(0)
 }
 
 /// An entry of a resource list, in the same units.

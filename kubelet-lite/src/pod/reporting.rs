@@ -55,12 +55,16 @@ impl Worker {
             waiting_reasons: &self.waiting_reasons,
             messages: &self.messages,
             start_time,
-            node_ip: &self.shared.node_ip,
+            node_ip: &self.shared.node_ips,
             id_prefix: &self.shared.id_prefix,
             back_off_seconds: &back_off_seconds,
             now: Time::from_nanos(self.shared.now()),
         });
+        super::mount_status::add(&mut want, pod, &*self.shared.config.runtime);
         want.conditions.extend(self.resize.condition.as_deref().cloned());
+        if let Some(disruption) = self.handle.disruption().filter(|_| plan.failure.is_some()) {
+            want.conditions.extend(disruption.condition(pod, Time::from_nanos(self.shared.now())));
+        }
         if !publish::differs(&pod.status, &want) {
             return true;
         }
