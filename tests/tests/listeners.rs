@@ -93,20 +93,18 @@ fn routes_in(source: &str, before: &str, prefix: &str) -> Vec<Route> {
 fn expired_certificate(cluster: &Cluster) -> Credential {
     let credential = certificate(cluster, "ca", "/O=system:masters/CN=expired");
     let Credential::Certificate(file) = &credential else { unreachable!() };
-    let mut sign = openssl(&[
-        "x509",
-        "-days",
-        "0",
-        "-CA",
-        "ca.crt",
-        "-CAkey",
-        "ca.key",
-        "-set_serial",
-        "1",
-        "-in",
-        file,
-    ]);
-    let expired = run(sign.current_dir(cluster.data_dir.join("pki")), "").ok();
+    let request = [
+        "req",
+        "-new",
+        "-subj",
+        "/O=system:masters/CN=expired",
+        "-addext",
+        "extendedKeyUsage=clientAuth",
+    ];
+    let request = run(openssl(&request).args(["-key", file]), "").ok();
+    let sign = "x509 -req -days 0 -copy_extensions copy -CA ca.crt -CAkey ca.key -set_serial 1";
+    let mut sign = openssl(&sign.split(' ').collect::<Vec<_>>());
+    let expired = run(sign.current_dir(cluster.data_dir.join("pki")), &request).ok();
     fs::write(file, expired + &run(&mut openssl(&["pkey", "-in", file]), "").ok())
         .expect("written");
     eventually("its expiry", || {

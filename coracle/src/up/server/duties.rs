@@ -101,7 +101,9 @@ pub async fn label_node(admin: kube::Client, labels: &[(String, String)]) -> any
                 tokio::time::sleep(REGISTRATION_PAUSE).await;
             }
             patched => {
-                return patched.map(drop).context("cannot give the Node its role and --node-labels");
+                return patched
+                    .map(drop)
+                    .context("cannot give the Node its role and --node-labels");
             }
         }
     }
