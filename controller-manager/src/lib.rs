@@ -8,6 +8,7 @@
 //! Ownership: `run` starts one cache per kind for all controllers and one task per controller; each
 //! controller has its own queue and its own API identity.
 
+mod attach_detach;
 mod autoscaler;
 mod bootstrap_token;
 mod certificates;
@@ -30,6 +31,7 @@ mod hash;
 mod job;
 mod kit;
 mod listing;
+mod metrics;
 mod namespace;
 mod node_ipam;
 mod node_lifecycle;
@@ -40,6 +42,7 @@ mod pod_certificate;
 mod pod_gc;
 mod policy_status;
 mod replicaset;
+mod resource_claim;
 mod resource_quota;
 mod revision;
 mod role_aggregation;
@@ -48,6 +51,7 @@ mod run;
 mod service_account;
 mod service_cidr;
 mod stateful_set;
+mod storage_migration;
 mod storage_protection;
 mod token_secret;
 mod volume;
@@ -58,6 +62,7 @@ pub use certificates::{Authority, Signing};
 pub use clock::{Clock, SystemClock};
 pub use config::{Config, Timings};
 pub use controllers::unselected;
+pub use metrics::Metrics;
 pub use node_ipam::{CLUSTER_CIDR_ANNOTATION, NODE_PREFIX_LEN};
 pub use run::run;
 pub use volume::LocalVolumes;

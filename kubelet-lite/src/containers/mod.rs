@@ -49,7 +49,7 @@ mod pod_users;
 mod port_proxy;
 mod protocol;
 mod recover;
-mod rootfs;
+pub(crate) mod rootfs;
 mod rootless;
 mod sandbox;
 mod seccomp;
