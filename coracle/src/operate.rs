@@ -29,8 +29,16 @@ pub fn run_ezctl(arguments: Vec<OsString>) -> ExitCode {
 }
 
 fn check_arguments(words: &[String]) -> anyhow::Result<()> {
-    let line = std::iter::once("coracle").chain(words.iter().map(String::as_str));
+    let mut line = vec![OsString::from("coracle")];
+    line.extend(words.iter().map(OsString::from));
+    if words.first().is_some_and(|command| command == "agent" || command == "kubelet") {
+        line = crate::kubelet::translate(line)?;
+    }
     Cli::try_parse_from(line).map(drop).map_err(|error| {
+        if !error.use_stderr() {
+            // Help was asked for.
+            error.exit();
+        }
         Usage(error.to_string().trim_start_matches("error: ").trim_end().to_owned()).into()
     })
 }

@@ -64,7 +64,7 @@ pub fn replace(
     fill: &mut dyn FnMut(&mut File) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     ensure!(path.is_file() || !path.exists(), "{} is not a regular file", path.display());
-    let directory = open(parent(path))?;
+    let directory = File::open(parent(path)).with_context(cannot("write", path))?;
     let mut file =
         tempfile::NamedTempFile::new_in(parent(path)).with_context(cannot("write", path))?;
     fill(file.as_file_mut()).with_context(cannot("write", path))?;

@@ -113,6 +113,10 @@ fn named_clusters_keep_their_contexts_and_snapshots() {
     shell.refuses("coracle cluster delete ..", "lower-case");
     assert_eq!(shell.ok("ls clusters"), "dev");
 
+    // An upgrade writes the binary three times, which is left to the scripts in `tests/operations`.
+    assert!(shell.ok(commands("Upgrade")[0]).ends_with("nothing to do"));
+    shell.refuses(commands("The way back")[0], "no upgrade");
+
     let [backup, restore] = commands("ezctl")[..] else { panic!("two commands") };
     shell.ok(&format!("kubectl create configmap a; {backup}; kubectl delete configmap a"));
     shell.ok(&format!("{restore}; kubectl get configmap a; ezctl destroy dev"));
@@ -136,24 +140,4 @@ fn services_are_written_without_their_tokens_and_removed() {
     shell.refuses("coracle install --print server --typo", "--typo");
     shell.ok(uninstall);
     assert_eq!(shell.ok("find host/etc ! -type d"), "");
-}
-
-#[test]
-fn an_upgrade_is_taken_back_with_its_data() {
-    let shell = Shell::new();
-    // One more byte makes another build.
-    shell.ok("cp -L coracle installed; echo >>installed");
-    shell.ok(
-        "./installed cluster create dev --merge-kubeconfig -- --runtime none --secure-port 6443",
-    );
-    let running = || shell.ok("stat -Lc %s /proc/$(<$CORACLE_DATA_DIR/lock)/exe");
-    let old = running();
-    shell.refuses("coracle upgrade rollback", "no upgrade");
-    shell.ok("kubectl create secret generic before");
-    shell.ok(&commands("Upgrade").join("\n"));
-    assert_eq!(running(), shell.ok("stat -Lc %s coracle"));
-    shell.ok("kubectl create secret generic after");
-    shell.ok(commands("The way back")[1]);
-    assert_eq!(running(), old);
-    assert_eq!(shell.ok("kubectl get secrets -o name"), "secret/before");
 }

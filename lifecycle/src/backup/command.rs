@@ -123,6 +123,7 @@ fn list(repository: &Repository) -> anyhow::Result<()> {
         let index = repository.index(&name)?;
         rows.push(vec![name, output::size(index.size), output::size(index.added), index.content]);
     }
+    anyhow::ensure!(!rows.is_empty(), "--repository has no backup");
     output::table(&["NAME", "SIZE", "ADDED", "CONTENT"], rows);
     Ok(())
 }

@@ -30,6 +30,11 @@ impl Source {
     ) -> anyhow::Result<T> {
         if let Some(file) = self.file() {
             let mut stream = flate2::read::GzDecoder::new(files::open(file)?);
+            anyhow::ensure!(
+                stream.header().is_some(),
+                "{} is not a file of `coracle backup`; name a directory with --repository",
+                file.display()
+            );
             return consume(&mut stream).with_context(files::cannot("use the backup", file));
         }
         let repository = self.location.open()?;

@@ -68,15 +68,24 @@ fn forget(config: &mut Value, name: &str) {
 fn parse(text: &str) -> anyhow::Result<Value> {
     // The parser's own message quotes the lines around, which may have keys.
     let config: Option<Value> = serde_saphyr::from_str(text).map_err(|error| {
-        anyhow::anyhow!("{}", error.to_string().lines().next().unwrap_or_default())
+        anyhow::anyhow!(
+            "{}",
+            error.to_string().trim_start_matches("error: ").lines().next().unwrap_or_default()
+        )
     })?;
     let config = config.unwrap_or_else(|| json!({"apiVersion": "v1", "kind": "Config"}));
     let is_config = config.is_object() && config.get("kind").is_none_or(|kind| kind == "Config");
-    ensure!(is_config, "it is not a kubeconfig");
+    ensure!(is_config, "it is not a kubeconfig: its kind is not Config");
     for key in LISTS {
         ensure!(config[key].is_null() || config[key].is_array(), "{key} is not a list");
     }
     Ok(config)
+}
+
+/// Long values stay on the line of their key, where scripts grep for them.
+fn render(config: &Value) -> anyhow::Result<String> {
+    let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
+    Ok(serde_saphyr::to_string_with_options(config, options)?)
 }
 
 /// Changes the file under the lock that kubectl takes.
@@ -97,7 +106,7 @@ fn rewrite(path: &Path, change: &dyn Fn(&mut Value)) -> anyhow::Result<()> {
     let former = files::optional(path.metadata())?;
     let mut config = parse(&if former.is_some() { textfile::read(path)? } else { String::new() })?;
     change(&mut config);
-    let text = serde_saphyr::to_string(&config)?;
+    let text = render(&config)?;
     files::replace(path, files::PRIVATE, &mut |file| {
         // Under sudo the file stays its user's.
         std::os::unix::fs::fchown(&*file, former.as_ref().map(MetadataExt::uid), None)?;
@@ -122,7 +131,7 @@ mod tests {
         assert_eq!(config["clusters"], json!([{"name": "a", "cluster": {"server": "new"}}]));
         assert_eq!(config["contexts"][0]["context"]["namespace"], "chosen");
         forget(&mut config, "a");
-        assert_eq!(parse(&serde_saphyr::to_string(&config)?)?, before);
+        assert_eq!(parse(&render(&config)?)?, before);
         Ok(())
     }
 

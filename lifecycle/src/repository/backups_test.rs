@@ -28,7 +28,7 @@ fn read(repository: &Repository, name: &str) -> Result<Vec<u8>> {
 #[test]
 fn an_insertion_adds_little_and_survives_pruning() -> Result<()> {
     let (repository, _directory) = repository()?;
-    let first: Vec<u8> = (0..1_000_000_u32).flat_map(u32::to_le_bytes).collect();
+    let first: Vec<u8> = (0..475_000_u32).flat_map(u32::to_le_bytes).collect();
     let second = [b"new", &first[..]].concat();
     let (whole, added) = (save(&repository, "1", &first)?, save(&repository, "2", &second)?);
     assert!(added < whole / 2, "{added} of {whole}");

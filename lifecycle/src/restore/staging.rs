@@ -12,7 +12,7 @@ use crate::data_dir::{self, FORMAT, IMAGES, SERVER, STORE};
 use crate::{files, output, process};
 
 pub const STAGING: &str = "restoring";
-/// Content of `format` during the exchange. Every release refuses to start with it.
+/// Content of `format` during the exchange. A cluster refuses to start with it.
 const UNFINISHED: &str = "coracle data directory, half restored: run `coracle restore` again\n";
 
 /// Revisions jump past all that clients may have seen since the snapshot, or their caches would stay stale:
@@ -66,13 +66,12 @@ impl Staging {
     pub fn commit(self) -> anyhow::Result<()> {
         let names = self.names()?;
         let (marker, directory) = (self.data_dir.join(FORMAT), files::open(&self.data_dir)?);
-        let format = fs::read(self.entry(FORMAT)).or_else(|_| fs::read(&marker)).ok();
         let format =
-            format.map(|text| text.strip_prefix(UNFINISHED.as_bytes()).unwrap_or(&text).to_vec());
-        let format = format.unwrap_or_default();
-        nix::unistd::syncfs(&directory).with_context(files::cannot("sync", &self.data_dir))?;
+            fs::read_to_string(self.entry(FORMAT)).or_else(|_| fs::read_to_string(&marker));
+        let format = format.unwrap_or_default().replace(UNFINISHED, "");
+        sync_tree(&self.entry("")).with_context(files::cannot("sync", &self.path))?;
         directory.set_permissions(fs::Permissions::from_mode(0o700))?;
-        files::write(&marker, files::PRIVATE, &[UNFINISHED.as_bytes(), &format].concat())?;
+        files::write(&marker, files::PRIVATE, format!("{UNFINISHED}{format}").as_bytes())?;
         let replaced = self.data_dir.join(format!("replaced-{}", output::stamp()));
         for name in names {
             let current = self.data_dir.join(&name);
@@ -88,7 +87,7 @@ impl Staging {
         }
         match format.is_empty() {
             true => files::remove(&marker),
-            false => files::write(&marker, files::PRIVATE, &format),
+            false => files::write(&marker, files::PRIVATE, format.as_bytes()),
         }
     }
 
@@ -116,6 +115,19 @@ impl Drop for Staging {
             tracing::warn!("{error:#}");
         }
     }
+}
+
+/// File by file: `syncfs` would stall every other writer of the disk.
+fn sync_tree(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        match entry.file_type()? {
+            kind if kind.is_dir() => sync_tree(&entry.path())?,
+            kind if kind.is_file() => File::open(entry.path())?.sync_all()?,
+            _ => {}
+        }
+    }
+    File::open(directory)?.sync_all()
 }
 
 /// Restores a bare snapshot; all else in the data directory stays.

@@ -95,7 +95,7 @@ fn plan_upgrade<'a>(
         let fits = |version| !wanted.is_empty() && plan::numbers(version).starts_with(&wanted);
         ensure!(
             fits(coracle) || fits(kubernetes),
-            "the binary is {coracle} with Kubernetes {kubernetes}; name one of {expected} with --binary"
+            "the binary is {coracle} with Kubernetes {kubernetes}; for {expected} name another with --binary"
         );
     }
     let targets = hosts.connect(&binary)?;
