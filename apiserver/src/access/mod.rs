@@ -12,6 +12,7 @@ pub(crate) mod webhook_users;
 pub use crate::audit::{Audit, LogFile, Rotation};
 pub use crate::authn::{
     Anonymous, Authentication, AuthorityFile, FrontProxy, Providers, TokenFile, TokenWebhook,
+    read_user,
 };
 pub use crate::authz::{AuthorizationWebhook, Mode, read_authorizers};
 pub use crate::bootstrap::DefaultRoles;

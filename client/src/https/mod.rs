@@ -6,7 +6,9 @@
 mod kubeconfig;
 mod servers;
 mod service;
+mod webhook;
 
 pub use kubeconfig::{Credentials, Kubeconfig, KubeconfigError};
 pub use servers::SERVERS_HEADER;
 pub use service::client;
+pub use webhook::{Webhook, WebhookTls};

@@ -94,6 +94,8 @@ impl Cluster {
         match plural {
             "certificatesigningrequests"
             | "nodes"
+            | "persistentvolumes"
+            | "volumeattachments"
             | "servicecidrs"
             | "validatingadmissionpolicies"
             | "namespaces" => Api::all_with(self.client.clone(), &described),
@@ -252,7 +254,9 @@ const KINDS: &[(&str, &str)] = &[
     ("Lease", "leases"),
     ("Namespace", "namespaces"),
     ("Node", "nodes"),
+    ("PersistentVolume", "persistentvolumes"),
     ("PersistentVolumeClaim", "persistentvolumeclaims"),
+    ("VolumeAttachment", "volumeattachments"),
     ("Pod", "pods"),
     ("ReplicaSet", "replicasets"),
     ("ReplicationController", "replicationcontrollers"),

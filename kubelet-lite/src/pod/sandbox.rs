@@ -13,6 +13,7 @@ use super::shared::Shared;
 use super::time::NANOS_PER_SECOND;
 use super::types::{Pod, PodDnsConfig};
 use super::worker::Worker;
+use crate::device::holdings;
 use crate::rest;
 use crate::runtime::{DnsConfig, HostPort, IdRange, SandboxConfig};
 
@@ -36,6 +37,10 @@ impl Worker {
         }
         if let Err(message) = self.prepare(pod).await {
             self.shared.event(pod, Warning, "FailedMount", message);
+            return self.sandbox_failed();
+        }
+        if let Err((reason, message)) = Box::pin(holdings::acquire(&self.shared, pod)).await {
+            self.shared.event(pod, Warning, reason, message);
             return self.sandbox_failed();
         }
         let handler = match self.runtime_handler(pod).await {
@@ -125,9 +130,6 @@ fn sandbox_config(
     handler: String,
 ) -> Result<SandboxConfig, String> {
     let spec = &pod.spec;
-    if !spec.resource_claims.is_empty() && !shared.config.runtime.pretends() {
-        return Err("resourceClaims (dynamic resource allocation) are not supported yet".to_owned());
-    }
     let mut hostname = hostname(pod).to_owned();
     if spec.set_hostname_as_fqdn == Some(true) {
         let domain = shared.config.cluster_dns.as_ref().map_or("cluster.local", |dns| &dns.domain);

@@ -22,8 +22,8 @@ use crate::pod::types::HttpGetAction;
 use crate::runtime::Connection;
 
 /// `User-Agent` of probes and of hooks, unless the action sets one.
-pub const PROBE_AGENT: &str = "kube-probe/1.35";
-pub const HOOK_AGENT: &str = "kube-lifecycle/1.35";
+pub const PROBE_AGENT: &str = "kube-probe/1.37";
+pub const HOOK_AGENT: &str = "kube-lifecycle/1.37";
 /// Requests after which a chain of redirects fails.
 const MAX_REQUESTS: usize = 10;
 /// Bytes that are read of a response's body.
