@@ -64,7 +64,7 @@ fn libcontainer_and_runc_isolate_alike() {
             "securityContext": {"seccompProfile": {"type": "RuntimeDefault"}},
             "volumes": [{"name": "v", "hostPath": {"path": volume}}]});
         let container = json!({"securityContext": {"procMount": "Unmasked"}, "volumeMounts": [
-            {"name": "v", "mountPath": "/v/plain"},
+            {"name": "v", "mountPath": "/v/plain", "bindMountOptions": ["noexec"]},
             {"name": "v", "mountPath": "/v/follows", "mountPropagation": "HostToContainer"},
             {"name": "v", "mountPath": "/v/sealed", "readOnly": true, "recursiveReadOnly": "Enabled"},
         ]});
@@ -76,6 +76,8 @@ fn libcontainer_and_runc_isolate_alike() {
             ("cat /proc/self/status /proc/1/status | grep -c 'CapEff:.0*a80425fb'", "2"),
             ("grep -c ' /proc/' /proc/self/mountinfo", "0"),
             ("grep -c '/late ' /proc/self/mountinfo; ls /v/follows/late", "1\nf"),
+            ("grep -c ' /v/plain rw.*noexec' /proc/self/mountinfo", "1"),
+            ("grep -c 'serviceaccount ro' /proc/self/mountinfo", "1"),
             ("touch /v/sealed/early/new 2>&1 | grep -c Read-only", "1"),
             ("touch /etc/new /v/plain/new /v/plain/early/new; echo $?", "0"),
         ];

@@ -145,6 +145,11 @@ impl Runtime for Containers {
         .await
     }
 
+    async fn writable_layer_bytes(&self, id: &str) -> Option<u64> {
+        let upper = self.find_container(id).ok()?.directory.container(id).upper();
+        tokio::task::spawn_blocking(move || crate::eviction::disk::usage(&upper)).await.ok()
+    }
+
     fn usage(&self, id: &str) -> Option<Usage> {
         let group = match self.find_pod(id) {
             Ok(pod) => pod.state().record.cgroup.clone(),

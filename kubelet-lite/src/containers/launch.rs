@@ -20,6 +20,10 @@ pub(crate) const STAGE: &str = "/dev/pts";
 /// Place of a volume for `/dev` until libcontainer, which would write into it, is done.
 pub(crate) const DEFERRED_DEV: &str = "/dev/.volume";
 
+/// Mount options with their `MOUNT_ATTR_*`.
+const ATTRIBUTES: [(&str, u64); 5] =
+    [("rw", 0), ("ro", 1), ("nosuid", 2), ("nodev", 4), ("noexec", 8)];
+
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Launch {
     /// An OCI runtime, in place of libcontainer.
@@ -36,8 +40,8 @@ pub(crate) struct Staged {
     pub target: PathBuf,
     pub propagation: Propagation,
     pub maps_ids: bool,
-    /// Set outside of the user namespace, so that its root cannot undo it.
-    pub readonly: bool,
+    /// `MOUNT_ATTR_*`. Set outside of the user namespace, so that its root cannot undo them.
+    pub attributes: u64,
 }
 
 impl Launch {
@@ -56,14 +60,20 @@ impl Launch {
             launch.stage(&mut config["root"]["path"], Propagation::None, false);
         }
         let widest = binds(config).map(|mount| propagation(mount)).max().unwrap_or_default();
-        if pod.users.is_some() || widest != Propagation::None {
+        // crun ignores these on a writable bind mount.
+        let restricts = binds(config)
+            .any(|mount| ["nosuid", "nodev", "noexec"].iter().any(|name| has_option(mount, name)));
+        if (restricts && pod.program.is_some())
+            || pod.users.is_some()
+            || widest != Propagation::None
+        {
             for mount in binds(config) {
                 let (source, propagation) = (path_of(&mount["source"]), propagation(mount));
                 let keeps_ids = source.starts_with(&rootfs)
                     || source == directory.shm()
                     || (source.starts_with("/dev") && !source.starts_with("/dev/shm"));
-                launch.stage(&mut mount["source"], propagation, !keeps_ids).readonly =
-                    has_option(mount, "ro");
+                launch.stage(&mut mount["source"], propagation, !keeps_ids).attributes =
+                    take_attributes(mount);
             }
         }
         // libcontainer knows the names without `r`, and takes them as recursive.
@@ -83,7 +93,7 @@ impl Launch {
     fn stage(&mut self, path: &mut Value, propagation: Propagation, maps_ids: bool) -> &mut Staged {
         let target = Path::new(STAGE).join(self.staged.len().to_string());
         let source = path_of(&std::mem::replace(path, json!(target)));
-        self.staged.push(Staged { source, target, propagation, maps_ids, readonly: false });
+        self.staged.push(Staged { source, target, propagation, maps_ids, attributes: 0 });
         self.staged.last_mut().expect("just pushed")
     }
 
@@ -108,6 +118,16 @@ pub(crate) fn option(propagation: Propagation) -> &'static str {
         Propagation::HostToContainer => "rslave",
         Propagation::Bidirectional => "rshared",
     }
+}
+
+/// Removes the options: runc would remount for them, which a user namespace may refuse.
+fn take_attributes(mount: &mut Value) -> u64 {
+    let bits =
+        ATTRIBUTES.iter().filter(|(name, _)| has_option(mount, name)).map(|(_, bit)| bit).sum();
+    if let Some(options) = mount["options"].as_array_mut() {
+        options.retain(|option| !ATTRIBUTES.iter().any(|(name, _)| option.as_str() == Some(*name)));
+    }
+    bits
 }
 
 fn has_option(mount: &Value, name: &str) -> bool {

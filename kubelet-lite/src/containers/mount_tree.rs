@@ -12,7 +12,6 @@ use crate::runtime::Propagation;
 
 const OPEN_TREE_CLONE: libc::c_int = 1;
 const MOVE_MOUNT_F_EMPTY_PATH: libc::c_int = 4;
-const MOUNT_ATTR_RDONLY: u64 = 1;
 const MOUNT_ATTR_IDMAP: u64 = 0x0010_0000;
 
 /// The kernel's `struct mount_attr`.
@@ -57,8 +56,8 @@ impl MountTree {
         })
     }
 
-    pub(crate) fn make_readonly(&self) -> io::Result<()> {
-        self.set(&Attributes { set: MOUNT_ATTR_RDONLY, ..Attributes::default() }, 0)
+    pub(crate) fn restrict(&self, attributes: u64) -> io::Result<()> {
+        self.set(&Attributes { set: attributes, ..Attributes::default() }, 0)
     }
 
     /// Creates the mount point too.

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 pub struct Observed {
     pub pressure: Pressure,
     pub is_shutting_down: bool,
+    pub runtime_fault: Option<String>,
     /// By extended resource.
     pub devices: BTreeMap<String, DeviceCount>,
 }
@@ -35,6 +36,6 @@ impl Observed {
 
     /// The reason why the node is not ready, if it is not.
     pub fn fault(&self) -> Option<&str> {
-        self.is_shutting_down.then_some("node is shutting down")
+        self.is_shutting_down.then_some("node is shutting down").or(self.runtime_fault.as_deref())
     }
 }

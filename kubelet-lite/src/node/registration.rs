@@ -145,7 +145,8 @@ impl Registration {
         }
         let status = self.status().await;
         let due = tokio::time::Instant::now() >= *report;
-        let observed = self.observed.borrow().clone();
+        let mut observed = self.observed.borrow().clone();
+        observed.runtime_fault = self.config.runtime.fault();
         if !due && status == self.written && observed == self.reported {
             return false;
         }
@@ -230,6 +231,7 @@ impl Registration {
             Vec::new()
         });
         let mut status = object::status(&self.facts(), &images);
+        super::features::add(&mut status, &*self.config.runtime);
         self.observed.borrow().add_devices(&mut status);
         status
     }

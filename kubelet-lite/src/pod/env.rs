@@ -276,8 +276,8 @@ mod tests {
                 "unsupported fieldPath: spec.weather",
             ),
             (
-                json!({"env": [{"name": "X", "valueFrom": {"fileKeyRef": {}}}]}),
-                "environment variable X: valueFrom.fileKeyRef is not supported yet",
+                json!({"env": [{"name": "X", "valueFrom": {}}]}),
+                "environment variable X: valueFrom has no known source",
             ),
         ];
         for (container, wanted) in cases {

@@ -15,7 +15,8 @@ async fn assigned_devices_have_their_permissions() {
         [("/dev/x", "w", true), ("/mnt/x", "w", true), ("/dev/x", "r", false)]
     {
         let mut config =
-            node.container_config("c", &["sh", "-c", &format!("test -e {path} && true >{path}")]);
+            node.container_config("c", &["-c", &format!("test -e {path} && true >{path}")]);
+        config.command = vec!["sh".into()];
         config.devices = vec![Device {
             host_path: KMSG.into(),
             container_path: path.into(),
@@ -32,7 +33,8 @@ async fn a_volume_at_dev_is_left_as_it_is() {
     let node = Node::start().await;
     let host_path = node.path().join("dev");
     std::fs::create_dir_all(host_path.join("only")).expect("our own");
-    let mut config = node.container_config("c", &["ls", "/dev"]);
+    let mut config = node.container_config("c", &["/dev"]);
+    config.command = vec!["ls".into()];
     config.mounts = vec![Mount { host_path, container_path: "/dev".into(), ..Mount::default() }];
     assert_eq!(node.output(&node.sandbox("dev").await, config).await, "only\n");
     node.finish().await;

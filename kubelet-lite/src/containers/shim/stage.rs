@@ -55,8 +55,6 @@ fn copy(launch: &Launch, staged: &Staged) -> io::Result<MountTree> {
     if let Some((_, namespace)) = launch.users.as_ref().filter(|_| staged.maps_ids) {
         tree.map_ids(namespace)?;
     }
-    if staged.readonly {
-        tree.make_readonly()?;
-    }
+    tree.restrict(staged.attributes)?;
     Ok(tree)
 }

@@ -1,0 +1,22 @@
+//! The features of the runtime in a node's status, by which schedulers and people choose nodes.
+
+use serde_json::{Value, json};
+
+use crate::runtime::Runtime;
+
+pub fn add(status: &mut Value, runtime: &dyn Runtime) {
+    if runtime.pretends() {
+        return;
+    }
+    let handlers = runtime.handlers().into_iter().map(|(name, own)| {
+        let features = json!({"recursiveReadOnlyMounts": own.recursive_readonly,
+            "userNamespaces": own.user_namespaces});
+        json!({"name": name, "features": features})
+    });
+    status["runtimeHandlers"] = handlers.collect();
+    let default = runtime.features("");
+    status["features"]["supplementalGroupsPolicy"] = json!(default.strict_groups);
+    let mut declared = vec!["RestartAllContainersOnContainerExits"];
+    declared.extend(default.mount_options.then_some("VolumeBindMountOptions"));
+    status["declaredFeatures"] = json!(declared);
+}
