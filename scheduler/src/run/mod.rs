@@ -11,6 +11,7 @@ mod metrics;
 mod report;
 mod service;
 mod sources;
+mod writes;
 
 pub use explain::explain;
 pub use metrics::Metrics;

@@ -6,7 +6,6 @@ use api::Identity;
 use client::{Cache, Connector, Delta, EventRecorder};
 use kube::Resource;
 use tokio::sync::Notify;
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -16,6 +15,7 @@ use super::demand::Demand;
 use super::metrics::Metrics;
 use super::report::Report;
 use super::sources::Sources;
+use super::writes::Writes;
 use crate::cluster::{Objects, PodInfo};
 use crate::configuration::ProfileSettings;
 use crate::extender::{Extender, consult};
@@ -218,13 +218,13 @@ fn storage_changed<K>(shared: &Shared, _: &Delta<K>) {
 /// Never returns. Schedules as long as there are pods and free write slots, then sleeps until
 /// something changes, becomes due, or is written.
 async fn work(shared: Arc<Shared>) {
-    let mut writes = JoinSet::new();
+    let mut writes = Writes::default();
     loop {
         let mut due = None;
         let mut idle = false;
         for _ in 0..BATCH {
             // A slow provisioner must not take the slots of other pods.
-            if writes.len() >= MAX_WRITES + shared.volumes.waiting() + shared.devices.waiting() {
+            if writes.count() >= MAX_WRITES + shared.volumes.waiting() + shared.devices.waiting() {
                 idle = true;
                 break;
             }
@@ -248,10 +248,7 @@ async fn work(shared: Arc<Shared>) {
         tokio::select! {
             () = shared.changed.notified() => {}
             () = sleep_until(due) => {}
-            Some(written) = writes.join_next() => log_panic(written),
-        }
-        while let Some(written) = writes.try_join_next() {
-            log_panic(written);
+            Some(()) = writes.ended() => {}
         }
     }
 }
@@ -262,7 +259,7 @@ async fn ask_extenders(
     popped: Popped,
     offered: Vec<Arc<str>>,
     started: Instant,
-    writes: &mut JoinSet<()>,
+    writes: &mut Writes,
 ) {
     let (profile, pod) = (&shared.profile, popped.pod.clone());
     match consult(&profile.extenders, &shared.report.client, &shared.whole_nodes, &pod, offered)
@@ -275,12 +272,13 @@ async fn ask_extenders(
         Err(error) => {
             shared.core().queue.failed(&pod.uid, Instant::now());
             shared.attempted(&pod, "error", started);
-            shared.report.not_bound(&pod, &error).await;
+            let shared = shared.clone();
+writes.spawn(pod.uid.clone(), async move { shared.report.not_bound(&pod, &error).await });
         }
     }
 }
 
-fn perform(shared: &Arc<Shared>, step: Step, started: Instant, writes: &mut JoinSet<()>) {
+fn perform(shared: &Arc<Shared>, step: Step, started: Instant, writes: &mut Writes) {
     if let Some(metrics) = &shared.metrics {
         metrics.algorithm.observe(started.elapsed().as_secs_f64());
         if let Step::Refused { evict, .. } = &step
@@ -291,12 +289,12 @@ fn perform(shared: &Arc<Shared>, step: Step, started: Instant, writes: &mut Join
     }
     match step {
         Step::Bind { pod, node, holds } => {
-            writes.spawn(bind::bind(shared.clone(), pod, node, holds, started));
+            writes.spawn(pod.uid.clone(), bind::bind(shared.clone(), pod, node, holds, started));
         }
         Step::Refused { pod, refusal, evict, node } => {
             shared.attempted(&pod, "unschedulable", started);
             let (shared, deallocation) = (shared.clone(), shared.devices.deallocate(&pod));
-            writes.spawn(async move {
+            writes.spawn(pod.uid.clone(), async move {
                 let message = refusal.error.to_string();
                 tracing::debug!(pod = %pod.key, message, "unschedulable");
                 for victim in &evict {
@@ -311,13 +309,6 @@ fn perform(shared: &Arc<Shared>, step: Step, started: Instant, writes: &mut Join
             });
         }
         Step::Idle(_) | Step::Consult { .. } | Step::Placed => {}
-    }
-}
-
-/// Logs a panic, which is a bug, but no reason to stop scheduling other pods.
-fn log_panic(written: Result<(), tokio::task::JoinError>) {
-    if let Err(error) = written {
-        tracing::error!(%error, "a binding was lost");
     }
 }
 
