@@ -273,7 +273,8 @@ async fn ask_extenders(
             shared.core().queue.failed(&pod.uid, Instant::now());
             shared.attempted(&pod, "error", started);
             let shared = shared.clone();
-writes.spawn(pod.uid.clone(), async move { shared.report.not_bound(&pod, &error).await });
+            writes
+                .spawn(pod.uid.clone(), async move { shared.report.not_bound(&pod, &error).await });
         }
     }
 }
