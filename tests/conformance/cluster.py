@@ -57,6 +57,8 @@ def join(stack, options, work, number):
     bootstrap.write_text(output(options.binary, "token", "create", "--print-kubeconfig", admin))
     kubelet = [options.binary, "kubelet", "--runtime", "containers", "--hostname-override", name, "--root-dir", data,
                "--bootstrap-kubeconfig", bootstrap, "--kubeconfig", data / "kubelet.conf", "--cluster-dns", "10.96.0.10"]
+    # Pods outlive their kubelet.
+    stack.callback(output, *enter, options.binary, "clean", "--data-dir", data)
     spawn(stack, [*enter, *kubelet], options.out / f"{name}.log")
     for state in ["create", "condition=Ready"]:
         output(options.peers / "kubectl", admin, "wait", f"--for={state}", f"node/{name}", "--timeout=60s")
