@@ -248,6 +248,8 @@ mod tests {
         ] {
             let (resource, mut object) = (resource(plural), namespace());
             object[member] = value;
+            object["apiVersion"] = resource.api_version().into();
+            object["kind"] = json!(resource.kind);
             let value = api::object::encode(&object).into();
             let stored = store::KeyValue { value, mod_revision: 7, ..Default::default() };
             let entry = Entry::read(&resource, &stored).unwrap();
