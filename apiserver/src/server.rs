@@ -13,7 +13,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::aggregation::Aggregator;
 use crate::authz::Authorizers;
-use crate::bootstrap::{self, BootstrapError};
+use crate::bootstrap::{self, BootstrapError, Existing, Peers};
 use crate::cache::ReflectorError;
 use crate::chain::{Gate, handle};
 use crate::config::Config;
@@ -51,6 +51,7 @@ pub enum Error {
 pub struct ApiServer {
     state: Arc<State>,
     tasks: TaskTracker,
+    peers: Peers,
 }
 
 impl ApiServer {
@@ -61,7 +62,7 @@ impl ApiServer {
             config.store = Arc::new(encrypted.clone());
         }
         let network =
-            ServiceNetwork { cidr: config.service_cidr, node_ports: config.node_ports.clone() };
+            ServiceNetwork { ranges: config.service_ranges, node_ports: config.node_ports.clone() };
         let authorizer = Arc::new(Authorizers::default());
         let registry = Arc::new(Registry::new(
             &config.rows,
@@ -98,18 +99,27 @@ impl ApiServer {
             gate,
             registry,
             authorizer,
+            encryption: encrypted.as_ref().map(|layer| layer.encryption.clone()),
             metrics: Metrics::new(config.certificate_ends),
             kubelets: KubeletClient::new(config.kubelet_client_tls),
             token_keys,
             min_request_timeout: config.min_request_timeout,
+            components: Default::default(),
             tasks: tasks.clone(),
             stopping,
         });
-        let server = Self { state, tasks };
+        let peers = Peers {
+            registry: state.registry.clone(),
+            store: config.store.clone(),
+            own: config.advertise,
+            serving: Default::default(),
+        };
+        let endpoints = if config.shares_store { Existing::Keep } else { Existing::Replace };
+        let server = Self { state, tasks, peers };
         let (registry, stopping) = (&server.state.registry, server.state.stopping.clone());
         tokio::try_join!(
             bootstrap::reconcile_roles(registry, &*config.store, config.access.default_roles),
-            bootstrap::run(registry, config.advertise, &network),
+            bootstrap::run(registry, config.advertise, &network, endpoints),
         )?;
         let keep = bootstrap::keep(registry.clone(), config.advertise, network, stopping.clone());
         server.tasks.spawn(keep);
@@ -138,8 +148,28 @@ impl ApiServer {
         if let Some(audit) = &self.state.gate.audit {
             self.tasks.spawn(audit.clone().run(stopping.clone()));
         }
+        if self.state.gate.flow_control.is_some() {
+            let keep = bootstrap::keep_flow_schemas(self.state.registry.clone());
+            self.tasks.spawn(stopping.clone().run_until_cancelled_owned(keep));
+        }
         self.tasks.spawn(bootstrap::publish_authentication(self.state.clone()));
         Ok(())
+    }
+
+    /// Shows a component of this process, such as `kube-scheduler`, as healthy until `work` ends.
+    pub fn host<F: Future>(&self, name: &str, work: F) -> impl Future<Output = F::Output> + use<F> {
+        let running: Arc<str> = name.into();
+        let all = &self.state.components;
+        all.lock().expect("no code panics while it holds the list").push(Arc::downgrade(&running));
+        async move {
+            let _running = running;
+            work.await
+        }
+    }
+
+    /// The ranges that the cluster was founded with, if the configured ones contradict them.
+    pub fn other_service_ranges(&self) -> Option<crate::ServiceRanges> {
+        bootstrap::other_ranges(&self.state.registry)
     }
 
     /// The whole API as a service. The client is the `api::Identity` in the request's extensions;
@@ -147,6 +177,16 @@ impl ApiServer {
     pub fn router(&self) -> Router {
         let state = self.state.clone();
         Router::new().fallback(move |request: Request<Body>| handle(state.clone(), request))
+    }
+
+    /// The chain of authorizers that decides on requests.
+    pub fn authorizer(&self) -> &dyn crate::Authorizer {
+        &*self.state.authorizer
+    }
+
+    /// To be run while this apiserver serves, if it shares its store.
+    pub fn peers(&self) -> Peers {
+        self.peers.clone()
     }
 
     /// Serves these resources from now on, and no others; discovery and OpenAPI follow.
@@ -162,9 +202,20 @@ impl ApiServer {
         tls: impl Into<LiveServer>,
         cancel: CancellationToken,
     ) {
+        self.serve_router(listener, tls.into(), self.router(), cancel).await;
+    }
+
+    /// As [`ApiServer::serve`], with a router around [`ApiServer::router`]. Dropping the future closes the
+    /// listener and all its connections, and leaves the apiserver running.
+    pub async fn serve_router(
+        &self,
+        listener: TcpListener,
+        tls: LiveServer,
+        router: Router,
+        cancel: CancellationToken,
+    ) {
         let settings = self.state.gate.authentication.clone();
-        let serving =
-            listener::serve(listener, tls.into(), self.router(), settings, cancel.clone());
+        let serving = listener::serve(listener, tls, router, settings, cancel.clone());
         self.serve_until(serving, cancel).await;
     }
 

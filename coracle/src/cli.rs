@@ -26,6 +26,17 @@ pub enum Command {
     /// Prints `ready in …` and an `export KUBECONFIG=…` line once kubectl can use it. The data
     /// directory keeps everything: the same directory brings the same cluster back.
     Up(Box<up::Options>),
+    /// Run one of several servers: a member of the store, the control plane and a node
+    ///
+    /// The first founds the cluster, or goes on with the data directory of `up`. Others join with --server
+    /// and --token. Three servers, or two and a witness, survive the loss of one.
+    Server(Box<up::server::Arguments>),
+    /// Run a node that joins a cluster of servers, by a URL and a token
+    Agent(Box<up::server::agent::Arguments>),
+    /// Decide which of two servers goes on alone when they lose each other
+    ///
+    /// It stores no objects and has no keys of the cluster. Both servers name it with --witness.
+    Witness(up::server::witness::Arguments),
     /// Run one member of the store alone, with etcd's flags
     ///
     /// Also under the name `etcd`, by a link to this binary. `coracle store --help` lists every flag.
@@ -76,6 +87,8 @@ pub enum Command {
     ///
     /// Also under the name `flanneld`. `up` and `kubelet` have it built in.
     Network(Box<crate::flanneld::Options>),
+    #[command(flatten)]
+    Kubeadm(crate::kubeadm::Command),
     /// Create, list and delete bootstrap tokens, with which nodes join
     Token(token::Arguments),
     /// Import, list and remove the container images of the node
@@ -89,6 +102,8 @@ pub enum Command {
     /// mounts, interfaces, network namespaces and cgroups, and prints one line for each. Every start of a node
     /// does the same. Clusters that run, or can be started again, are left alone.
     Clean(clean::Arguments),
+    #[command(flatten)]
+    Lifecycle(lifecycle::Command),
     /// Print a completion script for a shell
     ///
     /// For bash: `source <(coracle completion bash)`.

@@ -23,6 +23,14 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
             Err(error) => ctl::refuse(name, &error),
         };
     }
+    if name == "ezctl" {
+        return crate::operate::run_ezctl(arguments);
+    }
+    if name == "kubeadm"
+        && let Some(code) = crate::kubeadm::run_by_name(&arguments)
+    {
+        return code;
+    }
     if name == "etcd" {
         return store::run(store::ProgramName::Etcd, arguments.into_iter().skip(1).collect());
     }
@@ -36,11 +44,12 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if arguments.get(1).is_some_and(|command| command == "store") {
         return store::run(store::ProgramName::Coracle, arguments.into_iter().skip(2).collect());
     }
-    if (name == "kubelet" || arguments.get(1).is_some_and(|command| command == "kubelet"))
-        && let Err(refusal) = kubelet::refuse_unsupported(&arguments)
-    {
-        return exit::of_result(Err(refusal.into()));
-    }
+    let is_kubelet = name == "kubelet"
+        || arguments.get(1).is_some_and(|command| command == "kubelet" || command == "agent");
+    let arguments = match if is_kubelet { kubelet::translate(arguments) } else { Ok(arguments) } {
+        Ok(arguments) => arguments,
+        Err(refusal) => return exit::of_result(Err(refusal.into())),
+    };
     if name == "kubelet" {
         return run_kubelet(arguments);
     }
@@ -81,6 +90,9 @@ fn dispatch(cli: Cli) -> ExitCode {
     logging::start(&cli.log);
     let result = match cli.command {
         Command::Up(options) => up::run(*options),
+        Command::Server(arguments) => up::server::run(*arguments),
+        Command::Agent(arguments) => up::server::agent::run(*arguments),
+        Command::Witness(arguments) => up::server::witness::run(arguments),
         // Reached only if options precede the command, as in `coracle --log-level debug store`.
         Command::Store(_) => Err(exit::Usage(
             "put the options after `store`: it takes etcd's, which include --log-level and \
@@ -100,11 +112,13 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::Explain(arguments) => crate::explain::run(&arguments),
         Command::Proxy(options) => crate::kube_proxy::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
+        Command::Kubeadm(command) => crate::kubeadm::run(command),
         Command::Token(arguments) => token::run(&arguments),
         Command::Dns(options) => crate::coredns::run(&options),
         Command::Network(options) => crate::flanneld::run(&options),
         Command::Image(arguments) => image::run(arguments),
         Command::Clean(arguments) => clean::run(arguments),
+        Command::Lifecycle(command) => crate::operate::run(&command),
         Command::Completion(arguments) => completion::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),
     };

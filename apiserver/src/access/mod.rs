@@ -7,10 +7,12 @@ pub(crate) mod file;
 pub(crate) mod followed;
 pub(crate) mod kubeconfig;
 pub(crate) mod reviewer;
+pub(crate) mod webhook_users;
 
 pub use crate::audit::{Audit, LogFile, Rotation};
 pub use crate::authn::{
     Anonymous, Authentication, AuthorityFile, FrontProxy, Providers, TokenFile, TokenWebhook,
+    read_user,
 };
 pub use crate::authz::{AuthorizationWebhook, Mode, read_authorizers};
 pub use crate::bootstrap::DefaultRoles;

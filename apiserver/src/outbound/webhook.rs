@@ -12,7 +12,9 @@ use hyper::client::conn::http1::SendRequest;
 use rustls::ClientConfig;
 use serde_json::Value;
 
+use super::connection::trusting_bundle_as;
 use super::{Destination, Error, ServicePort, Tls, trusting_bundle};
+use crate::access::webhook_users::WebhookUsers;
 use crate::registry::Registry;
 
 /// Idle connections kept per webhook.
@@ -21,6 +23,11 @@ const MAX_IDLE: usize = 32;
 const MAX_RESPONSE_BYTES: usize = 256 << 20;
 /// Length of a failed response that is quoted in the error.
 const MAX_QUOTED_BYTES: usize = 1024;
+
+pub struct Credentials {
+    pub pair: Option<certs::Pair>,
+    pub token: Option<String>,
+}
 
 pub struct Webhook {
     url: Uri,
@@ -54,6 +61,18 @@ impl Webhook {
         Ok(Self { service: Some(service), ..Self::at_url(&url, tls, None)? })
     }
 
+    /// The same, as the user for its host if there is one.
+    pub fn authenticated(config: &Value, users: &WebhookUsers) -> Result<Self, Error> {
+        let mut webhook = Self::from_client_config(config)?;
+        let (host, port) =
+            (webhook.url.host().unwrap_or_default(), webhook.url.port_u16().unwrap_or(443));
+        if let Some(Credentials { pair, token }) = users.find(host, port) {
+            webhook.tls = Arc::new(trusting_bundle_as(text(config, "caBundle"), pair.as_ref())?);
+            webhook.token.clone_from(token);
+        }
+        Ok(webhook)
+    }
+
     /// Posts `body` and returns that of a successful response. `registry` resolves a Service; a webhook
     /// at a URL needs none.
     pub async fn post(
@@ -63,7 +82,8 @@ impl Webhook {
         timeout: Duration,
     ) -> Result<Bytes, Error> {
         let query = self.url.query().map(|query| format!("{query}&")).unwrap_or_default();
-        let target = format!("{}?{query}timeout={}s", self.url.path(), timeout.as_secs().max(1));
+        let target =
+            format!("{}?{query}timeout={}s", clean(self.url.path()), timeout.as_secs().max(1));
         let exchange =
             tokio::time::timeout(timeout, Box::pin(self.exchange(registry, &target, body)));
         exchange.await.unwrap_or(Err(Error::Timeout)).map_err(|error| match error {
@@ -159,5 +179,27 @@ impl Webhook {
             idle.remove(0);
         }
         idle.push((address, sender));
+    }
+}
+
+/// A path as client-go sends it. Envtest registers `//validate`, which Go's servers would redirect.
+fn clean(path: &str) -> String {
+    let mut segments = Vec::new();
+    for segment in path.split('/') {
+        match segment {
+            "" | "." => {}
+            ".." => drop(segments.pop()),
+            segment => segments.push(segment),
+        }
+    }
+    format!("/{}", segments.join("/"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn paths_are_cleaned() {
+        let cleaned = ["", "//validate", "/a/./b/../c/", "/.."].map(super::clean);
+        assert_eq!(cleaned, ["/", "/validate", "/a/c", "/"]);
     }
 }

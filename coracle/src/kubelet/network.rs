@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use client::light::Node;
-use controller_manager::CLUSTER_CIDR_ANNOTATION;
+use controller_manager::{CLUSTER_CIDR_ANNOTATION, IPV6_CIDR_ANNOTATION, PodRanges};
 use ipnet::Ipv4Net;
 use kube::api::{GetParams, ListParams, PostParams, Request};
 use kube::{Api, Client};
 use network::cidr::overlaps;
-use pod_network::kubernetes::range_of;
+use pod_network::kubernetes::{ipv6_range_of, range_of};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -25,11 +25,11 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 pub async fn ranges(
     client: &Client,
     name: &str,
-    options: &Options,
+    taints: &[Value],
     kept: Option<Ipv4Net>,
 ) -> AssignedRanges {
     let mut ranges = AssignedRanges::default();
-    let reason = match timeout(RANGE_TIMEOUT, ask(client, name, options, kept, &mut ranges)).await {
+    let reason = match timeout(RANGE_TIMEOUT, ask(client, name, taints, kept, &mut ranges)).await {
         Ok(Ok(())) => return ranges,
         Ok(Err(error)) => error.to_string(),
         Err(_) => "is the controller manager allocating node CIDRs?".to_owned(),
@@ -43,27 +43,29 @@ pub async fn ranges(
 async fn ask(
     client: &Client,
     name: &str,
-    options: &Options,
+    taints: &[Value],
     kept: Option<Ipv4Net>,
     ranges: &mut AssignedRanges,
 ) -> kube::Result<()> {
     let nodes = Api::<Node>::all(client.clone());
     if nodes.get_opt(name).await?.is_none() {
         // Other control planes let a node read its own Node only.
-        let others =
-            nodes.list(&ListParams::default()).await.map(|list| list.items).unwrap_or_default();
-        ranges.others = others.iter().filter_map(range_of).collect();
+        let others = nodes.list(&ListParams::default()).await;
+        ranges.others = others.iter().flatten().filter_map(range_of).collect();
         let is_free = |kept: &Ipv4Net| !ranges.others.iter().any(|other| overlaps(other, kept));
-        if kept.as_ref().is_some_and(is_free) {
+        if others.is_ok() && kept.as_ref().is_some_and(is_free) {
             return Ok(());
         }
-        create(client, name, options).await?;
+        create(client, name, taints).await?;
     }
     loop {
         let node = nodes.get(name).await?;
         let annotations = node.metadata.annotations.as_ref();
-        ranges.cluster = annotations.and_then(|all| all.get(CLUSTER_CIDR_ANNOTATION)?.parse().ok());
-        ranges.own = range_of(&node);
+        ranges.cluster = annotations.and_then(|all| {
+            let ipv6 = all.get(IPV6_CIDR_ANNOTATION).and_then(|text| text.parse().ok());
+            Some(PodRanges { ipv6, ..all.get(CLUSTER_CIDR_ANNOTATION)?.parse().ok()? })
+        });
+        (ranges.own, ranges.own_ipv6) = (range_of(&node), ipv6_range_of(&node));
         if ranges.own.is_some() {
             return Ok(());
         }
@@ -72,13 +74,28 @@ async fn ask(
 }
 
 /// Without a status, so that no pod comes before the kubelet runs. Taints can be set only now.
-async fn create(client: &Client, name: &str, options: &Options) -> kube::Result<()> {
-    let spec = json!({"taints": options.register_with_taints});
+async fn create(client: &Client, name: &str, taints: &[Value]) -> kube::Result<()> {
+    let spec = json!({"taints": taints});
     let node =
         json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "spec": spec});
     let request =
         Request::new("/api/v1/nodes").create(&PostParams::default(), node.to_string().into_bytes());
     client.request_text(request.map_err(kube::Error::BuildRequest)?).await.map(drop)
+}
+
+/// True if the first of `ranges` is the Node's, or is seen to be free. Only then may a new Node have it:
+/// upstream's controller manager does not start with a range that is outside of the cluster's.
+pub async fn is_own(client: &Client, name: &str, ranges: &str) -> bool {
+    let nodes = Api::<Node>::all(client.clone());
+    let check = async {
+        let own: Ipv4Net = ranges.split(',').next()?.parse().ok()?;
+        if let Some(node) = nodes.get_opt(name).await.ok()? {
+            return Some(range_of(&node) == Some(own));
+        }
+        let others = nodes.list(&ListParams::default()).await.ok()?;
+        Some(!others.iter().filter_map(range_of).any(|other| overlaps(&other, &own)))
+    };
+    timeout(REQUEST_TIMEOUT, check).await == Ok(Some(true))
 }
 
 /// The address of the Service `kube-dns`, if this host can use it. It is remembered for a start at which

@@ -1,26 +1,30 @@
 //! DNS of `coracle up`: on the address of the pods' bridge, behind the Service `kube-dns`.
 
-use std::net::Ipv4Addr;
-
 use api::Identity;
 use kubelet_lite::ClusterDns;
 
 use super::control_plane::{ControlPlane, Group};
 use super::node::NodePlan;
 
-/// The tenth address of the range of Services, as with kubeadm.
-const SERVICE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
-
 /// Serves DNS on a node with real containers, and returns what its kubelet tells pods. The server starts
 /// after the cluster is ready, which does not wait for it.
-pub fn start(group: &Group, cluster: &ControlPlane, node: &NodePlan) -> Option<ClusterDns> {
-    let pod_cidr = node.pod_cidr.parse().ok().filter(|_| !node.runtime.pretends())?;
+pub fn start(
+    group: &Group,
+    cluster: &ControlPlane,
+    node: &NodePlan,
+    replicas: Option<dns::addon::Replicas>,
+) -> Option<ClusterDns> {
+    let pod_cidr =
+        node.pod_cidr.split(',').next()?.parse().ok().filter(|_| !node.runtime.pretends())?;
+    let address = network::ipam::gateway(pod_cidr);
+    let alone = || tokio::sync::watch::channel(vec![(node.name.clone(), address)]).1;
     let config = dns::addon::Config {
         reader: (cluster.connector)(Identity::service_account("kube-system", "coredns")),
         writer: (cluster.connector)(Identity::new("system:apiserver", &["system:masters"])),
         node_name: node.name.clone(),
-        address: network::ipam::gateway(pod_cidr),
-        service_address: SERVICE_ADDRESS,
+        address,
+        replicas: replicas.unwrap_or_else(alone),
+        service_address: cluster.dns_address,
         is_host_local: network::node_netns::is_separate(),
         open_socket: network::node_netns::open,
     };
@@ -30,5 +34,5 @@ pub fn start(group: &Group, cluster: &ControlPlane, node: &NodePlan) -> Option<C
             dns::addon::run(config, stop).await;
         }
     });
-    Some(ClusterDns { address: SERVICE_ADDRESS.into(), domain: dns::addon::DOMAIN.to_owned() })
+    Some(ClusterDns { address: cluster.dns_address.into(), domain: dns::addon::DOMAIN.to_owned() })
 }

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use anyhow::Context;
 use ipnet::Ipv4Net;
@@ -25,8 +25,18 @@ use crate::rootless;
 /// Address range of simulated pods. It is never routed, so any private range works.
 const HOLLOW_NETWORK: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 128, 0, 0), 10);
 
+static GIVEN_NAME: OnceLock<String> = OnceLock::new();
+
+/// Fixes [`host_name`] for the life of the process.
+pub fn set_host_name(name: &str) {
+    GIVEN_NAME.get_or_init(|| name.to_owned());
+}
+
 /// This host's name as a valid node name: RFC 1123, lower case.
 pub fn host_name() -> String {
+    if let Some(name) = GIVEN_NAME.get() {
+        return name.clone();
+    }
     let name = nix::unistd::gethostname().unwrap_or_default();
     node_name(&name.to_string_lossy())
 }
@@ -83,7 +93,14 @@ impl Nodes {
                 port,
             );
             config.pod_cidr = plan.pod_cidr.clone();
-            config.cluster_dns = super::cluster_dns::start(&kubelets, cluster, plan);
+            config.cluster_dns = super::cluster_dns::start(
+                &kubelets,
+                cluster,
+                plan,
+                options.host.dns_replicas.clone(),
+            );
+            config.taints.clone_from(&options.host.taints);
+            config.policy = options.containers.policy();
             let kubelet = Kubelet::new(config);
             let handle = kubelet.handle();
             layouts.push(handle.layout.clone());
@@ -124,10 +141,15 @@ impl Nodes {
         (self.run_containers() && rootless::is_entered()).then(announce::rootless_note)
     }
 
-    /// Stops kubelets first, so that none restarts what its runtime ends; unmounts volumes last.
-    pub async fn stop(self) {
+    /// Stops the kubelets and leaves the pods to the next start.
+    pub async fn detach(&self) {
         self.kubelets.stop().await;
         self.server.stop().await;
+    }
+
+    /// Stops kubelets first, so that none restarts what its runtime ends; unmounts volumes last.
+    pub async fn stop(self) {
+        self.detach().await;
         for runtime in self.runtimes {
             if let Err(error) = runtime.shutdown().await {
                 tracing::error!(%error, "cannot stop all pods");
@@ -157,7 +179,7 @@ async fn serve_pods(cluster: &ControlPlane, tls: &Tls) -> anyhow::Result<()> {
 }
 
 async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodePlan>> {
-    let requested = match options.runtime {
+    let requested = match options.containers.kind(options.runtime) {
         // Only one node of a host can run real containers.
         RuntimeKind::Auto if options.nodes > 1 => RuntimeKind::Hollow,
         kind => kind,
@@ -169,13 +191,23 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
     }
     match runtime_kind(requested)? {
         RuntimeKind::None => Ok(Vec::new()),
-        RuntimeKind::Containers => {
+        kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
             // The first node of its cluster has no others to respect.
-            let ranges = AssignedRanges { cluster: options.cluster_cidr, ..Default::default() };
-            Ok(vec![containers_node(&data_dir.runtime(), &ranges, &options.network).await?])
+            let ranges = AssignedRanges { cluster: options.pod_ranges(), ..Default::default() };
+            let ranges = options.host.ranges.clone().unwrap_or(ranges);
+            let (directory, Options { containers, network, .. }) = (data_dir.runtime(), options);
+            Ok(vec![match kind {
+                RuntimeKind::Cri => containers.cri_node(&directory, &ranges, network).await?,
+                _ => containers_node(&directory, &ranges, network, containers).await?,
+            }])
         }
-        RuntimeKind::Hollow => Ok(hollow_nodes(options.nodes)),
-        kind @ (RuntimeKind::Auto | RuntimeKind::Cri) => {
+        RuntimeKind::Hollow => {
+            Ok(match options.host.ranges.as_ref().and_then(|ranges| ranges.own) {
+                Some(range) => vec![hollow_node(host_name(), range)],
+                None => hollow_nodes(options.nodes),
+            })
+        }
+        kind @ RuntimeKind::Auto => {
             anyhow::bail!("runtime {kind} is not supported here")
         }
     }
@@ -199,25 +231,33 @@ pub async fn containers_node(
     runtime_dir: &Path,
     assigned: &AssignedRanges,
     options: &super::NetworkOptions,
+    runtime: &super::RuntimeOptions,
 ) -> anyhow::Result<NodePlan> {
     let network = PodNetwork::claim(runtime_dir, assigned, options).await?;
     let shim = std::env::current_exe().context("cannot find this program's own file")?;
     let config = ContainersConfig::new(
         runtime_dir.to_owned(),
-        network.cluster_id,
+        network.cluster_id.clone(),
         network.cluster_cidr,
         network.pod_cidr,
         shim,
     );
+    let config = ContainersConfig { handlers: runtime.handlers(), ..config };
     let names = Names::of(&config.cluster_id);
-    let runtime = match Containers::open(ContainersConfig { cni: options.cni(), ..config }).await {
+    let runtime = match Containers::open(ContainersConfig {
+        cni: options.cni(),
+        ipv6: network.ipv6,
+        ..config
+    })
+    .await
+    {
         Ok(runtime) => runtime,
         Err(error) => {
             pod_network::release(&names).await;
             return Err(error).context("cannot run containers");
         }
     };
-    Ok(NodePlan { name: host_name(), runtime, pod_cidr: network.pod_cidr.to_string() })
+    Ok(NodePlan { name: host_name(), runtime, pod_cidr: network.pod_cidrs() })
 }
 
 fn hollow_nodes(count: u32) -> Vec<NodePlan> {
@@ -226,12 +266,16 @@ fn hollow_nodes(count: u32) -> Vec<NodePlan> {
     let ranges = all.subnets(24).into_iter().flatten();
     (0..count)
         .zip(ranges)
-        .map(|(number, range)| NodePlan {
-            name: if count == 1 { host_name() } else { format!("hollow-{}", number + 1) },
-            runtime: Arc::new(Hollow::new(range.network(), range.prefix_len())),
-            pod_cidr: range.to_string(),
+        .map(|(number, range)| {
+            let name = if count == 1 { host_name() } else { format!("hollow-{}", number + 1) };
+            hollow_node(name, range)
         })
         .collect()
+}
+
+fn hollow_node(name: String, range: Ipv4Net) -> NodePlan {
+    let runtime = Arc::new(Hollow::new(range.network(), range.prefix_len()));
+    NodePlan { name, runtime, pod_cidr: range.to_string() }
 }
 
 #[cfg(test)]

@@ -17,6 +17,8 @@ pub struct ContainersConfig {
     pub cluster_cidr: Ipv4Net,
     /// Address range of this node's pods.
     pub pod_cidr: Ipv4Net,
+    /// Both ranges in IPv6, on a dual-stack node.
+    pub ipv6: Option<network::ipv6::Ranges>,
     /// CNI plug-ins that attach pods, in place of the bridge.
     pub cni: Option<network::cni::Directories>,
     /// Program to run as a pod's shim: this binary, whose first argument `shim` leads to
@@ -24,6 +26,7 @@ pub struct ContainersConfig {
     pub shim_exe: PathBuf,
     /// Arguments before the sandbox's directory on the shim's command line.
     pub shim_args: Vec<OsString>,
+    pub handlers: super::Handlers,
 }
 
 impl ContainersConfig {
@@ -39,9 +42,11 @@ impl ContainersConfig {
             cluster_id: cluster_id.into(),
             cluster_cidr,
             pod_cidr,
+            ipv6: None,
             cni: None,
             shim_exe: shim_exe.into(),
             shim_args: vec!["shim".into()],
+            handlers: super::Handlers::default(),
         }
     }
 }

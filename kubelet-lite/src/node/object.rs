@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::machine::{Capacity, Machine};
+use super::observed::Observed;
 use crate::pod::time::{NANOS_PER_SECOND, Time};
 use crate::runtime::Image;
 
-pub const KUBELET_VERSION: &str = "v1.35.0+coracle";
+pub const KUBELET_VERSION: &str = "v1.37.0+coracle";
 /// Images that a node's status lists, as upstream.
 const MAX_IMAGES: usize = 50;
 /// A Lease without renewal for this long makes the node NotReady.
@@ -22,16 +23,9 @@ pub struct Facts<'a> {
     pub labels: &'a BTreeMap<String, String>,
     pub taints: &'a [Value],
     pub capacity: &'a Capacity,
+    pub reserved: &'a Capacity,
     pub machine: &'a Machine,
     pub runtime_version: String,
-}
-
-/// Resource pressure, measured for each status update.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Pressure {
-    pub memory: bool,
-    pub disk: bool,
-    pub pids: bool,
 }
 
 /// The Node to register, without its status.
@@ -49,8 +43,8 @@ pub fn node(facts: &Facts<'_>) -> Value {
     }
     let mut spec = json!({});
     if !facts.pod_cidr.is_empty() {
-        spec["podCIDR"] = json!(facts.pod_cidr);
-        spec["podCIDRs"] = json!([facts.pod_cidr]);
+        spec["podCIDR"] = json!(facts.pod_cidr.split(',').next());
+        spec["podCIDRs"] = facts.pod_cidr.split(',').collect();
     }
     if !facts.taints.is_empty() {
         spec["taints"] = json!(facts.taints);
@@ -83,13 +77,11 @@ pub fn status(facts: &Facts<'_>, images: &[Image]) -> Value {
     if let Some(swap) = machine.swap_bytes.filter(|bytes| *bytes > 0) {
         info["swap"] = json!({"capacity": swap});
     }
+    let internal = facts.ip.split(',').map(|ip| json!({"type": "InternalIP", "address": ip}));
     json!({
-        "addresses": [
-            {"type": "InternalIP", "address": facts.ip},
-            {"type": "Hostname", "address": facts.name},
-        ],
+        "addresses": Value::from_iter(internal.chain([json!({"type": "Hostname", "address": facts.name})])),
         "capacity": list,
-        "allocatable": list,
+        "allocatable": facts.capacity.without(facts.reserved).list(),
         "daemonEndpoints": {"kubeletEndpoint": {"Port": facts.port}},
         "nodeInfo": info,
         "features": {"supplementalGroupsPolicy": true},
@@ -111,7 +103,8 @@ fn image_list(images: &[Image]) -> Vec<Value> {
 }
 
 /// Conditions at `now`; one whose status is as in `since` keeps that transition time.
-pub fn conditions(pressure: Pressure, since: &Transitions, now: Time) -> Vec<Value> {
+pub fn conditions(observed: &Observed, since: &Transitions, now: Time) -> Vec<Value> {
+    let (pressure, fault) = (observed.pressure, observed.fault());
     let rows = [
         (
             "MemoryPressure",
@@ -137,7 +130,14 @@ pub fn conditions(pressure: Pressure, since: &Transitions, now: Time) -> Vec<Val
             "KubeletHasSufficientPID",
             "kubelet has sufficient PID available",
         ),
-        ("Ready", true, "KubeletReady", "kubelet is posting ready status", "", ""),
+        (
+            "Ready",
+            fault.is_none(),
+            "KubeletReady",
+            "kubelet is posting ready status",
+            "KubeletNotReady",
+            fault.unwrap_or_default(),
+        ),
     ];
     rows.into_iter()
         .map(|(kind, on, on_reason, on_message, off_reason, off_message)| {
@@ -235,11 +235,9 @@ mod tests {
             {"type": "DiskPressure", "status": "False", "lastTransitionTime": "2026-01-01T00:00:00Z"}
         ]}});
         let now = Time::parse("2026-02-01T00:00:00Z").expect("a time");
-        let rows = conditions(
-            Pressure { memory: true, ..Default::default() },
-            &Transitions::of(&node),
-            now,
-        );
+        let mut observed = Observed::default();
+        observed.pressure.memory = true;
+        let rows = conditions(&observed, &Transitions::of(&node), now);
         let row = |kind: &str| rows.iter().find(|row| row["type"] == kind).expect("a row").clone();
         assert_eq!(row("Ready")["lastTransitionTime"], "2026-02-01T00:00:00Z");
         assert_eq!(row("DiskPressure")["lastTransitionTime"], "2026-01-01T00:00:00Z");
@@ -255,6 +253,7 @@ mod tests {
             size_bytes,
             uid: None,
             username: None,
+            pinned: false,
         };
         let images: Vec<Image> = (0..60).map(image).collect();
         let list = image_list(&images);

@@ -9,15 +9,15 @@ use std::path::Path;
 use super::env::{self, References};
 use super::expand::expand;
 use super::field::Facts;
-use super::qos;
 use super::sandbox;
 use super::security;
 use super::services::{self, Service};
 use super::shared::Shared;
 use super::types::{Container as Spec, Pod};
+use crate::device::holdings;
 use crate::layout::Layout;
 use crate::runtime::{ContainerConfig, Image, Mount, Sandbox};
-use crate::volume::bind;
+use crate::volume::{bind, external};
 
 const TERMINATION_LOG: &str = "/dev/termination-log";
 
@@ -34,41 +34,39 @@ pub struct Input<'a> {
 /// Errors become the message of `CreateContainerConfigError`.
 pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, String> {
     let Input { pod, spec, .. } = *input;
-    if !spec.volume_devices.is_empty() {
-        return Err("volumeDevices are not supported yet".to_owned());
-    }
-    if let Some(rule) = spec.restart_policy_rules.iter().find(|rule| rule.action != "Restart") {
-        return Err(format!("restartPolicyRules: action {} is not supported yet", rule.action));
-    }
     let node = security::Node {
         applies_seccomp: shared.config.runtime.applies_seccomp(),
         seccomp_profiles: &shared.layout.seccomp_profiles(),
         enforces_selinux: Path::new("/sys/fs/selinux/enforce").exists(),
+        has_app_armor: libcontainer::apparmor::is_enabled().unwrap_or(false),
+        seccomp_default: shared.config.policy.seccomp_default,
     };
     let security = security::security(pod, spec, input.image, node)?;
     let pod_ips = if pod.spec.host_network {
-        vec![shared.node_ip.clone()]
+        shared.node_ips.split(',').map(str::to_owned).collect()
     } else {
         input.sandbox.ips.clone()
     };
     let facts = Facts {
         node_name: &shared.config.node_name,
-        host_ip: &shared.node_ip,
+        host_ip: &shared.node_ips,
         pod_ips: &pod_ips,
         allocatable: &shared.allocatable,
     };
     let links = pod.spec.enable_service_links.unwrap_or(true);
     let services = services::variables(input.services, pod.namespace(), links);
-    let env = env::environment(pod, spec, &services, input.references, &facts)
+    let with_files = super::env_file::resolve(&shared.layout, pod, spec)?;
+    let env = env::environment(pod, &with_files, &services, input.references, &facts)
         .map_err(|error| error.to_string())?;
     let lookup =
         |name: &str| env.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str());
     let expand_all = |words: &[String]| words.iter().map(|word| expand(word, lookup)).collect();
-    let mut mounts = bind::mounts(&shared.layout, pod, spec, &env)?;
+    let mut mounts =
+        bind::mounts(&shared.layout, pod, spec, &env, shared.config.runtime.features(""))?;
     let files = own_files(shared, input, &mut mounts, &pod_ips);
     files.map_err(|error| format!("files of the container: {error}"))?;
     let memory = i64::try_from(shared.config.capacity.memory_bytes).unwrap_or(i64::MAX);
-    Ok(ContainerConfig {
+    let mut config = ContainerConfig {
         name: spec.name.clone(),
         is_init: super::actual::runs_before_others(pod, spec),
         attempt: input.attempt,
@@ -88,10 +86,14 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
             .as_ref()
             .and_then(|lifecycle| lifecycle.stop_signal.clone())
             .unwrap_or_default(),
-        resources: qos::container_resources(pod, spec, memory),
+        resources: shared.config.policy.resources(pod, spec, memory),
         security,
         env,
-    })
+        devices: external::devices(&shared.layout, pod, spec)?,
+        ..ContainerConfig::default()
+    };
+    holdings::configure(shared, pod.uid(), &mut config)?;
+    Ok(config)
 }
 
 /// As upstream labels containers in the runtime.
@@ -135,7 +137,7 @@ fn own_files(
         mounts.push(Mount {
             host_path: path,
             container_path: "/etc/hosts".into(),
-            readonly: false,
+            ..Mount::default()
         });
     }
     if !has_log {
@@ -149,7 +151,7 @@ fn own_files(
         mounts.push(Mount {
             host_path: path,
             container_path: message_path.into(),
-            readonly: false,
+            ..Mount::default()
         });
     }
     Ok(())

@@ -14,6 +14,7 @@ mod strategy;
 mod structure;
 #[cfg(test)]
 mod tests;
+mod v1beta1;
 
 use serde_json::Value;
 

@@ -1,0 +1,187 @@
+//! Netlink's framing. The kernel answers within `send`, so nothing here waits.
+
+use std::io;
+use std::net::IpAddr;
+use std::os::fd::{AsRawFd, OwnedFd};
+
+use nix::errno::Errno;
+use nix::sys::socket::{
+    AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, getsockopt, recv, send, setsockopt,
+    socket, sockopt,
+};
+
+const REQUEST: u16 = 1;
+pub const REPLACE: u16 = 0x100;
+pub const EXCLUSIVE: u16 = 0x200;
+pub const DUMP: u16 = 0x300;
+pub const CREATE: u16 = 0x400;
+pub const APPEND: u16 = 0x800;
+const NESTED: u16 = 0x8000;
+const TYPE_MASK: u16 = 0x3fff;
+const ERROR: u16 = 2;
+const DONE: u16 = 3;
+const HEADER: usize = 16;
+/// The largest part of a dump.
+const RECEIVE_BUFFER: usize = 32 << 10;
+
+pub struct Message(Vec<u8>);
+
+impl Message {
+    /// `header` is the fixed part that follows netlink's own.
+    pub fn new(kind: u16, flags: u16, header: &[u8]) -> Self {
+        let flags = (flags | REQUEST).to_ne_bytes();
+        Self([&[0; 4], &kind.to_ne_bytes()[..], &flags, &[0; 8], header].concat())
+    }
+
+    pub fn bytes(self, kind: u16, value: &[u8]) -> Self {
+        self.attribute(kind, |message| message.raw(value))
+    }
+
+    pub fn string(self, kind: u16, value: &str) -> Self {
+        self.attribute(kind, |message| message.raw(value.as_bytes()).raw(&[0]))
+    }
+
+    pub fn number(self, kind: u16, value: u32) -> Self {
+        self.bytes(kind, &value.to_ne_bytes())
+    }
+
+    pub fn address(self, kind: u16, value: IpAddr) -> Self {
+        match value {
+            IpAddr::V4(value) => self.bytes(kind, &value.octets()),
+            IpAddr::V6(value) => self.bytes(kind, &value.octets()),
+        }
+    }
+
+    pub fn nested(self, kind: u16, fill: impl FnOnce(Self) -> Self) -> Self {
+        self.attribute(kind | NESTED, fill)
+    }
+
+    pub fn raw(mut self, bytes: &[u8]) -> Self {
+        self.0.extend_from_slice(bytes);
+        self
+    }
+
+    fn attribute(self, kind: u16, fill: impl FnOnce(Self) -> Self) -> Self {
+        let start = self.0.len();
+        let Self(mut bytes) = fill(self.raw(&[0; 2]).raw(&kind.to_ne_bytes()));
+        let length = u16::try_from(bytes.len() - start).expect("callers split long lists");
+        bytes[start..start + 2].copy_from_slice(&length.to_ne_bytes());
+        bytes.resize(bytes.len().next_multiple_of(4), 0);
+        Self(bytes)
+    }
+
+    pub fn finish(mut self) -> Vec<u8> {
+        let length = self.0.len() as u32;
+        self.0[..4].copy_from_slice(&length.to_ne_bytes());
+        self.0
+    }
+}
+
+pub struct Socket(OwnedFd);
+
+impl Socket {
+    /// In the calling thread's network namespace.
+    pub fn open(protocol: SockProtocol) -> io::Result<Self> {
+        Ok(Self(socket(AddressFamily::Netlink, SockType::Raw, SockFlag::SOCK_CLOEXEC, protocol)?))
+    }
+
+    /// A socket of generic netlink, and the message type of a family. The kernel loads the family's module.
+    pub fn generic(family: &str) -> io::Result<(Self, u16)> {
+        const CONTROLLER: u16 = 16;
+        const GET_FAMILY: u8 = 3;
+        const ID: u16 = 1;
+        const NAME: u16 = 2;
+        let (socket, mut id) = (Self::open(SockProtocol::NetlinkGeneric)?, None);
+        let request = Message::new(CONTROLLER, 0, &[GET_FAMILY, 1, 0, 0]).string(NAME, family);
+        socket.exchange(&request.finish(), &mut |answer| {
+            id = answer.get(4..).and_then(|all| attribute(all, ID)?.try_into().ok());
+        })?;
+        Ok((socket, u16::from_ne_bytes(id.ok_or(Errno::ENOENT)?)))
+    }
+
+    /// Asks for room to send `size` bytes at once, and returns the room granted. Only the host's root gets
+    /// more than `net.core.wmem_max`.
+    pub fn reserve(&self, size: usize) -> io::Result<usize> {
+        if setsockopt(&self.0, sockopt::SndBufForce, &size).is_err() {
+            setsockopt(&self.0, sockopt::SndBuf, &size)?;
+        }
+        // The kernel doubles the value for its own overhead.
+        Ok(getsockopt(&self.0, sockopt::SndBuf)? / 2)
+    }
+
+    pub fn execute(&self, message: Message) -> io::Result<()> {
+        self.exchange(&message.finish(), &mut |_| {})
+    }
+
+    /// Sends messages and passes each answer, without netlink's header, to `each`. Returns the first error.
+    pub fn exchange(&self, messages: &[u8], each: &mut dyn FnMut(&[u8])) -> io::Result<()> {
+        send(self.0.as_raw_fd(), messages, MsgFlags::empty())?;
+        let (mut buffer, mut result) = (vec![0; RECEIVE_BUFFER], Ok(()));
+        loop {
+            match recv(self.0.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT) {
+                Ok(length) => result = result.and(read(&buffer[..length], each)),
+                Err(Errno::EAGAIN) => return result,
+                Err(errno) => return result.and(Err(errno.into())),
+            }
+        }
+    }
+}
+
+fn read(mut rest: &[u8], each: &mut dyn FnMut(&[u8])) -> io::Result<()> {
+    while let Some(&[a, b, c, d, low, high, ..]) = rest.first_chunk::<HEADER>() {
+        // An error quotes its request, and may be cut short.
+        let length = (u32::from_ne_bytes([a, b, c, d]) as usize).clamp(HEADER, rest.len());
+        let payload = &rest[HEADER..length];
+        let code = payload.first_chunk().map_or(0, |code| i32::from_ne_bytes(*code));
+        match u16::from_ne_bytes([low, high]) {
+            ERROR | DONE if code < 0 => return Err(io::Error::from_raw_os_error(-code)),
+            ERROR | DONE => {}
+            _ => each(payload),
+        }
+        rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
+    }
+    Ok(())
+}
+
+/// Kinds and values of a list of attributes.
+pub fn attributes(mut rest: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
+    std::iter::from_fn(move || {
+        let [a, b, c, d] = *rest.first_chunk()?;
+        let length = usize::from(u16::from_ne_bytes([a, b]));
+        let value = rest.get(4..length)?;
+        rest = rest.get(length.next_multiple_of(4)..).unwrap_or_default();
+        Some((u16::from_ne_bytes([c, d]) & TYPE_MASK, value))
+    })
+}
+
+/// The value of the first attribute of a kind.
+pub fn attribute(all: &[u8], kind: u16) -> Option<&[u8]> {
+    attributes(all).find_map(|(other, value)| (other == kind).then_some(value))
+}
+
+pub fn number(attributes: &[u8], kind: u16) -> Option<u32> {
+    attribute(attributes, kind)?.try_into().ok().map(u32::from_ne_bytes)
+}
+
+pub fn address(attributes: &[u8], kind: u16) -> Option<IpAddr> {
+    let bytes = attribute(attributes, kind)?;
+    let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+    v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+}
+
+/// The kernel's number for the family of an address.
+pub fn family(address: IpAddr) -> u8 {
+    (if address.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 }) as u8
+}
+
+pub fn string(attributes: &[u8], kind: u16) -> Option<&str> {
+    Some(std::str::from_utf8(attribute(attributes, kind)?).ok()?.trim_end_matches('\0'))
+}
+
+/// Takes the errors for success that say that there was nothing to do.
+pub fn tolerate(errors: &[Errno], result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if errors.iter().any(|one| error.raw_os_error() == Some(*one as i32)) => Ok(()),
+        result => result,
+    }
+}
