@@ -226,7 +226,7 @@ mod tests {
         let record = |(name, host): (&str, u8)| Record {
             name: name.into(),
             address: address(host),
-            cluster_cidr: Default::default(),
+            cluster_cidr: network::cidr::DEFAULT_CLUSTER_CIDR.into(),
             vip: None,
             dns: None,
             has_volumes: false,
