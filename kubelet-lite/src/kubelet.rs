@@ -149,6 +149,7 @@ impl Kubelet {
             services: ServiceCache::new(client.clone(), cancel.clone()),
             layout: Layout::new(&config.root_dir),
             node_ip: config.node_ip.to_string(),
+            node_ips: config.node_ips(),
             allocatable: config.capacity.without(&config.reserved).list(),
             pods: registry.clone(),
             mirrors: watch::Sender::default(),

@@ -52,7 +52,7 @@ pub struct ControlPlane {
     /// Cancelled once the cluster is ready: the start of parts that readiness does not wait for.
     pub ready: CancellationToken,
     /// Range of all pods, for the controller manager.
-    pub cluster_cidr: watch::Sender<Option<Ipv4Net>>,
+    pub cluster_cidr: watch::Sender<Option<controller_manager::PodRanges>>,
     pub(super) apiserver: Arc<ApiServer>,
     pub(super) store: ClusterStore,
     /// Controllers and scheduler, which stop before the listeners.
@@ -98,7 +98,7 @@ impl ControlPlane {
                     connector(Identity::new(format!("system:{name}"), &["system:authenticated"]));
                 components.spawn(lead(client, name, work, components.token()));
             }
-            false => components.spawn(work(components.token())),
+            false => components.spawn(apiserver.host(name, work(components.token()))),
         };
         if !options.workloads.no_controller_manager {
             let mut controllers = controller_manager::Config::new(connector.clone());

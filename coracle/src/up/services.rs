@@ -13,6 +13,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::control_plane::{ControlPlane, Group, SERVICE_CIDR};
+use super::service_ranges::RangeOption;
 use super::tls::Tls;
 use super::{Options, PodNetwork, host_name};
 use crate::exit::Usage;
@@ -26,8 +27,9 @@ pub struct ServiceOptions {
     /// Leave Services to another proxy, such as a stock kube-proxy
     #[arg(long)]
     no_proxy: bool,
-    /// Free addresses of this host's network for LoadBalancer Services: a CIDR, or FIRST-LAST
-    #[arg(long, value_name = "RANGE")]
+    /// Free addresses of this host's network for LoadBalancer Services: CIDRs or FIRST-LAST, IPv4 or IPv6,
+    /// separated by commas
+    #[arg(long, value_name = "RANGES")]
     load_balancer_pool: Option<load_balancer::Pool>,
     /// Serve Ingress objects
     #[arg(long)]
@@ -42,6 +44,7 @@ pub struct ServiceOptions {
 
 pub struct Services {
     options: ServiceOptions,
+    ranges: RangeOption,
     bind_address: IpAddr,
     ingress: Option<ingress::Listeners>,
     embedding: Option<Embedding>,
@@ -65,12 +68,21 @@ impl Services {
                 address: all.host.vip.unwrap_or_else(|| all.node_address()),
             }),
         };
-        Ok(Self { options, bind_address, ingress, embedding: None, tasks: Group::default() })
+        Ok(Self {
+            options,
+            ranges: all.service_ranges.clone(),
+            bind_address,
+            ingress,
+            embedding: None,
+            tasks: Group::default(),
+        })
     }
 
     /// Notes the pod network of a node with containers, and routes the service range to it.
     pub async fn attach(&mut self, runtime_dir: &Path, cluster: &ControlPlane, tls: &Tls) {
         let Some(mut embedding) = embedding(runtime_dir) else { return };
+        (embedding.service_range, embedding.ipv6_service_range) =
+            (self.ranges.v4(), self.ranges.get().v6());
         if !self.options.no_proxy {
             add_route(&embedding).await;
         }
@@ -90,7 +102,7 @@ impl Services {
 
     /// Called once the cluster is ready, which does not wait for any of this.
     pub fn start(&mut self, cluster: &ControlPlane) {
-        let (listeners, pool) = (self.ingress.take(), self.options.load_balancer_pool);
+        let (listeners, pool) = (self.ingress.take(), self.options.load_balancer_pool.take());
         let Some(embedding) = self.embedding.clone() else {
             if listeners.is_some() || pool.is_some() {
                 tracing::warn!("simulated pods get neither Ingresses nor load balancers");
@@ -107,20 +119,18 @@ impl Services {
             tasks.spawn(async move { ConfigMap::create(&controller).await });
         }
         if let Some(pool) = pool {
-            let (client, bridge) = (controller.clone(), embedding.names.bridge());
-            if pool.overlaps(embedding.pod_range) {
-                tracing::error!(
-                    "--load-balancer-pool is unused: pods have {}",
-                    embedding.pod_range
-                );
+            if let Some(pods) = embedding.cluster_ranges.iter().find(|pods| pool.overlaps(**pods)) {
+                tracing::error!("--load-balancer-pool is unused: pods have {pods}");
             } else {
-                tasks.spawn(load_balancer::run(
-                    client,
+                let (node, bridge) =
+                    ((cluster.connector)(Identity::node(&host_name())), embedding.names.bridge());
+                tasks.spawn(load_balancer::allocate(
+                    controller.clone(),
                     notices.clone(),
                     pool,
-                    bridge,
                     tasks.token(),
                 ));
+                tasks.spawn(load_balancer::announce(node, notices.clone(), bridge, tasks.token()));
             }
         }
         if let Some(listeners) = listeners {
@@ -128,10 +138,12 @@ impl Services {
                 controller.clone(),
                 notices.clone(),
                 listeners,
+                embedding.gate.clone(),
                 tasks.token(),
             ));
         }
-        tasks.spawn(proxy::policy::run(controller, notices, embedding, tasks.token()));
+        let admin = (cluster.connector)(Identity::new("system:apiserver", &["system:masters"]));
+        tasks.spawn(proxy::policy::run(controller, Some(admin), notices, embedding, tasks.token()));
     }
 
     /// Leaves the rules in place, for pods that go on running.
@@ -151,14 +163,14 @@ impl Services {
 }
 
 fn check(all: &Options) -> Result<(), &'static str> {
-    let ServiceOptions { ingress, load_balancer_pool: pool, .. } = all.services;
+    let ServiceOptions { ingress, load_balancer_pool: ref pool, .. } = all.services;
     let is_simulated =
         all.nodes > 1 || matches!(all.runtime, RuntimeKind::Hollow | RuntimeKind::None);
     if is_simulated && (ingress || pool.is_some()) {
         return Err("--ingress and --load-balancer-pool need --runtime containers");
     }
     match pool {
-        Some(pool) if pool.overlaps(all.service_ranges.v4()) => {
+        Some(pool) if all.service_ranges.get().iter().any(|range| pool.overlaps(range)) => {
             Err("--load-balancer-pool overlaps the range of cluster IPs: choose another")
         }
         Some(_) if rootless::is_entered() => {
@@ -172,8 +184,16 @@ fn check(all: &Options) -> Result<(), &'static str> {
 pub fn start_on_joined_node(tasks: &Group, client: kube::Client, node: &str, runtime_dir: &Path) {
     let Some(embedding) = embedding(runtime_dir) else { return };
     let notices = Notices::start(client.clone(), node, tasks.token());
-    tasks.spawn(serve(client.clone(), notices.clone(), embedding.clone(), tasks.token()));
-    tasks.spawn(proxy::policy::run(client, notices, embedding, tasks.token()));
+    let (bridge, stop) = (embedding.names.bridge(), tasks.token());
+    tasks.spawn(load_balancer::announce(client.clone(), notices.clone(), bridge, stop.clone()));
+    tasks.spawn(proxy::policy::run(
+        client.clone(),
+        None,
+        notices.clone(),
+        embedding.clone(),
+        stop.clone(),
+    ));
+    tasks.spawn(serve(client, notices, embedding, stop));
 }
 
 /// Does nothing under a control plane that does not let a node read the ConfigMap, as a stock one.
@@ -185,6 +205,9 @@ async fn serve(
 ) {
     let opened = stop.run_until_cancelled(ConfigMap::open(&client, notices.clone(), &stop)).await;
     let Some(config_map) = opened else { return };
+    let Some(cluster) = stop.run_until_cancelled(cluster.with_service_ranges(&client)).await else {
+        return;
+    };
     add_route(&cluster).await;
     let config = config_map.subscribe();
     let options = proxy::Options { client, notices, config, embedding: Some(cluster) };
@@ -199,6 +222,15 @@ async fn add_route(cluster: &Embedding) {
 
 fn embedding(runtime_dir: &Path) -> Option<Embedding> {
     let network = PodNetwork::read(runtime_dir).ok()??;
-    let (names, pod_range) = (network.names(), network.pod_cidr);
-    Some(Embedding { names, pod_range, service_range: SERVICE_CIDR, api: None })
+    Some(Embedding {
+        names: network.names(),
+        pod_range: network.pod_cidr,
+        ipv6_pod_range: network.ipv6.map(|ranges| ranges.node),
+        directory: runtime_dir.to_owned(),
+        cluster_ranges: network.ranges().iter().collect(),
+        service_range: SERVICE_CIDR,
+        ipv6_service_range: None,
+        api: None,
+        gate: proxy::policy::Gate::closed(),
+    })
 }
