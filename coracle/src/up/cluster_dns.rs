@@ -14,7 +14,8 @@ pub fn start(
     node: &NodePlan,
     replicas: Option<dns::addon::Replicas>,
 ) -> Option<ClusterDns> {
-    let pod_cidr = node.pod_cidr.parse().ok().filter(|_| !node.runtime.pretends())?;
+    let pod_cidr =
+        node.pod_cidr.split(',').next()?.parse().ok().filter(|_| !node.runtime.pretends())?;
     let address = network::ipam::gateway(pod_cidr);
     let alone = || tokio::sync::watch::channel(vec![(node.name.clone(), address)]).1;
     let config = dns::addon::Config {

@@ -45,6 +45,7 @@ mod launch;
 pub mod leftovers;
 mod mount_tree;
 mod pod;
+mod pod_link;
 mod pod_users;
 mod port_proxy;
 mod protocol;
