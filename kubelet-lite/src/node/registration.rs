@@ -240,6 +240,10 @@ impl Registration {
         let now = Time::from_nanos((self.config.clock)());
         let mut full = status.clone();
         full["conditions"] = json!(object::conditions(&observed, &Transitions::of(&known), now));
+        // Addresses are merged by their type, of which a dual-stack node has one twice.
+        if let Some(addresses) = full["addresses"].as_array_mut() {
+            addresses.insert(0, json!({"$patch": "replace"}));
+        }
         let body = json!({"status": full});
         let path = format!("{path}/status");
         rest::patch::<Value>(&self.client, &path, PatchKind::Strategic, &body).await?;
