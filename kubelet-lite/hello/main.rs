@@ -109,7 +109,10 @@ fn run_tool(name: &str, args: &[&str]) -> ! {
 }
 
 fn serve(port: u16) {
-    let listener = check("listen", TcpListener::bind(("0.0.0.0", port)));
+    // Both families, where the kernel has IPv6.
+    let listener =
+        TcpListener::bind(("::", port)).or_else(|_| TcpListener::bind(("0.0.0.0", port)));
+    let listener = check("listen", listener);
     let name = pod_name();
     println!("{name} listens on port {port}");
     for stream in listener.incoming().flatten() {
