@@ -71,6 +71,8 @@ fn save_stopped(path: &Path, file: &Path, format: SnapshotFormat) -> anyhow::Res
     drop(lock);
     let mut config = store::Config { data_dir: Some(copy.path().into()), ..Default::default() };
     config.cluster.force_new = true;
+    // Its warning about a new cluster would read as one about the original.
+    let _quiet = tracing::dispatcher::set_default(&tracing::Dispatch::none());
     let runtime = wait::runtime()?;
     let store = runtime.block_on(Embedded::open(config))?;
     let mut fill = |file: &mut File| runtime.block_on(stream(&store, format, file));
