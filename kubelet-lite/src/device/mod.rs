@@ -7,6 +7,7 @@ pub mod allocate;
 mod cdi;
 pub mod dra;
 pub mod holdings;
+mod http2;
 pub mod inventory;
 mod messages;
 pub mod server;

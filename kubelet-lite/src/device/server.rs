@@ -5,61 +5,55 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use axum::Router;
-use axum::body::Body;
-use axum::routing::post;
 use bytes::Bytes;
 use futures::StreamExt;
-use http::{HeaderMap, HeaderValue, Response};
-use http_body_util::{BodyExt, Full};
-use http_server::{Limits, Listener, Security};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use prost::Message;
-use tokio::net::UnixListener;
+use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
-use tokio_util::sync::CancellationToken;
+use tokio_stream::wrappers::{ReceiverStream, UnixListenerStream};
 
-use super::inventory;
+use super::{http2, inventory};
 use super::messages::Register;
 use crate::checkpoint::entries;
-use crate::grpc::{Client, Code, frame};
+use crate::grpc::Client;
 use crate::pod::shared::Shared;
 
 const SOCKET: &str = "kubelet.sock";
 /// Plug-ins at a time; as many again may wait.
 const MAX_PLUGINS: usize = 256;
+/// Life of a connection; a plug-in makes one call.
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns only if the socket cannot be made.
 pub async fn run(shared: &Shared) {
     let directory = &shared.layout.device_plugins();
     let listener = match listen(directory) {
-        Ok(listener) => Listener::Unix(listener),
+        Ok(listener) => UnixListenerStream::new(listener),
         Err(error) => {
             return tracing::warn!(path = %directory.display(), %error, "device plug-ins cannot register");
         }
     };
-    let (_socket, stop) = (RemoveOnDrop(directory.join(SOCKET)), CancellationToken::new());
-    let _stop = stop.clone().drop_guard();
+    let _socket = RemoveOnDrop(directory.join(SOCKET));
     let (sender, registrations) = mpsc::channel(MAX_PLUGINS);
-    let register = move |body: Bytes| std::future::ready(respond(accept(body, &sender)));
-    let router: Router = Router::new().route("/v1beta1.Registration/Register", post(register));
     let follow = |plugin: Register| async move {
         let client = Client::new(directory.join(&plugin.endpoint));
         if let Err(error) = inventory::follow(shared, &plugin.resource, client).await {
             tracing::warn!(resource = plugin.resource, error, "device plug-in lost");
         }
     };
-    // Ends with `_stop`.
-    tokio::spawn(http_server::serve(
-        listener,
-        Security::Plain,
-        Limits::DEFAULT,
-        move |_| router.clone(),
-        stop,
-    ));
-    ReceiverStream::new(registrations).for_each_concurrent(MAX_PLUGINS, follow).await;
+    tokio::join!(
+        listener.for_each_concurrent(MAX_PLUGINS, |socket| answer(socket, sender.clone())),
+        ReceiverStream::new(registrations).for_each_concurrent(MAX_PLUGINS, follow),
+    );
+}
+
+async fn answer(socket: io::Result<UnixStream>, registrations: mpsc::Sender<Register>) {
+    // Out of descriptors: the pause keeps the listener from spinning.
+    let Ok(socket) = socket else { return tokio::time::sleep(CONNECTION_TIMEOUT).await };
+    let served = http2::serve(socket, move |request| accept(request, &registrations));
+    let _ = tokio::time::timeout(CONNECTION_TIMEOUT, served).await;
 }
 
 struct RemoveOnDrop(PathBuf);
@@ -84,10 +78,9 @@ fn listen(directory: &Path) -> io::Result<UnixListener> {
     UnixListener::bind(format!("/proc/self/fd/{}/{SOCKET}", open.as_raw_fd()))
 }
 
-fn accept(body: Bytes, registrations: &mpsc::Sender<Register>) -> Result<(), String> {
-    let message = frame::decode(&mut body.into()).map_err(|error| error.message)?;
+fn accept(request: Bytes, registrations: &mpsc::Sender<Register>) -> Result<(), String> {
     let plugin =
-        Register::decode(message.unwrap_or_default()).map_err(|error| error.to_string())?;
+        Register::decode(request).map_err(|error| error.to_string())?;
     inventory::check(&plugin.resource, std::slice::from_ref(&plugin.version))?;
     if plugin.endpoint.is_empty() || plugin.endpoint.contains('/') {
         return Err(format!(
@@ -98,21 +91,4 @@ fn accept(body: Bytes, registrations: &mpsc::Sender<Register>) -> Result<(), Str
     registrations
         .try_send(plugin)
         .map_err(|_| format!("the node has {MAX_PLUGINS} device plug-ins"))
-}
-
-fn respond(result: Result<(), String>) -> Response<Body> {
-    let mut trailers = HeaderMap::new();
-    let (code, message) = match result {
-        Ok(()) => (0, frame::encode(&[])),
-        Err(error) => {
-            let text = utf8_percent_encode(&error, NON_ALPHANUMERIC).to_string();
-            trailers.insert("grpc-message", text.parse().expect("it is percent-encoded"));
-            (Code::InvalidArgument as u16, Bytes::new())
-        }
-    };
-    trailers.insert("grpc-status", code.into());
-    let body = Full::new(message).with_trailers(std::future::ready(Some(Ok(trailers))));
-    let mut response = Response::new(Body::new(body));
-    response.headers_mut().insert("content-type", HeaderValue::from_static("application/grpc"));
-    response
 }

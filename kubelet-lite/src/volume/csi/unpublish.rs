@@ -27,7 +27,8 @@ async fn release(shared: &Shared, record: &mut Record) -> Result<(), String> {
     let _turn = shared.csi.lock(record.unique_name()).await;
     if record.progress >= Progress::Publishing {
         call(shared, record, "NodeUnpublishVolume", &record.target()).await?;
-        record.save(layout, Progress::Staged).await?;
+        // A full disk must not keep an evicted pod from freeing it; the call can be repeated.
+        let _ = record.save(layout, Progress::Staged).await;
     }
     prune(&layout.root().join(record.target()));
     if let Some(staging) = record.staging()
