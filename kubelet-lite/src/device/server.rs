@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use prost::Message;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::{ReceiverStream, UnixListenerStream};
 
 use super::{http2, inventory};
 use super::messages::Register;
@@ -30,23 +30,33 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
 pub async fn run(shared: &Shared) {
     let directory = &shared.layout.device_plugins();
     let listener = match listen(directory) {
-        Ok(listener) => UnixListenerStream::new(listener),
+        Ok(listener) => listener,
         Err(error) => {
             return tracing::warn!(path = %directory.display(), %error, "device plug-ins cannot register");
         }
     };
     let _socket = RemoveOnDrop(directory.join(SOCKET));
-    let (sender, registrations) = mpsc::channel(MAX_PLUGINS);
-    let follow = |plugin: Register| async move {
-        let client = Client::new(directory.join(&plugin.endpoint));
-        if let Err(error) = inventory::follow(shared, &plugin.resource, client).await {
-            tracing::warn!(resource = plugin.resource, error, "device plug-in lost");
+    let (sender, mut registrations) = mpsc::channel(MAX_PLUGINS);
+    let (mut connections, mut plugins) = (FuturesUnordered::new(), FuturesUnordered::new());
+    loop {
+        tokio::select! {
+            accepted = listener.accept(), if connections.len() < MAX_PLUGINS => {
+                connections.push(answer(accepted.map(|(socket, _)| socket), sender.clone()));
+            }
+            Some(plugin) = registrations.recv(), if plugins.len() < MAX_PLUGINS => {
+                plugins.push(follow(shared, plugin));
+            }
+            Some(()) = connections.next() => {}
+            Some(()) = plugins.next() => {}
         }
-    };
-    tokio::join!(
-        listener.for_each_concurrent(MAX_PLUGINS, |socket| answer(socket, sender.clone())),
-        ReceiverStream::new(registrations).for_each_concurrent(MAX_PLUGINS, follow),
-    );
+    }
+}
+
+async fn follow(shared: &Shared, plugin: Register) {
+    let client = Client::new(shared.layout.device_plugins().join(&plugin.endpoint));
+    if let Err(error) = inventory::follow(shared, &plugin.resource, client).await {
+        tracing::warn!(resource = plugin.resource, error, "device plug-in lost");
+    }
 }
 
 async fn answer(socket: io::Result<UnixStream>, registrations: mpsc::Sender<Register>) {
