@@ -30,12 +30,16 @@ const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
 
 /// Answers each request with an empty message or the handler's error, until the connection ends.
-pub async fn serve(mut socket: UnixStream, handle: impl Fn(Bytes) -> Result<(), String>) -> io::Result<()> {
+pub async fn serve(
+    mut socket: UnixStream,
+    handle: impl Fn(Bytes) -> Result<(), String>,
+) -> io::Result<()> {
     socket.write_all(&frame(SETTINGS, 0, 0, &ONE_STREAM)).await?;
     let (mut preface, mut request) = ([0; PREFACE.len()], BytesMut::new());
     socket.read_exact(&mut preface).await?;
     loop {
-        let (head, flags, stream) = (socket.read_u32().await?, socket.read_u8().await?, socket.read_u32().await?);
+        let (head, flags, stream) =
+            (socket.read_u32().await?, socket.read_u8().await?, socket.read_u32().await?);
         let (length, kind) = ((head >> 8) as usize, head as u8);
         if preface != *PREFACE || request.len() + length > MAX_BYTES {
             return Err(io::ErrorKind::InvalidData.into());
@@ -64,10 +68,22 @@ fn response(stream: u32, result: Result<(), String>) -> Vec<u8> {
     let last = |headers: &[u8]| frame(HEADERS, END_HEADERS | END_STREAM, stream, headers);
     let Err(error) = result else {
         let body = frame(DATA, 0, stream, &message::encode(&[]));
-        return [frame(HEADERS, END_HEADERS, stream, &head), body, last(&header("grpc-status", "0"))].concat();
+        return [
+            frame(HEADERS, END_HEADERS, stream, &head),
+            body,
+            last(&header("grpc-status", "0")),
+        ]
+        .concat();
     };
     let (code, text) = (Code::InvalidArgument as u8, percent_encode(error.as_bytes(), ESCAPED));
-    last(&[head, header("grpc-status", &code.to_string()), header("grpc-message", &text.to_string())].concat())
+    last(
+        &[
+            head,
+            header("grpc-status", &code.to_string()),
+            header("grpc-message", &text.to_string()),
+        ]
+        .concat(),
+    )
 }
 
 /// A literal field; a long value is cut.

@@ -14,8 +14,8 @@ use prost::Message;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::mpsc;
 
-use super::{http2, inventory};
 use super::messages::Register;
+use super::{http2, inventory};
 use crate::checkpoint::entries;
 use crate::grpc::Client;
 use crate::pod::shared::Shared;
@@ -89,8 +89,7 @@ fn listen(directory: &Path) -> io::Result<UnixListener> {
 }
 
 fn accept(request: Bytes, registrations: &mpsc::Sender<Register>) -> Result<(), String> {
-    let plugin =
-        Register::decode(request).map_err(|error| error.to_string())?;
+    let plugin = Register::decode(request).map_err(|error| error.to_string())?;
     inventory::check(&plugin.resource, std::slice::from_ref(&plugin.version))?;
     if plugin.endpoint.is_empty() || plugin.endpoint.contains('/') {
         return Err(format!(

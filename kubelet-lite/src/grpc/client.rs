@@ -1,5 +1,6 @@
 //! Calls over one HTTP/2 connection, which is made on first use and again after a loss.
 
+use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -11,6 +12,7 @@ use hyper::body::Incoming;
 use hyper::client::conn::http2::{SendRequest, handshake};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use prost::Message;
+use rustix::fs::{Mode, OFlags};
 use tokio::net::UnixStream;
 
 use super::{Code, Status, frame};
@@ -98,7 +100,7 @@ impl Client {
         if let Some(sender) = open {
             return Ok(sender);
         }
-        let socket = UnixStream::connect(&self.socket).await;
+        let socket = dial(&self.socket).await;
         let socket = TokioIo::new(socket.map_err(|error| self.unavailable(&error))?);
         let connected = handshake(TokioExecutor::new(), socket).await;
         let (sender, connection) = connected.map_err(|error| self.unavailable(&error))?;
@@ -147,6 +149,13 @@ impl Stream {
             }
         }
     }
+}
+
+/// Connects through a descriptor: in a deep data directory the path is too long for an address.
+async fn dial(socket: &Path) -> std::io::Result<UnixStream> {
+    let file = rustix::fs::open(socket, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
+    let address = format!("/proc/self/fd/{}", file.as_raw_fd());
+    UnixStream::connect(address).await
 }
 
 fn parse<R: Message + Default>(message: Bytes) -> Result<R, Status> {

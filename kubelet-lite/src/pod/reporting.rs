@@ -99,6 +99,10 @@ impl Worker {
                 handle.update(Arc::new(pod));
                 version
             });
+            if result.is_err() {
+                // The end of this task wakes the worker, which writes again.
+                tokio::time::sleep(super::worker::RETRY).await;
+            }
             Done::Written { result, status: want }
         });
         false

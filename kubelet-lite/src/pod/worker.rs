@@ -39,7 +39,7 @@ const RESYNC_INTERVAL: Duration = Duration::from_secs(60);
 /// The same for hollow pods, which change only by events.
 const HOLLOW_RESYNC_INTERVAL: Duration = Duration::from_secs(600);
 /// Pause after a failed read of the runtime or a failed write.
-const RETRY: Duration = Duration::from_secs(1);
+pub(super) const RETRY: Duration = Duration::from_secs(1);
 /// Rounds in a row without a pause, after which a worker sleeps for `RETRY`: more than the steps of
 /// any pod, so that only a faulty runtime causes it.
 const MAX_ROUNDS: u32 = 256;

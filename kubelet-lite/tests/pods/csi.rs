@@ -12,7 +12,7 @@ use crate::recorder::Recorder;
 
 const STORAGE: &str = "/apis/storage.k8s.io/v1";
 const CLAIMS: &str = "/api/v1/namespaces/default/persistentvolumeclaims";
-const SOCKET: &str = "plugins_registry/mock.sock";
+const SOCKET: &str = "plugins_registry/with-the-directory-this-is-longer-than-the-address-of-a-unix-socket-can-be.sock";
 
 fn driver() -> Plugin {
     let driver = Plugin::named("CSIPlugin", "mock", "1.0.0");

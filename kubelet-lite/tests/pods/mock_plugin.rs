@@ -54,7 +54,9 @@ impl Plugin {
 
     pub fn serve(&self, socket: &Path) -> DropGuard {
         std::fs::create_dir_all(socket.parent().expect("a directory")).expect("made");
-        let listener = Listener::Unix(tokio::net::UnixListener::bind(socket).expect("a socket"));
+        let short = socket.with_file_name(".new");
+        let listener = Listener::Unix(tokio::net::UnixListener::bind(&short).expect("a socket"));
+        std::fs::rename(&short, socket).expect("renamed");
         let (plugin, stop) = (self.clone(), CancellationToken::new());
         let handler = move |uri: Uri, body: Bytes| std::future::ready(plugin.respond(&uri, body));
         let router: Router = Router::new().fallback(handler);
