@@ -145,6 +145,8 @@ impl RuntimeOptions {
             data_dir: std::path::absolute(runtime_dir.join("cni"))?,
             pod_cidr: own.pod_cidr,
             cluster_cidr: own.cluster_cidr,
+            ipv6: own.ipv6,
+            node_dir: std::path::absolute(runtime_dir)?,
         };
         let config = CriConfig {
             image_socket: self.image_service_endpoint.as_ref().unwrap_or(&socket).clone(),
@@ -155,13 +157,11 @@ impl RuntimeOptions {
                 CgroupDriver::Cgroupfs
             },
             names: own.names(),
-            pod_cidr: own.pod_cidr.to_string(),
+            pod_cidr: own.pod_cidrs(),
             network: options.cni().is_none().then_some(network),
         };
         match Cri::connect(config).await {
-            Ok(runtime) => {
-                Ok(NodePlan { name: host_name(), runtime, pod_cidr: own.pod_cidr.to_string() })
-            }
+            Ok(runtime) => Ok(NodePlan { name: host_name(), runtime, pod_cidr: own.pod_cidrs() }),
             Err(error) => {
                 // Pods of an earlier start may be on the bridge.
                 if !runtime_dir.join("cni").exists() {

@@ -84,7 +84,8 @@ pub fn recall(options: &mut Options, data_dir: &Path) -> anyhow::Result<()> {
     let advice = || format!("cannot use {} (remove it and give {FLAG})", path.display());
     options.service_ranges.kept = kept.transpose().with_context(advice)?;
     let has_pods = options.runtime != RuntimeKind::None;
-    let pods = options.cluster_cidr.or(has_pods.then_some(DEFAULT_CLUSTER_CIDR));
+    let pods =
+        options.cluster_cidr.map(|pods| pods.ipv4).or(has_pods.then_some(DEFAULT_CLUSTER_CIDR));
     let services = options.service_ranges.v4();
     if let Some(pods) = pods.filter(|pods| overlaps(pods, &services)) {
         bail!(Usage(format!(

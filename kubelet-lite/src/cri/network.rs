@@ -18,10 +18,13 @@ pub struct BuiltinNetwork {
     /// Candidates for its directory of plug-ins.
     pub plugin_dirs: Vec<PathBuf>,
     pub program: PathBuf,
-    /// Directory for the assigned addresses.
+    /// Directory with the assigned addresses and [`network::PodSettings`].
+    pub node_dir: PathBuf,
+    /// Directory that the plug-in creates and locks.
     pub data_dir: PathBuf,
     pub pod_cidr: Ipv4Net,
     pub cluster_cidr: Ipv4Net,
+    pub ipv6: Option<network::ipv6::Ranges>,
 }
 
 impl BuiltinNetwork {
@@ -36,10 +39,13 @@ impl BuiltinNetwork {
         self.link_plugin()?;
         let list = json!({"cniVersion": "0.4.0", "name": PLUGIN, "plugins": [
             {"type": PLUGIN, "subnet": self.pod_cidr, "bridge": names.bridge(),
+                "subnet6": self.ipv6.map(|ranges| ranges.node),
+                "nodeDir": self.node_dir.to_string_lossy(),
                 "dataDir": self.data_dir.to_string_lossy()},
             {"type": PORTMAP, "capabilities": {"portMappings": true}},
         ]});
-        let nat = NatTable::new(names.clone(), self.pod_cidr, self.cluster_cidr);
+        let nat =
+            NatTable::new(names.clone(), self.pod_cidr, self.cluster_cidr).with_ipv6(self.ipv6);
         if let Err(error) = nat.install() {
             tracing::warn!(%error, "pods will not reach beyond this machine");
         }

@@ -11,7 +11,7 @@ use kubelet_lite::RuntimeKind;
 use store::Embedded;
 use tokio::net::TcpListener;
 
-use super::duties::{Duties, provisioner};
+use super::duties::{Duties, label_node, provisioner};
 use super::leading::{lead, whenever};
 use super::listener::Listener;
 use super::membership::Membership;
@@ -124,13 +124,15 @@ impl<'a> Server<'a> {
             ("--etcd-servers", given(etcd.is_external())),
             ("--etcd-prefix", Some(etcd.etcd_prefix.clone())),
             ("--encryption-provider-config", given(access.encryption_provider_config.is_some())),
+            ("--service-cluster-ip-range", Some(self.options.service_ranges.get().to_string())),
             ("--vip", self.flags.vip.map(|vip| vip.to_string())),
         ];
         Applicant {
             name: host_name(),
             address: SocketAddr::new(self.options.node_address(), port),
             peer_url,
-            replaces: self.flags.replace.clone(),
+            // A unit file keeps the flag, and the name may be in use again.
+            replaces: self.flags.replace.clone().filter(|_| self.state.name.is_empty()),
             flags: flags
                 .map(|(flag, value)| (flag.to_owned(), value.unwrap_or("not given".into())))
                 .into(),
@@ -232,6 +234,7 @@ impl<'a> Server<'a> {
             return Ok(options);
         };
         let range = known.cluster_cidr;
+        options.cluster_cidr = options.pod_ranges();
         ensure!(
             *options.cluster_cidr.get_or_insert(range) == range,
             "this cluster's pods have {range}: leave out --cluster-cidr"
@@ -266,11 +269,11 @@ impl<'a> Server<'a> {
             PodNetwork::read(&self.data_dir.runtime())?.filter(|_| nodes.run_containers());
         let volumes = options.workloads.local_volumes(self.data_dir).filter(|_| network.is_some());
         let own = self.applicant(cluster.port, None);
-        let range = options.cluster_cidr.or(network.as_ref().map(|network| network.cluster_cidr));
+        let range = options.pod_ranges().or(network.as_ref().map(PodNetwork::ranges));
         let record = Record {
             name: host_name(),
             address: own.address,
-            cluster_cidr: range.unwrap_or(network::cidr::DEFAULT_CLUSTER_CIDR),
+            cluster_cidr: range.unwrap_or(network::cidr::DEFAULT_CLUSTER_CIDR.into()),
             vip: self.flags.vip,
             dns: network.map(|own| network::ipam::gateway(own.pod_cidr)),
             has_volumes: volumes.is_some(),
@@ -299,6 +302,9 @@ impl<'a> Server<'a> {
             ));
         }
         self.offer_vip(cluster);
+        if nodes.names().next().is_some() {
+            label_node(cluster.admin(), &options.host.labels).await?;
+        }
         serving.wait_for(|all| all.contains(&record.address)).await?;
         Ok(())
     }

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use ipnet::Ipv4Net;
+use controller_manager::PodRanges;
 use serde::{Deserialize, Serialize};
 use store::{DeleteRangeRequest, KeyRange, PutRequest, RangeRequest, Store, WatchRequest, Watcher};
 
@@ -15,7 +15,7 @@ pub struct Record {
     pub name: String,
     /// Address of the API.
     pub address: SocketAddr,
-    pub cluster_cidr: Ipv4Net,
+    pub cluster_cidr: PodRanges,
     pub vip: Option<IpAddr>,
     /// Address of its DNS server.
     pub dns: Option<Ipv4Addr>,
