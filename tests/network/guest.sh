@@ -5,7 +5,7 @@ export PATH=/bin:/sbin HOME=/tmp KUBECONFIG=/tmp/n1/admin.kubeconfig
 /bin/mkdir /proc /sys /dev /tmp /run /etc /var
 /bin/mount -t proc proc /proc
 set -e
-trap 'tail -n 15 /tmp/*.log; poweroff -f' EXIT
+trap 'tail -n 15 /tmp/*.log || true; poweroff -f' EXIT
 mount -t sysfs sysfs /sys
 mount -t devtmpfs dev /dev
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
@@ -14,7 +14,9 @@ ln -s /run /var/run
 ln -s /proc/self/fd/0 /dev/stdin
 touch /etc/resolv.conf /etc/hosts
 depmod
-modprobe -a crc32c_generic overlay br_netfilter
+modprobe -q crc32c_generic || true # Built into some kernels.
+modprobe overlay
+modprobe br_netfilter
 cd /tmp
 
 ip() { /bin/ip "$@"; }

@@ -73,9 +73,11 @@ pub fn neighbours(
             all.push(Neighbour { address, asn, relation, has_ipv6: view.ipv6.is_some(), import });
         }
     };
+    // Reflectors pass on what they have from routers.
+    let reflected: Vec<IpNet> = routers.iter().flat_map(|one| one.import.iter().copied()).collect();
     for peer in view.remote_peers(underlay) {
         match (reflectors.contains(&view.name), *is_mesh || reflectors.contains(&peer.name)) {
-            (_, true) => add(peer.lease.public_ip, asn, Relation::Node, &[]),
+            (_, true) => add(peer.lease.public_ip, asn, Relation::Node, &reflected),
             (true, false) => add(peer.lease.public_ip, asn, Relation::Client, &[]),
             (false, false) => {}
         }
