@@ -14,7 +14,7 @@ for kubectl in ${KUBECTL:-kubectl}; do
     k scale deployment/web --replicas 3
     k autoscale deployment/web --min 3 --max 5
     k wait deployment/web --for 'jsonpath={.status.readyReplicas}=3' --timeout 1m
-    contains ScalingReplicaSet "$(k describe all)"
+    contains ScalingReplicaSet "$(k describe all --show-events)"
     contains deployment.apps/web "$(k get -A -o wide "$(k api-resources --verbs list -o name | paste -sd,)" 2>&1)"
     contains ENUM: "$(k explain pod.spec.restartPolicy)"
     contains desired "$(k explain deployment.spec.replicas --output plaintext-openapiv2)"
