@@ -96,6 +96,7 @@ class Load:
         """All connections are one watch in the history, so a gap or a repetition between them is a fault."""
         opened = dict(key="k", end="l", after=self.watched, prev_kv=False, continues=None)
         self.lines.append(dict(type="watch_opened", watch=watch, client=0, member="any", **opened))
+        self.lines.append(dict(type="watch_answered", watch=watch, answer=dict(answer="created", revision=1)))
         expired = set()
         for address in itertools.takewhile(lambda _: self.watching, itertools.cycle(self.addresses)):
             connection = self.connect(address)
