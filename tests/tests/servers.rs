@@ -5,9 +5,11 @@ use std::fs;
 use std::process::Command;
 
 use tempfile::TempDir;
-use tests::{Answer, Follow, Namespace, coracle, eventually, kubectl, run, until};
+use tests::{Answer, Follow, Namespace, built, eventually, kubectl, run, until};
 
 const VIP: &str = "198.51.100.100";
+/// Pause between runs of kubectl while a Lease expires.
+const PAUSE: std::time::Duration = std::time::Duration::from_millis(300);
 
 /// The hosts 198.51.100.2 and up. Host `n` has the node and the data directory `hn`.
 struct Hosts {
@@ -28,7 +30,9 @@ impl Hosts {
     }
 
     fn command(&self, host: usize, line: &str) -> Command {
-        let mut command = coracle();
+        // Unoptimized servers that other tests starve of CPU miss their heartbeats and Leases.
+        let mut command = Command::new("nice");
+        command.args(["-n", "-15"]).arg(built("coracle")).env_remove("SUDO_UID");
         command.current_dir(&self.directory).args(line.split(' '));
         command.arg(format!("--data-dir=h{host}")).arg("--log-level=error");
         command
@@ -68,7 +72,7 @@ impl Hosts {
         until(part, || {
             let answer = self.kubectl(server, line);
             let text = if answer.succeeded() { answer.ok() } else { answer.err() };
-            text.contains(part).then_some(()).ok_or(text)
+            text.contains(part).then_some(()).ok_or(text).inspect_err(|_| std::thread::sleep(PAUSE))
         });
     }
 
