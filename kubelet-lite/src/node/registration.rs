@@ -145,7 +145,8 @@ impl Registration {
         }
         let status = self.status().await;
         let due = tokio::time::Instant::now() >= *report;
-        let observed = self.observed.borrow().clone();
+        let mut observed = self.observed.borrow().clone();
+        observed.runtime_fault = self.config.runtime.fault();
         if !due && status == self.written && observed == self.reported {
             return false;
         }
@@ -230,6 +231,7 @@ impl Registration {
             Vec::new()
         });
         let mut status = object::status(&self.facts(), &images);
+        super::features::add(&mut status, &*self.config.runtime);
         self.observed.borrow().add_devices(&mut status);
         status
     }
@@ -240,6 +242,10 @@ impl Registration {
         let now = Time::from_nanos((self.config.clock)());
         let mut full = status.clone();
         full["conditions"] = json!(object::conditions(&observed, &Transitions::of(&known), now));
+        // Addresses are merged by their type, of which a dual-stack node has one twice.
+        if let Some(addresses) = full["addresses"].as_array_mut() {
+            addresses.insert(0, json!({"$patch": "replace"}));
+        }
         let body = json!({"status": full});
         let path = format!("{path}/status");
         rest::patch::<Value>(&self.client, &path, PatchKind::Strategic, &body).await?;
