@@ -60,20 +60,15 @@ impl Launch {
             launch.stage(&mut config["root"]["path"], Propagation::None, false);
         }
         let widest = binds(config).map(|mount| propagation(mount)).max().unwrap_or_default();
-        // crun ignores these on a writable bind mount.
-        let restricts = binds(config)
-            .any(|mount| ["nosuid", "nodev", "noexec"].iter().any(|name| has_option(mount, name)));
-        if (restricts && pod.program.is_some())
-            || pod.users.is_some()
-            || widest != Propagation::None
-        {
+        if pod.users.is_some() || widest != Propagation::None {
             for mount in binds(config) {
                 let (source, propagation) = (path_of(&mount["source"]), propagation(mount));
                 let keeps_ids = source.starts_with(&rootfs)
                     || source == directory.shm()
                     || (source.starts_with("/dev") && !source.starts_with("/dev/shm"));
-                launch.stage(&mut mount["source"], propagation, !keeps_ids).attributes =
-                    take_attributes(mount);
+                // Only a user namespace locks them. Elsewhere crun clears those that are not options.
+                let attributes = if pod.users.is_some() { take_attributes(mount) } else { 0 };
+                launch.stage(&mut mount["source"], propagation, !keeps_ids).attributes = attributes;
             }
         }
         // libcontainer knows the names without `r`, and takes them as recursive.
