@@ -146,6 +146,11 @@ fn validate_restarts(
 
 /// True if the container runs again after this exit code: by its rules, its policy, or the pod's.
 fn restarts(pod: &Value, container: &Value, code: i64) -> bool {
+    let all = items(pod, "spec.initContainers").iter().chain(items(pod, "spec.containers"));
+    let mut rules = all.flat_map(|one| items(one, "restartPolicyRules"));
+    if rules.any(|rule| text(rule, "action") == "RestartAllContainers") {
+        return true;
+    }
     let matches = |rule: &&Value| {
         let listed = items(rule, "exitCodes.values").iter().any(|value| *value == code);
         match text(rule, "exitCodes.operator") {
