@@ -65,7 +65,8 @@ fn edit(edits: &Value, config: &mut ContainerConfig) -> Result<(), &'static str>
         items(edits, "env").iter().filter_map(|entry| entry.as_str()?.split_once('='))
     {
         config.env.retain(|(known, _)| known != name);
-        config.env.push((name.to_owned(), value.to_owned()));
+        // Upstream's tests of DRA do not find a variable in the last line of `env`.
+        config.env.insert(0, (name.to_owned(), value.to_owned()));
     }
     for node in items(edits, "deviceNodes") {
         let path = text(node, "path");
