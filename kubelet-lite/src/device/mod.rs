@@ -1,7 +1,7 @@
 //! Devices for containers, from device plug-ins (`server`, `inventory`, `allocate`) and from drivers
 //! of dynamic resource allocation (`dra`).
 //!
-//! What a pod holds is a file in its directory (`holdings`), written before its sandbox is made.
+//! A pod's devices are recorded in its directory (`holdings`) before its sandbox is made.
 
 pub mod allocate;
 mod cdi;
