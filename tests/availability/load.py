@@ -13,6 +13,7 @@ PATH = "/api/v1/namespaces/default/configmaps"
 SELECTED = f"{PATH}?labelSelector=load"
 KEYS = ["k0", "k1", "k2"]
 TIMEOUT = 1
+SETUP_TIMEOUT = 60
 PAUSE = 0.03
 FAILURES = (OSError, ValueError, http.client.HTTPException)
 
@@ -41,6 +42,7 @@ class Load:
         # Begin, end and address of each acknowledged write; the key of every version that was seen.
         self.writes, self.versions = [], {}
         first = self.connect(addresses[0])
+        first.timeout = SETUP_TIMEOUT
         self.watched = version(self.request(first, "GET", SELECTED))
         for key in KEYS:
             self.put(first, key, "POST", PATH)
