@@ -27,11 +27,10 @@ impl Schema {
 
 fn default_members(schema: &Schema, members: &mut Map<String, Value>) {
     // Conditions depend on siblings, so those get their defaults first.
-    let (conditional, plain): (Vec<&Field>, Vec<&Field>) =
-        schema.fields.iter().partition(|field| {
-            field.default.as_ref().is_some_and(|default| default.condition.is_some())
-        });
-    for field in plain.into_iter().chain(conditional) {
+    let is_conditional =
+        |field: &&Field| field.default.as_ref().is_some_and(|default| default.condition.is_some());
+    let plain = schema.fields.iter().filter(|field| !is_conditional(field));
+    for field in plain.chain(schema.fields.iter().filter(is_conditional)) {
         default_field(field, members);
         if is_resource_list(schema, field)
             && let Some(Value::Object(amounts)) = members.get_mut(field.name)

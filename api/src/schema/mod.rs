@@ -11,6 +11,7 @@
 
 mod check;
 mod default;
+mod gates;
 mod shape;
 mod table;
 mod types;

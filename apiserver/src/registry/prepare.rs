@@ -8,7 +8,7 @@
 use api::Status;
 use api::object::decode;
 use api::resource::Resource;
-use api::resource::fields::{restore, text};
+use api::resource::fields::{items, restore, text};
 use api::status::Reason;
 use api::validation::{FieldError, metadata as checks, quote};
 use bytes::Bytes;
@@ -141,6 +141,7 @@ impl Registry {
     ) -> Result<Value, Status> {
         let (row, hooks) = (&scope.kind.row, scope.kind.hooks);
         warnings.extend(drop_repeated_owners(&mut object));
+        warnings.extend(drop_disabled(scope, &mut object, None));
         check_grant(self, &*self.authorizer, scope, &object, None)?;
         let context = self.context(scope);
         // First, because Jobs select their pods by uid.
@@ -175,6 +176,7 @@ impl Registry {
     ) -> Result<Value, Status> {
         let (row, hooks) = (&scope.kind.row, scope.kind.hooks);
         warnings.extend(drop_repeated_owners(&mut object));
+        warnings.extend(drop_disabled(scope, &mut object, Some(old)));
         check_grant(self, &*self.authorizer, scope, &object, Some(old))?;
         match endpoint {
             Endpoint::Internal => {}
@@ -259,6 +261,14 @@ pub fn set_defaults(scope: &Scope<'_>, object: &mut Value) {
         schema.default(object);
     }
     scope.kind.row.strategy.default(object);
+}
+
+fn drop_disabled(scope: &Scope<'_>, object: &mut Value, old: Option<&Value>) -> Vec<String> {
+    // An older Deployment may have such a field, and would never find a ReplicaSet with its template.
+    if items(object, "metadata.ownerReferences").iter().any(|owner| owner["kind"] == "Deployment") {
+        return Vec::new();
+    }
+    scope.kind.schema.map(|schema| schema.drop_disabled(object, old)).unwrap_or_default()
 }
 
 fn refuse_if_any(scope: &Scope<'_>, object: &Value, errors: Vec<FieldError>) -> Result<(), Status> {
