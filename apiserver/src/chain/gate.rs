@@ -96,7 +96,7 @@ impl Passage {
         }
         self.flow = control.classify(&head.by(user));
         match &mut self.flow {
-            Some(flow) => flow.wait().await,
+            Some(flow) => flow.wait(control).await,
             None => Ok(()),
         }
     }

@@ -12,6 +12,7 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 
 use super::schema::{Schema, Schemas, uid_of};
 use super::seats::{Limits, Rejection, Seats, Ticket};
+use super::turns::Turns;
 use crate::cache::{Entry, Index, Indexed, ResourceCache};
 use crate::chain::Attributes;
 use crate::registry::Served;
@@ -48,6 +49,7 @@ pub struct FlowControl {
     levels: Index<Levels>,
     schemas: Index<Schemas>,
     seats: Arc<Mutex<Seats>>,
+    turns: Turns,
 }
 
 fn lock(seats: &Mutex<Seats>) -> MutexGuard<'_, Seats> {
@@ -63,6 +65,7 @@ impl FlowControl {
             levels,
             schemas: Index::new(cache("flowschemas")?),
             seats: Arc::default(),
+            turns: Turns::default(),
         })
     }
 
@@ -74,15 +77,16 @@ impl FlowControl {
                     levels.by_name.iter().map(|(name, level)| (name.clone(), level.1)).collect();
                 lock(&self.seats).configure(self.total, &all);
             });
-            let (schema, level_uid) = self.schemas.with(|schemas| {
+            let (schema, (level_uid, limits)) = self.schemas.with(|schemas| {
                 let mut matching = schemas.0.iter().filter(|schema| schema.matches(request));
                 matching.find_map(|schema| {
-                    Some((schema.clone(), levels.by_name.get(&schema.level)?.0.clone()))
+                    Some((schema.clone(), levels.by_name.get(&schema.level)?.clone()))
                 })
             })?;
             let flow = schema.flow(request);
             let place = lock(&self.seats).enter(&schema.level, flow);
-            Some(Flow { schema, level_uid, place, seats: self.seats.clone() })
+            let limited = (!limits.is_exempt).then_some(flow);
+            Some(Flow { schema, level_uid, limited, place, seats: self.seats.clone() })
         })
     }
 
@@ -132,13 +136,15 @@ fn family(name: &str, help: &str, samples: &[(String, u64)]) -> String {
 pub struct Flow {
     schema: Arc<Schema>,
     level_uid: HeaderValue,
+    /// The hash of its flow, unless its level is exempt.
+    limited: Option<u64>,
     place: Result<Option<Ticket>, Rejection>,
     seats: Arc<Mutex<Seats>>,
 }
 
 impl Flow {
-    /// 429 if the request gets no seat.
-    pub async fn wait(&mut self) -> Result<(), Status> {
+    /// Waits for a seat, then for the flow's turn; 429 if the request gets no seat.
+    pub async fn wait(&mut self, control: &FlowControl) -> Result<(), Status> {
         let rejection = match &mut self.place {
             Ok(None) => None,
             Ok(Some(ticket)) => {
@@ -149,6 +155,9 @@ impl Flow {
         };
         let Some(rejection) = rejection else {
             self.schema.dispatched.fetch_add(1, Relaxed);
+            if let Some(flow) = self.limited {
+                control.turns.take(flow).await;
+            }
             return Ok(());
         };
         self.schema.rejected[rejection as usize].fetch_add(1, Relaxed);

@@ -5,6 +5,7 @@ mod control;
 mod schema;
 mod seats;
 mod suggested;
+mod turns;
 
 pub use control::{Flow, FlowControl};
 pub use suggested::suggested;

@@ -21,7 +21,7 @@ pub enum Rejection {
 /// The spec of a priority level.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Limits {
-    is_exempt: bool,
+    pub is_exempt: bool,
     shares: usize,
     lendable_percent: usize,
     borrowing_percent: Option<usize>,
