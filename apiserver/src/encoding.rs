@@ -52,6 +52,7 @@ mod tests {
             value,
             mod_revision: 5,
             indexed,
+            label_bits: Default::default(),
             fields: Box::default(),
             table_row: Default::default(),
         }

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use store::KeyValue;
 
+use super::LabelBits;
 use crate::table::RowTemplate;
 
 /// Errors of reading a stored value into the cache.
@@ -27,6 +28,7 @@ pub struct Entry {
     pub value: Bytes,
     pub mod_revision: i64,
     pub indexed: IndexedMetadata,
+    pub label_bits: LabelBits,
     /// Values of the row's selectable fields, in the row's order.
     pub fields: Box<[Box<str>]>,
     /// Set by the first list in table form.
@@ -48,6 +50,7 @@ impl Entry {
         Ok(Self {
             value,
             mod_revision: kv.mod_revision,
+            label_bits: LabelBits::of_object(&indexed),
             indexed,
             fields,
             table_row: OnceLock::new(),

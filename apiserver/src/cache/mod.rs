@@ -16,6 +16,7 @@
 mod change;
 mod entry;
 mod index;
+mod label_bits;
 mod reflector;
 mod resource_cache;
 mod ring;
@@ -24,6 +25,7 @@ mod watchers;
 pub use change::{Change, ChangeType, frame};
 pub use entry::Entry;
 pub use index::{Index, Indexed};
+pub use label_bits::LabelBits;
 pub use reflector::{Caches, Reflector, ReflectorError};
 pub use resource_cache::{Objects, ResourceCache, Snapshot};
 pub use ring::{Cursor, Lagged};

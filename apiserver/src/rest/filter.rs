@@ -8,7 +8,7 @@ use api::resource::Resource;
 use api::selector::{FieldSelector, LabelSelector};
 use api::validation::names;
 
-use crate::cache::{Entry, Interest};
+use crate::cache::{Entry, Interest, LabelBits};
 use crate::registry::{Kind, Query};
 
 const NAME: &str = "metadata.name";
@@ -22,6 +22,7 @@ pub struct Filter {
     /// Empty for all namespaces.
     namespace: String,
     labels: LabelSelector,
+    label_bits: LabelBits,
     fields: FieldSelector,
     /// The object named by the path, for a watch of one object.
     name: Option<String>,
@@ -61,7 +62,15 @@ impl Filter {
             namespace => namespace,
         };
         let (row, stored) = (row.clone(), stored.clone());
-        Ok(Self { row, stored, namespace: namespace.to_owned(), labels, fields, name: None })
+        Ok(Self {
+            row,
+            stored,
+            namespace: namespace.to_owned(),
+            label_bits: LabelBits::required_by(&labels),
+            labels,
+            fields,
+            name: None,
+        })
     }
 
     /// Selects only the object that the path names; an empty name changes nothing.
@@ -83,6 +92,7 @@ impl Filter {
         Self {
             name,
             labels: LabelSelector::everything(),
+            label_bits: LabelBits::default(),
             fields: FieldSelector::default(),
             ..self.clone()
         }
@@ -94,7 +104,8 @@ impl Filter {
     }
 
     pub fn matches(&self, entry: &Entry) -> bool {
-        (self.namespace.is_empty() || *self.namespace == *entry.indexed.namespace)
+        entry.label_bits.may_contain(self.label_bits)
+            && (self.namespace.is_empty() || *self.namespace == *entry.indexed.namespace)
             && self.name.as_deref().is_none_or(|name| name == &*entry.indexed.name)
             && self.labels.matches(|key| entry.indexed.label(key))
             && self.fields.matches(|field| match field {
