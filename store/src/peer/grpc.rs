@@ -20,6 +20,7 @@ use tonic::{Request, Status};
 use super::connector::{CONNECT_TIMEOUT, Connector, refuses};
 use super::identity::CallerIdentity;
 use super::network::{Network, Peer, Responses};
+use super::versions;
 use crate::config::ClientTls;
 
 /// Largest message: appends of one entry of the largest request, and forwarded batches.
@@ -84,6 +85,7 @@ impl<T> Stream for Outgoing<T> {
 fn with_identity<T>(caller: CallerIdentity, message: T) -> Request<T> {
     let mut request = Request::new(message);
     caller.put(request.metadata_mut());
+    versions::offer(request.metadata_mut());
     request
 }
 

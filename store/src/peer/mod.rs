@@ -41,6 +41,7 @@ mod service;
 #[cfg(test)]
 pub(crate) mod testing;
 mod traffic;
+mod versions;
 pub(crate) mod wire;
 
 pub(crate) use connector::Connector;

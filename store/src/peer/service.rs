@@ -8,11 +8,12 @@ use futures::{Stream, StreamExt};
 use store_proto::peer as pb;
 use store_proto::peer::peer_server::{Peer, PeerServer};
 use tonic::service::Routes;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Extensions, Request, Response, Status, Streaming};
 
 use super::grpc::MAX_MESSAGE_BYTES;
 use super::handler::PeerHandler;
 use super::identity::CallerIdentity;
+use super::versions;
 use crate::Embedded;
 
 struct PeerService(PeerHandler);
@@ -34,23 +35,26 @@ impl Peer for PeerService {
         &self,
         request: Request<Streaming<pb::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
+        let agreed = versions::agree(request.metadata())?;
         let caller = CallerIdentity::take(request.metadata())?;
         let responses = self.0.append(caller, request.into_inner().boxed())?;
-        Ok(Response::new(responses))
+        Ok(Response::from_parts(agreed, responses, Extensions::new()))
     }
 
     async fn snapshot(
         &self,
         request: Request<Streaming<pb::SnapshotPiece>>,
     ) -> Result<Response<pb::SnapshotAnswer>, Status> {
+        let agreed = versions::agree(request.metadata())?;
         let caller = CallerIdentity::take(request.metadata())?;
         let answer = self.0.snapshot(caller, request.into_inner().boxed()).await?;
-        Ok(Response::new(answer))
+        Ok(Response::from_parts(agreed, answer, Extensions::new()))
     }
 
     async fn ask(&self, request: Request<pb::Question>) -> Result<Response<pb::Answer>, Status> {
+        let agreed = versions::agree(request.metadata())?;
         let caller = CallerIdentity::take(request.metadata())?;
         let answer = self.0.ask(caller, request.into_inner()).await?;
-        Ok(Response::new(answer))
+        Ok(Response::from_parts(agreed, answer, Extensions::new()))
     }
 }
