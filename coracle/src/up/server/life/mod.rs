@@ -1,34 +1,28 @@
 //! The steps that `up` takes for a server, in their order.
 
+mod opening;
+mod serving;
+
 use std::cell::OnceCell;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
-use k8s_openapi::api::core::v1::Secret;
+use anyhow::{bail, ensure};
 use kubelet_lite::RuntimeKind;
 use store::Embedded;
-use tokio::net::TcpListener;
 
-use super::duties::{Duties, label_node, provisioner};
-use super::leading::{lead, whenever};
-use super::listener::Listener;
-use super::membership::Membership;
+use super::duties::Duties;
 use super::options::ServerFlags;
 use super::protocol::Applicant;
-use super::roster::{Record, Roster};
-use super::routes::Routes;
+use super::roster::Roster;
 use super::state::State;
 use super::token::{AGENT_FILE, SERVER_FILE, Token, WITNESS_FILE};
 use super::{join, member, vip, witness};
 use crate::exit::Usage;
-use crate::up::cluster_store::{ClusterStore, member_config};
-use crate::up::control_plane::{ControlPlane, serve_etcd};
+use crate::up::control_plane::ControlPlane;
 use crate::up::data_dir::DataDir;
-use crate::up::listeners::EtcdListeners;
-use crate::up::node::{Nodes, set_host_name};
-use crate::up::tls::{Tls, peer_client};
+use crate::up::node::set_host_name;
 use crate::up::{Group, Options, PodNetwork, host_name};
 
 /// Time for the proxies of all nodes to stop sending pods here, before the port closes.
@@ -139,73 +133,6 @@ impl<'a> Server<'a> {
         }
     }
 
-    /// Returns once the store answers. `port` is the API's; `listeners` are `None` with an external etcd.
-    pub async fn open_store(
-        &self,
-        port: u16,
-        listeners: Option<EtcdListeners>,
-        tls: &Tls,
-    ) -> anyhow::Result<ClusterStore> {
-        let Some(listeners) = listeners else { return self.open_external(port).await };
-        let url = |listener: &TcpListener| {
-            let port = listener.local_addr()?.port();
-            anyhow::Ok(format!("https://{}", SocketAddr::new(self.options.node_address(), port)))
-        };
-        let peer_url = url(&listeners.peer)?;
-        let mut config = member_config(
-            self.options,
-            self.data_dir,
-            Some(url(&listeners.client)?),
-            Some(peer_url.clone()),
-        );
-        config.cluster.peer_tls = Some(peer_client(&self.data_dir.pki())?);
-        let own = self.applicant(port, Some(peer_url.clone()));
-        let member = member::open(config, self.data_dir, &own, &self.contacts()).await?;
-        let member = self.member.get_or_init(|| member);
-        let token = self.remember(peer_url)?;
-        serve_etcd(&self.store_listeners, listeners, member, tls);
-        if let Some(address) = self.flags.witness.clone() {
-            let data_dir = self.data_dir.path().to_owned();
-            let takeover = witness::Takeover {
-                address,
-                token: token.for_witness(),
-                store: member.clone(),
-                data_dir,
-            };
-            self.presence.spawn(takeover.run(self.presence.token()));
-        }
-        let store = ClusterStore::Member(member.clone());
-        tokio::select! {
-            () = member::become_voter(member) => Ok(store),
-            failure = store.failed() => Err(failure),
-        }
-    }
-
-    async fn open_external(&self, port: u16) -> anyhow::Result<ClusterStore> {
-        let store = self.options.etcd.connect().await?;
-        if self.state.name.is_empty() {
-            let is_used = !Roster(store.clone()).list().await?.is_empty();
-            match (is_used, &self.flags.server) {
-                (false, None) => {}
-                (true, None) => bail!(
-                    "the etcd of --etcd-servers has a cluster already: join it with --server, --token and an empty --data-dir, or choose another --etcd-prefix"
-                ),
-                (false, Some(server)) => {
-                    bail!("--etcd-servers and --etcd-prefix are not those of {server}")
-                }
-                (true, Some(_)) => {
-                    let (own, admin) = (self.applicant(port, None), self.data_dir.kubeconfig());
-                    join::retry(&self.contacts(), async |server| {
-                        join::apply(server, &admin, &own).await
-                    })
-                    .await?;
-                }
-            }
-        }
-        self.remember(String::new())?;
-        Ok(ClusterStore::External(store))
-    }
-
     /// Writes the files that make the directory a server's. Returns the server token.
     fn remember(&self, peer_url: String) -> anyhow::Result<Token> {
         State::update(self.data_dir.path(), |state| {
@@ -254,118 +181,6 @@ impl<'a> Server<'a> {
             );
         }
         Ok(options)
-    }
-
-    /// Enters the roster and opens the API's port. `options` are those of [`Server::node_options`].
-    pub async fn serve(
-        &self,
-        options: &Options,
-        cluster: &ControlPlane,
-        nodes: &Nodes,
-        tls: &Tls,
-    ) -> anyhow::Result<()> {
-        let (roster, peers) = (Roster(cluster.store.shared()), cluster.apiserver.peers());
-        let network =
-            PodNetwork::read(&self.data_dir.runtime())?.filter(|_| nodes.run_containers());
-        let volumes = options.workloads.local_volumes(self.data_dir).filter(|_| network.is_some());
-        let own = self.applicant(cluster.port, None);
-        let range = options.pod_ranges().or(network.as_ref().map(PodNetwork::ranges));
-        let record = Record {
-            name: host_name(),
-            address: own.address,
-            cluster_cidr: range.unwrap_or(network::cidr::DEFAULT_CLUSTER_CIDR.into()),
-            vip: self.flags.vip,
-            dns: network.map(|own| network::ipam::gateway(own.pod_cidr)),
-            has_volumes: volumes.is_some(),
-        };
-        tokio::try_join!(roster.put(&record), self.create_agent_token(cluster))?;
-        let (store, serving) = (self.member.get().cloned(), peers.serving());
-        self.listen(
-            cluster,
-            tls,
-            Membership { own, store, roster: roster.clone(), serving, admin: cluster.admin() },
-        )
-        .await?;
-
-        let (tasks, mut serving) = (&self.presence, peers.serving());
-        let duties =
-            self.duties.clone().run(roster, peers.serving(), self.data_dir.path().to_owned());
-        tasks.spawn(tasks.token().run_until_cancelled_owned(duties));
-        tasks.spawn(peers.run(tasks.token()));
-        if let Some(volumes) = volumes {
-            let work = provisioner(cluster, volumes)?;
-            tasks.spawn(whenever(
-                self.duties.provisions.subscribe(),
-                |is_due| *is_due,
-                work,
-                tasks.token(),
-            ));
-        }
-        self.offer_vip(cluster);
-        if nodes.names().next().is_some() {
-            label_node(cluster.admin(), &options.host.labels).await?;
-        }
-        serving.wait_for(|all| all.contains(&record.address)).await?;
-        Ok(())
-    }
-
-    /// Only once, so that a deleted token stays deleted.
-    async fn create_agent_token(&self, cluster: &ControlPlane) -> anyhow::Result<()> {
-        let token = Token::read(&self.data_dir.path().join(SERVER_FILE))?.for_agents();
-        let is_created = match Token::read(&self.data_dir.path().join(AGENT_FILE)) {
-            Ok(former) => former.secret == token.secret,
-            Err(_) => self.flags.server.is_some() && self.token.is_some(),
-        };
-        if let Some(bootstrap) = token.bootstrap().filter(|_| !is_created) {
-            let secret = serde_json::from_value(bootstrap.to_secret(
-                None,
-                &[],
-                Some("The servers' file agent-token"),
-            ))?;
-            match kube::Api::<Secret>::namespaced(cluster.admin(), "kube-system")
-                .create(&Default::default(), &secret)
-                .await
-            {
-                Err(kube::Error::Api(status)) if status.code == 409 => {}
-                created => drop(created.context("cannot create the token of agents")?),
-            }
-        }
-        self.write_token(AGENT_FILE, &token)
-    }
-
-    async fn listen(
-        &self,
-        cluster: &ControlPlane,
-        tls: &Tls,
-        membership: Membership,
-    ) -> anyhow::Result<()> {
-        let address = SocketAddr::new(self.options.bind_address, cluster.port);
-        let socket = TcpListener::bind(address)
-            .await
-            .with_context(|| format!("cannot listen on {address}"))?;
-        let (apiserver, data_dir) = (cluster.apiserver.clone(), self.data_dir.path().to_owned());
-        let router = Routes { api: apiserver.router(), data_dir, membership }.into_router();
-        let listener = Listener {
-            address,
-            apiserver,
-            router,
-            tls: tls.apiserver.clone(),
-            store: cluster.store.clone(),
-        };
-        cluster.listeners.spawn(listener.run(socket, cluster.listeners.token()));
-        Ok(())
-    }
-
-    /// The address follows Raft's leader, which is replaced much sooner than a Lease expires.
-    fn offer_vip(&self, cluster: &ControlPlane) {
-        let Some((address, interface)) = self.flags.vip.zip(self.vip_interface) else { return };
-        let (work, stop) = (vip::work(address, interface), self.presence.token());
-        match self.member.get() {
-            Some(store) => {
-                self.presence.spawn(whenever(store.leadership(), |now| now.leads, work, stop))
-            }
-            None => self.presence.spawn(lead(cluster.admin(), "coracle-vip", work, stop)),
-        }
     }
 
     /// The text after `ready`. It names the tokens' files, because standard output often is a log.

@@ -1,0 +1,135 @@
+//! A server's start, second half: its record, the API's port and the virtual address.
+
+use std::net::SocketAddr;
+
+use anyhow::Context;
+use k8s_openapi::api::core::v1::Secret;
+use tokio::net::TcpListener;
+
+use super::Server;
+use crate::up::control_plane::ControlPlane;
+use crate::up::node::Nodes;
+use crate::up::server::duties::{label_node, provisioner};
+use crate::up::server::leading::{lead, whenever};
+use crate::up::server::listener::Listener;
+use crate::up::server::membership::Membership;
+use crate::up::server::roster::{Record, Roster};
+use crate::up::server::routes::Routes;
+use crate::up::server::token::{AGENT_FILE, SERVER_FILE, Token};
+use crate::up::server::vip;
+use crate::up::tls::Tls;
+use crate::up::{Options, PodNetwork, host_name};
+
+impl Server<'_> {
+    /// Enters the roster and opens the API's port. `options` are those of [`Server::node_options`].
+    pub async fn serve(
+        &self,
+        options: &Options,
+        cluster: &ControlPlane,
+        nodes: &Nodes,
+        tls: &Tls,
+    ) -> anyhow::Result<()> {
+        let (roster, peers) = (Roster(cluster.store.shared()), cluster.apiserver.peers());
+        let network =
+            PodNetwork::read(&self.data_dir.runtime())?.filter(|_| nodes.run_containers());
+        let volumes = options.workloads.local_volumes(self.data_dir).filter(|_| network.is_some());
+        let own = self.applicant(cluster.port, None);
+        let range = options.pod_ranges().or(network.as_ref().map(PodNetwork::ranges));
+        let record = Record {
+            name: host_name(),
+            address: own.address,
+            cluster_cidr: range.unwrap_or(network::cidr::DEFAULT_CLUSTER_CIDR.into()),
+            vip: self.flags.vip,
+            dns: network.map(|own| network::ipam::gateway(own.pod_cidr)),
+            has_volumes: volumes.is_some(),
+        };
+        tokio::try_join!(roster.put(&record), self.create_agent_token(cluster))?;
+        let (store, serving) = (self.member.get().cloned(), peers.serving());
+        self.listen(
+            cluster,
+            tls,
+            Membership { own, store, roster: roster.clone(), serving, admin: cluster.admin() },
+        )
+        .await?;
+
+        let (tasks, mut serving) = (&self.presence, peers.serving());
+        let duties =
+            self.duties.clone().run(roster, peers.serving(), self.data_dir.path().to_owned());
+        tasks.spawn(tasks.token().run_until_cancelled_owned(duties));
+        tasks.spawn(peers.run(tasks.token()));
+        if let Some(volumes) = volumes {
+            let work = provisioner(cluster, volumes)?;
+            tasks.spawn(whenever(
+                self.duties.provisions.subscribe(),
+                |is_due| *is_due,
+                work,
+                tasks.token(),
+            ));
+        }
+        self.offer_vip(cluster);
+        if nodes.names().next().is_some() {
+            label_node(cluster.admin(), &options.host.labels).await?;
+        }
+        serving.wait_for(|all| all.contains(&record.address)).await?;
+        Ok(())
+    }
+
+    /// Only once, so that a deleted token stays deleted.
+    async fn create_agent_token(&self, cluster: &ControlPlane) -> anyhow::Result<()> {
+        let token = Token::read(&self.data_dir.path().join(SERVER_FILE))?.for_agents();
+        let is_created = match Token::read(&self.data_dir.path().join(AGENT_FILE)) {
+            Ok(former) => former.secret == token.secret,
+            Err(_) => self.flags.server.is_some() && self.token.is_some(),
+        };
+        if let Some(bootstrap) = token.bootstrap().filter(|_| !is_created) {
+            let secret = serde_json::from_value(bootstrap.to_secret(
+                None,
+                &[],
+                Some("The servers' file agent-token"),
+            ))?;
+            match kube::Api::<Secret>::namespaced(cluster.admin(), "kube-system")
+                .create(&Default::default(), &secret)
+                .await
+            {
+                Err(kube::Error::Api(status)) if status.code == 409 => {}
+                created => drop(created.context("cannot create the token of agents")?),
+            }
+        }
+        self.write_token(AGENT_FILE, &token)
+    }
+
+    async fn listen(
+        &self,
+        cluster: &ControlPlane,
+        tls: &Tls,
+        membership: Membership,
+    ) -> anyhow::Result<()> {
+        let address = SocketAddr::new(self.options.bind_address, cluster.port);
+        let socket = TcpListener::bind(address)
+            .await
+            .with_context(|| format!("cannot listen on {address}"))?;
+        let (apiserver, data_dir) = (cluster.apiserver.clone(), self.data_dir.path().to_owned());
+        let router = Routes { api: apiserver.router(), data_dir, membership }.into_router();
+        let listener = Listener {
+            address,
+            apiserver,
+            router,
+            tls: tls.apiserver.clone(),
+            store: cluster.store.clone(),
+        };
+        cluster.listeners.spawn(listener.run(socket, cluster.listeners.token()));
+        Ok(())
+    }
+
+    /// The address follows Raft's leader, which is replaced much sooner than a Lease expires.
+    fn offer_vip(&self, cluster: &ControlPlane) {
+        let Some((address, interface)) = self.flags.vip.zip(self.vip_interface) else { return };
+        let (work, stop) = (vip::work(address, interface), self.presence.token());
+        match self.member.get() {
+            Some(store) => {
+                self.presence.spawn(whenever(store.leadership(), |now| now.leads, work, stop))
+            }
+            None => self.presence.spawn(lead(cluster.admin(), "coracle-vip", work, stop)),
+        }
+    }
+}
