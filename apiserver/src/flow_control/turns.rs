@@ -5,13 +5,28 @@
 //! only a few requests between two polls of the sockets; its others sleep.
 
 use std::num::NonZero;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 /// Flows whose hashes meet share their turns.
 const BUCKETS: usize = 256;
 
-pub struct Turns(Vec<Semaphore>);
+/// Requests in one turn of a flow that is alone, so that its writes share an fsync.
+const BATCH: u32 = 16;
+
+/// Time without a request of another flow after which a flow is alone.
+const ALONE_AFTER_MS: u64 = 100;
+
+pub struct Turns {
+    buckets: Vec<Semaphore>,
+    last_flow: AtomicU64,
+    /// Milliseconds from `started`.
+    contended_until: AtomicU64,
+    started: Instant,
+}
 
 impl Default for Turns {
     /// A flow may keep all processors but one busy.
@@ -23,12 +38,27 @@ impl Default for Turns {
 
 impl Turns {
     fn new(per_flow: usize) -> Self {
-        Self((0..BUCKETS).map(|_| Semaphore::new(per_flow)).collect())
+        Self {
+            buckets: (0..BUCKETS).map(|_| Semaphore::new(per_flow * BATCH as usize)).collect(),
+            last_flow: AtomicU64::default(),
+            contended_until: AtomicU64::default(),
+            started: Instant::now(),
+        }
+    }
+
+    /// Notes a request of `flow`, and tells if no other has sent one lately.
+    fn is_alone(&self, flow: u64) -> bool {
+        let now = self.started.elapsed().as_millis() as u64;
+        if self.last_flow.swap(flow, Relaxed) != flow {
+            self.contended_until.store(now + ALONE_AFTER_MS, Relaxed);
+        }
+        now >= self.contended_until.load(Relaxed)
     }
 
     /// Returns when a request of `flow` may start. A slow request holds nothing, so it delays no other.
     pub async fn take(&self, flow: u64) {
-        let _turn = self.0[flow as usize % BUCKETS].acquire().await;
+        let permits = if self.is_alone(flow) { 1 } else { BATCH };
+        let _turn = self.buckets[flow as usize % BUCKETS].acquire_many(permits).await;
         tokio::task::yield_now().await;
     }
 }
@@ -41,7 +71,15 @@ mod tests {
 
     use super::*;
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
+    async fn a_flow_is_alone_until_another_comes() {
+        let turns = Turns::new(1);
+        turns.take(1).await;
+        tokio::time::advance(std::time::Duration::from_millis(ALONE_AFTER_MS)).await;
+        assert_eq!([1, 2, 1, 1].map(|flow| turns.is_alone(flow)), [true, false, false, false]);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn a_request_overtakes_the_flood_of_another_flow() {
         let (turns, mut requests) = (Arc::new(Turns::new(1)), JoinSet::new());
         for flow in [1; 200].into_iter().chain([2]) {
