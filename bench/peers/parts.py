@@ -30,8 +30,8 @@ FLAGS = {
         --client-cert-auth=true""",
     "kube-apiserver": f"""--advertise-address={ADDRESS} --allow-privileged=true --authorization-mode=Node,RBAC
         --client-ca-file=pki/ca.crt --enable-admission-plugins=NodeRestriction --enable-bootstrap-token-auth=true
-        --etcd-cafile=pki/etcd/ca.crt --etcd-certfile=pki/apiserver-etcd-client.crt
-        --etcd-keyfile=pki/apiserver-etcd-client.key --etcd-servers=https://127.0.0.1:2379
+        --etcd-cafile=pki/etcd/ca.crt --etcd-certfile=cfssl.crt
+        --etcd-keyfile=cfssl.key --etcd-servers=https://127.0.0.1:2379
         --kubelet-client-certificate=pki/apiserver-kubelet-client.crt --kubelet-client-key=pki/apiserver-kubelet-client.key
         --kubelet-preferred-address-types=InternalIP,ExternalIP,Hostname
         --proxy-client-cert-file=pki/front-proxy-client.crt --proxy-client-key-file=pki/front-proxy-client.key
@@ -72,7 +72,20 @@ conf_dir = "/var/lib/net.d"
 """
 
 
+def write_pki():
+    """kubeadm makes the PKI, and cfssl the API server's certificate for the store."""
+    version = run("bin/kubeadm", "version", "-o", "short").strip()  # Without it, kubeadm asks the internet.
+    run("bin/kubeadm", "init", "phase", "certs", "all", "--cert-dir=/var/lib/pki", f"--kubernetes-version={version}",
+        f"--apiserver-advertise-address={ADDRESS}", "--apiserver-cert-extra-sans=node")
+    request = json.dumps({"CN": "kube-apiserver-etcd-client", "key": {"algo": "ecdsa", "size": 256}})
+    pair = json.loads(run("bin/cfssl", "gencert", "-ca=pki/etcd/ca.crt", "-ca-key=pki/etcd/ca.key", "-", stdin=request))
+    Path("cfssl.key").touch(0o600)
+    Path("cfssl.key").write_text(pair["key"])
+    Path("cfssl.crt").write_text(pair["cert"])
+
+
 def write_files(binary):
+    write_pki()
     run(binary, "certs", "init", "-cert-dir=pki", "-kubeconfig-dir=.", "-node-name=node", f"-apiserver-advertise-address={ADDRESS}")
     for name in ["kube-proxy", "coredns"]:
         user = [f"-client-name=system:{name}", f"-server=https://{ADDRESS}:6443"]

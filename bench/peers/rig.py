@@ -64,7 +64,7 @@ class Host:
         # A kubelet would set the machine's behaviour on panic and its overcommit.
         for directory in ["/proc/sys/kernel", "/proc/sys/vm"]:
             run("mount", "-o", "bind,ro", directory, directory)
-        run("ip", "-batch", "-", stdin=f"link set lo up\nlink add lan type bridge\nlink set lan up\n"
+        run("ip", "-batch", "-", stdin=f"link set lo up\nlink add lan address 02:00:00:00:00:01 type bridge\nlink set lan up\n"
             f"address add {ADDRESS}/24 dev lan\nroute add default via 198.51.100.254\n")
         for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
             del os.environ[name]
@@ -85,8 +85,13 @@ class Host:
             ctypes.CDLL(None).setns(namespace, 0)
             os.close(namespace)
 
-    def start(self, program, flags):
-        name = Path(program).name
+    def add_neighbour(self, name, number):
+        """Another host on this one's link, without a default route."""
+        run("ip", "-batch", "-", stdin=f"netns add {name}\nlink add name {name} master lan up type veth peer name eth0 netns {name}\n")
+        run("ip", "-n", name, "-batch", "-", stdin=f"link set lo up\nlink set eth0 up\naddress add 198.51.100.{number}/24 dev eth0\n")
+
+    def start(self, program, flags, name=None):
+        name = name or Path(program).name
         with open(self.logs / f"{name}.log", "w") as log:
             self.processes[name] = subprocess.Popen([program, *flags.split()], stdout=log, stderr=log)
         return self.processes[name]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use serde_json::Value;
-use tests::{Cluster, Up, coracle, eventually, openssl, run};
+use tests::{Cluster, Follow, Up, coracle, eventually, isolate_network, openssl, run};
 
 use crate::security::{Credential, address, certificate, status, statuses};
 
@@ -114,7 +114,7 @@ fn expired_certificate(cluster: &Cluster) -> Credential {
 }
 
 /// The columns. All credentials of one must get the same answers.
-fn clients(cluster: &Cluster) -> Vec<(&'static str, Vec<Credential>)> {
+fn clients(cluster: &Cluster, foreign: &Cluster) -> Vec<(&'static str, Vec<Credential>)> {
     let token = |text: &str| Credential::Token(text.trim().to_owned());
     let of_pod = |cluster: &Cluster| token(&cluster.kubectl(&["create", "token", "default"]).ok());
     let bootstrap = |ttl| {
@@ -127,8 +127,11 @@ fn clients(cluster: &Cluster) -> Vec<(&'static str, Vec<Credential>)> {
     let masters = "/O=system:masters/CN=admin";
     vec![
         ("nobody", vec![Credential::None]),
-        ("bad token", vec![token("wrong"), bootstrap("--ttl=1ms"), of_pod(&Up::hollow().start())]),
-        ("bad certificate", vec![signed("front-proxy-ca", masters), expired_certificate(cluster)]),
+        ("bad token", vec![token("wrong"), bootstrap("--ttl=1ms"), of_pod(foreign)]),
+        (
+            "bad certificate",
+            vec![certificate(foreign, "ca", masters), expired_certificate(cluster)],
+        ),
         ("user", vec![signed("ca", "/CN=jane")]),
         ("pod", vec![of_pod(cluster)]),
         ("join token", vec![bootstrap("--ttl=1h")]),
@@ -186,11 +189,48 @@ fn summary(routes: &[&Route]) -> String {
     parts.collect::<Vec<_>>().join("; ")
 }
 
+/// Starts a program in the cluster's directory, and waits for its port.
+fn listening(cluster: &Cluster, line: &str, address: &str) -> Follow {
+    let mut command = coracle();
+    command.current_dir(&cluster.data_dir).args(line.split(' ')).arg("--log-level=error");
+    let process = Follow::start(command);
+    eventually(line, || status(address, "/healthz", &Credential::None) == "200");
+    process
+}
+
+/// The listeners that `up` does not have. The last one is a server in the stopped cluster's directory.
+fn other_programs(cluster: &mut Cluster, clients: &[(&str, Vec<Credential>)]) -> String {
+    let mut table = String::new();
+    for (program, address) in
+        [("controller-manager", "127.0.0.1:10257"), ("scheduler", "127.0.0.1:10259")]
+    {
+        let flags = ["", "authentication-", "authorization-"]
+            .map(|purpose| format!("--{purpose}kubeconfig=admin.kubeconfig"));
+        let _process = listening(cluster, &format!("{program} {}", flags.join(" ")), address);
+        let routes = ["/healthz", "/livez", "/readyz", "/metrics", "/configz", "/debug", "/"];
+        table += &rows(program, address, &routes.map(get), clients);
+    }
+    cluster.stop();
+    let address = "127.0.0.1:6443";
+    let _server = listening(cluster, "server --runtime=none --data-dir=.", address);
+    let routes = ["GET authority/x", "GET keys", "GET servers", "POST servers", "DELETE servers/x"];
+    let routes = routes.map(|route| {
+        let (method, path) = route.split_once(' ').expect("two words");
+        let request = format!("{method} /coracle/v1/{path}");
+        Route { name: format!("`{path}`"), verb: method.to_lowercase(), request }
+    });
+    table + &rows("server, `/coracle/v1/`", address, &routes, clients)
+}
+
 #[test]
 fn every_route_answers_as_the_page_says() {
-    let cluster = Up::hollow().start();
+    isolate_network();
+    let mut cluster = Up::hollow().start();
     let port = cluster.field(&["nodes"], "{.items[0].status.daemonEndpoints.kubeletEndpoint.Port}");
-    let (clients, api) = (clients(&cluster), address(&cluster, "apiserver"));
+    let foreign = Up::hollow().start();
+    let (clients, api) = (clients(&cluster, &foreign), address(&cluster, "apiserver"));
+    let front_proxy = certificate(&cluster, "front-proxy-ca", "/O=system:masters/CN=admin");
+    assert_eq!(status(&api, "/api", &front_proxy), "–");
     let tricks = TRICKS.map(|path| status(&api, path, &Credential::None));
     assert_eq!(tricks, ["403"; TRICKS.len()]);
     let names: Vec<&str> = clients.iter().map(|(name, _)| *name).collect();
@@ -208,6 +248,7 @@ fn every_route_answers_as_the_page_says() {
     ] {
         table += &rows(listener, &address, routes, &clients);
     }
+    table += &other_programs(&mut cluster, &clients);
     let page = fs::read_to_string(PAGE).expect("the page");
     let written =
         page.split("\n\n").find(|block| block.starts_with("| listener |")).expect("the table");
