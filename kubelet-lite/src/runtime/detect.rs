@@ -1,5 +1,7 @@
 //! Selection of a node's runtime from the `--runtime` flag and the machine's features.
 
+use nix::mount::{MsFlags, mount};
+
 use super::RuntimeKind;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,9 +56,15 @@ fn given(kind: RuntimeKind) -> Choice {
 
 /// Fails with a reason if the kernel does not support overlayfs.
 pub fn overlayfs() -> Result<(), String> {
-    let known = std::fs::read_to_string("/proc/filesystems")
-        .map_err(|error| format!("/proc/filesystems: {error}"))?;
-    if known.lines().any(|line| line.split_whitespace().last() == Some("overlay")) {
+    let is_listed = || match std::fs::read_to_string("/proc/filesystems") {
+        Ok(known) => Ok(known.split_whitespace().any(|name| name == "overlay")),
+        Err(error) => Err(format!("/proc/filesystems: {error}")),
+    };
+    if !is_listed()? {
+        // Fails for lack of layers, after the kernel has loaded the module; also in a user namespace.
+        _ = mount(Some("overlay"), "/", Some("overlay"), MsFlags::MS_SILENT, None::<&str>);
+    }
+    if is_listed()? {
         return Ok(());
     }
     Err("the kernel does not list overlay in /proc/filesystems (modprobe overlay)".to_owned())
