@@ -86,3 +86,36 @@ fn libcontainer_and_runc_isolate_alike() {
         assert_eq!(fs::metadata(format!("{volume}/new")).expect("written").uid(), 0);
     }
 }
+
+#[test]
+fn a_pod_that_fills_its_writable_layer_is_evicted() {
+    let cluster = Up::containers().start();
+    let limited = json!({"resources": {"limits": {"ephemeral-storage": "1Mi"}}});
+    start(&cluster, "full", json!({}), limited);
+    let write = ["exec", "-i", "full", "--", "sh", "-c", "cat >/tmp/file"];
+    cluster.kubectl_with(&write, &"x".repeat(2 << 20));
+    cluster
+        .kubectl(&["wait", "--for=jsonpath={.status.reason}=Evicted", "pod/full", "--timeout=80s"])
+        .ok();
+    assert!(cluster.field(&["pod", "full"], "{.status.message}").contains("ephemeral"));
+}
+
+#[test]
+fn a_restart_rule_restarts_all_containers() {
+    let cluster = Up::containers().start();
+    let mounts = json!([{"name": "v", "mountPath": "/v"}]);
+    let spec = json!({"restartPolicy": "Never", "terminationGracePeriodSeconds": 1,
+        "volumes": [{"name": "v", "emptyDir": {}}],
+        "initContainers": [{"name": "init", "image": "coracle/hello:1", "volumeMounts": mounts,
+            "command": ["sh", "-c", "echo x >>/v/starts"]}]});
+    let script = "if test -e /v/failed; then sleep 3600; fi; echo >/v/failed; exit 42";
+    let rule =
+        json!({"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}});
+    let container = json!({"command": ["sh", "-c", script], "volumeMounts": mounts,
+        "restartPolicy": "Never", "restartPolicyRules": [rule]});
+    start(&cluster, "again", spec, container);
+    eventually("both have restarted", || {
+        cluster.field(&["pod", "again"], "{.status.phase} {..restartCount}") == "Running 1 1"
+    });
+    eventually("the volume is kept", || sh(&cluster, "again", "cat /v/starts").stdout == "x\nx\n");
+}

@@ -1,24 +1,5 @@
-#!/bin/busybox sh
-# The first process of the machine that in-qemu starts.
-[ $$ = 1 ] || { echo "run tests/network/in-qemu instead" >&2; exit 2; }
-/bin/busybox --install -s /bin
-export PATH=/bin:/sbin
-/bin/mkdir -p /proc /sys /dev /tmp /run /etc /var
-/bin/mount -t proc proc /proc
-set -e
-trap 'tail -n 15 /tmp/*.log || true; poweroff -f' EXIT
-mount -t sysfs sysfs /sys
-mount -t devtmpfs dev /dev
-ln -s /run /var/run
-depmod
-cd /tmp
-
-ip() { /bin/ip "$@"; }
+# Two hosts of `coracle network` with the back end wireguard.
 inside() { name=$1 && shift && nsenter -n/run/netns/"$name" "$@"; }
-eventually() {
-    for _ in $(seq 60); do "$@" > last.log 2>&1 && return; sleep 2; done
-    return 1
-}
 
 for name in n1 n2 pod1 pod2; do ip netns add $name; done
 ip link add eth0 netns n1 type veth peer name eth0 netns n2
@@ -55,4 +36,3 @@ inside n1 wg show
 configure '"Type": "vxlan"'
 pings flannel.1
 [ -z "$(inside n1 wg show)" ]
-echo passed
