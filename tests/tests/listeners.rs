@@ -189,12 +189,13 @@ fn summary(routes: &[&Route]) -> String {
     parts.collect::<Vec<_>>().join("; ")
 }
 
-/// Starts a program in the cluster's directory, and waits for its port.
+/// Starts a program in the cluster's directory, and waits until it trusts the cluster's authority.
 fn listening(cluster: &Cluster, line: &str, address: &str) -> Follow {
     let mut command = coracle();
     command.current_dir(&cluster.data_dir).args(line.split(' ')).arg("--log-level=error");
     let process = Follow::start(command);
-    eventually(line, || status(address, "/healthz", &Credential::None) == "200");
+    let admin = certificate(cluster, "ca", "/O=system:masters/CN=probe");
+    eventually(line, || status(address, "/metrics", &admin) == "200");
     process
 }
 
