@@ -51,7 +51,8 @@ impl Server {
     fn start(program: &Path, port: u16) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory can be made");
         let endpoint = format!("http://127.0.0.1:{port}");
-        let child = spawn(program, &endpoint, directory.path(), &[]);
+        // Unoptimized and on a busy machine, a login at the default cost outlasts etcdctl's dial timeout.
+        let child = spawn(program, &endpoint, directory.path(), &["--bcrypt-cost=4"]);
         Self { child, program: program.to_owned(), endpoint, directory }.ready()
     }
 

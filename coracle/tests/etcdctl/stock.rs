@@ -116,6 +116,8 @@ fn masked(line: &str, ids: &[String], timed: bool) -> String {
     let mut line = line.to_owned();
     for (at, id) in ids.iter().enumerate() {
         let number = u64::from_str_radix(id, 16).expect("ids are hexadecimal");
+        // One random id in sixteen is shorter, and padded with blanks.
+        line = line.replace(&format!("Member {number:16x}"), &format!("Member {id}"));
         for form in [id.clone(), format!("{number:x}"), number.to_string()] {
             line = line.replace(&form, &format!("<{}>", at + 1));
         }
@@ -127,6 +129,12 @@ fn masked(line: &str, ids: &[String], timed: bool) -> String {
         line = format!("ETCD_INITIAL_CLUSTER={members:?}");
     }
     if timed { without_times(&line) } else { line }
+}
+
+#[test]
+fn a_short_id_is_masked_with_its_padding() {
+    let line = masked("Member  abcdef012345678 removed", &["abcdef012345678".to_owned()], false);
+    assert_eq!(line, "Member <1> removed");
 }
 
 /// Numbers that a unit of time follows become `<time>`, those of whole pages and with a unit of
