@@ -17,6 +17,8 @@ fn main() {
         .args(["-C", "target-feature=+crt-static", "-C", "opt-level=s"])
         .args(["-C", "panic=abort", "-C", "strip=symbols", "-C", "lto=fat"])
         .args(["-C", "codegen-units=1"])
+        // The host's linker cannot link for another architecture.
+        .args(env::var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")))
         .arg("-o")
         .arg(&out)
         .arg(SOURCE)
