@@ -231,7 +231,6 @@ fn every_route_answers_as_the_page_says() {
     let foreign = Up::hollow().start();
     let (clients, api) = (clients(&cluster, &foreign), address(&cluster, "apiserver"));
     let front_proxy = certificate(&cluster, "front-proxy-ca", "/O=system:masters/CN=admin");
-    assert_eq!(status(&api, "/api", &front_proxy), "–");
     let tricks = TRICKS.map(|path| status(&api, path, &Credential::None));
     assert_eq!(tricks, ["403"; TRICKS.len()]);
     let names: Vec<&str> = clients.iter().map(|(name, _)| *name).collect();
@@ -247,6 +246,8 @@ fn every_route_answers_as_the_page_says() {
         ("store, clients", address(&cluster, "client"), &store),
         ("store, peers", address(&cluster, "peer"), &store),
     ] {
+        // Not among the bad certificates: components trust this authority for request headers.
+        assert_eq!(status(&address, "/version", &front_proxy), "–", "{listener}");
         table += &rows(listener, &address, routes, &clients);
     }
     table += &other_programs(&mut cluster, &clients);
