@@ -60,10 +60,11 @@ pub fn overlayfs() -> Result<(), String> {
         Ok(known) => Ok(known.split_whitespace().any(|name| name == "overlay")),
         Err(error) => Err(format!("/proc/filesystems: {error}")),
     };
-    if !is_listed()? {
-        // Fails for lack of layers, after the kernel has loaded the module; also in a user namespace.
-        _ = mount(Some("overlay"), "/", Some("overlay"), MsFlags::MS_SILENT, None::<&str>);
+    if is_listed()? {
+        return Ok(());
     }
+    // Fails for lack of layers, after the kernel has loaded the module; also in a user namespace.
+    _ = mount(Some("overlay"), "/", Some("overlay"), MsFlags::MS_SILENT, None::<&str>);
     if is_listed()? {
         return Ok(());
     }
