@@ -9,6 +9,8 @@ const CROWDED_HEAD_TIMEOUT: Duration = Duration::from_secs(10);
 const RESERVED_DESCRIPTORS: u64 = 150;
 /// Connections per listener if the system sets no limit on file descriptors.
 const MAX_CONNECTIONS: u64 = 1 << 20;
+/// Most requests of a connection that may be cancelled before the server has looked at them.
+const MAX_EARLY_RESETS: u32 = 16_384;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
@@ -21,6 +23,9 @@ pub struct Limits {
     pub idle_timeout: Option<Duration>,
     /// Concurrent requests on an HTTP/2 connection.
     pub max_streams: u32,
+    /// Unread bytes of request bodies on an HTTP/2 connection. It also bounds the unread small DATA
+    /// frames: h2 closes a connection that has more than one for every 512 bytes of this.
+    pub connection_window: u32,
     /// `None` never pings.
     pub keepalive: Option<Keepalive>,
     /// Time for running requests to finish when the server stops. After it connections are cut.
@@ -35,6 +40,7 @@ impl Limits {
         head_timeout: Duration::from_secs(32),
         idle_timeout: Some(Duration::from_secs(90)),
         max_streams: 250,
+        connection_window: 1 << 20,
         keepalive: Some(Keepalive {
             interval: Duration::from_secs(60),
             timeout: Duration::from_secs(20),
@@ -68,6 +74,12 @@ impl Limits {
         let room = limit.unwrap_or(MAX_CONNECTIONS).min(MAX_CONNECTIONS);
         let room = usize::try_from(room.saturating_sub(RESERVED_DESCRIPTORS).max(1));
         self.connections.min(room.unwrap_or(usize::MAX))
+    }
+
+    /// Requests that a client may cancel before the server has looked at them. When a server stalls, all
+    /// running ones time out together; with h2's default of 20 that would end the connection's watches too.
+    pub(crate) fn early_resets(&self) -> usize {
+        self.max_streams.min(MAX_EARLY_RESETS) as usize
     }
 
     /// The head timeout of a new connection, given how many of the `possible` ones are still free.

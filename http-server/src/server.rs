@@ -219,7 +219,11 @@ impl<F> Server<F> {
         let mut builder = auto::Builder::new(requests);
         builder.http1().timer(TokioTimer::new()).header_read_timeout(head_timeout);
         let mut http2 = builder.http2();
-        http2.timer(TokioTimer::new()).max_concurrent_streams(self.limits.max_streams);
+        http2
+            .timer(TokioTimer::new())
+            .max_concurrent_streams(self.limits.max_streams)
+            .initial_connection_window_size(self.limits.connection_window)
+            .max_pending_accept_reset_streams(self.limits.early_resets());
         if let Some(Keepalive { interval, timeout }) = self.limits.keepalive {
             http2.keep_alive_interval(interval).keep_alive_timeout(timeout);
         }

@@ -21,6 +21,9 @@ use super::address::{Address, Security, Transport};
 
 /// Greatest size in bytes of a page read over HTTP/1.
 const PAGE_BYTES: u64 = 16 * 1024 * 1024;
+/// h2 closes a connection with more than one unread small frame for every 512 bytes of this. The stream's
+/// window holds fewer, so a watch outlasts a reader of the output that stalls.
+const CONNECTION_WINDOW: u32 = 1 << 30;
 
 /// Connection settings that all endpoints share.
 #[derive(Clone, Debug)]
@@ -60,7 +63,10 @@ impl Dialer {
         let uri = |scheme: &str| {
             format!("{scheme}://{authority}").parse::<Uri>().map_err(|error| error.to_string())
         };
-        let mut endpoint = Endpoint::from(uri("http")?).origin(uri(scheme)?).tcp_nodelay(true);
+        let mut endpoint = Endpoint::from(uri("http")?)
+            .origin(uri(scheme)?)
+            .tcp_nodelay(true)
+            .initial_connection_window_size(CONNECTION_WINDOW);
         if let Some(timeout) = self.dial_timeout {
             endpoint = endpoint.connect_timeout(timeout);
         }

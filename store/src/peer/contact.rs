@@ -4,13 +4,14 @@
 //! with its cause, then a reminder at intervals.
 
 use std::collections::HashMap;
-use std::error::Error;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::Status;
+
+use crate::remote::causes;
 
 /// Interval of the reminders while a member is out of contact.
 const REMINDER: Duration = Duration::from_secs(60);
@@ -123,24 +124,6 @@ impl Contacts {
         let lost = members.values().filter(|contact| contact.lost.is_some()).count();
         self.lost.store(lost, Ordering::Relaxed);
     }
-}
-
-/// The message of an error with those of its sources: a transport error says nothing by itself, and
-/// has the refused connection or certificate somewhere below.
-fn causes(status: &Status) -> String {
-    let mut text = status.message().to_owned();
-    let mut source = status.source();
-    while let Some(error) = source {
-        let cause = error.to_string();
-        if !text.contains(&cause) {
-            if !text.is_empty() {
-                text.push_str(": ");
-            }
-            text.push_str(&cause);
-        }
-        source = error.source();
-    }
-    text
 }
 
 #[cfg(test)]

@@ -159,7 +159,7 @@ impl Remote {
     async fn open(channel: Channel, endpoint: String) -> Result<Self, ConnectError> {
         let remote = Self { channel, revision: Arc::default() };
         let status = remote.maintenance().status(pb::StatusRequest {}).await.map_err(|status| {
-            ConnectError::Refused { endpoint, message: status.message().to_owned() }
+            ConnectError::Refused { endpoint, message: super::error::causes(&status) }
         })?;
         remote.saw(status.into_inner().header.map_or(0, |header| header.revision));
         Ok(remote)

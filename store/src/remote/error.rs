@@ -1,5 +1,7 @@
 //! Mapping of gRPC statuses to the store's errors.
 
+use std::error::Error as _;
+
 use tonic::{Code, Status};
 
 use crate::auth::Refusal;
@@ -51,8 +53,26 @@ pub(crate) fn from_status(status: Status) -> Error {
         Code::Unavailable if status.message().starts_with("etcdserver: request timed out") => {
             Error::TimedOut
         }
-        code => Error::Remote { code: code.into(), message: status.message().to_owned() },
+        code => Error::Remote { code: code.into(), message: causes(&status) },
     }
+}
+
+/// The message of an error with those of its sources: a transport error says nothing by itself, and
+/// has the refused connection or certificate somewhere below.
+pub(crate) fn causes(status: &Status) -> String {
+    let mut text = status.message().to_owned();
+    let mut source = status.source();
+    while let Some(error) = source {
+        let cause = error.to_string();
+        if !text.contains(&cause) {
+            if !text.is_empty() {
+                text.push_str(": ");
+            }
+            text.push_str(&cause);
+        }
+        source = error.source();
+    }
+    text
 }
 
 /// The error for a response without a field that every server sets.
@@ -73,6 +93,14 @@ mod tests {
         for refusal in REFUSALS.into_iter().chain(Refusal::WITH_STATUS.map(Error::Auth)) {
             assert_eq!(from_status(Status::from(refusal.clone())), refusal);
         }
+    }
+
+    #[test]
+    fn a_transport_error_names_its_cause() {
+        let mut status = Status::unknown("transport error");
+        status.set_source(std::sync::Arc::new(std::io::Error::other("connection reset")));
+        let message = "transport error: connection reset".to_owned();
+        assert_eq!(from_status(status), Error::Remote { code: Code::Unknown.into(), message });
     }
 
     #[test]

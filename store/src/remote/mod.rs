@@ -16,7 +16,7 @@ mod watch;
 
 pub use connect::{ConnectError, Options, Remote, Tls};
 
-pub(crate) use error::from_status;
+pub(crate) use error::{causes, from_status};
 
 #[cfg(test)]
 mod etcd_test;

@@ -22,6 +22,8 @@ use crate::Embedded;
 const HEAD_TIMEOUT: Duration = Duration::from_secs(300);
 /// Time for open requests to finish once the listener stops.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+/// Room for 131,072 unread small messages: clientv3 sends the keepalives of all its leases at once.
+const CONNECTION_WINDOW: u32 = 64 << 20;
 
 /// Limits of one connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +83,7 @@ pub async fn serve(
         head_timeout: HEAD_TIMEOUT,
         idle_timeout: None,
         max_streams,
+        connection_window: CONNECTION_WINDOW,
         keepalive,
         drain_timeout: DRAIN_TIMEOUT,
         execution: Execution::Connection,

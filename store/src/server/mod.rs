@@ -6,6 +6,8 @@
 
 mod access;
 mod auth;
+#[cfg(test)]
+mod burst_test;
 mod calls;
 mod cluster;
 mod concurrency;
