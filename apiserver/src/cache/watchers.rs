@@ -37,10 +37,11 @@ pub enum Interest {
 const NOTHING: u64 = u64::MAX;
 
 /// Batching of events. A write to a socket costs more than all else about an event, so watchers that
-/// share their interest with many pause after each write. An event after a quiet time is not delayed.
+/// share their interest with many pause after each write: a thousand of them then cost 10,000 writes a
+/// second. An event after a quiet time is not delayed.
 const BATCH_FROM_WATCHERS: usize = 100;
-const PAUSE_PER_WATCHER: Duration = Duration::from_micros(25);
-const MAX_PAUSE: Duration = Duration::from_millis(25);
+const PAUSE_PER_WATCHER: Duration = Duration::from_micros(100);
+const MAX_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 struct Mark {
@@ -264,7 +265,7 @@ mod tests {
 
     #[test]
     fn only_many_watchers_of_the_same_objects_pause() {
-        for (count, milliseconds) in [(99, None), (200, Some(5)), (5000, Some(25))] {
+        for (count, milliseconds) in [(99, None), (200, Some(20)), (5000, Some(100))] {
             let watchers = Arc::new(Watchers::default());
             let many: Vec<_> =
                 (0..count).map(|_| watchers.subscribe(Interest::Everything)).collect();

@@ -13,8 +13,6 @@ use futures::{Stream, StreamExt, stream};
 
 use super::gzip::LEVEL;
 
-/// Most events in a piece. None waits for another.
-const PIECE_EVENTS: usize = 64;
 /// Pieces up to this size, such as most single changes, are not worth setting up a compressor.
 const MAX_STORED_BYTES: u16 = 16 << 10;
 
@@ -23,12 +21,11 @@ const HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 const FLUSH: [u8; 5] = [0, 0, 0, 0xff, 0xff];
 const LAST_BLOCK: [u8; 5] = [1, 0, 0, 0xff, 0xff];
 
-pub fn compress_events(events: impl Stream<Item = Bytes> + Send + 'static) -> Body {
+pub fn compress_events(batches: impl Stream<Item = Bytes> + Send + 'static) -> Body {
     let mut sum = Crc::new();
-    let batches = events.ready_chunks(PIECE_EVENTS).map(Some).chain(stream::iter([None]));
+    let batches = batches.map(Some).chain(stream::iter([None]));
     let pieces = batches.map(move |batch| match batch {
-        Some(events) => {
-            let plain = events.concat();
+        Some(plain) => {
             sum.update(&plain);
             piece(&plain)
         }

@@ -19,7 +19,7 @@ use super::read::{page, wait_for, wait_for_latest};
 use super::respond::json_response;
 use crate::negotiation::{MediaType, accepts_gzip, compress_events, mark_compressed};
 use crate::registry::Kind;
-use crate::watch::{Beginning, Renderer, WatchStream, events};
+use crate::watch::{Beginning, Renderer, WatchStream, batches, events};
 use crate::websocket;
 
 /// Maximum duration of a watch: a `timeoutSeconds` beyond it would overflow the clock.
@@ -68,9 +68,9 @@ pub async fn watch(call: &Call, kind: &Arc<Kind>) -> Result<Response<Body>, Stat
     let mut response = json_response(200, Body::empty());
     *response.body_mut() = if start.marks_end && accepts_gzip(&call.headers) {
         mark_compressed(response.headers_mut());
-        compress_events(events)
+        compress_events(batches(events))
     } else {
-        Body::from_stream(events.map(Ok::<_, Infallible>))
+        Body::from_stream(batches(events).map(Ok::<_, Infallible>))
     };
     if is_protobuf {
         response.headers_mut().insert(CONTENT_TYPE, PROTOBUF_STREAM);

@@ -5,10 +5,12 @@
 //! the ring has dropped its next change or the server stops; the client reconnects with the last version
 //! that it saw.
 
+mod batch;
 mod events;
 mod render;
 mod stream;
 
+pub use batch::batches;
 pub use events::event;
 pub use render::Renderer;
 pub use stream::{Beginning, WatchStream, events};
