@@ -1,5 +1,5 @@
 //! Table responses to GET, LIST and WATCH. The resource's strategy computes the cells, so this is
-//! the only read that parses objects.
+//! the only read that may parse objects.
 
 use std::convert::Infallible;
 use std::sync::Arc;

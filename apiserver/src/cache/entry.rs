@@ -1,5 +1,6 @@
 //! A cached object.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::OnceLock;
 
 use api::object::{IndexedMetadata, IndexedMetadataError, Spliced, decode};
@@ -31,7 +32,7 @@ pub struct Entry {
     pub label_bits: LabelBits,
     /// Values of the row's selectable fields, in the row's order.
     pub fields: Box<[Box<str>]>,
-    /// Set by the first list in table form.
+    /// Set at once if the object is parsed for its selectable fields, else by the first list in table form.
     pub table_row: OnceLock<Option<Box<RowTemplate>>>,
 }
 
@@ -40,20 +41,22 @@ impl Entry {
     pub fn read(row: &Resource, kv: &KeyValue) -> Result<Self, EntryError> {
         let value = row.stored_form(&kv.value)?.into_owned();
         let indexed = IndexedMetadata::read(&value)?;
-        let fields = if row.selectable_fields.is_empty() {
-            Box::default()
-        } else {
-            let (object, _) = decode(&value)?;
-            let values = row.selectable_values(&object);
-            values.into_iter().map(String::into_boxed_str).collect()
-        };
+        let (mut fields, mut table_row) = (Box::default(), OnceLock::new());
+        if !row.selectable_fields.is_empty() {
+            let decoded = decode(&value)?;
+            let values = row.selectable_values(&decoded.0);
+            fields = values.into_iter().map(String::into_boxed_str).collect();
+            // A bug in a column must not make the object unreadable.
+            let template = AssertUnwindSafe(|| RowTemplate::new(row, &value, &indexed, &decoded));
+            table_row = catch_unwind(template).unwrap_or_default().into();
+        }
         Ok(Self {
             value,
             mod_revision: kv.mod_revision,
             label_bits: LabelBits::of_object(&indexed),
             indexed,
             fields,
-            table_row: OnceLock::new(),
+            table_row,
         })
     }
 

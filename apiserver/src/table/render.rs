@@ -3,10 +3,10 @@
 //! Rows are written directly into the response's buffer, so a long list needs no tree of values for
 //! the whole table: only one object at a time is parsed.
 
-use std::cell::LazyCell;
 use std::io::Write;
 use std::str::FromStr;
 
+use api::object::decode;
 use api::resource::{Column, Resource};
 use serde_json::{Map, Value, json};
 
@@ -78,39 +78,28 @@ impl<'a> Renderer<'a> {
     pub fn row_into(&self, out: &mut Vec<u8>, object: &Value, revision: i64) {
         out.extend_from_slice(b"{\"cells\":");
         write_json(out, &self.resource.cells(object, self.now).into());
-        self.after_cells_into(out, object, revision);
-    }
-
-    /// The row of a cached object. The form that kubectl asks for is kept with the entry.
-    pub fn entry_into(&self, out: &mut Vec<u8>, entry: &Entry) {
-        // One that cannot be parsed is shown as empty, so that the rest of the table is shown.
-        let object = LazyCell::new(|| entry.object().unwrap_or_else(|| json!({})));
-        let template = || {
-            let mut rest = Vec::new();
-            self.after_cells_into(&mut rest, &object, entry.mod_revision);
-            RowTemplate::new(self.resource, &object, &rest).map(Box::new)
-        };
-        // The versions of a custom resource share entries, but not columns.
-        if self.resource.custom.is_none()
-            && (self.include, self.version) == (IncludeObject::Metadata, "v1")
-            && let Some(template) = entry.table_row.get_or_init(template)
-        {
-            return template.write(out, self.now);
-        }
-        self.row_into(out, &object, entry.mod_revision);
-    }
-
-    fn after_cells_into(&self, out: &mut Vec<u8>, object: &Value, revision: i64) {
-        let conditions = self.resource.strategy.row_conditions(object);
-        if !conditions.is_empty() {
-            out.extend_from_slice(b",\"conditions\":");
-            write_json(out, &conditions.into());
-        }
+        conditions_into(out, self.resource, object);
         if let Some(included) = self.included(object, revision) {
             out.extend_from_slice(b",\"object\":");
             write_json(out, &included);
         }
         out.push(b'}');
+    }
+
+    /// The row of a cached object. The form that kubectl asks for is kept with the entry.
+    pub fn entry_into(&self, out: &mut Vec<u8>, entry: &Entry) {
+        let template = || {
+            let decoded = decode(&entry.value).ok()?;
+            RowTemplate::new(self.resource, &entry.value, &entry.indexed, &decoded)
+        };
+        if self.resource.custom.is_none()
+            && (self.include, self.version) == (IncludeObject::Metadata, "v1")
+            && let Some(template) = entry.table_row.get_or_init(template)
+        {
+            return template.write(out, entry, self.now);
+        }
+        // One that cannot be parsed is shown as empty, so that the rest of the table is shown.
+        self.row_into(out, &entry.object().unwrap_or_else(|| json!({})), entry.mod_revision);
     }
 
     /// Writes the end of the table, after the last row.
@@ -165,6 +154,15 @@ impl<'a> Renderer<'a> {
                 Some(whole)
             }
         }
+    }
+}
+
+/// Writes the member `conditions` of a row, if it has any.
+pub(super) fn conditions_into(out: &mut Vec<u8>, resource: &Resource, object: &Value) {
+    let conditions = resource.strategy.row_conditions(object);
+    if !conditions.is_empty() {
+        out.extend_from_slice(b",\"conditions\":");
+        write_json(out, &conditions.into());
     }
 }
 
@@ -261,6 +259,32 @@ mod tests {
                 assert_eq!(read(&cached), read(&fresh));
             }
             assert_eq!(entry.table_row.get().unwrap().is_some(), kept, "{object}");
+        }
+    }
+
+    #[test]
+    fn kept_rows_leave_managed_fields_out_wherever_they_are() {
+        let resource = resource("pods");
+        let renderer = Renderer::new(&resource, IncludeObject::Metadata, "v1", NOW);
+        let own = r#""name":"a","creationTimestamp":"2026-01-01T00:00:00Z""#;
+        let managed = r#""managedFields":[{"manager":"m"}]"#;
+        for (metadata, kept) in [
+            (format!("{own},{managed}"), true),
+            (format!("{managed},{own}"), false),
+            (format!("{own}, {managed} "), false),
+            (format!(r#"{own},"resourceVersion":"3""#), false),
+        ] {
+            let value = format!(r#"{{"apiVersion":"v1","kind":"Pod","metadata":{{{metadata}}}}}"#);
+            let stored =
+                store::KeyValue { value: value.into(), mod_revision: 7, ..Default::default() };
+            let entry = Entry::read(&resource, &stored).unwrap();
+            assert_eq!(entry.table_row.get().unwrap().is_some(), kept, "{metadata}");
+            let mut row = Vec::new();
+            renderer.entry_into(&mut row, &entry);
+            assert_eq!(
+                read(&row)["object"]["metadata"],
+                json!({"name": "a", "creationTimestamp": "2026-01-01T00:00:00Z", "resourceVersion": "7"})
+            );
         }
     }
 

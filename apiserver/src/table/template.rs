@@ -1,34 +1,55 @@
-//! Encoded table rows that are kept with cached objects, so that a repeated list parses nothing.
+//! Encoded table rows that are kept with cached objects, so that a list parses nothing.
 
+use std::io::Write;
+use std::ops::Range;
+
+use api::object::IndexedMetadata;
 use api::resource::Resource;
 use api::resource::age::{human_duration, unix_seconds};
 use serde_json::Value;
 
-/// Size above which a row is encoded anew for each list.
+use crate::cache::Entry;
+
+/// Size above which cells are encoded anew for each list.
 const MAX_BYTES: usize = 2048;
 
 /// A span after which every cell that depends on the clock has changed.
 const CENTURY: i64 = 100 * 365 * 24 * 3600;
 
-/// An encoded row with a gap for the object's age.
+const MANAGED_FIELDS: &[u8] = br#","managedFields":"#;
+
+/// A row in the form that kubectl asks for: encoded cells with a gap for the object's age, and the place of
+/// its metadata in the stored value.
 #[derive(Debug)]
 pub struct RowTemplate {
-    text: Box<[u8]>,
+    cells: Box<[u8]>,
     gap: usize,
     created: i64,
+    /// The members of the metadata, without `managedFields`.
+    metadata: Range<usize>,
 }
 
 impl RowTemplate {
-    /// From the cells of `object` and the encoded row after them. `None` unless the age is the one cell
-    /// that changes with time.
-    pub(super) fn new(resource: &Resource, object: &Value, rest: &[u8]) -> Option<Self> {
+    /// From a stored value, its metadata, and what `decode` returned for it. `None` unless the age is the
+    /// one cell that changes with time.
+    pub fn new(
+        resource: &Resource,
+        value: &[u8],
+        indexed: &IndexedMetadata,
+        (object, managed): &(Value, &str),
+    ) -> Option<Box<Self>> {
+        // The versions of a custom resource share entries, but not columns.
+        if resource.custom.is_some() || object["metadata"].get("resourceVersion").is_some() {
+            return None;
+        }
+        let metadata = shown_metadata(value, indexed, managed)?;
         let created = unix_seconds(object["metadata"]["creationTimestamp"].as_str()?)?;
         // Ages below two minutes are exact, which tells the object's age from that of any other time.
         let cells = resource.cells(object, created + 1);
         let later = resource.cells(object, created + CENTURY);
         let mut changing = (0..cells.len()).filter(|at| cells.get(*at) != later.get(*at));
         let (age, None) = (changing.next()?, changing.next()) else { return None };
-        if cells[age] != "1s" || rest.len() > MAX_BYTES {
+        if cells[age] != "1s" {
             return None;
         }
         let (mut text, mut gap) = (b"{\"cells\":".to_vec(), 0);
@@ -41,12 +62,36 @@ impl RowTemplate {
                 serde_json::to_writer(&mut text, cell).ok()?;
             }
         }
-        Some(Self { text: [&text, &b"]"[..], rest].concat().into(), gap, created })
+        text.push(b']');
+        super::render::conditions_into(&mut text, resource, object);
+        (text.len() <= MAX_BYTES)
+            .then(|| Box::new(Self { cells: text.into(), gap, created, metadata }))
     }
 
-    pub(super) fn write(&self, out: &mut Vec<u8>, now: i64) {
-        out.extend_from_slice(&self.text[..self.gap]);
+    /// Writes the row of the entry that the template was made for.
+    pub(super) fn write(&self, out: &mut Vec<u8>, entry: &Entry, now: i64) {
+        out.extend_from_slice(&self.cells[..self.gap]);
         out.extend_from_slice(human_duration(now - self.created).as_bytes());
-        out.extend_from_slice(&self.text[self.gap..]);
+        out.extend_from_slice(&self.cells[self.gap..]);
+        out.extend_from_slice(
+            br#","object":{"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/v1","metadata":{"#,
+        );
+        if entry.mod_revision != 0 {
+            write!(out, r#""resourceVersion":"{}","#, entry.mod_revision)
+                .expect("writing to memory cannot fail");
+        }
+        out.extend_from_slice(&entry.value[self.metadata.clone()]);
+        out.extend_from_slice(b"}}}");
     }
+}
+
+/// The place of the metadata's members before `managed`. `None` if another writer put those elsewhere than
+/// at the end.
+fn shown_metadata(value: &[u8], indexed: &IndexedMetadata, managed: &str) -> Option<Range<usize>> {
+    let start = indexed.metadata.start as usize + 1;
+    let mut members = value.get(start..indexed.metadata.end as usize - 1)?;
+    if !managed.is_empty() {
+        members = members.strip_suffix(managed.as_bytes())?.strip_suffix(MANAGED_FIELDS)?;
+    }
+    Some(start..start + members.len())
 }
