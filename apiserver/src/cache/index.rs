@@ -24,6 +24,8 @@ pub struct Index<T> {
 struct Followed<T> {
     /// `None` until the content is complete, so a panic during an update leads to a rebuild.
     cursor: Option<Cursor>,
+    /// The cache's generation, read before the last update.
+    generation: u64,
     content: T,
 }
 
@@ -39,13 +41,17 @@ impl<T: Indexed> Index<T> {
 
     fn current(&self) -> RwLockReadGuard<'_, Followed<T>> {
         let read = || self.state.read().unwrap_or_else(PoisonError::into_inner);
-        let is_last = |cursor| self.cache.changes(cursor).is_ok_and(|(next, _)| next.is_empty());
+        let generation = self.cache.generation();
         let state = read();
-        if state.cursor.is_some_and(is_last) {
+        if state.cursor.is_some() && state.generation >= generation {
             return state;
         }
         drop(state);
-        self.update(&mut self.state.write().unwrap_or_else(PoisonError::into_inner));
+        {
+            let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+            self.update(&mut state);
+            state.generation = generation;
+        }
         read()
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use api::object::{decode, encode_with};
@@ -39,6 +40,7 @@ pub struct ResourceCache {
     /// `/registry/pods/`
     prefix: Bytes,
     state: RwLock<State>,
+    generation: AtomicU64,
     /// Keys whose values cannot be read, after the prefix. Each is logged once.
     unreadable: Mutex<BTreeSet<Bytes>>,
     watchers: Arc<Watchers>,
@@ -52,6 +54,7 @@ impl ResourceCache {
             row,
             prefix,
             state: RwLock::new(state),
+            generation: AtomicU64::new(0),
             unreadable: Mutex::default(),
             watchers: Arc::default(),
         }
@@ -73,7 +76,15 @@ impl ResourceCache {
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, State> {
-        self.state.write().unwrap_or_else(|poisoned| poisoned.into_inner())
+        let state = self.state.write().unwrap_or_else(|poisoned| poisoned.into_inner());
+        // Under the lock, so whoever sees the new number and then reads gets the new state.
+        self.generation.fetch_add(1, Ordering::Release);
+        state
+    }
+
+    /// A number that grows with every change. Reading it takes no lock.
+    pub(super) fn generation(&self) -> u64 {
+        self.generation.load(Ordering::Acquire)
     }
 
     /// Replaces all objects by `kvs`, read at `revision`. Running watches end.

@@ -7,20 +7,22 @@ use api::Identity;
 use bytes::Bytes;
 
 use super::bindings::{Bindings, Grant};
+use super::compiled::CompiledRole;
 use super::{GROUP, Rule};
 use crate::authz::{Attributes, Authorizer, Decision, Rules};
 use crate::cache::{Entry, Index, Indexed, ResourceCache};
 use crate::chain::Path;
 use crate::registry::Served;
 
-/// Roles by key. Each is parsed when it is first needed: most default roles never are.
+/// Roles by key. Each is compiled when it is first needed: most default roles never are.
 #[derive(Default)]
-struct Roles(HashMap<Bytes, (Arc<Entry>, OnceLock<Vec<Rule>>)>);
+struct Roles(HashMap<Bytes, (Arc<Entry>, OnceLock<CompiledRole>)>);
 
 impl Roles {
-    fn rules(&self, key: &str) -> Option<&[Rule]> {
-        let (entry, rules) = self.0.get(key.as_bytes())?;
-        Some(rules.get_or_init(|| Rule::of_role(&entry.object().unwrap_or_default())))
+    fn get(&self, key: &str) -> Option<&CompiledRole> {
+        let (entry, role) = self.0.get(key.as_bytes())?;
+        let compile = || CompiledRole::new(&Rule::of_role(&entry.object().unwrap_or_default()));
+        Some(role.get_or_init(compile))
     }
 }
 
@@ -53,17 +55,17 @@ impl Rbac {
         })
     }
 
-    /// The reason of the first grant to a user whose rules `accepts`; else the roles that are missing.
+    /// The reason of the first grant to a user whose role `accepts`; else the roles that are missing.
     fn find(
         &self,
         identity: &Identity,
         namespace: &str,
-        accepts: &mut dyn FnMut(&[Rule]) -> bool,
+        accepts: &mut dyn FnMut(&CompiledRole) -> bool,
     ) -> Result<Arc<str>, Vec<String>> {
         let mut errors = Vec::new();
         let mut try_grant = |grant: &Grant| {
             let roles = if grant.is_cluster_role { &self.cluster_roles } else { &self.roles };
-            let accepted = roles.with(|roles| roles.rules(&grant.role).map(&mut *accepts));
+            let accepted = roles.with(|roles| roles.get(&grant.role).map(&mut *accepts));
             if accepted.is_none() {
                 errors.push(missing_role(grant));
             }
@@ -94,7 +96,7 @@ impl Authorizer for Rbac {
             Path::Resource(path) => &path.namespace,
             Path::Other => "",
         };
-        let allows = &mut |rules: &[Rule]| rules.iter().any(|rule| rule.allows(attributes));
+        let allows = &mut |role: &CompiledRole| role.allows(attributes);
         match self.find(attributes.identity, namespace, allows) {
             Ok(reason) => Decision::Allow(reason),
             Err(errors) if errors.is_empty() => Decision::NoOpinion(String::new()),
@@ -104,8 +106,8 @@ impl Authorizer for Rbac {
 
     fn rules(&self, identity: &Identity, namespace: &str) -> Rules {
         let mut rules = Vec::new();
-        let searched = self.find(identity, namespace, &mut |found| {
-            rules.extend_from_slice(found);
+        let searched = self.find(identity, namespace, &mut |role| {
+            rules.extend(role.rules());
             false
         });
         Rules { rules, incomplete: false, errors: searched.err().unwrap_or_default() }

@@ -2,6 +2,7 @@
 
 mod authorizer;
 mod bindings;
+mod compiled;
 mod coverage;
 mod escalation;
 mod rule;

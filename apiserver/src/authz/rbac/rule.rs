@@ -26,8 +26,45 @@ pub fn path_matches(pattern: &str, path: &str) -> bool {
     pattern == path || pattern.ends_with('*') && path.starts_with(pattern.trim_end_matches('*'))
 }
 
-fn includes(list: &[String], wanted: &str) -> bool {
-    list.iter().any(|item| item == wanted || item == "*")
+fn includes<'a>(mut list: impl Iterator<Item = &'a str>, wanted: &str) -> bool {
+    list.any(|item| item == wanted || item == "*")
+}
+
+/// An empty list stands for all names. `None` asks for all names.
+fn includes_name<'a>(
+    mut names: impl ExactSizeIterator<Item = &'a str>,
+    name: Option<&str>,
+) -> bool {
+    names.len() == 0 || names.any(|item| Some(item) == name)
+}
+
+/// As upstream, `*/scale` is a pattern and `pods/*` is none.
+fn resource_matches(pattern: &str, plural: &str, subresource: &str) -> bool {
+    if pattern == "*" || subresource.is_empty() {
+        return pattern == "*" || pattern == plural;
+    }
+    let parent = pattern.strip_suffix(subresource).and_then(|rest| rest.strip_suffix('/'));
+    parent.is_some_and(|parent| parent == plural || parent == "*")
+}
+
+/// True if a rule, given as its [lists](Rule::lists), allows the request.
+pub(super) fn allows<'a>(
+    [verbs, groups, mut resources, names, mut paths]: [impl ExactSizeIterator<Item = &'a str>; 5],
+    attributes: &Attributes<'_>,
+) -> bool {
+    includes(verbs, attributes.verb)
+        && match attributes.path {
+            Path::Other => paths.any(|pattern| path_matches(pattern, attributes.uri_path)),
+            Path::Resource(path) => {
+                includes(groups, &path.group)
+                    && resources.any(|item| resource_matches(item, &path.plural, &path.subresource))
+                    && includes_name(names, Some(&path.name))
+            }
+        }
+}
+
+fn strs(list: &[String]) -> impl ExactSizeIterator<Item = &str> {
+    list.iter().map(String::as_str)
 }
 
 impl Rule {
@@ -63,19 +100,17 @@ impl Rule {
         lists.map(|(field, list)| (field, list.clone())).collect()
     }
 
+    /// Verbs, groups, resources, names and paths.
+    pub(super) fn lists(&self) -> [&[String]; 5] {
+        [&self.verbs, &self.groups, &self.resources, &self.names, &self.paths]
+    }
+
     pub fn allows(&self, attributes: &Attributes<'_>) -> bool {
-        self.has_verb(attributes.verb)
-            && match attributes.path {
-                Path::Other => self.has_path(attributes.uri_path),
-                Path::Resource(path) => {
-                    self.has_resource(&path.group, &path.plural, &path.subresource)
-                        && self.has_name(Some(&path.name))
-                }
-            }
+        allows(self.lists().map(strs), attributes)
     }
 
     pub(super) fn has_verb(&self, verb: &str) -> bool {
-        includes(&self.verbs, verb)
+        includes(strs(&self.verbs), verb)
     }
 
     pub(super) fn has_path(&self, path: &str) -> bool {
@@ -84,20 +119,12 @@ impl Rule {
 
     /// `None` asks for all names.
     pub(super) fn has_name(&self, name: Option<&String>) -> bool {
-        self.names.is_empty() || name.is_some_and(|name| self.names.contains(name))
+        includes_name(strs(&self.names), name.map(String::as_str))
     }
 
-    /// As upstream, `*/scale` is a pattern and `pods/*` is none.
     pub(super) fn has_resource(&self, group: &str, plural: &str, subresource: &str) -> bool {
-        let matches = |pattern: &String| {
-            if subresource.is_empty() {
-                return pattern == plural;
-            }
-            let parent = pattern.strip_suffix(subresource).and_then(|rest| rest.strip_suffix('/'));
-            parent.is_some_and(|parent| parent == plural || parent == "*")
-        };
-        includes(&self.groups, group)
-            && self.resources.iter().any(|pattern| pattern == "*" || matches(pattern))
+        includes(strs(&self.groups), group)
+            && self.resources.iter().any(|pattern| resource_matches(pattern, plural, subresource))
     }
 }
 
@@ -106,6 +133,7 @@ mod tests {
     use api::Identity;
 
     use super::*;
+    use crate::authz::rbac::compiled::CompiledRole;
     use crate::bootstrap::parse_rule;
 
     #[test]
@@ -131,6 +159,8 @@ mod tests {
             let (identity, path) = (&Identity::default(), &Path::parse(uri_path));
             let attributes = Attributes { identity, verb: "get", path, uri_path };
             assert_eq!(parse_rule(rule).allows(&attributes), allowed, "{rule}: {uri_path}");
+            let role = CompiledRole::new(&[parse_rule("watch batch jobs x"), parse_rule(rule)]);
+            assert_eq!(role.allows(&attributes), allowed, "compiled {rule}: {uri_path}");
         }
     }
 }
