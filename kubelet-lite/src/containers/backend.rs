@@ -32,6 +32,7 @@ impl Runtime for Containers {
             recursive_readonly: true,
             strict_groups: true,
             mount_options: true,
+            image_mounts: false,
         };
         self.config.handlers.names().map(|name| (name.to_owned(), features)).collect()
     }

@@ -105,6 +105,7 @@ impl Cri {
             recursive_readonly: own.recursive_read_only_mounts,
             strict_groups: common.supplemental_groups_policy,
             mount_options: common.mount_options,
+            image_mounts: mounts_images(&self.version),
         };
         let handlers = status.handlers.into_iter();
         self.known().handlers =
@@ -148,10 +149,39 @@ impl Cri {
     }
 }
 
+/// True if the runtime of this `name://version` mounts images and their subpaths. CRI does not tell, and
+/// older ones would mount an empty directory.
+fn mounts_images(version: &str) -> bool {
+    let Some((name, number)) = version.split_once("://") else { return false };
+    let mut parts = number.split('.').map(|part| part.parse::<u32>().unwrap_or_default());
+    let release = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+    matches!((name, release), ("containerd", (2, 2..) | (3.., _)) | ("cri-o", (1, 33..) | (2.., _)))
+}
+
 /// `None` for an object that is gone.
 pub(super) fn found<T>(result: Result<T, Status>) -> Result<Option<T>, Status> {
     match result {
         Err(Status { code: Code::NotFound, .. }) => Ok(None),
         other => other.map(Some),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_recent_runtimes_mount_images() {
+        for (version, expected) in [
+            ("containerd://1.6.20~ds1", false),
+            ("containerd://2.1.4", false),
+            ("containerd://2.4.2+unknown", true),
+            ("cri-o://1.32.1", false),
+            ("cri-o://1.37.0", true),
+            ("docker://28.2.2", false),
+            ("", false),
+        ] {
+            assert_eq!(mounts_images(version), expected, "{version}");
+        }
     }
 }

@@ -24,10 +24,12 @@ impl Cri {
         if let Some(field) = requests::unsupported(&config, self.features(&pod.handler)) {
             return Err(Error::Unsupported(field));
         }
-        let image = self.image_status(&config.image).await?;
-        let image = image.ok_or_else(|| Error::ImageNotFound { image: config.image.clone() })?;
+        let image = self.present_image(&config.image).await?;
         let target = config.pid_target.clone();
         let mut config = requests::container(config, image, &pod.config, pod.cgroups());
+        for mounted in config.mounts.iter_mut().filter_map(|mount| mount.image.as_mut()) {
+            mounted.image = self.present_image(&mounted.image).await?.id;
+        }
         config.labels.extend(self.selector(Some(&pod.config.metadata.uid)));
         let namespaces = &mut config.linux.security.namespaces;
         if !target.is_empty() && namespaces.pid == m::NAMESPACE_CONTAINER {

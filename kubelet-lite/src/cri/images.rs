@@ -20,6 +20,10 @@ impl Cri {
         Ok(self.ask_images("ImageStatus", &request(name, None)).await?.pop())
     }
 
+    pub(super) async fn present_image(&self, name: &str) -> Result<Image, Error> {
+        self.find_image(name).await?.ok_or_else(|| Error::ImageNotFound { image: name.to_owned() })
+    }
+
     pub(super) async fn ask_images(
         &self,
         name: &str,

@@ -162,6 +162,8 @@ messages! {
         6 uid_mappings: Vec<IdMapping> [message, repeated],
         7 gid_mappings: Vec<IdMapping> [message, repeated],
         8 recursive_read_only: bool [bool],
+        9 image: Option<ImageSpec> [message, optional],
+        10 image_sub_path: String [string],
         11 mount_options: Vec<String> [string, repeated],
     }
     Device {

@@ -137,7 +137,13 @@ pub fn container(
 }
 
 fn mount(mount: Mount, users: &m::UserNamespace) -> m::Mount {
+    let image_sub_path = mount.image.as_ref().map(|image| image.sub_path.clone());
     m::Mount {
+        image: mount.image.map(|image| m::ImageSpec {
+            image: image.reference.clone(),
+            user_specified_image: image.reference,
+        }),
+        image_sub_path: image_sub_path.unwrap_or_default(),
         container_path: text(&mount.container_path),
         host_path: text(&mount.host_path),
         readonly: mount.readonly,

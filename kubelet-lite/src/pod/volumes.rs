@@ -63,7 +63,7 @@ impl Worker {
             let path = shared.layout.volume(pod.uid(), volume);
             let failed = |reason| setup::Error { volume: volume.name.clone(), reason }.to_string();
             if let Some(source) = volume.image.as_ref().filter(|_| !path.exists()) {
-                self.unpack_image(pod, &volume.name, source, &path).await.map_err(failed)?;
+                self.provide_image(pod, &volume.name, source, &path).await.map_err(failed)?;
             }
         }
         self.write_volumes(pod, references).await?;
@@ -115,7 +115,7 @@ impl Worker {
         blocking(move || remove_directory(&volumes).map_err(failed(&volumes))).await
     }
 
-    async fn unpack_image(
+    async fn provide_image(
         &mut self,
         pod: &Arc<Pod>,
         name: &str,
@@ -129,8 +129,13 @@ impl Worker {
             ..Container::default()
         };
         self.image(pod, &wanted).await.map_err(|refusal| refusal.waiting_reason.message)?;
-        let copied = self.shared.config.runtime.copy_image(&source.reference, path).await;
-        copied.map_err(|error| error.to_string())
+        let runtime = &self.shared.config.runtime;
+        if runtime.features("").image_mounts {
+            // The empty directory records the pull, so that a refresh does not repeat it.
+            let path = path.to_owned();
+            return blocking(move || std::fs::create_dir_all(&path).map_err(failed(&path))).await;
+        }
+        runtime.copy_image(&source.reference, path).await.map_err(|error| error.to_string())
     }
 
     /// ConfigMaps and Secrets of the pod. Starts to watch them.

@@ -27,6 +27,8 @@ pub struct Features {
     pub recursive_readonly: bool,
     pub strict_groups: bool,
     pub mount_options: bool,
+    /// True if the runtime mounts image volumes itself, and takes no copy from the kubelet.
+    pub image_mounts: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -21,7 +21,7 @@ mod process;
 
 pub use isolation::{AppArmorProfile, Features, IdRange, MASKED_PATHS, READONLY_PATHS};
 pub use kind::RuntimeKind;
-pub use mount::{Device, Mount, Propagation};
+pub use mount::{Device, ImageMount, Mount, Propagation};
 pub use network::HostPort;
 pub use process::{Connection, Pipe, Process, Resize, Stdio};
 

@@ -17,6 +17,15 @@ pub struct Mount {
     pub propagation: Propagation,
     /// Some of `noexec`, `nodev` and `nosuid`.
     pub options: Vec<String>,
+    /// The source in place of `host_path`, for a runtime with `Features::image_mounts`.
+    pub image: Option<ImageMount>,
+}
+
+/// An image that is present, or a directory in it.
+#[derive(Clone, Debug)]
+pub struct ImageMount {
+    pub reference: String,
+    pub sub_path: String,
 }
 
 /// The direction in which later mounts cross a volume. The numbers are CRI's.

@@ -9,7 +9,7 @@ use super::directory;
 use crate::layout::Layout;
 use crate::pod::expand::expand;
 use crate::pod::types::{Container, Pod, VolumeMount};
-use crate::runtime::{Features, Mount, Propagation};
+use crate::runtime::{Features, ImageMount, Mount, Propagation};
 
 /// The container's volume mounts, in its spec's order. `env` serves `subPathExpr`.
 ///
@@ -48,7 +48,14 @@ fn bind(
     } else {
         expand_sub_path(&mount.sub_path_expr, env)?
     };
-    let host_path = if sub_path.is_empty() { root } else { sub(&root, &sub_path)? };
+    let (host_path, image) = match volume.image.as_ref().filter(|_| features.image_mounts) {
+        Some(source) => {
+            relative(&sub_path)?;
+            (PathBuf::new(), Some(ImageMount { reference: source.reference.clone(), sub_path }))
+        }
+        None if sub_path.is_empty() => (root, None),
+        None => (sub(&root, &sub_path)?, None),
+    };
     let container_path = if mount.mount_path.starts_with('/') {
         PathBuf::from(&mount.mount_path)
     } else {
@@ -65,6 +72,7 @@ fn bind(
             _ => Propagation::None,
         },
         options: mount.bind_mount_options.clone(),
+        image,
     };
     bound
         .share_source()
@@ -90,16 +98,19 @@ fn expand_sub_path(expression: &str, env: &[(String, String)]) -> Result<String,
     Err(format!("subPathExpr {expression:?}: missing value for {}", names.join(", ")))
 }
 
+fn relative(sub_path: &str) -> Result<&Path, String> {
+    let path = Path::new(sub_path);
+    if path.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir)) {
+        return Ok(path);
+    }
+    Err(format!("subPath {sub_path:?} must be relative and not contain '..'"))
+}
+
 /// A path in a volume, which a link must not lead out of. A missing one is created as a directory
 /// with the permissions of the volume, as upstream, so that whoever may write there may write here;
 /// its group comes from the volume's setgid bit.
 fn sub(root: &Path, sub_path: &str) -> Result<PathBuf, String> {
-    let relative = Path::new(sub_path);
-    let plain =
-        relative.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
-    if !plain {
-        return Err(format!("subPath {sub_path:?} must be relative and not contain '..'"));
-    }
+    let relative = relative(sub_path)?;
     let fault = |error: std::io::Error| format!("subPath {sub_path:?}: {error}");
     let root = root.canonicalize().map_err(fault)?;
     let permissions = fs::metadata(&root).map_err(fault)?.permissions();
