@@ -6,7 +6,9 @@ import subprocess
 import sys
 
 import registry
+import runtimes
 from images import output
+from processes import spawn
 
 CLONE_NEWNET = 0x40000000
 NETWORK = "198.51.100"
@@ -21,29 +23,23 @@ def addressed(link, number):
             f"route add default via {NETWORK}.254"]
 
 
-def spawn(stack, command, log):
-    process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=open(log, "w"), text=True))
-    stack.callback(process.terminate)
-    return process
-
-
-def start(stack, options, work):
+def start(stack, options, work, runtime=runtimes.containers):
     """Moves this process to the first host, starts all nodes, and returns the kubeconfig."""
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
         sys.exit(f"cannot make a network namespace: {os.strerror(ctypes.get_errno())}")
     ip(["link add lan type bridge", *addressed("lan", 1)])
     spawn(stack, registry.command(work), os.devnull)
     data, log = work / "host-1", options.out / "host-1.log"
-    output(options.binary, "image", "import", "--data-dir", data, work / "images.tar")
-    up = [options.binary, "up", "--runtime", "containers", "--bind-address", f"{NETWORK}.1", "--data-dir", data]
+    flags = runtime(stack, options, data, [])
+    up = [options.binary, "up", *flags, "--bind-address", f"{NETWORK}.1", "--data-dir", data]
     if not spawn(stack, up, log).stdout.readline().startswith("ready in"):
         sys.exit(f"the cluster did not start:\n{log.read_text()}")
     for number in range(2, options.nodes + 1):
-        join(stack, options, work, number)
+        join(stack, options, work, runtime, number)
     return data / "admin.kubeconfig"
 
 
-def join(stack, options, work, number):
+def join(stack, options, work, runtime, number):
     name, first = f"host-{number}", work / "host-1"
     holder = spawn(stack, ["unshare", "--net", "sh", "-c", "echo; exec sleep infinity"], os.devnull)
     holder.stdout.readline()
@@ -52,10 +48,10 @@ def join(stack, options, work, number):
     ip(addressed("eth0", number), enter)
     spawn(stack, [*enter, *registry.command(work)], os.devnull)
     data, bootstrap = work / name, work / f"{name}.conf"
-    output(options.binary, "image", "import", "--data-dir", data, work / "images.tar")
+    flags = runtime(stack, options, data, enter)
     admin = f"--kubeconfig={first / 'admin.kubeconfig'}"
     bootstrap.write_text(output(options.binary, "token", "create", "--print-kubeconfig", admin))
-    kubelet = [options.binary, "kubelet", "--runtime", "containers", "--hostname-override", name, "--root-dir", data,
+    kubelet = [options.binary, "kubelet", *flags, "--hostname-override", name, "--root-dir", data,
                "--bootstrap-kubeconfig", bootstrap, "--kubeconfig", data / "kubelet.conf", "--cluster-dns", "10.96.0.10"]
     # Pods outlive their kubelet.
     stack.callback(output, *enter, options.binary, "clean", "--data-dir", data)

@@ -1,5 +1,8 @@
 """A registry on each host's loopback, for the few tests whose pods always pull. It is a tree of static files."""
 
+import functools
+import hashlib
+import http.server
 import json
 import os
 import sys
@@ -31,13 +34,25 @@ def fill(work):
             if not repository.exists():
                 (repository / "manifests").mkdir(parents=True)
                 (repository / "blobs").symlink_to(blobs)
-            (repository / "manifests" / tag).write_text(json.dumps({
+            manifest = json.dumps({
                 "schemaVersion": 2,
                 "mediaType": f"{OCI}.manifest.v1+json",
                 "config": descriptor(image["Config"], "config.v1+json"),
                 "layers": [descriptor(layer, "layer.v1.tar") for layer in image["Layers"]],
-            }))
+            }).encode()
+            for reference in [tag, f"sha256:{hashlib.sha256(manifest).hexdigest()}"]:
+                (repository / "manifests" / reference).write_bytes(manifest)
 
 
 def command(work):
-    return [sys.executable, "-m", "http.server", "--bind", "127.0.0.1", "--directory", work / "registry", str(PORT)]
+    return [sys.executable, __file__, work / "registry"]
+
+
+class Files(http.server.SimpleHTTPRequestHandler):
+    def guess_type(self, path):
+        """CRI runtimes go by this header, not by the manifest's own field."""
+        return f"{OCI}.manifest.v1+json" if "/manifests/" in path else "application/octet-stream"
+
+
+if __name__ == "__main__":
+    http.server.ThreadingHTTPServer(("127.0.0.1", PORT), functools.partial(Files, directory=sys.argv[1])).serve_forever()

@@ -1,0 +1,52 @@
+"""The container runtime of a host: each function makes it ready, with the images, and returns the node's flags."""
+
+import os
+
+import registry
+from images import output
+from processes import spawn, wait_for
+
+CONTAINERD = """
+version = 3
+root = "{home}/root"
+state = "{home}/state"
+disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.nri.v1.nri"]
+[grpc]
+address = "{home}/socket"
+[plugins."io.containerd.cri.v1.images".pinned_images]
+sandbox = "{pause}"
+[plugins."io.containerd.cri.v1.images".registry]
+config_path = "{home}/hosts"
+[plugins."io.containerd.cri.v1.runtime"]
+restrict_oom_score_adj = true
+[plugins."io.containerd.cri.v1.runtime".cni]
+bin_dirs = ["{home}/bin"]
+conf_dir = "{home}/net.d"
+"""
+
+
+def containers(_stack, options, data, _enter):
+    output(options.binary, "image", "import", "--data-dir", data, data.parent / "images.tar")
+    return ["--runtime", "containers"]
+
+
+def containerd(stack, options, data, enter):
+    home = data.with_name(f"{data.name}-containerd")
+    (home / "bin").mkdir(parents=True)
+    for plugin in ["loopback", "portmap"]:
+        (home / "bin" / plugin).symlink_to(f"/usr/lib/cni/{plugin}")
+    hosts = home / f"hosts/127.0.0.1:{registry.PORT}/hosts.toml"
+    hosts.parent.mkdir(parents=True)
+    hosts.write_text(f'server = "http://127.0.0.1:{registry.PORT}"\n')
+    pause = next(name for name in output(options.peers / "e2e.test", "--list-images").split() if "/pause:" in name)
+    (home / "config.toml").write_text(CONTAINERD.format(home=home, pause=pause))
+    command = ["env", f"PATH={options.peers}:{os.environ['PATH']}", "containerd", "--config", home / "config.toml"]
+    spawn(stack, [*enter, *command], options.out / f"{home.name}.log")
+    wait_for(home / "socket")
+    ctr = [options.peers / "ctr", f"--address={home}/socket", "--namespace=k8s.io", "--connect-timeout=60s"]
+    output(*ctr, "images", "import", data.parent / "images.tar")
+    return [f"--container-runtime-endpoint=unix://{home}/socket", f"--cri-cni-conf-dir={home}/net.d",
+            f"--cri-cni-bin-dir={home}/bin"]
+
+
+ALL = {"containers": containers, "containerd": containerd}
