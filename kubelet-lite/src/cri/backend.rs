@@ -23,6 +23,8 @@ const SHUT_DOWN: &str = "shut down";
 /// Seconds between the stop signal and SIGKILL at a shutdown, and pods that end at once.
 const SHUTDOWN_GRACE: i64 = 1;
 const AT_ONCE: usize = 16;
+const REMOVAL_RETRIES: usize = 4;
+const REMOVAL_PAUSE: Duration = Duration::from_millis(500);
 
 #[async_trait]
 impl Runtime for Cri {
@@ -180,6 +182,13 @@ impl Runtime for Cri {
         let end = |sandbox: m::Sandbox| async move {
             for container in self.running(&sandbox.id).await.unwrap_or_default() {
                 let _ = self.stop_container(&container.id, SHUTDOWN_GRACE).await; // Killed next.
+            }
+            // Docker refuses a removal while the pod's own is under way.
+            for _ in 0..REMOVAL_RETRIES {
+                if self.remove_sandbox(&sandbox.id).await.is_ok() {
+                    return Ok(());
+                }
+                tokio::time::sleep(REMOVAL_PAUSE).await;
             }
             self.remove_sandbox(&sandbox.id).await
         };

@@ -93,11 +93,12 @@ impl Cri {
             self.call::<()>("UpdateRuntimeConfig", &m::UpdateRuntimeConfig { config }).await?;
         }
         self.image_filesystem().await?;
-        self.refresh_status().await
+        self.refresh_status().await.map(drop)
     }
 
-    /// Reads the features of handlers. Fails if the runtime is not ready.
-    pub(super) async fn refresh_status(&self) -> Result<(), Status> {
+    /// Reads the features of handlers. Fails if the runtime is not ready; returns the reason if only its
+    /// network is not.
+    pub(super) async fn refresh_status(&self) -> Result<Option<String>, Status> {
         let status: m::Status = self.call("Status", &()).await?;
         let common = status.features.unwrap_or_default();
         let features = |own: m::HandlerFeatures| Features {
@@ -110,10 +111,15 @@ impl Cri {
         let handlers = status.handlers.into_iter();
         self.known().handlers =
             handlers.map(|one| (one.name, features(one.features.unwrap_or_default()))).collect();
-        let mut conditions = status.status.unwrap_or_default().conditions.into_iter();
-        let bad =
-            conditions.find(|condition| condition.kind == "RuntimeReady" && !condition.status);
-        bad.map_or(Ok(()), |condition| Err(Status::new(Code::Unavailable, condition.message)))
+        let conditions = status.status.unwrap_or_default().conditions;
+        let unmet = |kind: &str| {
+            let found = conditions.iter().find(|one| one.kind == kind && !one.status);
+            found.map(|condition| condition.message.clone())
+        };
+        match unmet("RuntimeReady") {
+            Some(message) => Err(Status::new(Code::Unavailable, message)),
+            None => Ok(unmet("NetworkReady")),
+        }
     }
 
     pub(super) async fn call<R: Message + Default>(

@@ -88,7 +88,11 @@ impl Cri {
         let reopened = self.call::<()>("ReopenContainerLog", &id.to_owned()).await;
         if reopened.is_err() && !log.exists() {
             // It may have exited meanwhile, and its last lines belong in `kubectl logs`.
-            std::fs::rename(&rotation::generations(log)[1], log)?;
+            match std::fs::rename(&rotation::generations(log)[1], log) {
+                // Nothing was rotated: cri-dockerd makes its link after the start.
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
+                renamed => renamed?,
+            }
         }
         reopened.map_err(std::io::Error::other)
     }

@@ -41,6 +41,12 @@ impl Details {
 
 impl Cri {
     pub(super) async fn run_sandbox(&self, config: SandboxConfig) -> Result<Sandbox, Error> {
+        // cri-dockerd would start a sandbox that it can neither connect nor stop.
+        if !config.host_network
+            && let Some(reason) = self.refresh_status().await.map_err(failed(CREATE))?
+        {
+            return Err(failed(CREATE)(format!("network is not ready: {reason}")));
+        }
         let group = (self.config.cgroup_driver == CgroupDriver::Cgroupfs).then(|| {
             format!("/{}/pod{}-{}", self.config.names.cgroup(), config.uid, config.attempt)
         });

@@ -63,7 +63,7 @@ impl Filter {
         out
     }
 
-    /// A line that is not in CRI format is skipped.
+    /// A line in an unknown format is skipped.
     fn line(&mut self, line: &[u8], out: &mut Vec<u8>) {
         let Some(line) = line::parse(line) else { return };
         if !self.stream.takes(line.stream) {
@@ -77,7 +77,7 @@ impl Filter {
             out.extend_from_slice(line.time.as_bytes());
             out.push(b' ');
         }
-        out.extend_from_slice(line.text);
+        out.extend_from_slice(&line.text);
         if !line.partial {
             out.push(b'\n');
         }

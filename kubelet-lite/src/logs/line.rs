@@ -1,18 +1,39 @@
-//! Lines of a CRI log: `<RFC 3339 time> <stdout|stderr> <P|F> <text>`. Pure.
+//! Lines of a container's log, in CRI's format (`<RFC 3339 time> <stdout|stderr> <P|F> <text>`) or in that
+//! of Docker's driver `json-file`, to which cri-dockerd links. Pure.
+
+use std::borrow::Cow;
 
 use jiff::Timestamp;
+use serde::Deserialize;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line<'a> {
     pub time: &'a str,
     pub stream: &'a str,
     /// The text continues in the next line of the same stream.
     pub partial: bool,
-    pub text: &'a [u8],
+    pub text: Cow<'a, [u8]>,
 }
 
-/// `line` is without its end. `None` if it is not in CRI format.
+/// `line` is without its end. `None` if it is in neither format.
 pub fn parse(line: &[u8]) -> Option<Line<'_>> {
+    if line.starts_with(b"{") { parse_docker(line) } else { parse_cri(line) }
+}
+
+fn parse_docker(line: &[u8]) -> Option<Line<'_>> {
+    #[derive(Deserialize)]
+    struct Record<'a> {
+        log: String,
+        stream: &'a str,
+        time: &'a str,
+    }
+    let Record { log, stream, time } = serde_json::from_slice(line).ok()?;
+    let mut text = log.into_bytes();
+    let partial = text.pop_if(|last| *last == b'\n').is_none();
+    Some(Line { time, stream, partial, text: text.into() })
+}
+
+fn parse_cri(line: &[u8]) -> Option<Line<'_>> {
     let mut parts = line.splitn(4, |byte| *byte == b' ');
     let mut word = || std::str::from_utf8(parts.next()?).ok();
     let (time, stream, tags) = (word()?, word()?, word()?);
@@ -24,7 +45,7 @@ pub fn parse(line: &[u8]) -> Option<Line<'_>> {
         "F" => false,
         _ => return None,
     };
-    Some(Line { time, stream, partial, text: parts.next().unwrap_or_default() })
+    Some(Line { time, stream, partial, text: parts.next().unwrap_or_default().into() })
 }
 
 impl Line<'_> {
@@ -38,7 +59,7 @@ impl Line<'_> {
 pub fn tail_text(log: &[u8], max_lines: usize, max_bytes: usize) -> String {
     let mut text = Vec::new();
     for line in log.split(|byte| *byte == b'\n').filter_map(parse) {
-        text.extend_from_slice(line.text);
+        text.extend_from_slice(&line.text);
         if !line.partial {
             text.push(b'\n');
         }
@@ -60,12 +81,22 @@ mod tests {
     #[test]
     fn parses_full_partial_and_foreign_lines() {
         let line = parse(b"2026-01-02T03:04:05.6Z stderr P a b").expect("a line");
-        assert_eq!((line.stream, line.partial, line.text), ("stderr", true, &b"a b"[..]));
+        assert_eq!((line.stream, line.partial, &*line.text), ("stderr", true, &b"a b"[..]));
         assert_eq!(line.timestamp().map(|time| time.as_second()), Some(1_767_323_045));
         let empty = parse(b"2026-01-02T03:04:05Z stdout F ").expect("a line");
-        assert_eq!((empty.partial, empty.text), (false, &b""[..]));
+        assert_eq!((empty.partial, &*empty.text), (false, &b""[..]));
         assert!(parse(b"hello there").is_none());
         assert!(parse(b"t stdwhat F x").is_none() && parse(b"").is_none());
+    }
+
+    #[test]
+    fn dockers_records_are_lines_too() {
+        let log = br#"{"log":"a \"b\u003c","stream":"stderr","time":"2026-01-02T03:04:05.6Z"}
+{"log":"c\n","stream":"stderr","attrs":{"tag":"x"},"time":"2026-01-02T03:04:06Z"}
+{"log":"cut"#;
+        assert_eq!(tail_text(log, 80, 2048), "a \"b<c\n");
+        let first = log.split(|byte| *byte == b'\n').find_map(parse).expect("a line");
+        assert_eq!((first.stream, first.time), ("stderr", "2026-01-02T03:04:05.6Z"));
     }
 
     #[test]
