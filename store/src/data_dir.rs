@@ -203,14 +203,14 @@ fn parse(path: &Path, bytes: &[u8]) -> Result<Identity, OpenError> {
     };
     let member = match serde_json::from_slice::<MemberFile>(bytes) {
         Ok(member) => member,
-        // A later version may have more fields.
-        Err(_) if let Some(format) = format_of(bytes).filter(|format| *format > FORMAT.into()) => {
-            return Err(OpenError::UnknownFormat { path: path.to_owned(), format });
-        }
-        Err(_) if !bytes.windows(IDENTITY_FIELD.len()).any(|window| window == IDENTITY_FIELD) => {
-            return Err(OpenError::Foreign { path: path.to_owned() });
-        }
         Err(error) => {
+            // A later version may have more fields.
+            if let Some(format) = format_of(bytes).filter(|format| *format > FORMAT.into()) {
+                return Err(OpenError::UnknownFormat { path: path.to_owned(), format });
+            }
+            if !bytes.windows(IDENTITY_FIELD.len()).any(|window| window == IDENTITY_FIELD) {
+                return Err(OpenError::Foreign { path: path.to_owned() });
+            }
             let lines = bytes.split_inclusive(|byte| *byte == b'\n').map(<[u8]>::len);
             let before: usize = lines.take(error.line().saturating_sub(1)).sum();
             return Err(damaged(before + error.column().saturating_sub(1), error.to_string()));
