@@ -254,8 +254,8 @@ fn the_kubelet_runs_stock_plug_ins_and_ours() {
 fn hosts_without_kubernetes_lease_their_ranges_in_etcd() {
     let (hosts, files) = ([2, 3].map(Namespace::host), directory());
     let url = format!("http://{HOST_ADDRESS}:2379");
-    let store =
-        format!("store --log-level=error --listen-client-urls={url} --advertise-client-urls={url}");
+    let urls = format!("--listen-client-urls={url} --advertise-client-urls={url}");
+    let store = format!("store --data-dir=store --log-level=error {urls}");
     let _store = Follow::start(command(&files, &store));
     let conf =
         json!({"Network": "10.5.0.0/16", "Backend": {"Type": "vxlan", "VNI": 7, "Port": 4789}});
