@@ -1,12 +1,5 @@
 # A whole cluster with containers under cgroup v2, switched to the mode ipvs while it runs.
-ip link set lo up
-ip link add lan up type bridge
-ip address add 192.0.2.1/24 dev lan
-ip route add default via 192.0.2.254
-hostname guest
-export KUBECONFIG=/tmp/data/admin.kubeconfig
-coracle up --runtime containers --data-dir /tmp/data > up.log 2>&1 &
-eventually grep '^ready' up.log
+start_cluster
 kubectl create deployment hello --image=coracle/hello:1 --replicas=2
 kubectl create service nodeport hello --tcp=80:8080 --node-port=30080
 eventually kubectl exec deployment/hello -- wget -qO- hello

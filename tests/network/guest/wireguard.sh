@@ -7,7 +7,7 @@ for n in 1 2; do
     printf 'link set lo up\nlink set eth0 up\naddress add 192.0.2.%s/24 dev eth0\n' $n | inside n$n /bin/ip -batch -
 done
 url=http://192.0.2.1:2379
-inside n1 coracle store --log-level=error --listen-client-urls=$url --advertise-client-urls=$url > store.log 2>&1 &
+inside n1 coracle store --data-dir=store --log-level=error --listen-client-urls=$url --advertise-client-urls=$url > store.log 2>&1 &
 configure() {
     eventually inside n1 coracle ctl --endpoints=$url --dial-timeout=60s --command-timeout=60s put /coreos.com/network/config \
         '{"Network": "10.5.0.0/16", "EnableIPv6": true, "IPv6Network": "fd00::/56", "Backend": {'"$1"'}}'
