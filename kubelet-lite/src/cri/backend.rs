@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::StreamExt;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::connection::{Cri, TIMEOUT, found};
 use super::sandboxes::remove_cgroup;
@@ -23,7 +24,8 @@ const SHUT_DOWN: &str = "shut down";
 /// Seconds between the stop signal and SIGKILL at a shutdown, and pods that end at once.
 const SHUTDOWN_GRACE: i64 = 1;
 const AT_ONCE: usize = 16;
-const REMOVAL_RETRIES: usize = 4;
+/// Time in which a failed removal is repeated. A call that timed out has used it up.
+const REMOVAL_RETRY_TIME: Duration = Duration::from_secs(2);
 const REMOVAL_PAUSE: Duration = Duration::from_millis(500);
 
 #[async_trait]
@@ -184,13 +186,13 @@ impl Runtime for Cri {
                 let _ = self.stop_container(&container.id, SHUTDOWN_GRACE).await; // Killed next.
             }
             // Docker refuses a removal while the pod's own is under way.
-            for _ in 0..REMOVAL_RETRIES {
-                if self.remove_sandbox(&sandbox.id).await.is_ok() {
-                    return Ok(());
+            let deadline = Instant::now() + REMOVAL_RETRY_TIME;
+            loop {
+                match self.remove_sandbox(&sandbox.id).await {
+                    Err(_) if Instant::now() < deadline => tokio::time::sleep(REMOVAL_PAUSE).await,
+                    result => return result,
                 }
-                tokio::time::sleep(REMOVAL_PAUSE).await;
             }
-            self.remove_sandbox(&sandbox.id).await
         };
         let sandboxes = self.list_sandboxes(None).await.map_err(failed(SHUT_DOWN))?;
         let ended = futures::stream::iter(sandboxes).map(end).buffer_unordered(AT_ONCE);
