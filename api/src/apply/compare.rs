@@ -150,6 +150,9 @@ impl<'a> Nodes<'a> {
         new: Option<&'a Value>,
         depth: usize,
     ) {
+        if old == new {
+            return;
+        }
         let (change, below) = compare_values(member(content, name), old, new, depth + 1);
         self.add(Element::field(name), change, below);
     }

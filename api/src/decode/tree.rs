@@ -2,9 +2,10 @@
 //! fields.
 
 use std::cell::{Cell, RefCell};
-use std::fmt;
+use std::fmt::{self, Write};
 
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
+use serde_json::map::Entry;
 use serde_json::{Map, Number, Value};
 
 /// Maximum nesting of objects and lists. Built-in kinds nest some 20 deep; the schema of a custom
@@ -150,7 +151,7 @@ impl<'de> Visitor<'de> for Tree<'_> {
         reader.nested(|| {
             let mut items = Vec::new();
             loop {
-                let step = |path: &mut String| path.push_str(&format!("[{}]", items.len()));
+                let step = |path: &mut String| _ = write!(path, "[{}]", items.len());
                 match reader.at(step, || access.next_element_seed(self))? {
                     Some(item) => items.push(item),
                     None => return Ok(Value::Array(items)),
@@ -164,19 +165,20 @@ impl<'de> Visitor<'de> for Tree<'_> {
         reader.nested(|| {
             let mut members = Map::new();
             while let Some(key) = access.next_key::<String>()? {
+                let entry = members.entry(key);
                 let step = |path: &mut String| {
                     if !path.is_empty() {
                         path.push('.');
                     }
-                    path.push_str(&key);
+                    path.push_str(entry.key());
                 };
                 let value = reader.at(step, || {
-                    if members.contains_key(&key) {
+                    if matches!(entry, Entry::Occupied(_)) {
                         reader.duplicates.borrow_mut().push(reader.path.borrow().clone());
                     }
                     access.next_value_seed(self)
                 })?;
-                members.insert(key, value);
+                *entry.or_insert(Value::Null) = value;
             }
             Ok(Value::Object(members))
         })

@@ -12,7 +12,8 @@ pub fn encode(object: &Value) -> Vec<u8> {
 /// metadata as its `managedFields`, as upstream; an empty one is none.
 ///
 /// Equal objects encode to equal bytes, whatever the order of the client's keys, so "this update
-/// changes nothing" is a comparison of bytes.
+/// changes nothing" is a comparison of bytes. That rests on serde_json's sorted map: a test fails if a
+/// dependency enables its feature `preserve_order`.
 ///
 /// # Panics
 /// If `object` is not a JSON object; the registry has checked the envelope before.
@@ -30,9 +31,12 @@ pub fn encode_with(object: &Value, managed: &str) -> Vec<u8> {
     if !managed.is_empty() {
         out.pop(); // The metadata's brace.
         let comma = if out.ends_with(b"{") { "" } else { "," };
-        out.extend_from_slice(format!("{comma}\"managedFields\":{managed}}}").as_bytes());
+        for piece in [comma, "\"managedFields\":", managed, "}"] {
+            out.extend_from_slice(piece.as_bytes());
+        }
     }
-    let rest = sorted(map, |key| !matches!(key, "apiVersion" | "kind" | "metadata"));
+    let rest =
+        map.iter().filter(|(key, _)| !matches!(key.as_str(), "apiVersion" | "kind" | "metadata"));
     for (key, value) in rest {
         out.push(b',');
         member(&mut out, key, value);
@@ -72,7 +76,7 @@ fn write(out: &mut Vec<u8>, value: &Value) {
 
 fn members(out: &mut Vec<u8>, map: &Map<String, Value>, keep: impl Fn(&str) -> bool) {
     out.push(b'{');
-    for (index, (key, value)) in sorted(map, keep).into_iter().enumerate() {
+    for (index, (key, value)) in map.iter().filter(|(key, _)| keep(key)).enumerate() {
         if index > 0 {
             out.push(b',');
         }
@@ -85,15 +89,6 @@ fn member(out: &mut Vec<u8>, key: &str, value: &Value) {
     text(out, key);
     out.push(b':');
     write(out, value);
-}
-
-/// Sorts the keys, because serde_json's map keeps insertion order if another crate enables that.
-fn sorted(map: &Map<String, Value>, keep: impl Fn(&str) -> bool) -> Vec<(&String, &Value)> {
-    let mut entries: Vec<_> = map.iter().filter(|(key, _)| keep(key)).collect();
-    if !entries.is_sorted_by_key(|(key, _)| *key) {
-        entries.sort_unstable_by_key(|(key, _)| *key);
-    }
-    entries
 }
 
 fn scalar(out: &mut Vec<u8>, value: &Value) {
@@ -125,6 +120,11 @@ mod tests {
         assert!(managed.contains(r#""metadata":{"name":"n","uid":"u","managedFields":[1]},"#));
         let empty = encode_with(&json!({"metadata": {}}), "[1]");
         assert!(empty.ends_with(b"\"metadata\":{\"managedFields\":[1]}}"));
+    }
+
+    #[test]
+    fn maps_are_sorted_without_the_feature_preserve_order() {
+        assert_eq!(json!({"b": 1, "a": 2}).to_string(), r#"{"a":2,"b":1}"#);
     }
 
     #[test]

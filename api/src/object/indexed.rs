@@ -42,7 +42,18 @@ impl IndexedMetadata {
         let raw = top.metadata.get();
         // The borrowed text points into `value`, so its offset is the difference of addresses.
         let start = raw.as_ptr() as usize - value.as_ptr() as usize;
-        let metadata: Metadata<'_> = serde_json::from_str(raw)?;
+        Self::of(&serde_json::from_str(raw)?, start..start + raw.len())
+    }
+
+    /// The same for what [`encode_with`](super::encode_with) has written: only the metadata is read.
+    pub fn read_encoded(value: &[u8]) -> Result<Self, IndexedMetadataError> {
+        let start = super::splice_offset(value).ok_or(IndexedMetadataError::NoName)? - 1;
+        let mut values = serde_json::Deserializer::from_slice(&value[start..]).into_iter();
+        let metadata = values.next().ok_or(IndexedMetadataError::NoName)??;
+        Self::of(&metadata, start..start + values.byte_offset())
+    }
+
+    fn of(metadata: &Metadata<'_>, place: Range<usize>) -> Result<Self, IndexedMetadataError> {
         if metadata.name.is_empty() {
             return Err(IndexedMetadataError::NoName);
         }
@@ -63,7 +74,7 @@ impl IndexedMetadata {
                     controller: owner.controller,
                 })
                 .collect(),
-            metadata: start as u32..(start + raw.len()) as u32,
+            metadata: place.start as u32..place.end as u32,
         })
     }
 
@@ -123,6 +134,7 @@ mod tests {
             "spec": {"metadata": {"name": "not this one"}},
         }));
         let indexed = IndexedMetadata::read(&stored).unwrap();
+        assert_eq!(IndexedMetadata::read_encoded(&stored).unwrap(), indexed);
         assert_eq!((&*indexed.namespace, &*indexed.name, &*indexed.uid), ("default", "web", "u-1"));
         assert_eq!(indexed.label("a"), Some("say \"hi\""));
         assert_eq!(indexed.label("c"), None);

@@ -1,6 +1,9 @@
 //! Insertion of the resourceVersion into stored bytes.
 
+use std::sync::LazyLock;
+
 use bytes::Bytes;
+use memchr::memmem::Finder;
 
 const METADATA: &[u8] = b"\"metadata\":{";
 
@@ -22,7 +25,8 @@ pub fn splice_offset(value: &[u8]) -> Option<usize> {
     if !header.starts_with(b"{\"apiVersion\":") {
         return None;
     }
-    memchr::memmem::find(header, METADATA).map(|start| start + METADATA.len())
+    static FINDER: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(METADATA));
+    FINDER.find(header).map(|start| start + METADATA.len())
 }
 
 /// True if the value is in the stored form, or close enough to be served as it is.

@@ -74,7 +74,8 @@ fn merge_member(
         return Ok(());
     }
     let (types, strategy) = types.member(name);
-    let present = original.get_mut(name).map(Value::take);
+    let mut place = original.get_mut(name);
+    let present = place.as_deref_mut().map(Value::take);
     let merged = match (present, patch) {
         (Some(Value::Object(present)), Value::Object(patch)) => {
             if strategy.is_some_and(MergeStrategy::replaces) {
@@ -91,10 +92,11 @@ fn merge_member(
         },
         (_, patch) => without_directives(patch),
     };
-    match merged {
-        Some(merged) => original.insert(name.to_owned(), merged),
-        None => original.remove(name),
-    };
+    match (place, merged) {
+        (Some(place), Some(merged)) => *place = merged,
+        (None, Some(merged)) => _ = original.insert(name.to_owned(), merged),
+        (_, None) => _ = original.remove(name),
+    }
     Ok(())
 }
 

@@ -6,13 +6,22 @@
 
 use serde_json::{Map, Value};
 
+/// The names in a path. For texts this short, `str::split` takes several times as long.
+fn names(path: &str) -> impl Iterator<Item = &str> {
+    let mut rest = (!path.is_empty()).then_some(path);
+    std::iter::from_fn(move || {
+        let path = rest?;
+        let dot = path.bytes().position(|byte| byte == b'.');
+        rest = dot.map(|dot| &path[dot + 1..]);
+        Some(dot.map_or(path, |dot| &path[..dot]))
+    })
+}
+
 /// The value at `path`, unless absent or null. An empty path is the value itself.
 pub fn at<'a>(value: &'a Value, path: &str) -> Option<&'a Value> {
     let mut here = value;
-    if !path.is_empty() {
-        for name in path.split('.') {
-            here = here.get(name)?;
-        }
+    for name in names(path) {
+        here = here.as_object()?.get(name)?;
     }
     (!here.is_null()).then_some(here)
 }
@@ -58,12 +67,10 @@ pub fn text_or<'a>(value: &'a Value, path: &str, fallback: &'static str) -> &'a 
 /// not an object.
 pub fn ensure<'a>(value: &'a mut Value, path: &str) -> Option<&'a mut Map<String, Value>> {
     let mut here = value;
-    if !path.is_empty() {
-        for name in path.split('.') {
-            here = here.as_object_mut()?.entry(name).or_insert(Value::Null);
-            if here.is_null() {
-                *here = Value::Object(Map::new());
-            }
+    for name in names(path) {
+        here = here.as_object_mut()?.entry(name).or_insert(Value::Null);
+        if here.is_null() {
+            *here = Value::Object(Map::new());
         }
     }
     here.as_object_mut()
@@ -72,10 +79,8 @@ pub fn ensure<'a>(value: &'a mut Value, path: &str) -> Option<&'a mut Map<String
 /// The mutable value at `path`, unless absent or null.
 pub fn at_mut<'a>(value: &'a mut Value, path: &str) -> Option<&'a mut Value> {
     let mut here = value;
-    if !path.is_empty() {
-        for name in path.split('.') {
-            here = here.get_mut(name)?;
-        }
+    for name in names(path) {
+        here = here.as_object_mut()?.get_mut(name)?;
     }
     (!here.is_null()).then_some(here)
 }
@@ -97,6 +102,8 @@ pub fn set_default(value: &mut Value, path: &str, field: &str, default: impl Int
 pub fn restore(object: &mut Value, old: &Value, field: &str) {
     let Some(target) = object.as_object_mut() else { return };
     match old.get(field) {
+        // Comparing is cheaper than copying, and most writes leave the field alone.
+        Some(value) if target.get(field) == Some(value) => {}
         Some(value) => {
             target.insert(field.to_owned(), value.clone());
         }

@@ -1,5 +1,7 @@
 //! Type checks of an object against its schema.
 
+use std::fmt::Write;
+
 use serde_json::Value;
 
 use super::types::{Schema, Type};
@@ -44,9 +46,15 @@ impl Schema {
     /// The first value that upstream's decoder would refuse by JSON type or format. Null fits any
     /// type; unknown fields are skipped.
     pub fn check_types(&self, object: &Value) -> Result<(), TypeError> {
+        self.check_fields(object).map(drop)
+    }
+
+    /// As `check_types`, and returns true if there are unknown fields.
+    pub fn check_fields(&self, object: &Value) -> Result<bool, TypeError> {
         if object.is_object() {
-            let mut position = Position { schema: self, path: String::new() };
-            return position.check_members(object);
+            let path = String::with_capacity(128);
+            let mut position = Position { schema: self, path, has_unknown: false };
+            return position.check_members(object).map(|()| position.has_unknown);
         }
         let mut parts = self.name.rsplitn(3, '.');
         let name = parts.next().unwrap_or_default();
@@ -63,13 +71,17 @@ struct Position<'a> {
     /// The definition that has the current field.
     schema: &'a Schema,
     path: String,
+    has_unknown: bool,
 }
 
-impl Position<'_> {
+impl<'a> Position<'a> {
     fn check_members(&mut self, object: &Value) -> Result<(), TypeError> {
         let Value::Object(members) = object else { return Ok(()) };
         for (name, value) in members {
-            let Some(field) = self.schema.field(name) else { continue };
+            let Some(field) = self.schema.field(name) else {
+                self.has_unknown = true;
+                continue;
+            };
             let length = self.path.len();
             if length > 0 {
                 self.path.push('.');
@@ -124,17 +136,17 @@ impl Position<'_> {
         }
     }
 
-    fn descend(&mut self, schema: &Schema, value: &Value) -> Result<(), TypeError> {
-        let mut inner = Position { schema, path: std::mem::take(&mut self.path) };
-        inner.check_members(value)?;
-        self.path = inner.path;
+    fn descend(&mut self, schema: &'a Schema, value: &Value) -> Result<(), TypeError> {
+        let outer = std::mem::replace(&mut self.schema, schema);
+        self.check_members(value)?;
+        self.schema = outer;
         Ok(())
     }
 
     fn check_items(&mut self, kind: &Type, items: &[Value]) -> Result<(), TypeError> {
         for (index, item) in items.iter().enumerate() {
             let length = self.path.len();
-            self.path.push_str(&format!("[{index}]"));
+            let _ = write!(self.path, "[{index}]");
             self.check(kind, item)?;
             self.path.truncate(length);
         }

@@ -3,7 +3,9 @@
 use serde_json::{Map, Value};
 
 use super::types::{Default, Field, Presence, Schema, Type};
-use super::values::{format_micros, format_seconds, is_zero, json_schema, time, zero};
+use super::values::{
+    format_micros, format_seconds, is_formatted, is_zero, json_schema, time, zero,
+};
 use crate::quantity::Quantity;
 
 impl Schema {
@@ -25,17 +27,29 @@ impl Schema {
     }
 }
 
+/// Walks the members and not the schema, which has many more fields than an object.
 fn default_members(schema: &Schema, members: &mut Map<String, Value>) {
-    // Conditions depend on siblings, so those get their defaults first.
-    let is_conditional =
-        |field: &&Field| field.default.as_ref().is_some_and(|default| default.condition.is_some());
-    let plain = schema.fields.iter().filter(|field| !is_conditional(field));
-    for field in plain.chain(schema.fields.iter().filter(is_conditional)) {
-        default_field(field, members);
-        if is_resource_list(schema, field)
-            && let Some(Value::Object(amounts)) = members.get_mut(field.name)
+    let (mut omitted, mut initialized) = (Vec::new(), 0);
+    for (name, value) in members.iter_mut() {
+        let Some(field) = schema.field(name) else { continue };
+        if default_member(schema, field, value) {
+            initialized += usize::from(field.is_initialized());
+        } else {
+            omitted.push(field.name);
+        }
+    }
+    for name in omitted {
+        members.remove(name);
+    }
+    if initialized == schema.initialized.len() {
+        return;
+    }
+    for field in schema.initialized.iter().map(|index| &schema.fields[usize::from(*index)]) {
+        if !members.contains_key(field.name)
+            && let Some(mut value) = initial(field, |default| holds(default, members))
+            && settle(schema, field, &mut value)
         {
-            amounts.values_mut().for_each(round_amount);
+            members.insert(field.name.to_owned(), value);
         }
     }
 }
@@ -56,33 +70,34 @@ fn round_amount(value: &mut Value) {
     }
 }
 
-fn default_field(field: &Field, members: &mut Map<String, Value>) {
-    let is_unset = |value: &Value| {
-        // A present but empty struct still gets the defaults of its fields.
-        let is_value =
-            field.presence != Presence::Pointer && !matches!(field.kind, Type::Object(_));
-        value.is_null() || is_value && is_zero(&field.kind, value)
-    };
-    if members.get(field.name).is_some_and(is_unset) {
-        members.remove(field.name);
+/// Defaults a member in place. False if it is to be treated as absent.
+fn default_member(schema: &Schema, field: &Field, value: &mut Value) -> bool {
+    // A present but empty struct still gets the defaults of its fields.
+    let is_value = field.presence != Presence::Pointer && !matches!(field.kind, Type::Object(_));
+    if value.is_null() || is_value && is_zero(&field.kind, value) {
+        match initial(field, |_| true) {
+            Some(initial) if !field.is_conditional() => *value = initial,
+            _ => return false,
+        }
     }
-    if !members.contains_key(field.name) {
-        match initial(field, members) {
-            Some(value) => members.insert(field.name.to_owned(), value),
-            None => return,
-        };
-    }
-    let Some(value) = members.get_mut(field.name) else { return };
+    settle(schema, field, value)
+}
+
+/// Normalises the value of a field. False if Go omits it.
+fn settle(schema: &Schema, field: &Field, value: &mut Value) -> bool {
     normalise(&field.kind, value);
-    if field.presence == Presence::OmitZero && is_zero(&field.kind, value) {
-        members.remove(field.name);
+    if is_resource_list(schema, field)
+        && let Value::Object(amounts) = value
+    {
+        amounts.values_mut().for_each(round_amount);
     }
+    field.presence != Presence::OmitZero || !is_zero(&field.kind, value)
 }
 
 /// Initial value of an absent field, before its own fields get their defaults.
-fn initial(field: &Field, members: &Map<String, Value>) -> Option<Value> {
+fn initial(field: &Field, applies: impl FnOnce(&Default) -> bool) -> Option<Value> {
     if let Some(default) = &field.default
-        && holds(default, members)
+        && applies(default)
     {
         return Some(default.value.clone());
     }
@@ -113,7 +128,7 @@ fn normalise(kind: &Type, value: &mut Value) {
             members.values_mut().for_each(|value| normalise_element(kind, value));
         }
         (Type::Quantity, value) => normalise_quantity(value),
-        (Type::Time, Value::String(text)) => {
+        (Type::Time, Value::String(text)) if !is_formatted(text) => {
             if let Some(time) = time(text) {
                 *text = format_seconds(time);
             }

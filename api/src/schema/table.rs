@@ -125,11 +125,18 @@ impl Entry {
                 .map(|(index, field)| (field.numbers, index))
                 .collect();
             by_number.sort_unstable();
+            let by_name = fields.iter().map(|field| field.name).zip(0..).collect();
+            let field = |index: &u16| &fields[usize::from(*index)];
+            let mut initialized: Vec<u16> =
+                (0..).take(fields.len()).filter(|index| field(index).is_initialized()).collect();
+            initialized.sort_by_key(|index| field(index).is_conditional());
             Box::new(Schema {
                 name: self.name,
                 kinds: heading_kinds(self.heading).collect(),
                 atomic: self.heading.ends_with(" @atomic"),
                 fields,
+                by_name,
+                initialized,
                 by_number,
             })
         })

@@ -1,5 +1,8 @@
 //! Types of the schema table: definitions and their fields.
 
+use std::collections::HashMap;
+
+use foldhash::fast::FixedState;
 use serde_json::Value;
 
 use super::table::Entry;
@@ -16,6 +19,11 @@ pub struct Schema {
     pub atomic: bool,
     /// Sorted by name. Embedded Go structs are flattened, as in JSON.
     pub fields: Vec<Field>,
+    /// Positions in `fields` by name.
+    pub(super) by_name: HashMap<&'static str, u16, FixedState>,
+    /// Positions of the fields that can get a value when they are absent. Those with a condition come
+    /// last, because it depends on their siblings.
+    pub(super) initialized: Vec<u16>,
     /// Positions in `fields` by protobuf number, sorted.
     pub(super) by_number: Vec<(Numbers, u16)>,
 }
@@ -181,10 +189,23 @@ pub struct Default {
     pub condition: Option<(&'static str, &'static str)>,
 }
 
+impl Field {
+    /// True if defaulting can give it a value when it is absent.
+    pub(super) fn is_initialized(&self) -> bool {
+        self.default.is_some()
+            || self.presence == Presence::Always
+            || self.presence == Presence::OmitZero && matches!(self.kind, Type::Object(_))
+    }
+
+    /// True if its default depends on a sibling.
+    pub(super) fn is_conditional(&self) -> bool {
+        self.default.as_ref().is_some_and(|default| default.condition.is_some())
+    }
+}
+
 impl Schema {
     pub fn field(&self, name: &str) -> Option<&Field> {
-        let index = self.fields.binary_search_by(|field| field.name.cmp(name)).ok()?;
-        Some(&self.fields[index])
+        Some(&self.fields[usize::from(*self.by_name.get(name)?)])
     }
 
     /// False for kinds that exist only as JSON.

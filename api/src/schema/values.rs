@@ -59,6 +59,14 @@ pub(crate) fn time(text: &str) -> Option<Timestamp> {
     (bytes.get(10) == Some(&b'T') && !bytes.contains(&b'z')).then(|| text.parse().ok())?
 }
 
+/// True if `format_seconds` would write the text again, provided that it is a time at all.
+pub(crate) fn is_formatted(text: &str) -> bool {
+    const FORM: &[u8] = b"0000-00-00T00:00:00Z";
+    let fits = |(form, byte): (&u8, u8)| *form == byte || *form == b'0' && byte.is_ascii_digit();
+    // A leap second is read as the one before it.
+    text.len() == FORM.len() && FORM.iter().zip(text.bytes()).all(fits) && !text.ends_with("60Z")
+}
+
 /// Formats a `metav1.Time`: whole seconds.
 pub(crate) fn format_seconds(time: Timestamp) -> String {
     let civil = Offset::UTC.to_datetime(time);

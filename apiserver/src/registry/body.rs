@@ -188,8 +188,9 @@ pub fn fit_schema(
     if kind.schema.is_none() {
         drop_nulls(object); // With a schema, defaults replace them: null in a map is an empty value.
     }
-    if let Some(schema) = kind.schema {
-        schema.check_types(object).map_err(|error| error.to_string())?;
+    if let Some(schema) = kind.schema
+        && schema.check_fields(object).map_err(|error| error.to_string())?
+    {
         if validation != FieldValidation::Ignore {
             let unknown = schema.unknown_fields(object);
             faults.extend(unknown.into_iter().map(|path| format!("unknown field \"{path}\"")));

@@ -66,21 +66,10 @@ fn restore(metadata: &mut Map<String, Value>, old: &Value, field: &str) {
 /// Restores everything but metadata and status from the stored object, for updates of `/status`.
 pub fn keep_all_but_status(object: &mut Value, old: &Value) {
     let Some(map) = object.as_object_mut() else { return };
-    let status = map.remove("status");
-    let metadata = map.remove("metadata");
-    map.clear();
-    if let Some(old) = old.as_object() {
-        for (key, value) in old {
-            if key != "status" && key != "metadata" {
-                map.insert(key.clone(), value.clone());
-            }
-        }
-    }
-    if let Some(metadata) = metadata {
-        map.insert("metadata".into(), metadata);
-    }
-    if let Some(status) = status {
-        map.insert("status".into(), status);
+    let is_kept = |key: &str| key == "status" || key == "metadata";
+    map.retain(|key, value| is_kept(key) || old.get(key) == Some(&*value));
+    for (key, value) in old.as_object().into_iter().flatten().filter(|(key, _)| !is_kept(key)) {
+        map.entry(key).or_insert_with(|| value.clone());
     }
 }
 
@@ -92,18 +81,13 @@ pub fn keep_metadata(object: &mut Value, old: &Value, fields: &[Cow<'static, str
 
 /// Increments the generation if anything but metadata and status changed.
 pub fn count_generation(object: &mut Value, old: &Value) {
-    let part = |value: &Value| {
-        value
-            .as_object()
-            .into_iter()
-            .flatten()
-            .filter(|(key, _)| {
-                !matches!(key.as_str(), "metadata" | "status" | "apiVersion" | "kind")
-            })
-            .map(|(key, value)| (key.clone(), value.clone()))
-            .collect::<std::collections::BTreeMap<_, _>>()
-    };
-    if part(object) != part(old) {
+    fn desired(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
+        let members = value.as_object().into_iter().flatten();
+        members.filter(|(key, _)| {
+            !matches!(key.as_str(), "metadata" | "status" | "apiVersion" | "kind")
+        })
+    }
+    if desired(object).ne(desired(old)) {
         let next = number(old, "metadata.generation") + 1;
         metadata_mut(object).insert("generation".into(), json!(next));
     }

@@ -14,6 +14,9 @@ const SOURCES: [&str; 6] = [
     "podCertificate",
 ];
 
+/// The name of a source in a warning.
+type Title = fn(&Value) -> String;
+
 /// A file in a volume, with its source if there can be several.
 struct File<'a> {
     path: &'a str,
@@ -41,14 +44,14 @@ impl File<'_> {
 pub(super) fn warnings(volume: &Value) -> Vec<String> {
     let name = text(volume, "name");
     let mut warnings = Vec::new();
-    let sources = [
-        ("configMap", format!("ConfigMap {:?}", text(volume, "configMap.name"))),
-        ("secret", format!("Secret {:?}", text(volume, "secret.secretName"))),
-        ("downwardAPI", "DownwardAPI".to_owned()),
-    ];
-    for (field, title) in sources {
-        let files = listed(volume, field, "").collect();
-        warnings.extend(overlaps(name, &title, files));
+    for (field, title) in [
+        ("configMap", (|source| format!("ConfigMap {:?}", text(source, "name"))) as Title),
+        ("secret", |source| format!("Secret {:?}", text(source, "secretName"))),
+        ("downwardAPI", |_| "DownwardAPI".to_owned()),
+    ] {
+        if let Some(source) = at(volume, field) {
+            warnings.extend(overlaps(name, &title(source), listed(source, "").collect()));
+        }
     }
     let mut files = Vec::new();
     for source in items(volume, "projected.sources") {
@@ -77,15 +80,8 @@ fn overlaps(volume: &str, title: &str, files: Vec<File<'_>>) -> Vec<String> {
     warnings
 }
 
-fn listed<'a>(
-    holder: &'a Value,
-    field: &str,
-    source: &str,
-) -> impl Iterator<Item = File<'a>> + use<'a> {
-    let source = source.to_owned();
-    items(holder, &format!("{field}.items"))
-        .iter()
-        .map(move |item| file(text(item, "path"), source.clone()))
+fn listed<'a>(source: &'a Value, title: &str) -> impl Iterator<Item = File<'a>> {
+    items(source, "items").iter().map(move |item| file(text(item, "path"), title.to_owned()))
 }
 
 fn file(path: &str, source: String) -> File<'_> {
@@ -94,11 +90,13 @@ fn file(path: &str, source: String) -> File<'_> {
 
 /// Files of one source of a projected volume.
 fn projected(source: &Value) -> Vec<File<'_>> {
-    let named = |kind: &str, field: &str| format!("{kind} {:?}", text(source, field));
-    let mut files: Vec<File<'_>> =
-        listed(source, "configMap", &named("ConfigMap", "configMap.name")).collect();
-    files.extend(listed(source, "secret", &named("Secret", "secret.name")));
-    files.extend(listed(source, "downwardAPI", "DownwardAPI"));
+    let mut files = Vec::new();
+    for (field, kind) in [("configMap", "ConfigMap"), ("secret", "Secret")] {
+        if let Some(object) = at(source, field) {
+            files.extend(listed(object, &format!("{kind} {:?}", text(object, "name"))));
+        }
+    }
+    files.extend(listed(&source["downwardAPI"], "DownwardAPI"));
     if let Some(token) = at(source, "serviceAccountToken") {
         files.push(file(text(token, "path"), "ServiceAccountToken".to_owned()));
     }
@@ -109,13 +107,13 @@ fn projected(source: &Value) -> Vec<File<'_>> {
         };
         files.push(file(text(bundle, "path"), format!("ClusterTrustBundle {name:?}")));
     }
+    let Some(certificate) = at(source, "podCertificate") else { return files };
     for (field, part) in [
         ("certificateChainPath", "chain"),
         ("keyPath", "key"),
         ("credentialBundlePath", "credential bundle"),
     ] {
-        let path = text(source, &format!("podCertificate.{field}"));
-        files.push(file(path, format!("PodCertificate {part}")));
+        files.push(file(text(certificate, field), format!("PodCertificate {part}")));
     }
     files
 }
