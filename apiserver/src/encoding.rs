@@ -24,15 +24,20 @@ pub fn object_into(out: &mut Vec<u8>, spliced: &Spliced) {
 /// `metav1.PartialObjectMetadata`: the stored metadata under another kind. The revision of an object
 /// that a dry run created is 0, and not shown.
 pub fn metadata_into(out: &mut Vec<u8>, entry: &Entry, meta_version: &str, revision: i64) {
+    let range = entry.indexed.metadata.start as usize + 1..entry.indexed.metadata.end as usize - 1;
+    partial_metadata_into(out, meta_version, revision, entry.value.get(range).unwrap_or_default());
+}
+
+/// A PartialObjectMetadata around the encoded members of a metadata.
+pub fn partial_metadata_into(out: &mut Vec<u8>, meta_version: &str, revision: i64, members: &[u8]) {
     out.extend_from_slice(b"{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/");
     out.extend_from_slice(meta_version.as_bytes());
     out.extend_from_slice(b"\",\"metadata\":{");
     if revision != 0 {
-        out.extend_from_slice(format!("\"resourceVersion\":\"{revision}\",").as_bytes());
+        write!(out, r#""resourceVersion":"{revision}","#).expect("writing to memory cannot fail");
     }
-    let range = entry.indexed.metadata.start as usize + 1..entry.indexed.metadata.end as usize;
-    out.extend_from_slice(entry.value.get(range).unwrap_or(b"}"));
-    out.push(b'}');
+    out.extend_from_slice(members);
+    out.extend_from_slice(b"}}");
 }
 
 #[cfg(test)]
@@ -48,14 +53,7 @@ mod tests {
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {"x": 1},
         })));
         let indexed = IndexedMetadata::read(&value).unwrap();
-        Entry {
-            value,
-            mod_revision: 5,
-            indexed,
-            label_bits: Default::default(),
-            fields: Box::default(),
-            table_row: Default::default(),
-        }
+        Entry::new(value, 5, indexed)
     }
 
     fn read(fill: impl Fn(&mut Vec<u8>)) -> Value {

@@ -23,7 +23,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     if request.namespace.is_empty() || request.operation == Operation::Delete {
         return Ok(());
     }
-    let Some(namespace) = lister.get("", "namespaces", "", request.namespace) else {
+    let Some(namespace) = lister.get_shared("namespaces", "", request.namespace) else {
         let resource = ResourceName { group: "", plural: "namespaces" };
         return Err(Status::not_found(Target::new(resource, request.namespace)));
     };

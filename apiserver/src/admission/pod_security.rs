@@ -43,7 +43,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     if is_pod && request.operation == Operation::Update && !runs_other_images(object, request.old) {
         return Ok(());
     }
-    let Some(namespace) = lister.get("", "namespaces", "", request.namespace) else {
+    let Some(namespace) = lister.get_shared("namespaces", "", request.namespace) else {
         return Ok(()); // The namespace plug-in has refused this.
     };
     let Some(pod) = at(object, path) else { return Ok(()) };

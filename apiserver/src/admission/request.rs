@@ -1,5 +1,7 @@
 //! Input of the admission plug-ins.
 
+use std::sync::Arc;
+
 use api::resource::Resource;
 use api::resource::certificate_signing_request::GROUP;
 use api::resource::fields::text;
@@ -102,6 +104,11 @@ impl Request<'_> {
 /// Access to other objects, by group, plural, namespace (empty for cluster-scoped ones) and name.
 pub trait Lister {
     fn get(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value>;
+
+    /// As `get`, for the small core objects that most writes read: they are parsed once.
+    fn get_shared(&self, plural: &str, namespace: &str, name: &str) -> Option<Arc<Value>> {
+        self.get("", plural, namespace, name).map(Arc::new)
+    }
 
     /// All objects of a resource: only for those of which clusters have few.
     fn list(&self, group: &str, plural: &str) -> Vec<Value>;

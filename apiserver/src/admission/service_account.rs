@@ -38,7 +38,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
         name => name.to_owned(),
     };
     let namespace = request.namespace;
-    let Some(account) = lister.get("", "serviceaccounts", namespace, &name) else {
+    let Some(account) = lister.get_shared("serviceaccounts", namespace, &name) else {
         return Err(request.forbid(&format!(
             "error looking up service account {namespace}/{name}: serviceaccount \"{name}\" not \
              found"

@@ -1,7 +1,8 @@
 //! A cached object.
 
+use std::borrow::Cow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use api::object::{IndexedMetadata, IndexedMetadataError, Spliced, decode};
 use api::resource::{Resource, UnreadableValue};
@@ -24,7 +25,7 @@ pub enum EntryError {
 }
 
 /// Stored bytes and indexed metadata. Immutable; shared by snapshots, changes and responses.
-#[derive(Debug)]
+#[derive(Debug, PartialEq)]
 pub struct Entry {
     pub value: Bytes,
     pub mod_revision: i64,
@@ -34,6 +35,7 @@ pub struct Entry {
     pub fields: Box<[Box<str>]>,
     /// Set at once if the object is parsed for its selectable fields, else by the first list in table form.
     pub table_row: OnceLock<Option<Box<RowTemplate>>>,
+    parsed: OnceLock<Option<Arc<Value>>>,
 }
 
 impl Entry {
@@ -41,23 +43,40 @@ impl Entry {
     pub fn read(row: &Resource, kv: &KeyValue) -> Result<Self, EntryError> {
         let value = row.stored_form(&kv.value)?.into_owned();
         let indexed = IndexedMetadata::read(&value)?;
-        let (mut fields, mut table_row) = (Box::default(), OnceLock::new());
+        let mut entry = Self::new(value.clone(), kv.mod_revision, indexed);
         if !row.selectable_fields.is_empty() {
-            let decoded = decode(&value)?;
-            let values = row.selectable_values(&decoded.0);
-            fields = values.into_iter().map(String::into_boxed_str).collect();
-            // A bug in a column must not make the object unreadable.
-            let template = AssertUnwindSafe(|| RowTemplate::new(row, &value, &indexed, &decoded));
-            table_row = catch_unwind(template).unwrap_or_default().into();
+            let (object, managed) = decode(&value)?;
+            entry.summarize(row, &object, managed);
         }
-        Ok(Self {
-            value,
-            mod_revision: kv.mod_revision,
-            label_bits: LabelBits::of_object(&indexed),
-            indexed,
-            fields,
-            table_row,
-        })
+        Ok(entry)
+    }
+
+    /// What `read` would give for a value that was just encoded from `object`, but for the revision.
+    pub(super) fn of_written(
+        row: &Resource,
+        value: &Bytes,
+        object: &Value,
+        managed: &str,
+    ) -> Option<Self> {
+        let Ok(Cow::Borrowed(_)) = row.stored_form(value) else { return None };
+        let mut entry = Self::new(value.clone(), 0, IndexedMetadata::read_encoded(value).ok()?);
+        entry.summarize(row, object, managed);
+        Some(entry)
+    }
+
+    pub fn new(value: Bytes, mod_revision: i64, indexed: IndexedMetadata) -> Self {
+        let label_bits = LabelBits::of_object(&indexed);
+        let (fields, table_row, parsed) = Default::default();
+        Self { value, mod_revision, indexed, label_bits, fields, table_row, parsed }
+    }
+
+    /// Sets what is taken from the parsed object.
+    fn summarize(&mut self, row: &Resource, object: &Value, managed: &str) {
+        self.fields =
+            row.selectable_values(object).into_iter().map(String::into_boxed_str).collect();
+        // A bug in a column must not make the object unreadable.
+        let template = AssertUnwindSafe(|| RowTemplate::new(row, self, object, managed));
+        self.table_row = catch_unwind(template).unwrap_or_default().into();
     }
 
     /// Value of a selectable field; `None` if the row does not have it.
@@ -75,6 +94,11 @@ impl Entry {
     /// The object as a tree, without its `managedFields`; `None` if it cannot be parsed.
     pub fn object(&self) -> Option<Value> {
         decode(&self.value).ok().map(|(object, _)| object)
+    }
+
+    /// The same, parsed once and kept: for small objects that many requests read, such as namespaces.
+    pub fn shared_object(&self) -> Option<Arc<Value>> {
+        self.parsed.get_or_init(|| self.object().map(Arc::new)).clone()
     }
 
     pub fn spliced(&self) -> Spliced {

@@ -1,7 +1,7 @@
-//! Secondary indexes of a cache.
+//! Secondary indexes of caches.
 //!
 //! The reader of an index applies the changes since the last read. So an index is never behind its
-//! cache, needs no task, and costs nothing until it is used.
+//! caches, needs no task, and costs nothing until it is used.
 
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
@@ -16,22 +16,28 @@ pub trait Indexed: Default {
 }
 
 pub struct Index<T> {
-    cache: Arc<ResourceCache>,
+    caches: Vec<Arc<ResourceCache>>,
     state: RwLock<Followed<T>>,
 }
 
 #[derive(Default)]
 struct Followed<T> {
-    /// `None` until the content is complete, so a panic during an update leads to a rebuild.
-    cursor: Option<Cursor>,
-    /// The cache's generation, read before the last update.
+    /// One for each cache. `None` until the content is complete, so a panic during an update leads to
+    /// a rebuild.
+    cursors: Option<Vec<Cursor>>,
+    /// The sum of the caches' generations, read before the last update.
     generation: u64,
     content: T,
 }
 
 impl<T: Indexed> Index<T> {
     pub fn new(cache: Arc<ResourceCache>) -> Self {
-        Self { cache, state: RwLock::default() }
+        Self::over(vec![cache])
+    }
+
+    /// One index of several resources.
+    pub fn over(caches: Vec<Arc<ResourceCache>>) -> Self {
+        Self { caches, state: RwLock::default() }
     }
 
     /// Calls `read` with the current content. It must not use this index again.
@@ -41,40 +47,59 @@ impl<T: Indexed> Index<T> {
 
     fn current(&self) -> RwLockReadGuard<'_, Followed<T>> {
         let read = || self.state.read().unwrap_or_else(PoisonError::into_inner);
-        let generation = self.cache.generation();
         let state = read();
-        if state.cursor.is_some() && state.generation >= generation {
+        // Generations only grow, so an equal sum means that none has changed.
+        if state.cursors.is_some() && state.generation == self.generation() {
             return state;
         }
         drop(state);
         {
             let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
             self.update(&mut state);
-            state.generation = generation;
         }
         read()
     }
 
-    fn update(&self, state: &mut Followed<T>) {
-        while let Some(Ok((changes, next))) = state.cursor.take().map(|at| self.cache.changes(at)) {
-            for change in &changes {
-                if let Some(previous) = &change.previous {
-                    state.content.remove(&self.cache, &change.key, previous);
-                }
-                if let Some(current) = &change.current {
-                    state.content.insert(&self.cache, &change.key, current);
-                }
-            }
-            state.cursor = Some(next);
-            if changes.is_empty() {
-                return;
-            }
-        }
-        let (snapshot, cursor) = self.cache.snapshot_and_cursor(0);
-        state.content = T::default();
-        for (key, entry) in &snapshot.objects {
-            state.content.insert(&self.cache, key, entry);
-        }
-        state.cursor = Some(cursor);
+    fn generation(&self) -> u64 {
+        self.caches.iter().map(|cache| cache.generation()).sum()
     }
+
+    fn update(&self, Followed { cursors, generation, content }: &mut Followed<T>) {
+        *generation = self.generation();
+        *cursors = cursors.take().and_then(|cursors| {
+            let caches = self.caches.iter().zip(cursors);
+            caches.map(|(cache, cursor)| follow(content, cache, cursor)).collect()
+        });
+        if cursors.is_none() {
+            *content = T::default();
+            *cursors = Some(self.caches.iter().map(|cache| load(content, cache)).collect());
+        }
+    }
+}
+
+/// Applies the changes after `cursor`. `None` if the cache no longer has them.
+fn follow(content: &mut impl Indexed, cache: &ResourceCache, mut cursor: Cursor) -> Option<Cursor> {
+    loop {
+        let (changes, next) = cache.changes(cursor).ok()?;
+        if changes.is_empty() {
+            return Some(next);
+        }
+        for change in &changes {
+            if let Some(previous) = &change.previous {
+                content.remove(cache, &change.key, previous);
+            }
+            if let Some(current) = &change.current {
+                content.insert(cache, &change.key, current);
+            }
+        }
+        cursor = next;
+    }
+}
+
+fn load(content: &mut impl Indexed, cache: &ResourceCache) -> Cursor {
+    let (snapshot, cursor) = cache.snapshot_and_cursor(0);
+    for (key, entry) in &snapshot.objects {
+        content.insert(cache, key, entry);
+    }
+    cursor
 }

@@ -8,7 +8,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use api::object::IndexedMetadata;
 use api::selector::{LabelSelector, Operator};
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct LabelBits(u64);
 
 impl LabelBits {

@@ -17,6 +17,7 @@ mod change;
 mod entry;
 mod index;
 mod label_bits;
+mod pending;
 mod reflector;
 mod resource_cache;
 mod ring;

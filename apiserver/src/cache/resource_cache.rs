@@ -9,9 +9,11 @@ use api::object::{decode, encode_with};
 use api::resource::Resource;
 use bytes::Bytes;
 use imbl::OrdMap;
+use serde_json::Value;
 use store::KeyValue;
 
 use super::entry::EntryError;
+use super::pending::{Pending, PendingWrite};
 use super::reflector::KeyChange;
 use super::ring::Ring;
 use super::watchers::Watchers;
@@ -44,6 +46,7 @@ pub struct ResourceCache {
     /// Keys whose values cannot be read, after the prefix. Each is logged once.
     unreadable: Mutex<BTreeSet<Bytes>>,
     watchers: Arc<Watchers>,
+    pending: Pending,
 }
 
 impl ResourceCache {
@@ -57,6 +60,7 @@ impl ResourceCache {
             generation: AtomicU64::new(0),
             unreadable: Mutex::default(),
             watchers: Arc::default(),
+            pending: Pending::default(),
         }
     }
 
@@ -89,6 +93,7 @@ impl ResourceCache {
 
     /// Replaces all objects by `kvs`, read at `revision`. Running watches end.
     pub(super) fn reset(&self, kvs: &[KeyValue], revision: i64) {
+        self.pending.clear();
         let objects = kvs.iter().filter_map(|kv| self.entry(kv)).collect();
         {
             let mut state = self.write();
@@ -129,6 +134,20 @@ impl ResourceCache {
         self.watchers.announce(&applied);
     }
 
+    /// Prepares the entry of a value that is about to be stored. `None` if that would save nothing.
+    pub fn expect_write(
+        &self,
+        key: &Bytes,
+        value: &Bytes,
+        object: &Value,
+        managed: &str,
+    ) -> Option<PendingWrite<'_>> {
+        if self.row.custom.is_some() || self.row.selectable_fields.is_empty() {
+            return None;
+        }
+        Some(self.pending.add(key, Entry::of_written(&self.row, value, object, managed)?))
+    }
+
     fn suffix(&self, key: &Bytes) -> Bytes {
         key.slice(self.prefix.len()..)
     }
@@ -136,7 +155,13 @@ impl ResourceCache {
     /// Reads a stored value. One that cannot be read is skipped and logged: neither a foreign value
     /// nor a bug in one kind's code may stop the reflector, and with it the reads of all resources.
     fn entry(&self, kv: &KeyValue) -> Option<(Bytes, Arc<Entry>)> {
-        let read = std::panic::catch_unwind(AssertUnwindSafe(|| self.read_entry(kv)));
+        let read = std::panic::catch_unwind(AssertUnwindSafe(|| match self.pending.take(kv) {
+            Some(entry) => {
+                debug_assert_eq!(Some(&entry), self.read_entry(kv).ok().as_ref());
+                Ok(entry)
+            }
+            None => self.read_entry(kv),
+        }));
         let suffix = self.suffix(&kv.key);
         let fault = match read {
             Ok(Ok(entry)) => {

@@ -187,6 +187,11 @@ impl Lister for Cached<'_> {
         entry.object()
     }
 
+    fn get_shared(&self, plural: &str, namespace: &str, name: &str) -> Option<Arc<Value>> {
+        let kind = self.0.resource("", plural)?;
+        kind.cache.get(&kind.suffix(namespace, name))?.shared_object()
+    }
+
     fn list(&self, group: &str, plural: &str) -> Vec<Value> {
         let Some(kind) = self.0.resource(group, plural) else { return Vec::new() };
         let objects = kind.cache.snapshot(0).objects;

@@ -96,7 +96,7 @@ impl Registry {
                 return Ok((!exists).then_some(Written { value, revision: 0, created: true }));
             }
             let commit = self.commit_of(scope, &key, 0, Some(&value), allocation).await?;
-            match self.commit_charged(scope, commit, &object, None).await? {
+            match self.commit_object(scope, commit, &object, &prepared.managed, None).await? {
                 Committed::At(revision) => {
                     return Ok(Some(Written { value, revision, created: true }));
                 }
@@ -208,7 +208,7 @@ impl Registry {
         }
         let stored = (!remove).then_some(&value);
         let commit = self.commit_of(scope, key, kv.mod_revision, stored, allocation).await?;
-        Ok(match self.commit_charged(scope, commit, &object, Some(old)).await? {
+        Ok(match self.commit_object(scope, commit, &object, &managed, Some(old)).await? {
             Committed::At(revision) => {
                 // As upstream, a removed object is answered as it was found.
                 let revision = if remove { kv.mod_revision } else { revision };
@@ -243,6 +243,28 @@ impl Registry {
         }
         self.allow_create(scope)?;
         self.create(scope, object, warnings).await
+    }
+
+    /// Commits a write of `object`, and hands the cache what it would have to parse again.
+    async fn commit_object(
+        &self,
+        scope: &Scope<'_>,
+        commit: Commit,
+        object: &Value,
+        managed: &str,
+        old: Option<&Value>,
+    ) -> Result<Committed, Status> {
+        let pending = match &commit.action {
+            Action::Put { value, .. } => {
+                scope.kind.cache.expect_write(&commit.key, value, object, managed)
+            }
+            Action::Delete => None,
+        };
+        let outcome = self.commit_charged(scope, commit, object, old).await?;
+        if let (Some(pending), Committed::At(_)) = (pending, &outcome) {
+            pending.committed();
+        }
+        Ok(outcome)
     }
 
     /// Commits; an Event whose shared lease has expired meanwhile gets another one.

@@ -10,7 +10,7 @@ use api::object::decode;
 use api::resource::{Column, Resource};
 use serde_json::{Map, Value, json};
 
-use super::RowTemplate;
+use super::template::{RowTemplate, conditions_into};
 use crate::cache::Entry;
 
 /// Part of the object that each row includes, by `?includeObject=`.
@@ -89,8 +89,8 @@ impl<'a> Renderer<'a> {
     /// The row of a cached object. The form that kubectl asks for is kept with the entry.
     pub fn entry_into(&self, out: &mut Vec<u8>, entry: &Entry) {
         let template = || {
-            let decoded = decode(&entry.value).ok()?;
-            RowTemplate::new(self.resource, &entry.value, &entry.indexed, &decoded)
+            let (object, managed) = decode(&entry.value).ok()?;
+            RowTemplate::new(self.resource, entry, &object, managed)
         };
         if self.resource.custom.is_none()
             && (self.include, self.version) == (IncludeObject::Metadata, "v1")
@@ -154,15 +154,6 @@ impl<'a> Renderer<'a> {
                 Some(whole)
             }
         }
-    }
-}
-
-/// Writes the member `conditions` of a row, if it has any.
-pub(super) fn conditions_into(out: &mut Vec<u8>, resource: &Resource, object: &Value) {
-    let conditions = resource.strategy.row_conditions(object);
-    if !conditions.is_empty() {
-        out.extend_from_slice(b",\"conditions\":");
-        write_json(out, &conditions.into());
     }
 }
 

@@ -1,6 +1,5 @@
 //! Encoded table rows that are kept with cached objects, so that a list parses nothing.
 
-use std::io::Write;
 use std::ops::Range;
 
 use api::object::IndexedMetadata;
@@ -9,6 +8,7 @@ use api::resource::age::{human_duration, unix_seconds};
 use serde_json::Value;
 
 use crate::cache::Entry;
+use crate::encoding::partial_metadata_into;
 
 /// Size above which cells are encoded anew for each list.
 const MAX_BYTES: usize = 2048;
@@ -20,7 +20,7 @@ const MANAGED_FIELDS: &[u8] = br#","managedFields":"#;
 
 /// A row in the form that kubectl asks for: encoded cells with a gap for the object's age, and the place of
 /// its metadata in the stored value.
-#[derive(Debug)]
+#[derive(Debug, PartialEq)]
 pub struct RowTemplate {
     cells: Box<[u8]>,
     gap: usize,
@@ -30,19 +30,19 @@ pub struct RowTemplate {
 }
 
 impl RowTemplate {
-    /// From a stored value, its metadata, and what `decode` returned for it. `None` unless the age is the
-    /// one cell that changes with time.
+    /// From an entry, and what `decode` returns for its value. `None` unless the age is the one cell that
+    /// changes with time.
     pub fn new(
         resource: &Resource,
-        value: &[u8],
-        indexed: &IndexedMetadata,
-        (object, managed): &(Value, &str),
+        entry: &Entry,
+        object: &Value,
+        managed: &str,
     ) -> Option<Box<Self>> {
         // The versions of a custom resource share entries, but not columns.
         if resource.custom.is_some() || object["metadata"].get("resourceVersion").is_some() {
             return None;
         }
-        let metadata = shown_metadata(value, indexed, managed)?;
+        let metadata = shown_metadata(&entry.value, &entry.indexed, managed)?;
         let created = unix_seconds(object["metadata"]["creationTimestamp"].as_str()?)?;
         // Ages below two minutes are exact, which tells the object's age from that of any other time.
         let cells = resource.cells(object, created + 1);
@@ -63,7 +63,7 @@ impl RowTemplate {
             }
         }
         text.push(b']');
-        super::render::conditions_into(&mut text, resource, object);
+        conditions_into(&mut text, resource, object);
         (text.len() <= MAX_BYTES)
             .then(|| Box::new(Self { cells: text.into(), gap, created, metadata }))
     }
@@ -73,15 +73,18 @@ impl RowTemplate {
         out.extend_from_slice(&self.cells[..self.gap]);
         out.extend_from_slice(human_duration(now - self.created).as_bytes());
         out.extend_from_slice(&self.cells[self.gap..]);
-        out.extend_from_slice(
-            br#","object":{"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/v1","metadata":{"#,
-        );
-        if entry.mod_revision != 0 {
-            write!(out, r#""resourceVersion":"{}","#, entry.mod_revision)
-                .expect("writing to memory cannot fail");
-        }
-        out.extend_from_slice(&entry.value[self.metadata.clone()]);
-        out.extend_from_slice(b"}}}");
+        out.extend_from_slice(br#","object":"#);
+        partial_metadata_into(out, "v1", entry.mod_revision, &entry.value[self.metadata.clone()]);
+        out.push(b'}');
+    }
+}
+
+/// Writes the member `conditions` of a row, if it has any.
+pub(super) fn conditions_into(out: &mut Vec<u8>, resource: &Resource, object: &Value) {
+    let conditions = resource.strategy.row_conditions(object);
+    if !conditions.is_empty() {
+        out.extend_from_slice(b",\"conditions\":");
+        serde_json::to_writer(out, &conditions).expect("writing to memory cannot fail");
     }
 }
 

@@ -1,0 +1,95 @@
+//! Entries of this server's writes that are on their way through the store.
+//!
+//! A writer has the object as a tree, so it makes the entry, and the reflector need not parse the value
+//! that comes back.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+use store::KeyValue;
+
+use super::Entry;
+
+/// By the store's key. Bounded by the writes that the reflector has not seen yet.
+#[derive(Default)]
+pub(super) struct Pending(Mutex<HashMap<Bytes, Entry>>);
+
+impl Pending {
+    fn entries(&self) -> MutexGuard<'_, HashMap<Bytes, Entry>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn add(&self, key: &Bytes, entry: Entry) -> PendingWrite<'_> {
+        self.entries().insert(key.clone(), entry);
+        PendingWrite { pending: self, key: Some(key.clone()) }
+    }
+
+    /// The entry for a stored value, if it was made of the same bytes.
+    pub fn take(&self, kv: &KeyValue) -> Option<Entry> {
+        let mut entry = self.entries().remove(&kv.key).filter(|entry| entry.value == kv.value)?;
+        // The store's copy, so that the bytes are in memory once.
+        (entry.value, entry.mod_revision) = (kv.value.clone(), kv.mod_revision);
+        Some(entry)
+    }
+
+    pub fn clear(&self) {
+        self.entries().clear();
+    }
+}
+
+/// Removes the entry of a write that fails or is cancelled.
+pub struct PendingWrite<'a> {
+    pending: &'a Pending,
+    key: Option<Bytes>,
+}
+
+impl PendingWrite<'_> {
+    /// Leaves the entry to the reflector.
+    pub fn committed(mut self) {
+        self.key = None;
+    }
+}
+
+impl Drop for PendingWrite<'_> {
+    fn drop(&mut self) {
+        if let Some(key) = &self.key {
+            self.pending.entries().remove(key);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::object::{IndexedMetadata, encode};
+    use serde_json::json;
+
+    use super::*;
+
+    fn stored(uid: &str) -> KeyValue {
+        let value = encode(&json!({"metadata": {"name": "a", "uid": uid}})).into();
+        KeyValue { key: "a".into(), value, mod_revision: 7, ..KeyValue::default() }
+    }
+
+    fn add<'a>(pending: &'a Pending, kv: &KeyValue) -> PendingWrite<'a> {
+        let indexed = IndexedMetadata::read(&kv.value).unwrap();
+        pending.add(&kv.key, Entry::new(kv.value.clone(), 0, indexed))
+    }
+
+    #[test]
+    fn an_entry_is_taken_once_and_for_its_own_bytes_only() {
+        let (pending, own) = (Pending::default(), stored("own"));
+        add(&pending, &own).committed();
+        assert_eq!(pending.take(&own).map(|entry| entry.mod_revision), Some(7));
+        assert!(pending.take(&own).is_none());
+        add(&pending, &own).committed();
+        assert!(pending.take(&stored("another server's")).is_none());
+    }
+
+    #[test]
+    fn a_failed_write_leaves_nothing() {
+        let pending = Pending::default();
+        drop(add(&pending, &stored("own")));
+        assert!(pending.entries().is_empty());
+    }
+}
