@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use http::Request;
 use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Patch, PatchParams, PostParams};
-use kube::{Api, Client, Resource};
+use kube::core::request;
+use kube::{Client, Resource};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -164,21 +166,30 @@ impl Writer {
             source: Some(self.source.clone()),
             ..Event::default()
         };
-        let events = Api::<Event>::namespaced(self.client.clone(), namespace);
-        events.create(&PostParams::default(), &event).await.map(|_| ())
+        let body = serde_json::to_vec(&event).map_err(kube::Error::SerdeError)?;
+        self.send(requests(namespace).create(&PostParams::default(), body)).await
     }
 
     async fn count(&self, occurrence: &Occurrence, series: &Series) -> kube::Result<()> {
         let namespace = namespace_of(&occurrence.regarding);
-        let events = Api::<Event>::namespaced(self.client.clone(), namespace);
         let patch = serde_json::json!({
             "count": series.count,
             "message": series.message,
             "lastTimestamp": Time(occurrence.at),
         });
         let patch = Patch::Merge(&patch);
-        events.patch(&series.event_name, &PatchParams::default(), &patch).await.map(|_| ())
+        self.send(requests(namespace).patch(&series.event_name, &PatchParams::default(), &patch))
+            .await
     }
+
+    /// The answer is not parsed: nothing reads it.
+    async fn send(&self, built: Result<Request<Vec<u8>>, request::Error>) -> kube::Result<()> {
+        self.client.request_text(built.map_err(kube::Error::BuildRequest)?).await.map(drop)
+    }
+}
+
+fn requests(namespace: &str) -> request::Request {
+    request::Request::new(Event::url_path(&(), Some(namespace)))
 }
 
 /// Events about cluster-scoped objects are in namespace `default`, as upstream.

@@ -28,17 +28,25 @@ struct Light {
 
 /// Reads ObjectMeta without managedFields and without kubectl's last-applied copy.
 pub fn light<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D::Error> {
-    let light = Light::deserialize(deserializer)?;
-    let annotations = light.annotations.and_then(|mut annotations| {
+    let mut metadata = without_managed_fields(deserializer)?;
+    metadata.annotations.take_if(|annotations| {
         annotations.remove(LAST_APPLIED);
-        (!annotations.is_empty()).then_some(annotations)
+        annotations.is_empty()
     });
+    Ok(metadata)
+}
+
+/// Reads ObjectMeta without managedFields, which can be larger than the rest of an object.
+pub fn without_managed_fields<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<ObjectMeta, D::Error> {
+    let light = Light::deserialize(deserializer)?;
     let shrunk = |mut owners: Vec<OwnerReference>| {
         owners.shrink_to_fit();
         owners
     };
     Ok(ObjectMeta {
-        annotations,
+        annotations: light.annotations,
         creation_timestamp: light.creation_timestamp,
         deletion_grace_period_seconds: light.deletion_grace_period_seconds,
         deletion_timestamp: light.deletion_timestamp,

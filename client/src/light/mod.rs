@@ -15,7 +15,7 @@ mod storage;
 
 pub use device_claim::DeviceClaim;
 pub use meta::light as light_metadata;
-pub use meta::nullable;
+pub use meta::{nullable, without_managed_fields};
 pub use node::{DaemonEndpoint, DaemonEndpoints, Node, NodeImage, NodeSpec, NodeStatus};
 pub use pod::{
     Container, ContainerPort, ContainerState, ContainerStatus, Pod, PodIp, PodSpec, PodStatus,

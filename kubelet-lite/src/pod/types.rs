@@ -8,11 +8,11 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use api::object::drop_nulls;
-use api::resource::fields::text;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::de::{self, IgnoredAny};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 pub use super::container_spec::{
     Container, ContainerPort, EnvFrom, EnvSource, EnvVar, ExecAction, ExitCodes, FieldRef,
@@ -38,28 +38,9 @@ pub struct Pod {
 }
 
 impl<'de> Deserialize<'de> for Pod {
-    /// An explicit null means an absent field, as upstream's decoder takes it. `managedFields` are
-    /// dropped: they are not used here and can be larger than the rest.
+    /// Works with serde_json alone, and in a watch event only after its `type`, as servers send it.
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        #[derive(Default, Deserialize)]
-        #[serde(default)]
-        struct Fields {
-            metadata: ObjectMeta,
-            spec: PodSpec,
-            status: PodStatus,
-        }
-        let mut value = Value::deserialize(deserializer)?;
-        if let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) {
-            metadata.remove("managedFields");
-        }
-        drop_nulls(&mut value);
-        let fields = Fields::deserialize(value).map_err(de::Error::custom)?;
-        Ok(Self {
-            metadata: fields.metadata,
-            spec: fields.spec,
-            status: fields.status,
-            is_static: false,
-        })
+        Self::parse(Box::<RawValue>::deserialize(deserializer)?.get()).map_err(de::Error::custom)
     }
 }
 
@@ -88,6 +69,25 @@ impl kube::Resource for Pod {
 }
 
 impl Pod {
+    /// An explicit null means an absent field, as upstream's decoder takes it. Few pods have one in a
+    /// field that is not optional, so only those pay for a tree.
+    fn parse(json: &str) -> serde_json::Result<Self> {
+        #[derive(Default, Deserialize)]
+        #[serde(default)]
+        struct Fields {
+            #[serde(deserialize_with = "client::light::without_managed_fields")]
+            metadata: ObjectMeta,
+            spec: PodSpec,
+            status: PodStatus,
+        }
+        let Fields { metadata, spec, status } = serde_json::from_str(json).or_else(|_| {
+            let mut value: Value = serde_json::from_str(json)?;
+            drop_nulls(&mut value);
+            serde_json::from_str(&value.to_string())
+        })?;
+        Ok(Self { metadata, spec, status, is_static: false })
+    }
+
     pub fn name(&self) -> &str {
         self.metadata.name.as_deref().unwrap_or_default()
     }
@@ -186,9 +186,15 @@ pub struct PodSpec {
 }
 
 fn tolerates_memory_pressure<'de, D: Deserializer<'de>>(tolerations: D) -> Result<bool, D::Error> {
-    Ok(Vec::<Value>::deserialize(tolerations)?.iter().any(|one| {
-        matches!(text(one, "key"), "" | "node.kubernetes.io/memory-pressure")
-            && matches!(text(one, "effect"), "" | "NoSchedule")
+    #[derive(Default, Deserialize)]
+    #[serde(default)]
+    struct Toleration {
+        key: String,
+        effect: String,
+    }
+    Ok(Vec::<Toleration>::deserialize(tolerations)?.iter().any(|one| {
+        matches!(&*one.key, "" | "node.kubernetes.io/memory-pressure")
+            && matches!(&*one.effect, "" | "NoSchedule")
     }))
 }
 
@@ -321,5 +327,13 @@ mod tests {
         let probe = pod.spec.containers[0].liveness_probe.as_ref().expect("a probe");
         let http = probe.handler.http_get.as_ref().expect("an http handler");
         assert_eq!((&http.port, probe.period_seconds), (&Port::Name("http".into()), Some(2)));
+    }
+
+    #[test]
+    fn a_null_source_of_a_volume_is_none() {
+        let volume = serde_json::json!({"name": "v", "iscsi": null, "gitRepo": {}});
+        let pod: Pod = serde_json::from_value(serde_json::json!({"spec": {"volumes": [volume]}}))
+            .expect("a pod");
+        assert_eq!(Vec::from_iter(pod.spec.volumes[0].other.keys()), ["gitRepo"]);
     }
 }

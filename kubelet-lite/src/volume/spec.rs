@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Deserializer};
 
 use super::nfs::Export;
 use crate::pod::types::{FieldRef, PullPolicy, ResourceFieldRef};
@@ -28,8 +28,16 @@ pub struct Volume {
     pub csi: Option<Box<serde_json::Map<String, serde_json::Value>>>,
     pub nfs: Option<Box<Export>>,
     /// Any other source, by name.
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "present")]
     pub other: BTreeMap<String, IgnoredAny>,
+}
+
+/// The members that are not null.
+fn present<'de, D: Deserializer<'de>>(
+    members: D,
+) -> Result<BTreeMap<String, IgnoredAny>, D::Error> {
+    let members = BTreeMap::<String, Option<IgnoredAny>>::deserialize(members)?;
+    Ok(members.into_iter().filter_map(|(name, value)| Some((name, value?))).collect())
 }
 
 impl Volume {
@@ -161,7 +169,7 @@ pub struct Projection {
     pub cluster_trust_bundle: Option<Box<TrustBundleSource>>,
     pub pod_certificate: Option<Box<CertificateSource>>,
     /// Any other source, by name.
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "present")]
     pub other: BTreeMap<String, IgnoredAny>,
 }
 
