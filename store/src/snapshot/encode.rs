@@ -2,8 +2,8 @@
 
 use std::io;
 
+use aws_lc_rs::digest::{Context, SHA256};
 use bytes::BufMut;
-use sha2::{Digest, Sha256};
 
 use super::format::*;
 use crate::mvcc::State;
@@ -32,7 +32,8 @@ pub(super) fn size(meta: &Meta, state: &State) -> u64 {
 
 /// Writes the whole file.
 pub(super) fn encode(meta: &Meta, state: &State, sink: &mut dyn Sink) -> io::Result<()> {
-    let mut hash = Sha256::new();
+    // Twice as quick as sha2 on processors without SHA instructions.
+    let mut hash = Context::new(&SHA256);
     let mut written = 0;
     let mut hashing = |bytes: &[u8]| {
         hash.update(bytes);
@@ -43,7 +44,7 @@ pub(super) fn encode(meta: &Meta, state: &State, sink: &mut dyn Sink) -> io::Res
     let padding = vec![0; written.next_multiple_of(BLOCK) - written];
     hash.update(&padding);
     sink.take(&padding)?;
-    sink.take(&hash.finalize())
+    sink.take(hash.finish().as_ref())
 }
 
 fn frames(meta: &Meta, state: &State, sink: &mut dyn Sink) -> io::Result<()> {
