@@ -2,7 +2,8 @@
 //! `cargo run --profile dist -p apiserver --example rbac_cost -- [BINDINGS]`.
 //!
 //! Each binding gives one user a role of its own; half are cluster-wide, the others in 100 namespaces.
-//! Users take turns, so a check does not find its data in the processor's first caches.
+//! Users take turns, so a check does not find their bindings and roles in the processor's first caches.
+//! The request is there, as one that was just parsed; writing it counts as part of the check.
 
 use std::time::Instant;
 
@@ -30,19 +31,32 @@ async fn main() -> Result<(), Failure> {
         create(&server, "/api/v1/namespaces", json!({"metadata": {"name": format!("n{number}")}}))
             .await?;
     }
-    let mut users = Vec::new();
+    let mut lines = String::new();
     for batch in Vec::from_iter(0..count).chunks(NAMESPACES) {
-        users.extend(try_join_all(batch.iter().map(|number| grant(&server, *number))).await?);
+        lines.extend(try_join_all(batch.iter().map(|number| grant(&server, *number))).await?);
     }
     // A write waits until the caches have all earlier ones.
     create(&server, "/api/v1/namespaces/n0/configmaps", json!({"metadata": {"name": "last"}}))
         .await?;
-    for (outcome, verb) in [("allowed", "get"), ("refused", "delete")] {
+    let requests = Vec::from_iter(lines.lines().filter_map(|line| line.split_once(' ')));
+    let mut identity = Identity::new("", &["system:authenticated"]);
+    let mut path = Path::Resource(ResourcePath::default());
+    for (outcome, verb, plural) in [
+        ("allowed", "get", "pods"),
+        ("refused by verb", "delete", "pods"),
+        ("refused by resource", "get", "secrets"),
+    ] {
         let mut rounds = [(); ROUNDS].map(|()| {
             let started = Instant::now();
-            for (identity, path) in &users {
-                let attributes = Attributes { identity, verb, path, uri_path: "" };
-                assert_eq!(server.authorizer().allows(&attributes), verb == "get");
+            for &(user, namespace) in &requests {
+                user.clone_into(&mut identity.user);
+                if let Path::Resource(path) = &mut path {
+                    namespace.clone_into(&mut path.namespace);
+                    plural.clone_into(&mut path.plural);
+                }
+                let attributes =
+                    Attributes { identity: &identity, verb, path: &path, uri_path: "" };
+                assert_eq!(server.authorizer().allows(&attributes), outcome == "allowed");
             }
             started.elapsed().as_nanos() / count.max(1) as u128
         });
@@ -55,9 +69,10 @@ async fn main() -> Result<(), Failure> {
     Ok(())
 }
 
-/// Makes a role and its binding. Returns the user, and the pods that it may read.
-async fn grant(server: &ApiServer, number: usize) -> Result<(Identity, Path), Failure> {
-    let (name, namespace) = (format!("user-{number}"), format!("n{}", number / 2 % NAMESPACES));
+/// Makes a role and its binding. Returns a line with the user, and the namespace whose pods it may read.
+async fn grant(server: &ApiServer, number: usize) -> Result<String, Failure> {
+    let (name, namespace) =
+        (format!("user-{number:07}@example.com"), format!("n{}", number / 2 % NAMESPACES));
     let (kind, base) = match number % 2 {
         0 => ("ClusterRole", format!("{RBAC}/clusterrole")),
         _ => ("Role", format!("{RBAC}/namespaces/{namespace}/role")),
@@ -68,8 +83,7 @@ async fn grant(server: &ApiServer, number: usize) -> Result<(Identity, Path), Fa
     let binding = json!({"metadata": {"name": name}, "roleRef": {"kind": kind, "name": name},
         "subjects": [{"kind": "User", "name": name}]});
     create(server, &format!("{base}bindings"), binding).await?;
-    let pods = ResourcePath { namespace, plural: "pods".to_owned(), ..ResourcePath::default() };
-    Ok((Identity::new(&name, &["system:authenticated"]), Path::Resource(pods)))
+    Ok(format!("{name} {namespace}\n"))
 }
 
 async fn create(server: &ApiServer, path: &str, object: Value) -> Result<(), Failure> {

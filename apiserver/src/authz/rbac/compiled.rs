@@ -1,54 +1,111 @@
-//! The rules of a role in two allocations. Among thousands of roles a check costs what it misses in the
+//! The rules of a role as one run of bytes. Among thousands of roles a check costs what it misses in the
 //! processor's caches, and lists of strings would be a miss for every list and string.
+
+use smallvec::SmallVec;
 
 use super::Rule;
 use super::rule::allows;
 use crate::authz::Attributes;
+use crate::chain::Path;
+
+/// A length of one byte that says that four more have the length.
+const LONG: u8 = u8::MAX;
+
+/// A role of one or two rules needs no allocation.
+type Buffer = SmallVec<[u8; 64]>;
 
 pub struct CompiledRole {
-    /// All items of all lists.
-    text: Box<str>,
-    /// For each list: its length, the offset of its first item in `text`, and the end of each item.
-    layout: Box<[u32]>,
+    resources: ResourceBits,
+    /// Five lists for each rule. Lists and their items are pieces: a length, and that many bytes.
+    lists: Buffer,
+}
+
+/// A Bloom filter of resources. Every user has half a dozen roles that are about other things than the request.
+#[derive(Clone, Copy)]
+pub struct ResourceBits(u64);
+
+impl ResourceBits {
+    /// None for a path that is no resource, so that every role is read.
+    pub fn of_request(attributes: &Attributes<'_>) -> Self {
+        match attributes.path {
+            Path::Resource(path) => Self(bit(&path.plural)),
+            Path::Other => Self(0),
+        }
+    }
+
+    fn of_rules(rules: &[Rule]) -> Self {
+        let patterns = rules.iter().flat_map(|rule| &rule.resources);
+        Self(
+            patterns
+                .fold(0, |bits, item| bits | if item.starts_with('*') { !0 } else { bit(item) }),
+        )
+    }
+}
+
+/// Subresources have the bit of their resource.
+fn bit(resource: &str) -> u64 {
+    let name = resource.bytes().take_while(|byte| *byte != b'/');
+    1 << (name.fold(0_u8, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte)) % 64)
 }
 
 impl CompiledRole {
     pub fn new(rules: &[Rule]) -> Self {
-        let (mut text, mut layout) = (String::new(), Vec::new());
+        let mut lists = Buffer::new();
         for list in rules.iter().flat_map(Rule::lists) {
-            layout.extend([list.len() as u32, text.len() as u32]);
-            for item in list {
-                text.push_str(item);
-                layout.push(text.len() as u32);
-            }
+            let mut items = Buffer::new();
+            list.iter().for_each(|item| push_piece(&mut items, item.as_bytes()));
+            push_piece(&mut lists, &items);
         }
-        Self { text: text.into(), layout: layout.into() }
+        lists.shrink_to_fit();
+        Self { resources: ResourceBits::of_rules(rules), lists }
     }
 
-    pub fn allows(&self, attributes: &Attributes<'_>) -> bool {
-        self.lists().any(|lists| allows(lists, attributes))
+    /// `asked` are the bits of the request.
+    #[inline]
+    pub fn allows(&self, attributes: &Attributes<'_>, asked: ResourceBits) -> bool {
+        self.resources.0 & asked.0 == asked.0 && self.lists().any(|lists| allows(lists, attributes))
     }
 
     pub fn rules(&self) -> impl Iterator<Item = Rule> {
         self.lists().map(|lists| {
             let [verbs, groups, resources, names, paths] =
-                lists.map(|list| list.map(str::to_owned).collect());
+                lists.map(|list| list.map(|item| String::from_utf8_lossy(item).into()).collect());
             Rule { verbs, groups, resources, names, paths }
         })
     }
 
     /// The lists of each rule.
-    fn lists(&self) -> impl Iterator<Item = [impl ExactSizeIterator<Item = &str>; 5]> {
-        let mut layout = &*self.layout;
-        std::iter::from_fn(move || {
-            (!layout.is_empty()).then(|| {
-                std::array::from_fn(|_| {
-                    let offsets;
-                    (offsets, layout) = layout[1..].split_at(layout[0] as usize + 1);
-                    offsets.windows(2).map(|item| &self.text[item[0] as usize..item[1] as usize])
-                })
-            })
-        })
+    fn lists(&self) -> impl Iterator<Item = [Pieces<'_>; 5]> {
+        let mut lists = Pieces(&self.lists);
+        let mut next = move || lists.next().map(Pieces);
+        std::iter::from_fn(move || Some([next()?, next()?, next()?, next()?, next()?]))
+    }
+}
+
+fn push_piece(out: &mut Buffer, piece: &[u8]) {
+    match u8::try_from(piece.len()) {
+        Ok(length) if length < LONG => out.push(length),
+        _ => out.extend([LONG].into_iter().chain((piece.len() as u32).to_le_bytes())),
+    }
+    out.extend_from_slice(piece);
+}
+
+struct Pieces<'a>(&'a [u8]);
+
+impl<'a> Iterator for Pieces<'a> {
+    type Item = &'a [u8];
+
+    fn next(&mut self) -> Option<&'a [u8]> {
+        let (length, rest) = match self.0.split_first()? {
+            (&LONG, rest) => {
+                let (length, rest) = rest.split_first_chunk()?;
+                (u32::from_le_bytes(*length) as usize, rest)
+            }
+            (length, rest) => (usize::from(*length), rest),
+        };
+        let piece;
+        (piece, self.0) = rest.split_at(length);
+        Some(piece)
     }
 }
 
@@ -58,7 +115,8 @@ mod tests {
 
     #[test]
     fn rules_come_back_as_they_were() {
-        let odd = Rule { names: vec![String::new(), "ä,\0".to_owned()], ..Rule::default() };
+        let names = [0, 254, 255, 256, 70_000].map(|length| "n".repeat(length)).into();
+        let odd = Rule { names, paths: vec!["ä,\0".to_owned()], ..Rule::default() };
         for rules in [vec![], Rule::everything(), vec![Rule::default(), odd, Rule::default()]] {
             assert_eq!(Vec::from_iter(CompiledRole::new(&rules).rules()), rules);
         }

@@ -5,6 +5,8 @@ mod bindings;
 mod compiled;
 mod coverage;
 mod escalation;
+mod policy;
+mod roles;
 mod rule;
 
 pub use authorizer::{Rbac, joined};

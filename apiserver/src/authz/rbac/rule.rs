@@ -23,38 +23,45 @@ pub fn texts(value: &Value, path: &str) -> Vec<String> {
 
 /// True if `path` is `pattern`, whose last `*` stands for any rest.
 pub fn path_matches(pattern: &str, path: &str) -> bool {
-    pattern == path || pattern.ends_with('*') && path.starts_with(pattern.trim_end_matches('*'))
+    covers_path(pattern.as_bytes(), path)
 }
 
-fn includes<'a>(mut list: impl Iterator<Item = &'a str>, wanted: &str) -> bool {
-    list.any(|item| item == wanted || item == "*")
+fn covers_path(pattern: &[u8], path: &str) -> bool {
+    let stars = pattern.iter().rev().take_while(|byte| **byte == b'*').count();
+    match stars {
+        0 => pattern == path.as_bytes(),
+        _ => path.as_bytes().starts_with(&pattern[..pattern.len() - stars]),
+    }
+}
+
+fn includes<'a>(mut list: impl Iterator<Item = &'a [u8]>, wanted: &str) -> bool {
+    list.any(|item| item == wanted.as_bytes() || item == b"*")
 }
 
 /// An empty list stands for all names. `None` asks for all names.
-fn includes_name<'a>(
-    mut names: impl ExactSizeIterator<Item = &'a str>,
-    name: Option<&str>,
-) -> bool {
-    names.len() == 0 || names.any(|item| Some(item) == name)
+fn includes_name<'a>(names: impl Iterator<Item = &'a [u8]>, name: Option<&str>) -> bool {
+    let mut names = names.peekable();
+    names.peek().is_none() || names.any(|item| Some(item) == name.map(str::as_bytes))
 }
 
 /// As upstream, `*/scale` is a pattern and `pods/*` is none.
-fn resource_matches(pattern: &str, plural: &str, subresource: &str) -> bool {
-    if pattern == "*" || subresource.is_empty() {
-        return pattern == "*" || pattern == plural;
+fn resource_matches(pattern: &[u8], plural: &str, subresource: &str) -> bool {
+    if pattern == b"*" || subresource.is_empty() {
+        return pattern == b"*" || pattern == plural.as_bytes();
     }
-    let parent = pattern.strip_suffix(subresource).and_then(|rest| rest.strip_suffix('/'));
-    parent.is_some_and(|parent| parent == plural || parent == "*")
+    let parent =
+        pattern.strip_suffix(subresource.as_bytes()).and_then(|rest| rest.strip_suffix(b"/"));
+    parent.is_some_and(|parent| parent == plural.as_bytes() || parent == b"*")
 }
 
 /// True if a rule, given as its [lists](Rule::lists), allows the request.
 pub(super) fn allows<'a>(
-    [verbs, groups, mut resources, names, mut paths]: [impl ExactSizeIterator<Item = &'a str>; 5],
+    [verbs, groups, mut resources, names, mut paths]: [impl Iterator<Item = &'a [u8]>; 5],
     attributes: &Attributes<'_>,
 ) -> bool {
     includes(verbs, attributes.verb)
         && match attributes.path {
-            Path::Other => paths.any(|pattern| path_matches(pattern, attributes.uri_path)),
+            Path::Other => paths.any(|pattern| covers_path(pattern, attributes.uri_path)),
             Path::Resource(path) => {
                 includes(groups, &path.group)
                     && resources.any(|item| resource_matches(item, &path.plural, &path.subresource))
@@ -63,8 +70,8 @@ pub(super) fn allows<'a>(
         }
 }
 
-fn strs(list: &[String]) -> impl ExactSizeIterator<Item = &str> {
-    list.iter().map(String::as_str)
+fn bytes(list: &[String]) -> impl Iterator<Item = &[u8]> {
+    list.iter().map(String::as_bytes)
 }
 
 impl Rule {
@@ -106,11 +113,11 @@ impl Rule {
     }
 
     pub fn allows(&self, attributes: &Attributes<'_>) -> bool {
-        allows(self.lists().map(strs), attributes)
+        allows(self.lists().map(bytes), attributes)
     }
 
     pub(super) fn has_verb(&self, verb: &str) -> bool {
-        includes(strs(&self.verbs), verb)
+        includes(bytes(&self.verbs), verb)
     }
 
     pub(super) fn has_path(&self, path: &str) -> bool {
@@ -119,12 +126,12 @@ impl Rule {
 
     /// `None` asks for all names.
     pub(super) fn has_name(&self, name: Option<&String>) -> bool {
-        includes_name(strs(&self.names), name.map(String::as_str))
+        includes_name(bytes(&self.names), name.map(String::as_str))
     }
 
     pub(super) fn has_resource(&self, group: &str, plural: &str, subresource: &str) -> bool {
-        includes(strs(&self.groups), group)
-            && self.resources.iter().any(|pattern| resource_matches(pattern, plural, subresource))
+        includes(bytes(&self.groups), group)
+            && bytes(&self.resources).any(|pattern| resource_matches(pattern, plural, subresource))
     }
 }
 
@@ -133,7 +140,7 @@ mod tests {
     use api::Identity;
 
     use super::*;
-    use crate::authz::rbac::compiled::CompiledRole;
+    use crate::authz::rbac::compiled::{CompiledRole, ResourceBits};
     use crate::bootstrap::parse_rule;
 
     #[test]
@@ -160,7 +167,11 @@ mod tests {
             let attributes = Attributes { identity, verb: "get", path, uri_path };
             assert_eq!(parse_rule(rule).allows(&attributes), allowed, "{rule}: {uri_path}");
             let role = CompiledRole::new(&[parse_rule("watch batch jobs x"), parse_rule(rule)]);
-            assert_eq!(role.allows(&attributes), allowed, "compiled {rule}: {uri_path}");
+            assert_eq!(
+                role.allows(&attributes, ResourceBits::of_request(&attributes)),
+                allowed,
+                "compiled {rule}: {uri_path}"
+            );
         }
     }
 }
