@@ -7,8 +7,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use bytes::Bytes;
+use nix::libc;
 use rustls::ClientConfig;
 use serde_json::json;
+use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 
 use crate::api::{self, Client};
@@ -25,8 +27,12 @@ pub struct Options {
     #[arg(long, default_value_t = 200)]
     clients: usize,
     /// Duration of each measurement
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..3600))]
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..3600))]
     seconds: u64,
+    /// Let the flooding client compete with the server for the processors. By default it only gets
+    /// those that are idle, as if it ran on another host
+    #[arg(long)]
+    competing: bool,
     /// Flags for `coracle up`, such as --enable-priority-and-fairness=false
     #[arg(last = true)]
     flags: Vec<String>,
@@ -38,6 +44,7 @@ pub async fn run(binary: &Path, options: &Options) -> anyhow::Result<()> {
     let (host, time) = (cluster.apiserver()?, Duration::from_secs(options.seconds));
     fill(Client::connect(&host, api::tls(&cluster)?).await?).await?;
     let (quiet, loud) = (user(&cluster, "quiet")?, user(&cluster, "loud")?);
+    let flooder = flooder(options.competing)?;
     println!(
         "| both users | p99 alone | p99 in the flood | ratio | flood served/s | flood refused/s |"
     );
@@ -46,10 +53,13 @@ pub async fn run(binary: &Path, options: &Options) -> anyhow::Result<()> {
         let alone = p99(host.clone(), quiet.clone(), method, time).await?;
         let mut clients = Vec::new();
         for _ in 0..options.clients {
-            clients.push(Client::connect(&host, loud.clone()).await?);
+            let (host, loud) = (host.clone(), loud.clone());
+            clients.push(flooder.spawn(async move { Client::connect(&host, loud).await }).await??);
         }
-        let floods: JoinSet<_> =
-            clients.into_iter().map(|client| flood(client, method, time)).collect();
+        let mut floods = JoinSet::new();
+        for client in clients {
+            floods.spawn_on(flood(client, method, time), flooder.handle());
+        }
         let flooded = p99(host.clone(), quiet.clone(), method, time).await?;
         let counts = floods.join_all().await.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
         let [served, refused] =
@@ -58,6 +68,20 @@ pub async fn run(binary: &Path, options: &Options) -> anyhow::Result<()> {
         println!("| {name} | {alone:.2?} | {flooded:.2?} | {ratio:.1} | {served} | {refused} |");
     }
     cluster.stop()
+}
+
+/// The runtime of the flooding client. It is never dropped, which async code may not do.
+fn flooder(competing: bool) -> std::io::Result<&'static Runtime> {
+    let mut builder = Builder::new_multi_thread();
+    if !competing {
+        builder.on_thread_start(|| {
+            let parameters = libc::sched_param { sched_priority: 0 };
+            // SAFETY: the pointer is to a live value, which the call only reads.
+            let result = unsafe { libc::sched_setscheduler(0, libc::SCHED_IDLE, &parameters) };
+            assert_eq!(result, 0, "the kernel refuses SCHED_IDLE; use --competing");
+        });
+    }
+    Ok(Box::leak(Box::new(builder.enable_all().build()?)))
 }
 
 async fn fill(mut admin: Client) -> anyhow::Result<()> {
@@ -117,7 +141,6 @@ async fn p99(
         latencies.sort_unstable();
         Ok(latencies[latencies.len() * 99 / 100])
     };
-    let run =
-        || tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(measure);
+    let run = || Builder::new_current_thread().enable_all().build()?.block_on(measure);
     tokio::task::spawn_blocking(run).await?
 }

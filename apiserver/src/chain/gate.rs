@@ -95,10 +95,12 @@ impl Passage {
             return Ok(());
         }
         self.flow = control.classify(&head.by(user));
-        match &mut self.flow {
-            Some(flow) => flow.wait(control).await,
-            None => Ok(()),
+        let Some(flow) = &mut self.flow else { return Ok(()) };
+        flow.wait(control).await?;
+        if head.is_long_running {
+            flow.end_turn();
         }
+        Ok(())
     }
 
     async fn authorize(
@@ -133,7 +135,7 @@ impl Passage {
     /// Frees the request's seat, and audits the response.
     pub fn leave(self, mut response: Response<Body>) -> Response<Body> {
         if let Some(flow) = self.flow {
-            flow.add_headers(response.headers_mut());
+            response = flow.finish(response);
         }
         match self.record {
             Some(record) => record.responds(response),

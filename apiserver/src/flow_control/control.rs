@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use api::Status;
 use api::resource::flowcontrol::GROUP;
+use axum::body::Body;
 use bytes::Bytes;
-use http::{HeaderMap, HeaderName, HeaderValue};
+use http::{HeaderName, HeaderValue, Response};
+use http_body_util::BodyExt;
 
 use super::schema::{Schema, Schemas, uid_of};
 use super::seats::{Limits, Rejection, Seats, Ticket};
-use super::turns::Turns;
+use super::turns::{Turn, Turns};
 use crate::cache::{Entry, Index, Indexed, ResourceCache};
 use crate::chain::Attributes;
 use crate::registry::Served;
@@ -86,7 +88,7 @@ impl FlowControl {
             let flow = schema.flow(request);
             let place = lock(&self.seats).enter(&schema.level, flow);
             let limited = (!limits.is_exempt).then_some(flow);
-            Some(Flow { schema, level_uid, limited, place, seats: self.seats.clone() })
+            Some(Flow { schema, level_uid, limited, turn: None, place, seats: self.seats.clone() })
         })
     }
 
@@ -138,6 +140,7 @@ pub struct Flow {
     level_uid: HeaderValue,
     /// The hash of its flow, unless its level is exempt.
     limited: Option<u64>,
+    turn: Option<Turn>,
     place: Result<Option<Ticket>, Rejection>,
     seats: Arc<Mutex<Seats>>,
 }
@@ -156,7 +159,7 @@ impl Flow {
         let Some(rejection) = rejection else {
             self.schema.dispatched.fetch_add(1, Relaxed);
             if let Some(flow) = self.limited {
-                control.turns.take(flow).await;
+                self.turn = Some(control.turns.take(flow).await);
             }
             return Ok(());
         };
@@ -164,9 +167,23 @@ impl Flow {
         Err(Status::too_many_requests("Too many requests, please try again later.", 1))
     }
 
-    pub fn add_headers(&self, headers: &mut HeaderMap) {
-        headers.insert(SCHEMA_HEADER, self.schema.uid.clone());
-        headers.insert(LEVEL_HEADER, self.level_uid.clone());
+    /// Frees the seat. The turn lasts until the response is written, which is most of the work of a list.
+    pub fn finish(mut self, mut response: Response<Body>) -> Response<Body> {
+        response.headers_mut().insert(SCHEMA_HEADER, self.schema.uid.clone());
+        response.headers_mut().insert(LEVEL_HEADER, self.level_uid.clone());
+        let Some(turn) = self.turn.take() else { return response };
+        // This adapter is one that keeps the body's length.
+        response.map(|body| {
+            Body::new(body.map_err(move |error| {
+                let _held = &turn;
+                error
+            }))
+        })
+    }
+
+    /// For a watch, whose response does not end.
+    pub fn end_turn(&mut self) {
+        self.turn = None;
     }
 }
 

@@ -1,27 +1,43 @@
 //! Fair shares of the processors among flows.
 //!
-//! Most requests never wait for anything, so they leave their seat before the next one asks for it, and
-//! a flood piles up in the runtime's run queue instead, where everyone waits behind it. Here a flow starts
-//! only a few requests between two polls of the sockets; its others sleep.
+//! Seats do not stop a flood: most requests leave theirs before the next one asks for it, and the flood
+//! piles up in the runtime's run queue and in the store, where everyone waits behind it. Here a flow has
+//! only a few requests in progress; its others sleep.
 
+use std::collections::VecDeque;
 use std::num::NonZero;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, oneshot};
 use tokio::time::Instant;
 
 /// Flows whose hashes meet share their turns.
 const BUCKETS: usize = 256;
 
-/// Requests in one turn of a flow that is alone, so that its writes share an fsync.
-const BATCH: u32 = 16;
+/// Factor by which a flow that is alone has more turns, so that its writes share an fsync.
+const BATCH: usize = 32;
+
+/// Longest time that a request holds its turn. A slower one waits for a webhook, a disk or its client,
+/// and takes no processor.
+const MAX_TURN: Duration = Duration::from_millis(2);
 
 /// Time without a request of another flow after which a flow is alone.
 const ALONE_AFTER_MS: u64 = 100;
 
+/// Dropping it lets the next request of the flow start.
+pub struct Turn {
+    _running: oneshot::Sender<()>,
+}
+
+/// A flow's latest requests: when their turns expire, and their ends.
+type Window = VecDeque<(Instant, oneshot::Receiver<()>)>;
+
 pub struct Turns {
-    buckets: Vec<Semaphore>,
+    per_flow: usize,
+    /// Waiting requests queue for the lock, in order.
+    buckets: Vec<Mutex<Window>>,
     last_flow: AtomicU64,
     /// Milliseconds from `started`.
     contended_until: AtomicU64,
@@ -39,27 +55,46 @@ impl Default for Turns {
 impl Turns {
     fn new(per_flow: usize) -> Self {
         Self {
-            buckets: (0..BUCKETS).map(|_| Semaphore::new(per_flow * BATCH as usize)).collect(),
+            per_flow,
+            buckets: (0..BUCKETS).map(|_| Mutex::default()).collect(),
             last_flow: AtomicU64::default(),
             contended_until: AtomicU64::default(),
             started: Instant::now(),
         }
     }
 
-    /// Notes a request of `flow`, and tells if no other has sent one lately.
-    fn is_alone(&self, flow: u64) -> bool {
-        let now = self.started.elapsed().as_millis() as u64;
+    /// Notes a request of `flow`.
+    fn arrive(&self, flow: u64) {
         if self.last_flow.swap(flow, Relaxed) != flow {
-            self.contended_until.store(now + ALONE_AFTER_MS, Relaxed);
+            self.contended_until.store(self.now() + ALONE_AFTER_MS, Relaxed);
         }
-        now >= self.contended_until.load(Relaxed)
     }
 
-    /// Returns when a request of `flow` may start. A slow request holds nothing, so it delays no other.
-    pub async fn take(&self, flow: u64) {
-        let permits = if self.is_alone(flow) { 1 } else { BATCH };
-        let _turn = self.buckets[flow as usize % BUCKETS].acquire_many(permits).await;
+    fn now(&self) -> u64 {
+        self.started.elapsed().as_millis() as u64
+    }
+
+    /// Requests that a flow may have in progress.
+    fn limit(&self) -> usize {
+        let is_alone = self.now() >= self.contended_until.load(Relaxed);
+        self.per_flow * if is_alone { BATCH } else { 1 }
+    }
+
+    /// Returns when a request of `flow` may start.
+    pub async fn take(&self, flow: u64) -> Turn {
+        self.arrive(flow);
+        let mut window = self.buckets[flow as usize % BUCKETS].lock().await;
+        while window.len() >= self.limit()
+            && let Some((expiry, ended)) = window.pop_front()
+        {
+            let _ = tokio::time::timeout_at(expiry, ended).await;
+        }
+        let (running, ended) = oneshot::channel();
+        window.push_back((Instant::now() + MAX_TURN, ended));
+        drop(window);
+        // A request that never waits would end before the next one is polled, and the window stay empty.
         tokio::task::yield_now().await;
+        Turn { _running: running }
     }
 }
 
@@ -75,8 +110,23 @@ mod tests {
     async fn a_flow_is_alone_until_another_comes() {
         let turns = Turns::new(1);
         turns.take(1).await;
-        tokio::time::advance(std::time::Duration::from_millis(ALONE_AFTER_MS)).await;
-        assert_eq!([1, 2, 1, 1].map(|flow| turns.is_alone(flow)), [true, false, false, false]);
+        tokio::time::advance(Duration::from_millis(ALONE_AFTER_MS)).await;
+        let limits = [1, 2, 1, 1].map(|flow| {
+            turns.arrive(flow);
+            turns.limit()
+        });
+        assert_eq!(limits, [BATCH, 1, 1, 1]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_waits_for_its_own_flow_and_not_for_long() {
+        let (turns, started) = (Turns::new(1), Instant::now());
+        drop(turns.take(1).await);
+        let _slow = turns.take(1).await;
+        turns.take(2).await;
+        assert_eq!(started.elapsed(), Duration::ZERO);
+        turns.take(1).await;
+        assert_eq!(started.elapsed(), MAX_TURN);
     }
 
     #[tokio::test(start_paused = true)]
