@@ -1,5 +1,7 @@
 //! The command line of `coracle`.
 
+use std::ffi::OsString;
+
 use clap::{Parser, Subcommand};
 
 use crate::logging::LogOptions;
@@ -17,6 +19,36 @@ pub struct Cli {
     pub log: LogOptions,
     #[command(subcommand)]
     pub command: Command,
+}
+
+/// The commands that have to run in little memory. Describing all the others to clap would touch megabytes
+/// of code.
+#[derive(Parser)]
+struct SmallCli {
+    #[command(flatten)]
+    log: LogOptions,
+    #[command(subcommand)]
+    command: SmallCommand,
+}
+
+#[derive(Subcommand)]
+enum SmallCommand {
+    Witness(up::server::witness::Arguments),
+    Dns(crate::coredns::Options),
+}
+
+impl Cli {
+    /// Help and errors always come from the whole description.
+    pub fn read(arguments: &[OsString]) -> Result<Self, clap::Error> {
+        let Ok(SmallCli { log, command }) = SmallCli::try_parse_from(arguments) else {
+            return Self::try_parse_from(arguments);
+        };
+        let command = match command {
+            SmallCommand::Witness(arguments) => Command::Witness(arguments),
+            SmallCommand::Dns(options) => Command::Dns(options),
+        };
+        Ok(Self { log, command })
+    }
 }
 
 #[derive(Debug, Subcommand)]

@@ -72,7 +72,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         },
         _ => arguments,
     };
-    let cli = match Cli::try_parse_from(arguments) {
+    let cli = match Cli::read(&arguments) {
         Ok(cli) => cli,
         Err(error) => return exit::of_usage(&error),
     };
