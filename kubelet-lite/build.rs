@@ -26,8 +26,8 @@ fn main() {
     match status {
         Ok(status) if status.success() => {}
         Ok(status) => panic!(
-            "the built-in image's program did not compile ({status}): a static link needs the C \
-             library's archive, which Debian's libc6-dev brings"
+            "the built-in image's program did not compile ({status}): it needs Rust's standard \
+             library for {target} (rustup target add), and the C library's archive (Debian's libc6-dev)"
         ),
         Err(error) => panic!("cannot run {}: {error}", rustc.display()),
     }

@@ -14,20 +14,6 @@ echo 'profile no-tmp flags=(attach_disconnected) { file, network, signal, deny /
 start_cluster --swap-behavior LimitedSwap
 cluster=$!
 
-# Starts a pod: its name, further fields of its spec, and of its container.
-pod() {
-    echo "# Not JSON.
-        {kind: Pod, apiVersion: v1, metadata: {name: $1}, spec: {$2 terminationGracePeriodSeconds: 1,
-        containers: [{$3 name: c, image: 'coracle/hello:1'}]}}" | kubectl create --validate=false -f -
-    kubectl wait --for=condition=Ready "pod/$1" --timeout=90s || { kubectl describe pod "$1"; return 1; }
-}
-# Compares the output of a script in a pod.
-expect() {
-    seen=$(kubectl exec "$1" -- sh -c "$2" 2>&1 || true)
-    echo "$1: $2: $seen"
-    [ "$seen" = "$3" ]
-}
-
 pod default 'securityContext: {appArmorProfile: {type: RuntimeDefault}},'
 expect default 'cat /proc/1/attr/current /proc/self/attr/current | grep -c "coracle-default (enforce)"' 2
 pod local 'securityContext: {appArmorProfile: {type: Localhost, localhostProfile: no-tmp}},'

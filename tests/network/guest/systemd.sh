@@ -1,0 +1,3 @@
+# The test `cri` under systemd, which makes the containers' cgroups.
+driver=systemd
+. /guest/tests/guest/cri.sh
