@@ -27,7 +27,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     if asked.is_empty() {
         return Ok(());
     }
-    let namespace = lister.get("", "namespaces", "", request.namespace);
+    let namespace = lister.get_shared("namespaces", "", request.namespace);
     let is_allowed = namespace
         .is_some_and(|namespace| entry(&namespace, "metadata.labels", LABEL) == Some("true"));
     if is_allowed {

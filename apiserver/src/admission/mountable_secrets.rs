@@ -18,7 +18,8 @@ pub fn validate(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), St
         || request.is_any("", "pods") && request.subresource == "ephemeralcontainers";
     let refusal = request.object.as_deref().filter(|_| adds_containers).and_then(|pod| {
         let name = text(pod, "spec.serviceAccountName");
-        violation(pod, &lister.get("", "serviceaccounts", request.namespace, name)?)
+        let account = lister.get_shared("serviceaccounts", request.namespace, name)?;
+        violation(pod, &account)
     });
     refusal.map_or(Ok(()), |text| Err(request.forbid(&text)))
 }

@@ -51,7 +51,7 @@ impl Entry {
         Ok(entry)
     }
 
-    /// What `read` would give for a value that was just encoded from `object`, but for the revision.
+    /// The entry of a value that was just encoded from `object`, still without a revision.
     pub(super) fn of_written(
         row: &Resource,
         value: &Bytes,

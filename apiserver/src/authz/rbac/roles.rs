@@ -10,7 +10,7 @@ use super::{GROUP, Rule};
 use crate::cache::Entry;
 
 /// The number of a role that exists or is bound.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy)]
 pub struct RoleId(usize);
 
 struct Role {
