@@ -2,6 +2,8 @@
 //!
 //! A pod without a class has the default class; without one, priority 0, and it may preempt.
 
+use std::sync::Arc;
+
 use api::Status;
 use api::resource::fields::{at, flag, number, text, text_or};
 use api::resource::priority_class::{GROUP, PLURAL, is_system_class};
@@ -47,7 +49,7 @@ fn admit_class(request: &Request<'_>, lister: &dyn Lister) -> Result<(), Status>
 }
 
 /// The default class; of several, which two writes at once can leave, the one with the lowest value.
-fn default_class(lister: &dyn Lister) -> Option<Value> {
+fn default_class(lister: &dyn Lister) -> Option<Arc<Value>> {
     let classes = lister.list(GROUP, PLURAL).into_iter();
     classes.filter(|class| flag(class, "globalDefault")).min_by_key(|class| number(class, "value"))
 }
@@ -61,7 +63,7 @@ fn set(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
                 let cause = format!("no PriorityClass with name {name} was found");
                 return Err(request.forbid(&cause));
             }
-            found => found,
+            found => found.map(Arc::new),
         },
     }
     .unwrap_or_default();

@@ -110,8 +110,8 @@ pub trait Lister {
         self.get("", plural, namespace, name).map(Arc::new)
     }
 
-    /// All objects of a resource: only for those of which clusters have few.
-    fn list(&self, group: &str, plural: &str) -> Vec<Value>;
+    /// All objects of a resource: only for those of which clusters have few, because they stay parsed.
+    fn list(&self, group: &str, plural: &str) -> Vec<Arc<Value>>;
 
     /// The objects of a core resource in one namespace, by name.
     fn list_in(&self, plural: &str, namespace: &str) -> Box<dyn Iterator<Item = Value>>;

@@ -45,9 +45,9 @@ impl Lister for World {
         self.0.get(&(plural.into(), namespace.into(), name.into())).cloned()
     }
 
-    fn list(&self, _group: &str, plural: &str) -> Vec<Value> {
+    fn list(&self, _group: &str, plural: &str) -> Vec<std::sync::Arc<Value>> {
         let objects = self.0.iter().filter(|((kind, ..), _)| kind == plural);
-        objects.map(|(_, object)| object.clone()).collect()
+        objects.map(|(_, object)| object.clone().into()).collect()
     }
 }
 

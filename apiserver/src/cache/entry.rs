@@ -33,7 +33,7 @@ pub struct Entry {
     pub label_bits: LabelBits,
     /// Values of the row's selectable fields, in the row's order.
     pub fields: Box<[Box<str>]>,
-    /// Set at once if the object is parsed for its selectable fields, else by the first list in table form.
+    /// Set at once if the object is parsed for its selectable fields and is no Event, else by the first list in table form.
     pub table_row: OnceLock<Option<Box<RowTemplate>>>,
     parsed: OnceLock<Option<Arc<Value>>>,
 }
@@ -74,6 +74,10 @@ impl Entry {
     fn summarize(&mut self, row: &Resource, object: &Value, managed: &str) {
         self.fields =
             row.selectable_values(object).into_iter().map(String::into_boxed_str).collect();
+        // Events are written far more often than they are listed.
+        if row.expires {
+            return;
+        }
         // A bug in a column must not make the object unreadable.
         let template = AssertUnwindSafe(|| RowTemplate::new(row, self, object, managed));
         self.table_row = catch_unwind(template).unwrap_or_default().into();

@@ -14,7 +14,7 @@ use super::options::FieldValidation;
 use super::ownership::{SCALE, ScaleVersion, ServedVersions, part};
 use super::prepare::{Edited, Endpoint, Stored, match_url};
 use super::scope::{Scope, Written};
-use super::write::MAX_ATTEMPTS;
+use super::write::{Created, MAX_ATTEMPTS};
 use crate::chain::{Attributes, Path, ResourcePath, refusal};
 use crate::clock::time_text;
 
@@ -152,29 +152,31 @@ impl Registry {
         config: &Configuration,
         warnings: &mut Vec<String>,
     ) -> Result<Option<Written>, Status> {
-        self.catch_up().await?;
         let mut notes = Vec::new();
-        let mut wanted =
-            self.merge(scope, &self.versions(scope), Endpoint::Main, config, None, &mut notes)?;
-        let uid = text(&wanted.object, "metadata.uid");
-        if !uid.is_empty() {
-            return Err(Status::conflict(
-                scope.target(),
-                &format!(
-                    "uid mismatch: the provided object specified uid {uid}, and no existing object was found"
-                ),
-            ));
-        }
-        self.allow_create(scope)?;
-        match_url(scope, &mut wanted.object)?;
-        metadata_mut(&mut wanted.object).remove("resourceVersion");
-        let prepared = self.complete_new(scope, wanted, &mut notes).await;
-        let prepared = prepared.inspect_err(|_| warnings.append(&mut notes))?;
-        let created = self.store_new(scope, &prepared).await?;
-        if created.is_some() {
-            warnings.append(&mut notes);
-        }
-        Ok(created)
+        let mut merge = |notes: &mut Vec<String>| {
+            let mut wanted =
+                self.merge(scope, &self.versions(scope), Endpoint::Main, config, None, notes)?;
+            let uid = text(&wanted.object, "metadata.uid");
+            if !uid.is_empty() {
+                return Err(Status::conflict(
+                    scope.target(),
+                    &format!(
+                        "uid mismatch: the provided object specified uid {uid}, and no existing object was found"
+                    ),
+                ));
+            }
+            self.allow_create(scope)?;
+            match_url(scope, &mut wanted.object)?;
+            metadata_mut(&mut wanted.object).remove("resourceVersion");
+            Ok(wanted)
+        };
+        let created = match self.try_create(scope, &mut notes, &mut merge).await {
+            Ok(Created::NameTaken(_)) => return Ok(None),
+            Ok(Created::Done(written)) => Ok(Some(written)),
+            Err(status) => Err(status),
+        };
+        warnings.append(&mut notes);
+        created
     }
 
     /// A patch or update that creates an object also takes the permission to create it.

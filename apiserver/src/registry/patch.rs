@@ -154,24 +154,32 @@ impl Registry {
         &self,
         scope: &Scope<'_>,
         endpoint: Endpoint,
-        patch: &Patch,
+        patch_type: PatchType,
+        body: &[u8],
         warnings: &mut Vec<String>,
     ) -> Result<Written, Status> {
         let validation = scope.options.field_validation;
-        self.modify_owned(scope, endpoint, warnings, &mut |stored, notes| {
-            let mut current = scope.asked.view(stored.object);
-            patch.complete(&mut current, stored);
-            let mut patched = patch.apply(scope.asked.schema, &current)?;
-            if patch.form == Form::Strategic {
-                // Such a patch cannot change the kind. Upstream ignores the attempt.
-                set_envelope(&scope.asked.row, &mut patched);
-            }
-            let shown = |object: &Value| patch.shown(object);
-            let faults = &patch.faults;
-            let fitted = fit_patched(scope.asked, patched, shown, faults, validation, notes)?;
-            check_name(scope, &fitted)?;
-            Ok(scope.asked.to_stored(fitted).into())
-        })
-        .await
+        let written = self
+            .modify_owned(scope, endpoint, warnings, &mut |stored, notes| {
+                let patch = Patch::read(patch_type, body)?;
+                let mut current = scope.asked.view(stored.object);
+                patch.complete(&mut current, stored);
+                let mut patched = patch.apply(scope.asked.schema, &current)?;
+                if patch.form == Form::Strategic {
+                    // Such a patch cannot change the kind. Upstream ignores the attempt.
+                    set_envelope(&scope.asked.row, &mut patched);
+                }
+                let shown = |object: &Value| patch.shown(object);
+                let faults = &patch.faults;
+                let fitted = fit_patched(scope.asked, patched, shown, faults, validation, notes)?;
+                check_name(scope, &fitted)?;
+                Ok(scope.asked.to_stored(fitted).into())
+            })
+            .await;
+        if matches!(&written, Err(status) if status.code == 404) {
+            // A malformed patch is refused as such, whether or not the object exists.
+            Patch::read(patch_type, body)?;
+        }
+        written
     }
 }

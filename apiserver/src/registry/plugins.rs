@@ -192,10 +192,10 @@ impl Lister for Cached<'_> {
         kind.cache.get(&kind.suffix(namespace, name))?.shared_object()
     }
 
-    fn list(&self, group: &str, plural: &str) -> Vec<Value> {
+    fn list(&self, group: &str, plural: &str) -> Vec<Arc<Value>> {
         let Some(kind) = self.0.resource(group, plural) else { return Vec::new() };
         let objects = kind.cache.snapshot(0).objects;
-        objects.values().filter_map(|entry| entry.object()).collect()
+        objects.values().filter_map(|entry| entry.shared_object()).collect()
     }
 
     fn list_in(&self, plural: &str, namespace: &str) -> Box<dyn Iterator<Item = Value>> {

@@ -6,7 +6,6 @@ use std::hash::{BuildHasher, RandomState};
 use api::Status;
 use api::quota::{charge, is_charged_update};
 use api::resource::fields::text;
-use futures::FutureExt;
 use serde_json::Value;
 use tokio::sync::Mutex;
 
@@ -76,24 +75,18 @@ impl Registry {
         object: &Value,
         old: Option<&Value>,
     ) -> Result<Committed, Status> {
-        if self.charges(scope, object, old)?.is_empty() {
-            return self.commit(commit).await;
-        }
-        let in_turn = async {
-            let QuotaLocks { hasher, locks } = &self.admission.quota_locks;
-            let _turn = locks[hasher.hash_one(scope.namespace) as usize % LOCKS].lock().await;
-            for _ in 0..MAX_ATTEMPTS {
-                self.catch_up().await?;
-                let quotas = self.charges(scope, object, old)?;
-                match self.storage.commit_with(commit.clone(), quotas).await.map_err(refused)? {
-                    // The object is as expected, so it is a quota that has changed.
-                    Committed::Moved(kv)
-                        if kv.as_ref().map_or(0, |kv| kv.mod_revision) == commit.expected => {}
-                    outcome => return Ok(outcome),
-                }
+        let QuotaLocks { hasher, locks } = &self.admission.quota_locks;
+        let _turn = locks[hasher.hash_one(scope.namespace) as usize % LOCKS].lock().await;
+        for _ in 0..MAX_ATTEMPTS {
+            self.catch_up().await?;
+            let quotas = self.charges(scope, object, old)?;
+            match self.storage.commit_with(commit.clone(), quotas).await.map_err(refused)? {
+                // The object is as expected, so it is a quota that has changed.
+                Committed::Moved(kv)
+                    if kv.as_ref().map_or(0, |kv| kv.mod_revision) == commit.expected => {}
+                outcome => return Ok(outcome),
             }
-            Err(self.too_contended(scope))
-        };
-        in_turn.boxed().await
+        }
+        Err(self.too_contended(scope))
     }
 }

@@ -1,10 +1,14 @@
 //! Creates and updates: the optimistic loop around `prepare`.
+//!
+//! A write holds no JSON tree while it waits for the store; another attempt decodes again. A tree is ten
+//! times the size of its text, and hundreds of waiting writes would push each other out of the CPU's cache.
 
 use api::Status;
 use api::apply::keep_times;
 use api::resource::fields::text;
 use api::status::Reason;
 use bytes::Bytes;
+use futures::FutureExt;
 use serde_json::Value;
 use store::KeyValue;
 
@@ -30,6 +34,9 @@ pub type Change<'c> = dyn FnMut(&Value, &mut Vec<String>) -> Result<Value, Statu
 pub(super) type Edit<'e> =
     dyn FnMut(Stored<'_>, &mut Vec<String>) -> Result<Edited, Status> + Send + 'e;
 
+/// Makes the object to create, and adds warnings. Called again for each attempt.
+pub type Source<'s, T> = dyn FnMut(&mut Vec<String>) -> Result<T, Status> + Send + 's;
+
 /// Status of a write that is too large for the store.
 const TOO_LARGE: u16 = 413;
 
@@ -38,73 +45,107 @@ impl Registry {
     pub async fn create(
         &self,
         scope: &Scope<'_>,
-        mut object: Value,
+        object: Value,
         warnings: &mut Vec<String>,
     ) -> Result<Written, Status> {
-        match_url(scope, &mut object)?;
-        self.catch_up().await?;
-        let has_version = !text(&object, "metadata.resourceVersion").is_empty();
-        let generated = name_prefix(&object).is_some();
-        let attempts = if generated { ATTEMPTS } else { 1 };
-        let mut last = String::new();
-        for _ in 0..attempts {
+        self.create_from(scope, warnings, &mut |_| Ok(object.clone())).await
+    }
+
+    /// The same for an object that `read` decodes, again for each attempt.
+    pub async fn create_from(
+        &self,
+        scope: &Scope<'_>,
+        warnings: &mut Vec<String>,
+        read: &mut Source<'_, Value>,
+    ) -> Result<Written, Status> {
+        let mut generated = false;
+        let mut attempts = 0;
+        loop {
             let mut notes = Vec::new();
-            let prepared = self.complete_new(scope, object.clone().into(), &mut notes).await;
-            let mut prepared = prepared.inspect_err(|_| warnings.append(&mut notes))?;
+            let created = self
+                .try_create(scope, &mut notes, &mut |notes| {
+                    let mut object = read(notes)?;
+                    match_url(scope, &mut object)?;
+                    generated = name_prefix(&object).is_some();
+                    Ok(object.into())
+                })
+                .await;
+            attempts += 1;
+            let result = match created {
+                Ok(Created::NameTaken(_)) if generated && attempts < ATTEMPTS => continue,
+                Ok(Created::NameTaken(name)) if generated => {
+                    Err(Status::generate_name_exhausted(scope.kind.target(&name)))
+                }
+                Ok(Created::NameTaken(name)) => {
+                    Err(Status::already_exists(scope.kind.target(&name)))
+                }
+                Ok(Created::Done(written)) => Ok(written),
+                Err(status) => Err(status),
+            };
+            warnings.append(&mut notes);
+            return result;
+        }
+    }
+
+    /// Admits and stores a new object. `warnings` are replaced by those of the last attempt.
+    pub(super) async fn try_create(
+        &self,
+        scope: &Scope<'_>,
+        warnings: &mut Vec<String>,
+        read: &mut Source<'_, Edited>,
+    ) -> Result<Created, Status> {
+        self.catch_up().await?;
+        let (mut taken, mut keeps_managed) = (Vec::new(), true);
+        for _ in 0..MAX_ATTEMPTS {
+            warnings.clear();
+            let wanted = read(warnings)?;
+            let has_version = !text(&wanted.object, "metadata.resourceVersion").is_empty();
+            let Prepared { object, mut managed, .. } =
+                self.complete_new(scope, wanted, warnings).await?;
             // As upstream, only the store refuses this, which a dry run does not reach.
             if has_version && !scope.options.dry_run {
                 let message = "resourceVersion should not be set on objects to be created";
                 return Err(Status::new(500, Reason::Unknown, message));
             }
-            let mut stored = self.store_new(scope, &prepared).await;
-            if matches!(&stored, Err(status) if status.code == TOO_LARGE) {
+            if !keeps_managed {
+                managed.clear();
+            }
+            let name = text(&object, "metadata.name").to_owned();
+            match self.store_new(scope, object, &managed, &taken).await {
+                Ok(Outcome::Done(written)) => return Ok(Created::Done(written)),
+                Ok(Outcome::Moved(_)) => return Ok(Created::NameTaken(name)),
+                Ok(Outcome::Taken(claims)) => taken.extend(claims),
                 // As upstream, it may fit without `managedFields`.
-                prepared.managed.clear();
-                stored = self.store_new(scope, &prepared).await;
-            }
-            if let Some(written) = stored? {
-                warnings.append(&mut notes);
-                return Ok(written);
-            }
-            if !generated {
-                warnings.append(&mut notes);
-            }
-            last = text(&prepared.object, "metadata.name").to_owned();
-        }
-        Err(if generated {
-            Status::generate_name_exhausted(scope.kind.target(&last))
-        } else {
-            Status::already_exists(scope.kind.target(&last))
-        })
-    }
-
-    /// Stores a new object; `None` if the name is taken.
-    pub(super) async fn store_new(
-        &self,
-        scope: &Scope<'_>,
-        prepared: &Prepared,
-    ) -> Result<Option<Written>, Status> {
-        let mut taken = Vec::new();
-        let key = scope.kind.key(scope.namespace, text(&prepared.object, "metadata.name"));
-        for _ in 0..MAX_ATTEMPTS {
-            let mut object = prepared.object.clone();
-            let allocation = self.allocate(scope, &taken, None, Some(&mut object))?;
-            let value = self.encode(scope.kind, &object, &prepared.managed).await?;
-            if scope.options.dry_run {
-                self.charges(scope, &object, None)?;
-                let exists = self.storage.get(&key).await?.is_some();
-                return Ok((!exists).then_some(Written { value, revision: 0, created: true }));
-            }
-            let commit = self.commit_of(scope, &key, 0, Some(&value), allocation).await?;
-            match self.commit_object(scope, commit, &object, &prepared.managed, None).await? {
-                Committed::At(revision) => {
-                    return Ok(Some(Written { value, revision, created: true }));
-                }
-                Committed::Moved(_) => return Ok(None),
-                Committed::Taken(claims) => taken.extend(claims),
+                Err(status) if status.code == TOO_LARGE && keeps_managed => keeps_managed = false,
+                Err(status) => return Err(status),
             }
         }
         Err(self.too_contended(scope))
+    }
+
+    async fn store_new(
+        &self,
+        scope: &Scope<'_>,
+        mut object: Value,
+        managed: &str,
+        taken: &[Bytes],
+    ) -> Result<Outcome, Status> {
+        let key = scope.kind.key(scope.namespace, text(&object, "metadata.name"));
+        let allocation = self.allocate(scope, taken, None, Some(&mut object))?;
+        let value = self.encode(scope.kind, &object, managed).await?;
+        if scope.options.dry_run {
+            self.charges(scope, &object, None)?;
+            return Ok(match self.storage.get(&key).await? {
+                None => Outcome::Done(Written { value, revision: 0, created: true }),
+                existing => Outcome::Moved(existing),
+            });
+        }
+        let commit = self.commit_of(scope, &key, 0, Some(&value), allocation).await?;
+        Ok(match self.commit_object(scope, commit, object, managed, None).await? {
+            Committed::At(revision) => Outcome::Done(Written { value, revision, created: true }),
+            Committed::Moved(existing) => Outcome::Moved(existing),
+            Committed::Taken(claims) => Outcome::Taken(claims),
+        })
     }
 
     /// Updates an existing object: `change` computes the new state from the current one, again
@@ -166,7 +207,7 @@ impl Registry {
                 .complete_changed(scope, endpoint, stored, kv.mod_revision, wanted, &mut notes)
                 .await;
             let prepared = prepared.inspect_err(|_| warnings.append(&mut notes))?;
-            match self.store_update(scope, &key, &kv, stored, prepared, &taken).await? {
+            match self.store_update(scope, &kv, old, managed, prepared, &taken).await? {
                 Outcome::Done(written) => {
                     warnings.append(&mut notes);
                     return Ok(written);
@@ -184,31 +225,32 @@ impl Registry {
     async fn store_update(
         &self,
         scope: &Scope<'_>,
-        key: &Bytes,
         kv: &KeyValue,
-        Stored { object: old, managed: old_managed }: Stored<'_>,
+        old: Value,
+        old_managed: &str,
         prepared: Prepared,
         taken: &[Bytes],
     ) -> Result<Outcome, Status> {
         let Prepared { mut object, mut managed, remove } = prepared;
         let allocation = if remove {
-            self.allocate(scope, taken, Some(old), None)?
+            self.allocate(scope, taken, Some(&old), None)?
         } else {
-            self.allocate(scope, taken, Some(old), Some(&mut object))?
+            self.allocate(scope, taken, Some(&old), Some(&mut object))?
         };
-        if managed != old_managed && object == *old {
+        if managed != old_managed && object == old {
             managed = keep_times(old_managed, managed);
         }
         let value = self.encode(scope.kind, &object, &managed).await?;
         let unchanged = value == kv.value && !remove;
         if unchanged || scope.options.dry_run {
-            self.charges(scope, &object, Some(old))?;
+            self.charges(scope, &object, Some(&old))?;
             let written = Written { value, revision: kv.mod_revision, created: false };
             return Ok(Outcome::Done(written));
         }
         let stored = (!remove).then_some(&value);
-        let commit = self.commit_of(scope, key, kv.mod_revision, stored, allocation).await?;
-        Ok(match self.commit_object(scope, commit, &object, &managed, Some(old)).await? {
+        let commit =
+            self.commit_of(scope, &scope.key(), kv.mod_revision, stored, allocation).await?;
+        Ok(match self.commit_object(scope, commit, object, &managed, Some(old)).await? {
             Committed::At(revision) => {
                 // As upstream, a removed object is answered as it was found.
                 let revision = if remove { kv.mod_revision } else { revision };
@@ -250,17 +292,22 @@ impl Registry {
         &self,
         scope: &Scope<'_>,
         commit: Commit,
-        object: &Value,
+        object: Value,
         managed: &str,
-        old: Option<&Value>,
+        old: Option<Value>,
     ) -> Result<Committed, Status> {
         let pending = match &commit.action {
             Action::Put { value, .. } => {
-                scope.kind.cache.expect_write(&commit.key, value, object, managed)
+                scope.kind.cache.expect_write(&commit.key, value, &object, managed)
             }
             Action::Delete => None,
         };
-        let outcome = self.commit_charged(scope, commit, object, old).await?;
+        let outcome = if self.charges(scope, &object, old.as_ref())?.is_empty() {
+            drop((object, old));
+            self.commit(commit).await?
+        } else {
+            self.commit_charged(scope, commit, &object, old.as_ref()).boxed().await?
+        };
         if let (Some(pending), Committed::At(_)) = (pending, &outcome) {
             pending.committed();
         }
@@ -322,6 +369,11 @@ impl Registry {
     pub(super) fn too_contended(&self, scope: &Scope<'_>) -> Status {
         Status::server_timeout(scope.target(), "update", 1)
     }
+}
+
+pub(super) enum Created {
+    Done(Written),
+    NameTaken(String),
 }
 
 enum Outcome {

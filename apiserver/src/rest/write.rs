@@ -16,7 +16,7 @@ use super::read::read_page;
 use super::respond::value_response;
 use crate::negotiation::{PatchType, body_format};
 use crate::registry::{
-    Configuration, DeleteOptions, Deleted, Endpoint, Kind, MAX_FIELD_MANAGER_BYTES, Patch, Scope,
+    Configuration, DeleteOptions, Deleted, Endpoint, Kind, MAX_FIELD_MANAGER_BYTES, Scope,
     WriteOptions, delete_options, details, read, read_object,
 };
 
@@ -81,9 +81,9 @@ pub async fn create(
     if kind.row.namespaced && call.path.namespace.is_empty() {
         return Err(Status::method_not_allowed());
     }
-    let object = call.object(kind, &options, warnings)?;
     let scope = call.scope(kind, &options);
-    let written = call.state.registry.create(&scope, object, warnings).await?;
+    let mut read = |notes: &mut Vec<String>| call.object(kind, &options, notes);
+    let written = call.state.registry.create_from(&scope, warnings, &mut read).await?;
     written_response(call, kind, &written).await
 }
 
@@ -130,8 +130,7 @@ pub async fn patch_at(
         let config = Configuration::read(&call.body)?;
         registry.apply(&scope, endpoint, &config, warnings).await?
     } else {
-        let patch = Patch::read(patch_type, &call.body)?;
-        registry.patch(&scope, endpoint, &patch, warnings).await?
+        registry.patch(&scope, endpoint, patch_type, &call.body, warnings).await?
     };
     written_response(call, kind, &written).await
 }

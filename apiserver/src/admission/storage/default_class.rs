@@ -1,5 +1,7 @@
 //! The default StorageClass of claims that name none.
 
+use std::sync::Arc;
+
 use api::Status;
 use api::resource::fields::{entry, has, text};
 use serde_json::Value;
@@ -30,11 +32,11 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
 }
 
 /// The name of the newest default class; of equally old ones, the first by name.
-fn default_class(classes: &[Value]) -> Option<&str> {
-    let is_default = |class: &&Value| {
+fn default_class(classes: &[Arc<Value>]) -> Option<&str> {
+    let is_default = |class: &&Arc<Value>| {
         MARKS.iter().any(|mark| entry(class, "metadata.annotations", mark) == Some("true"))
     };
-    let age = |class: &&Value| text(class, "metadata.creationTimestamp").to_owned();
+    let age = |class: &&Arc<Value>| text(class, "metadata.creationTimestamp").to_owned();
     let name = |class: &Value| text(class, "metadata.name").to_owned();
     classes
         .iter()

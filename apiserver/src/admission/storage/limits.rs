@@ -16,7 +16,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     }
     let ranges = lister.list("", "limitranges");
     let here = |range: &&Value| text(range, "metadata.namespace") == request.namespace;
-    for range in ranges.iter().filter(here) {
+    for range in ranges.iter().map(|range| &**range).filter(here) {
         for limit in items(range, "spec.limits") {
             if text(limit, "type") == "PersistentVolumeClaim"
                 && let Some(fault) = fault(claim, limit)

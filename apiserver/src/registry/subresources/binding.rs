@@ -73,8 +73,6 @@ fn set_scheduled(pod: &mut Value, now: Timestamp) {
         "lastProbeTime": null,
         "lastTransitionTime": time_text(now),
     });
-    let mut condition = condition;
-    api::object::drop_nulls(&mut condition);
     let known = items_mut(pod, "status.conditions")
         .iter_mut()
         .find(|known| text(known, "type") == "PodScheduled");
