@@ -5,6 +5,7 @@
 //! memory: a client that does not read holds one batch, of [`BATCH_CHANGES`] and [`BATCH_BYTES`].
 
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::Change;
@@ -30,12 +31,20 @@ pub const BATCH_BYTES: usize = 256 << 10;
 pub struct Cursor {
     epoch: u64,
     next: u64,
+    /// Last change to read.
+    last: u64,
 }
 
 impl Cursor {
-    /// Passes over the changes before `sequence`, which do not concern the watcher.
-    pub fn skip_to(&mut self, sequence: u64) {
-        self.next = self.next.max(sequence);
+    /// Passes over the changes before and after these, which do not concern the watcher.
+    pub fn narrow_to(&mut self, sequences: &RangeInclusive<u64>) {
+        self.next = self.next.max(*sequences.start());
+        self.last = *sequences.end();
+    }
+
+    /// Reads on at least up to this change.
+    pub fn extend_to(&mut self, sequence: u64) {
+        self.last = self.last.max(sequence);
     }
 }
 
@@ -99,7 +108,7 @@ impl Ring {
 
     /// The position after the newest change.
     pub fn end(&self) -> Cursor {
-        Cursor { epoch: self.epoch, next: self.first + self.changes.len() as u64 }
+        Cursor { epoch: self.epoch, next: self.first + self.changes.len() as u64, last: u64::MAX }
     }
 
     /// The position before the first change newer than `revision`.
@@ -108,10 +117,10 @@ impl Ring {
             return Err(Lagged { oldest: self.oldest });
         }
         let at = self.changes.partition_point(|change| change.revision <= revision);
-        Ok(Cursor { epoch: self.epoch, next: self.first + at as u64 })
+        Ok(Cursor { epoch: self.epoch, next: self.first + at as u64, last: u64::MAX })
     }
 
-    /// One batch of changes from the cursor on, and the cursor after them. Empty at the ring's end.
+    /// One batch of changes from the cursor on, and the cursor after them. Empty at the end of either.
     pub fn read(&self, cursor: Cursor) -> Result<(Vec<Arc<Change>>, Cursor), Lagged> {
         if cursor.epoch != self.epoch || cursor.next < self.first {
             return Err(Lagged { oldest: self.oldest });
@@ -124,7 +133,9 @@ impl Ring {
             is_first || bytes <= BATCH_BYTES
         };
         let rest = self.changes.range(skip.min(self.changes.len())..);
-        let batch: Vec<_> = rest.take(BATCH_CHANGES).take_while(fits).cloned().collect();
+        let wanted = cursor.last.saturating_add(1).saturating_sub(cursor.next);
+        let count = wanted.min(BATCH_CHANGES as u64) as usize;
+        let batch: Vec<_> = rest.take(count).take_while(fits).cloned().collect();
         let next = Cursor { next: cursor.next + batch.len() as u64, ..cursor };
         Ok((batch, next))
     }
@@ -163,7 +174,7 @@ mod tests {
         assert_eq!((revisions(&read), cursor), (vec![13, 15], ring.end()));
         assert_eq!(ring.read(cursor).unwrap().0.len(), 0);
         assert_eq!(ring.after(9), Err(Lagged { oldest: 10 }));
-        assert_eq!(ring.after(10).unwrap(), Cursor { epoch: 0, next: 0 });
+        assert_eq!(ring.after(10).unwrap(), Cursor { epoch: 0, next: 0, last: u64::MAX });
     }
 
     #[test]
@@ -171,9 +182,15 @@ mod tests {
         let mut ring = Ring::starting_at(0);
         let mut cursor = ring.end();
         let last = (1..=2 * MAX_CHANGES as i64).map(|at| ring.push(change(at))).last().unwrap();
-        cursor.skip_to(last);
-        cursor.skip_to(0);
-        assert_eq!(revisions(&ring.read(cursor).unwrap().0), [2 * MAX_CHANGES as i64]);
+        let newest = 2 * MAX_CHANGES as i64;
+        cursor.narrow_to(&(last - 2..=last - 2));
+        let (batch, mut cursor) = ring.read(cursor).unwrap();
+        assert_eq!(revisions(&batch), [newest - 2]);
+        cursor.narrow_to(&(0..=0));
+        assert!(ring.read(cursor).unwrap().0.is_empty());
+        cursor.extend_to(last - 1);
+        cursor.extend_to(0);
+        assert_eq!(revisions(&ring.read(cursor).unwrap().0), [newest - 1]);
     }
 
     #[test]

@@ -2,12 +2,13 @@
 //!
 //! A change wakes only the watchers that it can concern: of 5,000 kubelets that watch pods with
 //! `spec.nodeName=` it is the one of the pod's node. A watcher has no queue here, but a mark: the
-//! first change since it last looked that can concern it. It reads on from there in the ring.
+//! first and the last change since it last looked that can concern it. It reads that part of the ring.
 //!
 //! Rejected: one wake-up for all watchers of a resource. Each then filters every change, which for
 //! kubelets costs nodes times pods.
 
 use std::collections::{BTreeMap, HashMap};
+use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -47,6 +48,8 @@ const MAX_PAUSE: Duration = Duration::from_millis(100);
 struct Mark {
     /// Sequence number of the first unread change that can concern the watcher.
     first: AtomicU64,
+    /// And of the latest one.
+    last: AtomicU64,
     /// Number of watchers with the same interest, at the last change.
     fan_out: AtomicUsize,
     woken: Notify,
@@ -54,6 +57,8 @@ struct Mark {
 
 impl Mark {
     fn set(&self, sequence: u64) {
+        // Before `first`, which is taken first.
+        self.last.fetch_max(sequence, Ordering::AcqRel);
         self.first.fetch_min(sequence, Ordering::AcqRel);
         self.woken.notify_one();
     }
@@ -81,6 +86,7 @@ impl Watchers {
     pub fn subscribe(self: &Arc<Self>, interest: Interest) -> Subscription {
         let mark = Arc::new(Mark {
             first: AtomicU64::new(NOTHING),
+            last: AtomicU64::new(0),
             fan_out: AtomicUsize::new(0),
             woken: Notify::new(),
         });
@@ -179,11 +185,11 @@ impl Subscription {
             .then(|| (PAUSE_PER_WATCHER * watchers as u32).min(MAX_PAUSE))
     }
 
-    /// Takes the mark: the sequence number to read on from, or `None` if no change since the last
+    /// Takes the mark: the sequence numbers to read, or `None` if no change since the last
     /// call can concern the watcher.
-    pub fn take(&self) -> Option<u64> {
+    pub fn take(&self) -> Option<RangeInclusive<u64>> {
         let first = self.mark.first.swap(NOTHING, Ordering::AcqRel);
-        (first != NOTHING).then_some(first)
+        (first != NOTHING).then(|| first..=self.mark.last.load(Ordering::Acquire))
     }
 }
 
@@ -255,7 +261,8 @@ mod tests {
             let marked = subscriptions.iter().enumerate();
             let marked: Vec<_> =
                 marked.filter_map(|(at, subscription)| Some((at, subscription.take()?))).collect();
-            let expected: Vec<_> = expected.into_iter().map(|at| (at, sequence)).collect();
+            let expected: Vec<_> =
+                expected.into_iter().map(|at| (at, sequence..=sequence)).collect();
             assert_eq!(marked, expected);
         }
         drop(subscriptions);
@@ -277,16 +284,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_mark_is_the_first_unread_change() {
+    async fn a_mark_spans_the_unread_changes() {
         let watchers = Arc::new(Watchers::default());
         let subscription = watchers.subscribe(Interest::Everything);
         let made = change("a", None, pod("a", ""));
         watchers.announce(&[(5, made.clone()), (6, made.clone())]);
         watchers.announce(&[(7, made)]);
         subscription.woken().await;
-        assert_eq!((subscription.take(), subscription.take()), (Some(5), None));
+        assert_eq!((subscription.take(), subscription.take()), (Some(5..=7), None));
         watchers.announce_reset();
         subscription.woken().await;
-        assert_eq!(subscription.take(), Some(0));
+        assert_eq!(subscription.take(), Some(0..=7));
     }
 }

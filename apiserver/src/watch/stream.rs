@@ -133,10 +133,11 @@ impl Running {
 
     /// Copies new changes from the ring; `false` if there are none for this watch.
     async fn take_changes(&mut self) -> bool {
-        if let Some(first) = self.watch.subscription.take()
-            && !std::mem::replace(&mut self.has_unread, true)
-        {
-            self.cursor.skip_to(first);
+        if let Some(marked) = self.watch.subscription.take() {
+            match std::mem::replace(&mut self.has_unread, true) {
+                true => self.cursor.extend_to(*marked.end()),
+                false => self.cursor.narrow_to(&marked),
+            }
         }
         if !self.has_unread {
             return false;
