@@ -13,7 +13,9 @@ use serde_json::{Map, Value};
 /// it has none.
 pub fn decode(stored: &[u8]) -> Result<(Value, &str), serde_json::Error> {
     let mut managed = "";
-    let mut deserializer = serde_json::Deserializer::from_slice(stored);
+    // Once for the whole text is faster than for each string.
+    let stored = str::from_utf8(stored).map_err(serde::de::Error::custom)?;
+    let mut deserializer = serde_json::Deserializer::from_str(stored);
     let object = Members { split: "metadata", managed: &mut managed };
     let object = object.deserialize(&mut deserializer)?;
     deserializer.end()?;

@@ -70,7 +70,8 @@ fn write(out: &mut Vec<u8>, value: &Value) {
             }
             out.push(b']');
         }
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => scalar(out, value),
+        Value::String(string) => text(out, string),
+        Value::Null | Value::Bool(_) | Value::Number(_) => scalar(out, value),
     }
 }
 
@@ -96,7 +97,17 @@ fn scalar(out: &mut Vec<u8>, value: &Value) {
 }
 
 fn text(out: &mut Vec<u8>, text: &str) {
-    serde_json::to_writer(out, text).expect("writing JSON to memory cannot fail");
+    // Without an early exit the loop takes many bytes at a time.
+    let has_escapes = text
+        .bytes()
+        .fold(false, |found, byte| found | (byte < b' ') | (byte == b'"') | (byte == b'\\'));
+    if has_escapes {
+        return serde_json::to_writer(out, text).expect("writing JSON to memory cannot fail");
+    }
+    out.reserve(text.len() + 2);
+    out.push(b'"');
+    out.extend_from_slice(text.as_bytes());
+    out.push(b'"');
 }
 
 #[cfg(test)]
@@ -120,6 +131,15 @@ mod tests {
         assert!(managed.contains(r#""metadata":{"name":"n","uid":"u","managedFields":[1]},"#));
         let empty = encode_with(&json!({"metadata": {}}), "[1]");
         assert!(empty.ends_with(b"\"metadata\":{\"managedFields\":[1]}}"));
+    }
+
+    #[test]
+    fn texts_are_written_as_serde_json_writes_them() {
+        for letter in ('\0'..='\u{100}').chain(['\u{2028}', '😀']) {
+            let (sample, mut out) = (format!("a{letter}b"), Vec::new());
+            text(&mut out, &sample);
+            assert_eq!(out, serde_json::to_vec(&sample).unwrap());
+        }
     }
 
     #[test]
