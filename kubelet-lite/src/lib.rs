@@ -5,6 +5,7 @@ mod checkpoint;
 pub mod config;
 pub mod containers;
 pub mod cri;
+mod dbus;
 mod device;
 pub mod eviction;
 pub mod grpc;

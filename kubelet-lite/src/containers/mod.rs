@@ -67,4 +67,4 @@ pub use config::{ContainersConfig, OpenError, check};
 pub use handler::Handlers;
 pub use shim::shim_main;
 pub use state::Containers;
-pub(crate) use state::{blocking, failed};
+pub(crate) use state::failed;

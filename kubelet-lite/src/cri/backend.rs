@@ -10,8 +10,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::connection::{Cri, TIMEOUT, found};
-use super::sandboxes::remove_cgroup;
-use super::{images, messages as m};
+use super::{images, messages as m, pod_cgroup};
 use crate::containers::{cgroup, failed};
 use crate::runtime::{
     Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, Process, PullAuth,
@@ -198,7 +197,7 @@ impl Runtime for Cri {
         let ended = futures::stream::iter(sandboxes).map(end).buffer_unordered(AT_ONCE);
         ended.collect::<Vec<_>>().await.into_iter().collect::<Result<(), Error>>()?;
         let names = &self.config.names;
-        remove_cgroup(Some(names.cgroup())).await?;
+        pod_cgroup::remove(Some(names.cgroup())).await.map_err(failed(SHUT_DOWN))?;
         network::cleanup(names).await.map_err(failed(SHUT_DOWN))?;
         let file = self.config.network.as_ref().map(|network| network.file(names));
         file.map_or(Ok(()), std::fs::remove_file).map_err(failed(SHUT_DOWN))

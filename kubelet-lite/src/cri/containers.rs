@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::connection::{Cri, found};
-use super::messages as m;
 use super::requests::{self, IMAGE, LOG, UID_LABEL};
-use crate::containers::{blocking, cgroup, failed};
+use super::{messages as m, pod_cgroup};
+use crate::containers::failed;
 use crate::grpc::Status;
 use crate::runtime::{
     Container, ContainerConfig, ContainerState, Error, Resources, Runtime, Usage,
@@ -131,17 +131,12 @@ impl Cri {
                 .push(m::UpdateContainer { id, linux: requests::resources(wanted, pod.cgroups()) });
         }
         // A parent grows before its children, and shrinks after them.
-        let _ = resize_cgroup(pod.cgroup(), whole.clone()).await;
+        let _ = pod_cgroup::resize(pod.cgroup(), whole.clone()).await;
         for update in updates {
             self.call::<()>("UpdateContainerResources", &update).await.map_err(failed(RESIZE))?;
         }
-        resize_cgroup(pod.cgroup(), whole).await
+        pod_cgroup::resize(pod.cgroup(), whole).await.map_err(failed(RESIZE))
     }
-}
-
-async fn resize_cgroup(group: Option<String>, limits: Resources) -> Result<(), Error> {
-    let Some(group) = group else { return Ok(()) };
-    blocking(RESIZE, move || cgroup::resize(&group, &limits, &[]).map_err(failed(RESIZE))).await
 }
 
 fn state(number: i32) -> ContainerState {

@@ -10,9 +10,11 @@ mod containers;
 mod images;
 mod messages;
 mod network;
+mod pod_cgroup;
 mod relist;
 mod requests;
 mod sandboxes;
+mod slice;
 
 pub use self::network::BuiltinNetwork;
 pub use connection::{CgroupDriver, Cri, CriConfig};

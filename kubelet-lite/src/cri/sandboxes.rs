@@ -1,4 +1,4 @@
-//! Sandboxes and their cgroups, which CRI leaves to the kubelet.
+//! Sandboxes.
 
 use std::sync::Arc;
 
@@ -6,10 +6,11 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use prost::Message;
 
-use super::connection::{CgroupDriver, Cri, TIMEOUT, found};
+use super::connection::{Cri, TIMEOUT, found};
 use super::messages as m;
 use super::requests::{self, Cgroups};
-use crate::containers::{blocking, cgroup, failed};
+use super::{pod_cgroup, slice};
+use crate::containers::{cgroup, failed};
 use crate::grpc::{Code, Status};
 use crate::runtime::{Error, Sandbox, SandboxConfig, SandboxState};
 
@@ -17,9 +18,6 @@ const CREATE: &str = "create pod sandbox";
 const REMOVE: &str = "remove pod sandbox";
 /// Annotation with the configuration, which the creation of each container has to repeat.
 const CONFIG: &str = "dev.coracle.config";
-/// Parent of all containers where systemd manages the cgroups.
-const SLICE: &str = "coracle.slice";
-
 /// Facts about a sandbox that do not change.
 pub(super) struct Details {
     pub config: m::SandboxConfig,
@@ -47,16 +45,9 @@ impl Cri {
         {
             return Err(failed(CREATE)(format!("network is not ready: {reason}")));
         }
-        let group = (self.config.cgroup_driver == CgroupDriver::Cgroupfs).then(|| {
-            format!("/{}/pod{}-{}", self.config.names.cgroup(), config.uid, config.attempt)
-        });
-        if let Some(group) = group.clone() {
-            let limits = config.resources.clone();
-            blocking(CREATE, move || cgroup::create(&group, &limits).map_err(failed(CREATE)))
-                .await?;
-        }
-        let mut sent =
-            requests::sandbox(&config, group.clone().unwrap_or_else(|| SLICE.to_owned()));
+        let group = pod_cgroup::create(&self.config, &config).await.map_err(failed(CREATE))?;
+        let parent = group.clone().unwrap_or_else(|| slice::PARENT.to_owned());
+        let mut sent = requests::sandbox(&config, parent);
         let saved = STANDARD.encode(sent.encode_to_vec());
         (sent.labels, sent.annotations) = (config.labels, config.annotations);
         sent.annotations.insert(CONFIG.to_owned(), saved);
@@ -67,7 +58,7 @@ impl Cri {
         let id: String = match self.call_within("RunPodSandbox", &request, 2 * TIMEOUT).await {
             Ok(id) => id,
             Err(status) => {
-                let _ = remove_cgroup(group).await; // The first failure is the one to report.
+                let _ = pod_cgroup::remove(group).await; // The first failure is the one to report.
                 return Err(failed(CREATE)(status));
             }
         };
@@ -81,7 +72,7 @@ impl Cri {
         };
         // One that has died by itself still holds its address.
         self.end("StopPodSandbox", id).await.map_err(failed(REMOVE))?;
-        remove_cgroup(details.cgroup()).await?;
+        pod_cgroup::remove(details.cgroup()).await.map_err(failed(REMOVE))?;
         self.end("RemovePodSandbox", id).await.map_err(failed(REMOVE))
     }
 
@@ -131,9 +122,4 @@ impl Cri {
         }
         Ok(details)
     }
-}
-
-pub(super) async fn remove_cgroup(group: Option<String>) -> Result<(), Error> {
-    let Some(group) = group else { return Ok(()) };
-    blocking(REMOVE, move || cgroup::remove(&group).map_err(failed(REMOVE))).await
 }

@@ -25,14 +25,17 @@ expect limited 'cat /sys/fs/cgroup/memory.max /sys/fs/cgroup/cpu.max' "$(printf 
 group=$(sed 's/^0:://' "/proc/$(pgrep -f '^sleep 3600')/cgroup")
 echo "cgroup: $group"
 case $driver:$group in
-    systemd:/coracle.slice/*.scope) ;;
-    cgroupfs:*/pod*) [ "$(cat "/sys/fs/cgroup${group%/*}/memory.max")" = 67108864 ] ;;
+    systemd:/coracle.slice/coracle-pod*.slice/*.scope) systemctl daemon-reload ;; # The limits outlast it.
+    cgroupfs:*/pod*) ;;
     *) false ;;
 esac
+whole=/sys/fs/cgroup${group%/*}
+[ "$(cat "$whole/memory.max" "$whole/cpu.max")" = "$(printf '67108864\n50000 100000')" ]
 
 kubectl patch pod limited --subresource resize -p '{"spec":{"containers":[{"name":"c","resources":
     {"requests":{"memory":"96Mi"},"limits":{"memory":"96Mi"}}}]}}'
 eventually grep -x 100663296 "/sys/fs/cgroup$group/memory.max"
+eventually grep -x 100663296 "$whole/memory.max"
 eventually sh -c 'kubectl top pod limited | grep "^limited .*Mi"'
 
 pod greedy 'restartPolicy: Never,' 'command: [sh, -c, "until test -e /go; do sleep 1; done; all=$(cat /dev/urandom)"],
@@ -41,7 +44,8 @@ kubectl exec greedy -- touch /go || true
 kubectl wait pod/greedy '--for=jsonpath={.status.containerStatuses[0].state.terminated.reason}=OOMKilled' --timeout=90s
 
 kubectl delete pod limited greedy
-eventually test ! -e "/sys/fs/cgroup$group"
+eventually test ! -e "$whole"
+[ $driver = cgroupfs ] || eventually sh -c '! ls -R /run/systemd | grep coracle-pod'
 kill $cluster
 wait $cluster
 [ -z "$(ctr -n k8s.io containers list -q)" ]

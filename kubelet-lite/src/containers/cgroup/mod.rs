@@ -16,13 +16,14 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::runtime::Resources;
-pub(crate) use running::{resize, usage};
+pub(crate) use running::{check_usage, resize, usage};
+pub(crate) use unified::weight;
 
 /// Attempts to remove a group: two seconds in all. A process exits within milliseconds of SIGKILL, or
 /// hangs in the kernel.
 const REMOVE_ATTEMPTS: u32 = 500;
 const REMOVE_PAUSE: Duration = Duration::from_millis(4);
-const DEFAULT_PERIOD: u64 = 100_000;
+pub(crate) const DEFAULT_PERIOD: u64 = 100_000;
 
 /// Mount point of the hierarchies.
 pub(crate) fn root() -> &'static Path {

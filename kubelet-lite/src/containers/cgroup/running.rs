@@ -40,19 +40,21 @@ pub(crate) fn resize(
 ) -> io::Result<()> {
     let children = children.iter().map(|(group, resources)| (group.as_str(), *resources));
     let mut groups = children.chain([(pod, resources)]);
-    for (group, resources) in groups.clone() {
-        let used = usage(group).map_or(0, |usage| usage.working_set_bytes);
-        if let Some(limit) =
-            resources.memory_limit_bytes.filter(|limit| limit.unsigned_abs() < used)
-        {
-            return Err(io::Error::other(format!(
-                "the memory limit ({limit}) is below the current usage"
-            )));
-        }
-    }
+    groups.clone().try_for_each(|(group, resources)| check_usage(group, resources))?;
     // A parent grows before its children, and shrinks after them.
     let _ = set(pod, resources);
     groups.try_for_each(|(group, resources)| set(group, resources))
+}
+
+/// Refuses a memory limit for which a process would be killed.
+pub(crate) fn check_usage(group: &str, resources: &Resources) -> io::Result<()> {
+    let used = usage(group).map_or(0, |usage| usage.working_set_bytes);
+    match resources.memory_limit_bytes.filter(|limit| limit.unsigned_abs() < used) {
+        Some(limit) => {
+            Err(io::Error::other(format!("the memory limit ({limit}) is below the current usage")))
+        }
+        None => Ok(()),
+    }
 }
 
 fn set(group: &str, resources: &Resources) -> io::Result<()> {

@@ -118,7 +118,7 @@ pub(super) fn limits(resources: &Resources) -> Vec<(&'static str, String)> {
 
 /// v2's weight (1 to 10,000) for v1's shares (2 to 262,144), as runc 1.3.2 and later convert: a curve
 /// through both ends and the defaults, 1,024 shares and weight 100.
-fn weight(shares: u64) -> u64 {
+pub(crate) fn weight(shares: u64) -> u64 {
     const MIN_SHARES: u64 = 2;
     const MAX_SHARES: u64 = 262_144;
     match shares {

@@ -1,5 +1,4 @@
-//! D-Bus messages, as far as four calls with string arguments and one signal need them. A library
-//! would bring dozens of crates, or libdbus. Little-endian only. Pure.
+//! D-Bus messages, as far as our few calls and one signal need them. Little-endian only. Pure.
 
 use std::io;
 
@@ -27,8 +26,37 @@ pub struct Message {
     pub body: Vec<u8>,
 }
 
+pub enum Argument<'a> {
+    Text(&'a str),
+    Flag(bool),
+    /// Properties of a systemd unit whose values are numbers.
+    Properties(&'a [(&'a str, u64)]),
+    /// An empty list of further units with their properties.
+    NoUnits,
+}
+
+impl Argument<'_> {
+    fn signature(&self) -> &'static str {
+        match self {
+            Self::Text(_) => "s",
+            Self::Flag(_) => "b",
+            Self::Properties(_) => "a(sv)",
+            Self::NoUnits => "a(sa(sv))",
+        }
+    }
+
+    fn put(&self, body: &mut Vec<u8>) {
+        match *self {
+            Self::Text(text) => put_string(body, text),
+            Self::Flag(flag) => put_number(body, flag.into()),
+            Self::Properties(properties) => put_properties(body, properties),
+            Self::NoUnits => put_properties(body, &[]),
+        }
+    }
+}
+
 /// A call of `interface.Member` on the object that has the service's name as its path.
-pub fn call(serial: u32, service: &str, method: &str, arguments: &[&str]) -> Vec<u8> {
+pub fn call(serial: u32, service: &str, method: &str, arguments: &[Argument<'_>]) -> Vec<u8> {
     let (interface, member) = method.rsplit_once('.').unwrap_or_default();
     let path = format!("/{}", service.replace('.', "/"));
     let (mut fields, mut body) = (Vec::new(), Vec::new());
@@ -42,18 +70,36 @@ pub fn call(serial: u32, service: &str, method: &str, arguments: &[&str]) -> Vec
         put_string(&mut fields, value);
         pad(&mut fields, 8);
     }
-    fields.extend([SIGNATURE, 1, b'g', 0, arguments.len() as u8]);
-    fields.extend(arguments.iter().map(|_| b's').chain([0]));
-    arguments.iter().for_each(|argument| put_string(&mut body, argument));
+    let signature: String = arguments.iter().map(Argument::signature).collect();
+    fields.extend([SIGNATURE, 1, b'g', 0, signature.len() as u8]);
+    fields.extend(signature.bytes().chain([0]));
+    arguments.iter().for_each(|argument| argument.put(&mut body));
     let numbers = [body.len() as u32, serial, fields.len() as u32].map(u32::to_le_bytes);
     pad(&mut fields, 8);
     [&[b'l', CALL, 0, 1], numbers.as_flattened(), &fields, &body].concat()
 }
 
-fn put_string(bytes: &mut Vec<u8>, text: &str) {
+fn put_number(bytes: &mut Vec<u8>, number: u32) {
     pad(bytes, 4);
-    bytes.extend((text.len() as u32).to_le_bytes());
+    bytes.extend(number.to_le_bytes());
+}
+
+fn put_string(bytes: &mut Vec<u8>, text: &str) {
+    put_number(bytes, text.len() as u32);
     bytes.extend(text.bytes().chain([0]));
+}
+
+fn put_properties(bytes: &mut Vec<u8>, properties: &[(&str, u64)]) {
+    let mut items = Vec::new();
+    for (name, value) in properties {
+        put_string(&mut items, name);
+        items.extend([1, b't', 0]);
+        pad(&mut items, 8);
+        items.extend(value.to_le_bytes());
+    }
+    put_number(bytes, items.len() as u32);
+    pad(bytes, 8);
+    bytes.extend(items);
 }
 
 fn pad(bytes: &mut Vec<u8>, alignment: usize) {
@@ -110,7 +156,7 @@ mod tests {
 
     #[test]
     fn a_message_is_taken_when_it_is_complete() {
-        let mut whole = call(1, "a.b", "a.b.Do", &["x", "yz"]);
+        let mut whole = call(1, "a.b", "a.b.Do", &[Argument::Text("x"), Argument::Text("yz")]);
         for length in 0..whole.len() {
             assert!(matches!(take(&mut whole[..length].to_vec()), Ok(None)));
         }
@@ -118,5 +164,20 @@ mod tests {
         assert_eq!((&*message.member, &*message.destination), ("Do", "a.b"));
         assert_eq!(message.body, b"\x01\0\0\0x\0\0\0\x02\0\0\0yz\0");
         assert!(whole.is_empty() && take(&mut vec![b'l'; 16]).is_err());
+    }
+
+    #[test]
+    fn arrays_of_structures_begin_at_eight_bytes_even_if_empty() {
+        let arguments =
+            [Argument::Properties(&[("A", 7)]), Argument::NoUnits, Argument::Flag(true)];
+        let message = take(&mut call(1, "a.b", "a.b.Do", &arguments)).unwrap().unwrap();
+        let expected: [&[u8]; 5] = [
+            b"\x18\0\0\0\0\0\0\0",
+            b"\x01\0\0\0A\0\x01t\0\0\0\0\0\0\0\0",
+            b"\x07\0\0\0\0\0\0\0",
+            b"\0\0\0\0\0\0\0\0",
+            b"\x01\0\0\0",
+        ];
+        assert_eq!(message.body, expected.concat());
     }
 }

@@ -1,0 +1,141 @@
+//! A connection to a bus, or directly to a service.
+
+use std::io::{self, IoSliceMut};
+use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::path::Path;
+use std::time::Duration;
+
+use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, Interest};
+use tokio::net::UnixStream;
+
+use super::message::{self, Argument, Message};
+
+/// The default of D-Bus clients.
+const TIMEOUT: Duration = Duration::from_secs(25);
+
+pub struct Connection {
+    stream: UnixStream,
+    buffer: Vec<u8>,
+    serial: u32,
+    /// The last one received.
+    descriptor: Option<OwnedFd>,
+    /// Name of the signal to keep.
+    wanted: Option<&'static str>,
+    /// The body of the latest one, until it is returned.
+    signal: Option<Vec<u8>>,
+}
+
+impl Connection {
+    pub async fn open(socket: &Path, signal: Option<&'static str>) -> io::Result<Self> {
+        let mut stream = UnixStream::connect(socket).await?;
+        tokio::time::timeout(TIMEOUT, authenticate(&mut stream)).await??;
+        Ok(Self {
+            stream,
+            buffer: Vec::new(),
+            serial: 0,
+            descriptor: None,
+            wanted: signal,
+            signal: None,
+        })
+    }
+
+    /// The file descriptor that came with the last answer.
+    pub fn take_descriptor(&mut self) -> Option<OwnedFd> {
+        self.descriptor.take()
+    }
+
+    /// Waits for the signal that the connection was opened for, and returns its body.
+    pub async fn signal(&mut self) -> io::Result<Vec<u8>> {
+        loop {
+            if let Some(body) = self.signal.take() {
+                return Ok(body);
+            }
+            self.receive().await?;
+        }
+    }
+
+    pub async fn call(
+        &mut self,
+        service: &str,
+        method: &str,
+        arguments: &[Argument<'_>],
+    ) -> io::Result<Vec<u8>> {
+        self.serial += 1;
+        self.stream.write_all(&message::call(self.serial, service, method, arguments)).await?;
+        loop {
+            let Message { kind, body, .. } =
+                tokio::time::timeout(TIMEOUT, self.receive()).await??;
+            match kind {
+                message::RETURN => return Ok(body),
+                message::ERROR => {
+                    return Err(io::Error::other(format!(
+                        "{method}: {}",
+                        message::string(&body).unwrap_or_default()
+                    )));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    async fn receive(&mut self) -> io::Result<Message> {
+        loop {
+            if let Some(message) = message::take(&mut self.buffer)? {
+                // The bus checks the sender of broadcasts only; any user can address a signal to us.
+                if message.kind == message::SIGNAL
+                    && Some(&*message.member) == self.wanted
+                    && message.destination.is_empty()
+                {
+                    self.signal = Some(message.body.clone());
+                }
+                return Ok(message);
+            }
+            let read = || read(&self.stream, &mut self.buffer, &mut self.descriptor);
+            self.stream.async_io(Interest::READABLE, read).await?;
+        }
+    }
+}
+
+async fn authenticate(stream: &mut UnixStream) -> io::Result<()> {
+    let uid = nix::unistd::geteuid().to_string();
+    let hex: Vec<_> = uid.bytes().map(|digit| format!("{digit:x}")).collect();
+    // All at once, as systemd's own clients: it may overlook a call that it reads together with BEGIN.
+    let lines = format!("\0AUTH EXTERNAL {}\r\nNEGOTIATE_UNIX_FD\r\nBEGIN\r\n", hex.concat());
+    stream.write_all(lines.as_bytes()).await?;
+    for success in ["OK", "AGREE_UNIX_FD"] {
+        for expected in success.bytes() {
+            if stream.read_u8().await? != expected {
+                return Err(io::Error::other("the bus refuses this process"));
+            }
+        }
+        while stream.read_u8().await? != b'\n' {}
+    }
+    Ok(())
+}
+
+fn read(
+    stream: &UnixStream,
+    buffer: &mut Vec<u8>,
+    descriptor: &mut Option<OwnedFd>,
+) -> io::Result<()> {
+    // Room for the kernel's maximum: descriptors of a truncated message could not be closed.
+    let (mut chunk, mut control) = ([0; 1024], nix::cmsg_space!([RawFd; 253]));
+    let mut slices = [IoSliceMut::new(&mut chunk)];
+    let received = recvmsg::<()>(
+        stream.as_raw_fd(),
+        &mut slices,
+        Some(&mut control),
+        MsgFlags::MSG_CMSG_CLOEXEC,
+    )?;
+    for message in received.cmsgs()? {
+        let ControlMessageOwned::ScmRights(descriptors) = message else { continue };
+        for raw in descriptors {
+            // SAFETY: the kernel has just made this descriptor, and nothing else knows it.
+            *descriptor = Some(unsafe { OwnedFd::from_raw_fd(raw) });
+        }
+    }
+    let length = received.bytes;
+    buffer.extend(&chunk[..length]);
+    if length == 0 { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
+}
