@@ -41,7 +41,15 @@ pub async fn patch<T: DeserializeOwned>(
     kind: PatchKind,
     body: &impl Serialize,
 ) -> kube::Result<T> {
-    client.request(request(Method::PATCH, path, kind.content_type(), encode(body)?)?).await
+    client.request(patch_request(path, kind, body)?).await
+}
+
+pub fn patch_request(
+    path: &str,
+    kind: PatchKind,
+    body: &impl Serialize,
+) -> kube::Result<Request<Vec<u8>>> {
+    request(Method::PATCH, path, kind.content_type(), encode(body)?)
 }
 
 /// The response, the object or a Status, is ignored.

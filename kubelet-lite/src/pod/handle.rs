@@ -11,6 +11,7 @@ use super::types::Pod;
 pub struct Handle {
     slot: Mutex<Slot>,
     wake: Notify,
+    updated: Notify,
 }
 
 struct Slot {
@@ -42,7 +43,7 @@ impl Handle {
             reported: None,
             disruption: None,
         };
-        Self { slot: Mutex::new(slot), wake: Notify::new() }
+        Self { slot: Mutex::new(slot), wake: Notify::new(), updated: Notify::new() }
     }
 
     fn slot(&self) -> MutexGuard<'_, Slot> {
@@ -61,12 +62,25 @@ impl Handle {
             slot.pod = pod;
             drop(slot);
             self.wake();
+            self.updated.notify_waiters();
+        }
+    }
+
+    /// Returns once the pod has this resourceVersion or a later one, or is gone.
+    pub async fn reached(&self, version: u64) {
+        loop {
+            let updated = self.updated.notified();
+            if self.is_gone() || self.pod().resource_version() >= version {
+                return;
+            }
+            updated.await;
         }
     }
 
     pub fn mark_gone(&self) {
         self.slot().gone = true;
         self.wake();
+        self.updated.notify_waiters();
     }
 
     /// Makes the pod stop and fail.

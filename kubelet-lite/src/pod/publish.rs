@@ -36,29 +36,32 @@ pub fn patch(uid: &str, have: &PodStatus, want: &PodStatus) -> Value {
             status.insert(name.to_owned(), Value::Null);
         }
     }
-    let conditions = want
-        .conditions
-        .iter()
-        .map(|condition| condition_patch(have.condition(&condition.kind), condition));
-    let removed = obsolete(have, want).map(|kind| json!({"type": kind, "$patch": "delete"}));
-    status.insert("conditions".to_owned(), conditions.chain(removed).collect());
+    let mut conditions = match status.remove("conditions") {
+        Some(Value::Array(conditions)) => conditions,
+        _ => Vec::new(),
+    };
+    for (fields, condition) in conditions.iter_mut().zip(&want.conditions) {
+        if let Some(have) = have.condition(&condition.kind) {
+            null_removed_fields(fields, have, condition);
+        }
+    }
+    conditions.extend(obsolete(have, want).map(|kind| json!({"type": kind, "$patch": "delete"})));
+    status.insert("conditions".to_owned(), conditions.into());
     replace_addresses(&mut status, "podIPs", &have.pod_ips, &want.pod_ips);
     replace_addresses(&mut status, "hostIPs", &have.host_ips, &want.host_ips);
-    json!({"metadata": {"uid": uid}, "status": status})
+    let mut patch = json!({"metadata": {"uid": uid}});
+    patch["status"] = status.into(); // `json!` would copy it.
+    patch
 }
 
 /// Items are merged by type, so that a removed field has to be set to null.
-fn condition_patch(have: Option<&Condition>, want: &Condition) -> Value {
-    let mut fields = json!(want);
-    if let Some(have) = have {
-        if have.reason.is_some() && want.reason.is_none() {
-            fields["reason"] = Value::Null;
-        }
-        if have.message.is_some() && want.message.is_none() {
-            fields["message"] = Value::Null;
-        }
+fn null_removed_fields(fields: &mut Value, have: &Condition, want: &Condition) {
+    if have.reason.is_some() && want.reason.is_none() {
+        fields["reason"] = Value::Null;
     }
-    fields
+    if have.message.is_some() && want.message.is_none() {
+        fields["message"] = Value::Null;
+    }
 }
 
 /// Addresses are merged by ip: old ones stay unless the list is replaced.

@@ -1,17 +1,24 @@
 //! Events and status updates of a pod's worker.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use client::EventType::Warning;
+use http::Request;
 
 use super::actual::Actual;
+use super::handle::Handle;
 use super::plan::Plan;
+use super::status::PodStatus;
 use super::time::Time;
 use super::types::Pod;
 use super::worker::{Done, Worker};
 use super::{publish, report};
 use crate::probe::results::ProbeResults;
 use crate::rest::{self, PatchKind};
+
+/// Time for the watch to bring a status write, and so the longest that a broken watch delays the next one.
+const WATCH_DELAY: Duration = Duration::from_secs(1);
 
 impl Worker {
     /// One event for a pod that fails as a whole.
@@ -87,18 +94,14 @@ impl Worker {
             return false; // The worker is woken when the write has ended.
         }
         self.writing = true;
-        let path = format!("/api/v1/namespaces/{}/pods/{}/status", pod.namespace(), pod.name());
-        let body = publish::patch(pod.uid(), &pod.status, &want);
+        let request = status_request(pod, &want);
         let want = Arc::new(want);
         self.handle.set_reported(want.clone());
         let (client, handle) = (self.shared.client.clone(), self.handle.clone());
         self.tasks.spawn(async move {
-            let result = rest::patch::<Pod>(&client, &path, PatchKind::Strategic, &body).await;
-            let result = result.map(|pod| {
-                let version = pod.resource_version();
-                handle.update(Arc::new(pod));
-                version
-            });
+            let result =
+                async { take_answer(&handle, &client.request_text(request?).await?).await };
+            let result = result.await;
             if result.is_err() {
                 // The end of this task wakes the worker, which writes again.
                 tokio::time::sleep(super::worker::RETRY).await;
@@ -106,5 +109,60 @@ impl Worker {
             Done::Written { result, status: want }
         });
         false
+    }
+}
+
+fn status_request(pod: &Pod, want: &PodStatus) -> kube::Result<Request<Vec<u8>>> {
+    let path = format!("/api/v1/namespaces/{}/pods/{}/status", pod.namespace(), pod.name());
+    rest::patch_request(&path, PatchKind::Strategic, &publish::patch(pod.uid(), &pod.status, want))
+}
+
+/// Returns the resourceVersion of a write once the handle has it. The watch brings the same pod as the
+/// answer, which is parsed only if the watch is late.
+async fn take_answer(handle: &Handle, answer: &str) -> kube::Result<u64> {
+    if let Some(version) = version_of(answer)
+        && tokio::time::timeout(WATCH_DELAY, handle.reached(version)).await.is_ok()
+    {
+        return Ok(version);
+    }
+    let pod = Pod::parse(answer).map_err(kube::Error::SerdeError)?;
+    let version = pod.resource_version();
+    handle.update(Arc::new(pod));
+    Ok(version)
+}
+
+/// Servers write an object's resourceVersion before its labels and annotations, which could have such a key.
+fn version_of(object: &str) -> Option<u64> {
+    let (_, rest) = object.split_once(r#""resourceVersion":""#)?;
+    rest.split_once('"')?.0.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+
+    use super::*;
+
+    const ANSWER: &str = r#"{"metadata":{"name":"answered","resourceVersion":"7"}}"#;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_answer_stands_in_for_a_watch_that_is_late() {
+        let handle = Handle::new(Arc::default(), false);
+        assert_eq!(take_answer(&handle, ANSWER).await.unwrap(), 7);
+        assert_eq!(handle.pod().name(), "answered");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_ends_when_the_watch_brings_its_version() {
+        let handle = Handle::new(Arc::default(), false);
+        let watch = |version: &str| {
+            handle.update(Arc::new(Pod::parse(&ANSWER.replace('7', version)).unwrap()));
+        };
+        let mut written = std::pin::pin!(take_answer(&handle, ANSWER));
+        assert!(written.as_mut().now_or_never().is_none());
+        watch("6");
+        assert!(written.as_mut().now_or_never().is_none());
+        watch("7");
+        assert_eq!(written.now_or_never().map(Result::unwrap), Some(7));
     }
 }

@@ -38,6 +38,11 @@ type Obstacle = (&'static str, &'static str, String);
 impl Worker {
     pub(super) async fn follow_resize(&mut self, pod: Arc<Pod>, actual: &Actual) -> Resized {
         let old = self.handle.allocated().unwrap_or_else(|| {
+            if pod.status.init_container_statuses.is_empty()
+                && pod.status.container_statuses.is_empty()
+            {
+                return pod.clone();
+            }
             // After a restart of the kubelet, the status has what is in force.
             Arc::new(sized(&pod, |name| pod.status.container(name)?.resources.as_ref()))
         });
