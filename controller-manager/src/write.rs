@@ -22,7 +22,7 @@ pub async fn create<K>(client: &Client, namespace: &str, object: &Value) -> kube
 where
     K: Resource<DynamicType = ()> + DeserializeOwned,
 {
-    let body = object.to_string().into_bytes();
+    let body = serde_json::to_vec(object).map_err(kube::Error::SerdeError)?;
     let request = requests::<K>(namespace).create(&PostParams::default(), body);
     client.request(request.map_err(kube::Error::BuildRequest)?).await
 }

@@ -2,6 +2,7 @@
 //! or drops it. No clock, no IO. The rules and limits are client-go's.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::jiff::Timestamp;
@@ -25,7 +26,7 @@ const SECONDS_PER_EVENT: f64 = 300.0;
 /// An object with the type and reason of an event.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Subject {
-    object: Object,
+    object: Arc<Object>,
     kind_of_event: &'static str,
     reason: String,
 }
@@ -75,7 +76,7 @@ struct Bucket {
 pub(super) struct Correlator {
     counted: Bounded<Key, Counted>,
     similar: Bounded<Subject, Similar>,
-    buckets: Bounded<Object, Bucket>,
+    buckets: Bounded<Arc<Object>, Bucket>,
 }
 
 impl Default for Correlator {
@@ -98,7 +99,7 @@ impl Subject {
             uid: text(&regarding.uid),
             field_path: text(&regarding.field_path),
         };
-        Self { object, kind_of_event, reason: reason.to_owned() }
+        Self { object: Arc::new(object), kind_of_event, reason: reason.to_owned() }
     }
 }
 
@@ -154,7 +155,7 @@ impl Correlator {
         (key, message.to_owned())
     }
 
-    fn admit(&mut self, object: &Object, now: Timestamp) -> bool {
+    fn admit(&mut self, object: &Arc<Object>, now: Timestamp) -> bool {
         let full = || Bucket { tokens: BURST, filled: now };
         let bucket = self.buckets.get_or_insert_with(object, full);
         let earned = seconds_between(bucket.filled, now) / SECONDS_PER_EVENT;
