@@ -4,6 +4,7 @@
 //! is created.
 
 mod admission_plugins;
+mod allocator;
 mod apiserver;
 mod broken_pipe;
 mod clean;
@@ -37,7 +38,7 @@ use std::process::ExitCode;
 const SHIM: &str = "shim";
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;
 
 fn main() -> ExitCode {
     let arguments: Vec<std::ffi::OsString> = std::env::args_os().collect();
