@@ -46,7 +46,10 @@ pub async fn set_limits(unit: &str, limits: &Resources) -> io::Result<()> {
 
 /// Idempotent. Ends what still runs in the slice.
 pub async fn stop(unit: &str) -> io::Result<()> {
-    call("StopUnit", &[Text(unit), Text("replace")]).await
+    match call("StopUnit", &[Text(unit), Text("replace")]).await {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        stopped => stopped,
+    }
 }
 
 async fn call(method: &str, arguments: &[Argument<'_>]) -> io::Result<()> {

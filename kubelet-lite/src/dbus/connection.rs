@@ -55,6 +55,7 @@ impl Connection {
         }
     }
 
+    /// Returns the body of the answer. A unit that systemd does not have is `NotFound`.
     pub async fn call(
         &mut self,
         service: &str,
@@ -64,15 +65,17 @@ impl Connection {
         self.serial += 1;
         self.stream.write_all(&message::call(self.serial, service, method, arguments)).await?;
         loop {
-            let Message { kind, body, .. } =
+            let Message { kind, member, body, .. } =
                 tokio::time::timeout(TIMEOUT, self.receive()).await??;
             match kind {
                 message::RETURN => return Ok(body),
                 message::ERROR => {
-                    return Err(io::Error::other(format!(
-                        "{method}: {}",
-                        message::string(&body).unwrap_or_default()
-                    )));
+                    let kind = match member.ends_with(".NoSuchUnit") {
+                        true => io::ErrorKind::NotFound,
+                        false => io::ErrorKind::Other,
+                    };
+                    let text = message::string(&body).unwrap_or_default();
+                    return Err(io::Error::new(kind, format!("{method}: {text}")));
                 }
                 _ => {}
             }
@@ -138,4 +141,45 @@ fn read(
     let length = received.bytes;
     buffer.extend(&chunk[..length]);
     if length == 0 { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::UnixListener;
+
+    use super::*;
+
+    /// A message of `kind`, made of a call: without a destination if it is a signal.
+    fn message(kind: u8, name: &str, text: &str) -> Vec<u8> {
+        let service = if kind == message::SIGNAL { "" } else { "a.b" };
+        let mut bytes = message::call(1, service, name, &[Argument::Text(text)]);
+        bytes[1] = kind;
+        bytes
+    }
+
+    #[tokio::test]
+    async fn a_signal_that_comes_before_an_answer_is_kept() {
+        let directory = tempfile::tempdir().unwrap();
+        let socket = directory.path().join("bus");
+        let listener = UnixListener::bind(&socket).unwrap();
+        let answers = [
+            b"OK 0123\r\nAGREE_UNIX_FD\r\n".to_vec(),
+            message(message::SIGNAL, "a.Wanted", "kept"),
+            message(message::SIGNAL, "a.Other", "dropped"),
+            message(message::RETURN, "a.Do", "done"),
+            message(message::ERROR, "a.Failed", "no way"),
+        ];
+        let server = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            stream.write_all(&answers.concat()).await.unwrap();
+            stream
+        };
+        let (_stream, connection) = tokio::join!(server, Connection::open(&socket, Some("Wanted")));
+        let mut connection = connection.unwrap();
+        let answer = connection.call("a.b", "a.Do", &[]).await.unwrap();
+        assert_eq!(message::string(&answer), Some("done"));
+        let error = connection.call("a.b", "a.Do", &[]).await.unwrap_err();
+        assert_eq!(error.to_string(), "a.Do: no way");
+        assert_eq!(message::string(&connection.signal().await.unwrap()), Some("kept"));
+    }
 }

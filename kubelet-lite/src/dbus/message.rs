@@ -14,12 +14,14 @@ pub const SIGNAL: u8 = 4;
 const PATH: u8 = 1;
 const INTERFACE: u8 = 2;
 const MEMBER: u8 = 3;
+const ERROR_NAME: u8 = 4;
 const DESTINATION: u8 = 6;
 const SIGNATURE: u8 = 8;
 
 #[derive(Debug, Default)]
 pub struct Message {
     pub kind: u8,
+    /// Name of the method, signal or error.
     pub member: String,
     /// Empty for a broadcast.
     pub destination: String,
@@ -133,7 +135,7 @@ fn header(mut fields: &[u8]) -> Option<Message> {
             _ => return None,
         };
         match *code {
-            MEMBER => message.member = string(value)?.to_owned(),
+            MEMBER | ERROR_NAME => message.member = string(value)?.to_owned(),
             DESTINATION => message.destination = string(value)?.to_owned(),
             _ => {}
         }
