@@ -34,7 +34,7 @@ impl Lister for World {
     fn list_in(&self, plural: &str, namespace: &str) -> Box<dyn Iterator<Item = Value>> {
         let mut objects = self.list("", plural);
         objects.retain(|object| object["metadata"]["namespace"] == namespace);
-        Box::new(objects.into_iter())
+        Box::new(objects.into_iter().map(Arc::unwrap_or_clone))
     }
 
     fn node_label(&self, node: &str, key: &str) -> Option<String> {
@@ -45,7 +45,7 @@ impl Lister for World {
         self.0.get(&(plural.into(), namespace.into(), name.into())).cloned()
     }
 
-    fn list(&self, _group: &str, plural: &str) -> Vec<std::sync::Arc<Value>> {
+    fn list(&self, _group: &str, plural: &str) -> Vec<Arc<Value>> {
         let objects = self.0.iter().filter(|((kind, ..), _)| kind == plural);
         objects.map(|(_, object)| object.clone().into()).collect()
     }
