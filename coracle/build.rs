@@ -25,6 +25,7 @@ fn script() -> String {
         patterns("witness", &[".text.", ".text.unlikely."]),
         ".text._R* .text.unlikely._R*".to_owned(),
         patterns("dns", &[".text.", ".text.unlikely."]),
+        patterns("busy", &[".text."]),
         patterns("up", &[".text."]),
         ".text.unlikely.*".to_owned(),
     ];
