@@ -108,7 +108,8 @@ mod tests {
         assert_eq!(pod["metadata"]["annotations"]["a"], "b");
         assert_eq!(
             pod["status"]["conditions"],
-            json!([{"type": "PodScheduled", "status": "True", "lastTransitionTime": "2026-01-02T03:04:05Z"}])
+            json!([{"type": "PodScheduled", "status": "True", "lastProbeTime": null,
+                "lastTransitionTime": "2026-01-02T03:04:05Z"}])
         );
         let again = bind(&mut pod, &binding("n2"), now()).unwrap_err();
         assert_eq!(
