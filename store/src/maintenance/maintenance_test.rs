@@ -149,10 +149,11 @@ async fn defragmentation_blocks_neither_reads_nor_writes() {
     let dir = crate::scratch::in_memory();
     let store = open(Settings::default(), Some(dir.path())).await;
     store.put(put("a", 10)).await.expect("a put is accepted");
-    // Creating the next snapshot's file blocks until this pipe has a reader.
+    // Creating the next snapshot's file blocks until its pipe has a reader. It may begin after any of the puts.
     let home = store.disk.as_ref().expect("the store is on disk").dir.snapshots();
-    let pipe = home.join(format!("{:016x}.tmp", store.published.applied_index()));
-    let made = std::process::Command::new("mkfifo").arg(&pipe).status().expect("mkfifo runs");
+    let indexes = (store.published.applied_index()..).take(201);
+    let pipes: Vec<_> = indexes.map(|index| home.join(format!("{index:016x}.tmp"))).collect();
+    let made = std::process::Command::new("mkfifo").args(&pipes).status().expect("mkfifo runs");
     assert!(made.success());
     let defragmenting = tokio::spawn({
         let store = Arc::clone(&store);
@@ -166,9 +167,13 @@ async fn defragmentation_blocks_neither_reads_nor_writes() {
     }
     assert!(!defragmenting.is_finished(), "the snapshot is not stuck, so this proves nothing");
     // Let it finish. Its result is not under test here.
-    let reader = tokio::task::spawn_blocking(move || std::fs::read(pipe));
+    let release = |pipe| {
+        let reader = std::fs::File::options().read(true).write(true).open(pipe);
+        drop(std::fs::remove_file(pipe));
+        reader
+    };
+    let _readers: Vec<_> = pipes.iter().map(release).collect();
     drop(defragmenting.await);
-    drop(reader.await);
     store.shutdown().await;
 }
 
