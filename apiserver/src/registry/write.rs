@@ -1,7 +1,8 @@
 //! Creates and updates: the optimistic loop around `prepare`.
 //!
-//! A write holds no JSON tree while it waits for the store; another attempt decodes again. A tree is ten
-//! times the size of its text, and hundreds of waiting writes would push each other out of the CPU's cache.
+//! A write drops the trees of the old and the new object before it waits for the store, unless it charges a
+//! quota; another attempt decodes again. A tree is ten times the size of its text, and hundreds of waiting
+//! writes would push each other out of the CPU's cache.
 
 use api::Status;
 use api::apply::keep_times;
@@ -207,7 +208,7 @@ impl Registry {
                 .complete_changed(scope, endpoint, stored, kv.mod_revision, wanted, &mut notes)
                 .await;
             let prepared = prepared.inspect_err(|_| warnings.append(&mut notes))?;
-            match self.store_update(scope, &kv, old, managed, prepared, &taken).await? {
+            match self.store_update(scope, &key, &kv, (old, managed), prepared, &taken).await? {
                 Outcome::Done(written) => {
                     warnings.append(&mut notes);
                     return Ok(written);
@@ -225,9 +226,9 @@ impl Registry {
     async fn store_update(
         &self,
         scope: &Scope<'_>,
+        key: &Bytes,
         kv: &KeyValue,
-        old: Value,
-        old_managed: &str,
+        (old, old_managed): (Value, &str),
         prepared: Prepared,
         taken: &[Bytes],
     ) -> Result<Outcome, Status> {
@@ -248,8 +249,7 @@ impl Registry {
             return Ok(Outcome::Done(written));
         }
         let stored = (!remove).then_some(&value);
-        let commit =
-            self.commit_of(scope, &scope.key(), kv.mod_revision, stored, allocation).await?;
+        let commit = self.commit_of(scope, key, kv.mod_revision, stored, allocation).await?;
         Ok(match self.commit_object(scope, commit, object, &managed, Some(old)).await? {
             Committed::At(revision) => {
                 // As upstream, a removed object is answered as it was found.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::connection::{Cri, found};
 use super::requests::{self, IMAGE, LOG, UID_LABEL};
 use super::{messages as m, pod_cgroup};
-use crate::containers::failed;
+use crate::containers::{cgroup, failed};
 use crate::grpc::Status;
 use crate::runtime::{
     Container, ContainerConfig, ContainerState, Error, Resources, Runtime, Usage,
@@ -119,14 +119,7 @@ impl Cri {
             self.running(sandbox_id).await.map_err(failed(RESIZE))?
         {
             let Some(wanted) = containers.get(&metadata.name) else { continue };
-            let used = self.measure(&id).await.map_or(0, |usage| usage.working_set_bytes);
-            if let Some(limit) =
-                wanted.memory_limit_bytes.filter(|limit| limit.unsigned_abs() < used)
-            {
-                return Err(failed(RESIZE)(format!(
-                    "the memory limit ({limit}) is below the current usage"
-                )));
-            }
+            cgroup::check_memory_limit(wanted, self.measure(&id).await).map_err(failed(RESIZE))?;
             updates
                 .push(m::UpdateContainer { id, linux: requests::resources(wanted, pod.cgroups()) });
         }

@@ -18,6 +18,7 @@ const CREATE: &str = "create pod sandbox";
 const REMOVE: &str = "remove pod sandbox";
 /// Annotation with the configuration, which the creation of each container has to repeat.
 const CONFIG: &str = "dev.coracle.config";
+
 /// Facts about a sandbox that do not change.
 pub(super) struct Details {
     pub config: m::SandboxConfig,

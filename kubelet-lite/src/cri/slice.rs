@@ -8,7 +8,7 @@ use crate::dbus::Argument::{self, Flag, NoUnits, Properties, Text};
 use crate::dbus::Connection;
 use crate::runtime::Resources;
 
-/// Where `systemctl` talks to systemd; it needs no bus.
+/// The private socket of systemd, which works without a bus daemon.
 pub const SOCKET: &str = "/run/systemd/private";
 const SYSTEMD: &str = "org.freedesktop.systemd1";
 

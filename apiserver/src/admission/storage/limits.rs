@@ -14,10 +14,8 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     if !is_write || !request.is(CLAIMS.0, CLAIMS.1) {
         return Ok(());
     }
-    let ranges = lister.list("", "limitranges");
-    let here = |range: &&Value| text(range, "metadata.namespace") == request.namespace;
-    for range in ranges.iter().map(|range| &**range).filter(here) {
-        for limit in items(range, "spec.limits") {
+    for range in lister.list_in("limitranges", request.namespace) {
+        for limit in items(&range, "spec.limits") {
             if text(limit, "type") == "PersistentVolumeClaim"
                 && let Some(fault) = fault(claim, limit)
             {

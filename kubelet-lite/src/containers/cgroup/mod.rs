@@ -16,7 +16,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::runtime::Resources;
-pub(crate) use running::{check_usage, resize, usage};
+pub(crate) use running::{check_memory_limit, check_usage, resize, usage};
 pub(crate) use unified::weight;
 
 /// Attempts to remove a group: two seconds in all. A process exits within milliseconds of SIGKILL, or

@@ -48,7 +48,12 @@ pub(crate) fn resize(
 
 /// Refuses a memory limit for which a process would be killed.
 pub(crate) fn check_usage(group: &str, resources: &Resources) -> io::Result<()> {
-    let used = usage(group).map_or(0, |usage| usage.working_set_bytes);
+    check_memory_limit(resources, usage(group))
+}
+
+/// The same for a usage that a runtime has measured.
+pub(crate) fn check_memory_limit(resources: &Resources, usage: Option<Usage>) -> io::Result<()> {
+    let used = usage.map_or(0, |usage| usage.working_set_bytes);
     match resources.memory_limit_bytes.filter(|limit| limit.unsigned_abs() < used) {
         Some(limit) => {
             Err(io::Error::other(format!("the memory limit ({limit}) is below the current usage")))
