@@ -67,10 +67,12 @@ pub fn events(
         initial_end: watch.marks_end.then_some(after),
         cursor,
         after,
+        reached: after,
         has_unread,
         next_bookmark: next_bookmark_at(Instant::now(), watch.deadline),
         bookmark: None,
         ready: VecDeque::new(),
+        stopping: false,
         ended: false,
         watch,
     };
@@ -94,12 +96,16 @@ struct Running {
     initial_end: Option<i64>,
     cursor: Cursor,
     after: i64,
+    /// Revision of the last change that was read. More changes may have it: a batch can end within one.
+    reached: i64,
     /// False if nothing between the cursor and the next mark concerns this watch.
     has_unread: bool,
     next_bookmark: Option<Instant>,
     /// Version of a bookmark that is due once all changes up to it were sent.
     bookmark: Option<i64>,
     ready: VecDeque<Bytes>,
+    /// The server stops.
+    stopping: bool,
     /// The stream ends after the pending events.
     ended: bool,
 }
@@ -110,8 +116,12 @@ impl Running {
             if let Some(frame) = self.ready.pop_front() {
                 return Some(frame);
             }
-            if self.ended || Instant::now() >= self.watch.deadline {
+            if self.ended {
                 return None;
+            }
+            if self.stopping || Instant::now() >= self.watch.deadline {
+                self.finish_revision().await;
+                continue;
             }
             if let Some(entry) = self.initial.next() {
                 let renderer = &mut self.watch.renderer;
@@ -124,32 +134,53 @@ impl Running {
             if self.take_changes().await {
                 continue;
             }
-            match self.bookmark.take().filter(|revision| *revision >= self.after) {
+            match self.bookmark.take().filter(|revision| *revision >= self.reached) {
                 Some(revision) => return Some(self.watch.renderer.bookmark(revision, false)),
                 None => self.wait().await,
             }
         }
     }
 
-    /// Copies new changes from the ring; `false` if there are none for this watch.
-    async fn take_changes(&mut self) -> bool {
+    /// Moves the cursor to the changes that can concern this watch.
+    fn note_mark(&mut self) {
         if let Some(marked) = self.watch.subscription.take() {
             match std::mem::replace(&mut self.has_unread, true) {
                 true => self.cursor.extend_to(*marked.end()),
                 false => self.cursor.narrow_to(&marked),
             }
         }
+    }
+
+    /// Copies new changes from the ring; `false` if there are none for this watch.
+    async fn take_changes(&mut self) -> bool {
+        self.note_mark();
         if !self.has_unread {
             return false;
         }
-        let changes = match self.read_changes().await {
-            Ok(changes) => changes,
-            Err(status) => {
-                self.ready.push_back(self.watch.renderer.error(&status));
-                self.ended = true;
-                return true;
-            }
-        };
+        let Some(changes) = self.read_or_fail().await else { return true };
+        self.render(&changes);
+        if let Some(last) = changes.last() {
+            self.reached = last.revision.max(self.reached);
+        }
+        self.has_unread = !changes.is_empty();
+        self.has_unread
+    }
+
+    /// Reads on to the end of the revision that was begun, and then ends the stream. The client resumes after
+    /// the last revision that it saw, and would never get the rest.
+    async fn finish_revision(&mut self) {
+        self.note_mark();
+        if !self.has_unread || self.reached == self.after {
+            self.ended = true;
+            return;
+        }
+        let Some(mut changes) = self.read_or_fail().await else { return };
+        changes.retain(|change| change.revision == self.reached);
+        self.render(&changes);
+        self.ended = changes.is_empty();
+    }
+
+    fn render(&mut self, changes: &[Arc<Change>]) {
         let Self { watch: WatchStream { filter, renderer, .. }, ready, after, .. } = self;
         for change in changes.iter().filter(|change| change.revision > *after) {
             ready.extend(encoded(|| {
@@ -157,15 +188,20 @@ impl Running {
                 Some(renderer.change(change, seen_as))
             }));
         }
-        if let Some(last) = changes.last() {
-            *after = last.revision.max(*after);
+    }
+
+    /// The next batch; `None` if an error ends the stream.
+    async fn read_or_fail(&mut self) -> Option<Vec<Arc<Change>>> {
+        let read = self.read_changes().await;
+        if let Err(status) = &read {
+            self.ready.push_back(self.watch.renderer.error(status));
+            self.ended = true;
         }
-        self.has_unread = !changes.is_empty();
-        self.has_unread
+        read.ok()
     }
 
     async fn read_changes(&mut self) -> Result<Vec<Arc<Change>>, Status> {
-        let lagged = |Lagged { oldest }| Status::too_old_resource_version(self.after, oldest);
+        let lagged = |Lagged { oldest }| Status::too_old_resource_version(self.reached, oldest);
         let (changes, next) = self.watch.cache.changes(self.cursor).map_err(lagged)?;
         self.cursor = next;
         match &self.watch.conversion {
@@ -189,8 +225,8 @@ impl Running {
         // Changes come last: a busy resource must not delay the rest.
         tokio::select! {
             biased;
-            () = watch.stopping.cancelled() => self.ended = true,
-            () = tokio::time::sleep_until(watch.deadline) => self.ended = true,
+            () = watch.stopping.cancelled() => self.stopping = true,
+            () = tokio::time::sleep_until(watch.deadline) => {}
             () = bookmark_due => {
                 // The version is read before the changes up to it, which are sent first.
                 self.bookmark = Some(watch.reflector.revision());

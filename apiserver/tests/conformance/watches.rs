@@ -265,3 +265,45 @@ async fn one_object_is_not_watched_by_its_path() {
     let (_, message) = world.get(other).await.refusal(400);
     assert_eq!(message, "fieldSelector metadata.name doesn't match requested name");
 }
+
+/// Deletes more objects in one revision than a batch holds, as the end of a lease does with Events. Returns
+/// their number and the version before.
+async fn delete_many_at_once(world: &World) -> (usize, i64) {
+    const COUNT: usize = 400;
+    let mut before = 0;
+    for number in 0..COUNT {
+        let labels = json!({"padding": "x".repeat(63)});
+        before = version(&world.config_map(&format!("map-{number}"), labels).await);
+    }
+    let range = store::KeyRange::prefix("/registry/configmaps/default/");
+    let all = store::DeleteRangeRequest { range, prev_kv: false };
+    world.store.delete_range(all).await.expect("deleted");
+    (COUNT, before)
+}
+
+#[tokio::test]
+async fn a_revision_larger_than_a_batch_is_told_whole() {
+    let world = World::new().await;
+    let (count, before) = delete_many_at_once(&world).await;
+    world.config_map("next", json!({})).await;
+    let mut events = world.watch(&watch_uri(&format!("resourceVersion={before}"))).await;
+    for _ in 0..count {
+        assert_eq!(events.next_named().await.0, "DELETED");
+    }
+    assert_eq!(events.next_named().await, event("ADDED", "next"));
+}
+
+#[tokio::test]
+async fn a_watch_does_not_end_within_a_revision() {
+    let world = World::new().await;
+    let (count, before) = delete_many_at_once(&world).await;
+    let query = format!("resourceVersion={before}&timeoutSeconds=600");
+    let mut events = world.watch(&watch_uri(&query)).await;
+    assert_eq!(events.next_named().await.0, "DELETED");
+    tokio::time::pause();
+    tokio::time::advance(Duration::from_secs(601)).await;
+    for _ in 1..count {
+        assert_eq!(events.next_named().await.0, "DELETED");
+    }
+    assert_eq!(events.next().await, None);
+}
