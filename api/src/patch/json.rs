@@ -7,6 +7,7 @@
 use serde_json::{Map, Value};
 
 use super::PatchError;
+use crate::decode::MAX_DEPTH;
 use crate::golang;
 
 /// Maximum number of operations, as upstream.
@@ -61,6 +62,8 @@ enum Problem {
     TestFailed,
     #[error("the copies are too large")]
     TooLarge,
+    #[error("the result would reach the limit of {MAX_DEPTH} levels of nesting")]
+    TooDeep,
 }
 
 struct Document {
@@ -76,7 +79,10 @@ impl Document {
         let source = || text("from").ok_or(Problem::NoSource);
         let value = operation.get("value").unwrap_or(&Value::Null);
         match text("op").unwrap_or_default() {
-            "add" => self.find(path)?.add(value.clone()),
+            "add" => {
+                check_depth(path, value)?;
+                self.find(path)?.add(value.clone())
+            }
             "remove" => self.find(path)?.remove().map(drop),
             "replace" if path.is_empty() => {
                 if !value.is_object() && !value.is_array() {
@@ -85,17 +91,23 @@ impl Document {
                 self.root = value.clone();
                 Ok(())
             }
-            "replace" => self.find(path)?.replace(value.clone()),
+            "replace" => {
+                check_depth(path, value)?;
+                self.find(path)?.replace(value.clone())
+            }
             "move" => {
                 let value = self.find(source()?)?.remove()?;
+                if levels(path) > levels(source()?) {
+                    // Measuring the value costs as much as a copy, so it has the same bound.
+                    self.count_copy(&value)?;
+                    check_depth(path, &value)?;
+                }
                 self.find(path)?.add(value)
             }
             "copy" => {
                 let value = self.find(source()?)?.get()?.clone();
-                self.copied += json_length(&value);
-                if self.copied > MAX_COPIED {
-                    return Err(Problem::TooLarge);
-                }
+                self.count_copy(&value)?;
+                check_depth(path, &value)?;
                 self.find(path)?.add(value)
             }
             "test" => {
@@ -104,6 +116,11 @@ impl Document {
             }
             _ => Err(Problem::UnknownOperation),
         }
+    }
+
+    fn count_copy(&mut self, value: &Value) -> Result<(), Problem> {
+        self.copied += json_length(value);
+        if self.copied > MAX_COPIED { Err(Problem::TooLarge) } else { Ok(()) }
     }
 
     /// The place that a path names. Its parents must exist.
@@ -188,6 +205,25 @@ fn index(key: &str, length: usize) -> Option<usize> {
     let length = i64::try_from(length).ok()?;
     let position = if number < 0 { number.checked_add(length)? } else { number };
     (0..length).contains(&position).then(|| usize::try_from(position).ok())?
+}
+
+/// Number of objects and lists around the place of a path.
+fn levels(path: &str) -> usize {
+    path.matches('/').count()
+}
+
+/// Refuses a value that would nest the document deeper than a stored object can be read. All code that
+/// walks an object recurses, and a `copy` can double the depth.
+fn check_depth(path: &str, value: &Value) -> Result<(), Problem> {
+    if levels(path) + depth(value) < MAX_DEPTH { Ok(()) } else { Err(Problem::TooDeep) }
+}
+
+fn depth(value: &Value) -> usize {
+    match value {
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => 0,
+        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
+        Value::Object(members) => 1 + members.values().map(depth).max().unwrap_or(0),
+    }
 }
 
 fn unescape(segment: &str) -> String {

@@ -426,6 +426,22 @@ fn json_patch_refusals() {
 }
 
 #[test]
+fn no_operation_nests_deeper_than_a_stored_object_is_read() {
+    let nested = |levels| (1..levels).fold(json!({}), |inner, _| json!({"z": inner}));
+    let target = json!({"z": nested(64), "y": nested(64)});
+    for name in ["add", "replace", "copy", "move"] {
+        let patch = |levels| json!([{"op": name, "from": "/y", "path": "/z".repeat(levels), "value": nested(64)}]);
+        let deepest = apply_operations(&target, &patch(63)).expect(name).to_string();
+        assert!(crate::object::decode(deepest.as_bytes()).is_ok(), "{name}");
+        let refusal = apply_operations(&target, &patch(64)).expect_err(name).to_string();
+        assert!(refusal.contains("128 levels of nesting"), "{refusal}");
+    }
+    let double = |step| json!({"op": "copy", "from": "/z", "path": "/z".repeat(1 + (1 << step))});
+    let refusal = apply_operations(&json!({"z": {}}), &(0..15).map(double).collect());
+    assert!(matches!(refusal, Err(PatchError::Operation { operation: 6, .. })), "{refusal:?}");
+}
+
+#[test]
 fn copies_cannot_grow_without_bound() {
     let target = json!({"a": {"b": "x".repeat(1024)}});
     let doubling: Vec<String> =
