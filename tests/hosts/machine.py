@@ -52,6 +52,11 @@ class Machine:
         """The output of a shell script in the machine."""
         return output([*self.ssh(account), script], stdin, timeout)
 
+    def log_out(self, account: str, port: int) -> None:
+        """Ends the shared connection to a port, if there is one."""
+        if (self.folder / f"{account}-{port}").exists():
+            output(self.ssh(account, "-p", str(port), "-O", "exit"))
+
     def copy(self, source: Path, target: str) -> None:
         """Copies a file in by a rename, which also replaces a running program."""
         new, mode = shlex.quote(f"{target}.new"), source.stat().st_mode & 0o777
@@ -107,7 +112,7 @@ class Machine:
             KexAlgorithms curve25519-sha256
             ConnectTimeout 30
             ControlMaster auto
-            ControlPath "{self.folder}/%r"
+            ControlPath "{self.folder}/%r-%p"
             ControlPersist yes
         """)
 

@@ -1,0 +1,137 @@
+"""One cell of the matrix: the order of its checks, and their results."""
+
+import contextlib
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+
+import checks
+from cluster import Cluster
+from image import GUEST
+from machine import PREPARE_TIMEOUT, Failure, Machine
+from terminal import Terminal
+
+# Those in containers run on the host "docker" only.
+ACCOUNTS = ("user", "root", "container-user", "container-root", "container-unprivileged")
+RELOADS = {"ufw": "ufw reload", "docker+ufw": "ufw reload", "firewalld": "firewall-cmd --reload"}
+TERMINAL_SCOPE = "systemd-run --user --scope --quiet"
+SSH_PORT, CONTAINER_SSH_PORT = 22, 2222
+
+
+@dataclass
+class Cell:
+    release: str
+    host: str
+    account: str
+    logs: Path
+    failed: list[str] = field(default_factory=list)
+    # False once the machine may hold something that the next cell must not see.
+    left_clean: bool = True
+
+    @property
+    def name(self) -> str:
+        return f"debian-{self.release}-{self.host}-{self.account}"
+
+    def log(self, text: str) -> None:
+        with (self.logs / f"{self.name}.log").open("a") as log:
+            print(text, file=log)
+
+    def check(self, name: str, step: Callable[[], object]) -> bool:
+        """Runs a step and records its result. True if it passed."""
+        started, reason = time.monotonic(), ""
+        try:
+            step()
+        except Failure as failure:
+            self.failed.append(name)
+            reason = f"\n{failure}"
+        line = f"{'FAILED' if reason else 'ok'} {name} ({time.monotonic() - started:.0f} s)"
+        print(f"{self.name}: {line}", flush=True)
+        self.log(line + reason)
+        return not reason
+
+    def run(self, machine: Machine) -> None:
+        try:
+            machine.copy(GUEST / "terminal", "/opt/checks/terminal")
+            if self.account.startswith("container-"):
+                self._in_container(machine)
+            else:
+                self._on_host(machine)
+        except Failure as failure:
+            self.failed.append("harness")
+            self.left_clean = False
+            self.log(f"FAILED harness\n{failure}")
+
+    def _on_host(self, machine: Machine) -> None:
+        prefix = "sudo" if self.account == "root" else ""
+        with self._cluster(machine, TERMINAL_SCOPE, prefix, "") as cluster:
+            if cluster:
+                self._first_steps(cluster)
+        if self.account == "user" and self.left_clean:
+            with self._cluster(machine, "", prefix, "session scope: ") as cluster:
+                if cluster and self.check("session scope: real pods", partial(checks.real_pods, cluster)):
+                    self._check_all(cluster, [checks.node_port, checks.memory_limit], "session scope: ")
+
+    def _in_container(self, machine: Machine) -> None:
+        flags = {"container-user": "--privileged --user user", "container-root": "--privileged"}.get(self.account, "")
+        machine.run("root", f"sh -s -- {flags}", (GUEST / "runner").read_bytes(), PREPARE_TIMEOUT)
+        with self._cluster(machine, "", "sudo docker exec runner", "") as cluster:
+            if cluster and self.account == "container-unprivileged":
+                self._check_all(cluster, [checks.explained_simulation])
+            elif cluster:
+                self._first_steps(cluster)
+        machine.log_out("root", CONTAINER_SSH_PORT)
+        machine.run("root", 'kill "$(cat /run/runner.pid)" && docker rm --force runner')
+
+    def _first_steps(self, cluster: Cluster) -> None:
+        # Without these, each further check would only wait for its time limit.
+        if all(self._check_all(cluster, [step]) for step in (checks.real_pods, checks.deployment, checks.more_pods)):
+            network = [*checks.NETWORK, *([checks.node_port_from_outside] if self.account.endswith("root") else [])]
+            working = self._check_all(cluster, network)
+            self._check_all(cluster, [checks.logs])
+            # A user in a container has neither a cgroup nor subordinate ids.
+            if self.account != "container-user":
+                self._check_all(cluster, checks.RESOURCES)
+            reload = RELOADS.get(self.host)
+            if reload and self.check("reload", partial(cluster.machine.run, "root", reload, timeout=PREPARE_TIMEOUT)):
+                self._check_all(cluster, working, "after reload: ")
+        else:
+            self.log("The other checks of pods were not run.")
+        self._check_all(cluster, [checks.doctor])
+
+    def _check_all(self, cluster: Cluster, steps: Sequence[checks.Check], label: str = "") -> list[checks.Check]:
+        """Runs every step, and returns those that passed."""
+        return [step for step in steps if self.check(label + step.__name__.replace("_", " "), partial(step, cluster))]
+
+    @contextlib.contextmanager
+    def _cluster(self, machine: Machine, launcher: str, prefix: str, label: str) -> Iterator[Cluster | None]:
+        """Starts a cluster, which is None if that fails, and checks its end."""
+        transcript = self.logs / f"{self.name}.{'session' if label else 'terminal'}.log"
+        with contextlib.closing(Terminal(machine, launcher, transcript)) as terminal:
+            port = CONTAINER_SSH_PORT if self.account.startswith("container-") else SSH_PORT
+            cluster = Cluster(machine, terminal, prefix, port)
+            before = terminal.cgroup()
+            self.log(f"The terminal's cgroup: {before}")
+            terminal.type(f"{prefix.replace('exec', 'exec -it')} coracle up\n")
+            failures = len(self.failed)
+            started = self.check(label + "start", cluster.connect)
+            yield cluster if started else None
+            if started and len(self.failed) > failures:
+                self._describe(cluster)
+            cluster.disconnect()
+            self.check(label + "cgroup of the terminal", partial(checks.same_cgroup, terminal, before))
+            stopped = started and self.check(label + "Ctrl-C", partial(checks.interrupt, terminal))
+            self.check(label + "cgroup after Ctrl-C", partial(checks.same_cgroup, terminal, before))
+            self.left_clean = self.check(label + "nothing left", partial(checks.nothing_left, cluster)) and stopped
+
+    def _describe(self, cluster: Cluster) -> None:
+        """Logs the state that may explain a failure."""
+        for look in (
+            partial(cluster.kubectl, "get", "pods,events", "-o", "wide"),
+            partial(cluster.nearby, "ip address; ip route; /opt/checks/nft list ruleset"),
+        ):
+            try:
+                self.log(look())
+            except Failure as failure:
+                self.log(str(failure))

@@ -1,0 +1,159 @@
+"""Checks of a running cluster: the README's first steps, and what users try next. Each raises Failure."""
+
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import world
+from cluster import Cluster
+from image import GUEST
+from machine import Failure, output
+from options import REPOSITORY
+from terminal import Terminal
+
+Check = Callable[[Cluster], None]
+
+# Seconds. Rules return within 30 s of a reload and metrics come every 15 s; the rest is for emulation.
+RETRY_TIMEOUT = 60
+ATTEMPT_TIMEOUT = 25
+POD_TIMEOUT = "--timeout=120s"
+
+CURL = ("curl", "--silent", "--show-error", "--fail", "--noproxy", "*", "--max-time", "10")
+# The limit of the pod `limited` in pods.yaml.
+MEMORY_LIMIT = 200 << 20
+
+
+def eventually(expected: str, attempt: Callable[[], str]) -> None:
+    """Repeats the attempt until its output contains the expected text."""
+    deadline = time.monotonic() + RETRY_TIMEOUT
+    while True:
+        try:
+            if expected in (got := attempt()):
+                return
+            raise Failure(f"expected {expected!r}, got {got!r}")
+        except Failure:
+            if time.monotonic() > deadline:
+                raise
+        time.sleep(2)
+
+
+def in_pod(cluster: Cluster, pod: str, *command: str) -> str:
+    return cluster.kubectl("exec", pod, "--", *command, timeout=ATTEMPT_TIMEOUT)
+
+
+def fetch_in_pod(cluster: Cluster, url: str, expected: str) -> None:
+    eventually(expected, lambda: in_pod(cluster, "deployment/hello", "wget", "-qO-", url))
+
+
+def await_pod(cluster: Cluster, name: str) -> None:
+    cluster.kubectl("wait", "--for=condition=Ready", f"pod/{name}", POD_TIMEOUT)
+
+
+def real_pods(cluster: Cluster) -> None:
+    if notes := [note for note in cluster.notes() if "simulated" in note]:
+        raise Failure(notes[0])
+
+
+def explained_simulation(cluster: Cluster) -> None:
+    """A note says that pods are simulated, and names the cause."""
+    notes = [note for note in cluster.notes() if "simulated" in note]
+    if not notes:
+        raise Failure("no note says that pods are simulated")
+    if not any(cause in notes[0] for cause in ("namespace", "cgroup", "privileged", "CAP_SYS_ADMIN")):
+        raise Failure(f"the note names no cause: {notes[0]}")
+
+
+def deployment(cluster: Cluster) -> None:
+    cluster.kubectl("create", "deployment", "hello", "--image=coracle/hello:1", "--replicas=3")
+    cluster.kubectl("apply", "-f", REPOSITORY / "examples/node-port.yaml")
+    cluster.kubectl("rollout", "status", "deployment/hello", POD_TIMEOUT)
+
+
+def more_pods(cluster: Cluster) -> None:
+    cluster.kubectl("apply", "-f", REPOSITORY / "examples/web.yaml", "-f", Path(__file__).with_name("pods.yaml"))
+
+
+def node_port(cluster: Cluster) -> None:
+    eventually("hello-", lambda: cluster.nearby("curl -fsS -m 10 http://localhost:30080"))
+
+
+def node_port_from_outside(cluster: Cluster) -> None:
+    eventually("hello-", lambda: output(cluster.machine.outside(*CURL, f"http://{world.MACHINE}:30080")))
+
+
+def service_name(cluster: Cluster) -> None:
+    fetch_in_pod(cluster, "hello", "hello-")
+
+
+def logs(cluster: Cluster) -> None:
+    eventually("[pod/hello-", lambda: cluster.kubectl("logs", "-l", "app=hello", "--prefix"))
+
+
+def host_port(cluster: Cluster) -> None:
+    await_pod(cluster, "web")
+    eventually("web", lambda: cluster.nearby("curl -fsS -m 10 http://localhost:8080"))
+
+
+def outside_page(cluster: Cluster) -> None:
+    fetch_in_pod(cluster, f"http://{world.ADDRESS}/", world.PAGE)
+
+
+def outside_name(cluster: Cluster) -> None:
+    eventually(world.ADDRESS, lambda: in_pod(cluster, "deployment/hello", "nslookup", world.NAME))
+
+
+def host_page(cluster: Cluster) -> None:
+    fetch_in_pod(cluster, f"http://{world.MACHINE}:8000/", "hello from the host")
+
+
+def api(cluster: Cluster) -> None:
+    await_pod(cluster, "api-client")
+    account = "/var/run/secrets/kubernetes.io/serviceaccount"
+    script = (
+        f"/host/lib/ld-linux-x86-64.so.2 --library-path /host/lib /host/bin/curl -fsS -m 15 --cacert {account}/ca.crt "
+        f'-H "Authorization: Bearer $(cat {account}/token)" https://$KUBERNETES_SERVICE_HOST/api'
+    )
+    eventually("APIVersions", lambda: in_pod(cluster, "api-client", "sh", "-c", script))
+
+
+def memory_limit(cluster: Cluster) -> None:
+    """A cgroup that has processes has the pod's limit."""
+    await_pod(cluster, "limited")
+    script = f"""grep -rlx {MEMORY_LIMIT} --include=memory.max /sys/fs/cgroup |
+        sed s/memory.max$/cgroup.events/ | xargs -r -d '\\n' cat"""
+    eventually("populated 1", lambda: cluster.machine.run("root", script))
+
+
+def top(cluster: Cluster) -> None:
+    eventually("limited", lambda: cluster.kubectl("top", "pod", "limited"))
+
+
+def other_user(cluster: Cluster) -> None:
+    await_pod(cluster, "other-user")
+    eventually("uid=1000", lambda: in_pod(cluster, "other-user", "id"))
+
+
+def doctor(cluster: Cluster) -> None:
+    cluster.as_owner("coracle doctor")
+
+
+def same_cgroup(terminal: Terminal, before: str) -> None:
+    if (now := terminal.cgroup()) != before:
+        raise Failure(f"was {before!r}, is {now!r}")
+
+
+def interrupt(terminal: Terminal) -> None:
+    if status := terminal.interrupt():
+        raise Failure(f"exit status {status}")
+
+
+def nothing_left(cluster: Cluster) -> None:
+    def look() -> str:
+        return cluster.nearby("sh -s", (GUEST / "leftovers").read_bytes()) or "nothing is left"
+
+    # systemd removes an empty scope a moment after its last process.
+    eventually("nothing is left", look)
+
+
+NETWORK = (node_port, service_name, host_port, outside_page, outside_name, host_page, api)
+RESOURCES = (memory_limit, top, other_user)
