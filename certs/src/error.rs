@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use time::OffsetDateTime;
+
 use crate::cluster::UnsignedList;
 
 #[derive(Debug, thiserror::Error)]
@@ -22,8 +24,16 @@ pub enum Error {
     HalfPair { present: PathBuf, missing: PathBuf },
     #[error("the key in {key} does not belong to the certificate in {certificate}")]
     KeyMismatch { certificate: PathBuf, key: PathBuf },
-    #[error("the authority in {path} expired at {not_after}: replace it, and all it has signed")]
+    #[error(
+        "the authority in {path} expired at {not_after}: replace it, and all it has signed, or \
+         set this host's clock if that is wrong"
+    )]
     AuthorityExpired { path: PathBuf, not_after: String },
+    #[error(
+        "the authority in {path} is not valid before {not_before}, and this host's clock says \
+         {now}: set the clock, or replace the authority if it was made under a wrong one"
+    )]
+    AuthorityNotYetValid { path: PathBuf, not_before: OffsetDateTime, now: OffsetDateTime },
     #[error("{path} is a certificate but not an authority (CA:TRUE is missing)")]
     NotAnAuthority { path: PathBuf },
     #[error(

@@ -78,9 +78,13 @@ impl ClusterAuthority {
         Ok(Some(authority))
     }
 
-    /// Fails if the authority has expired.
+    /// Fails if the authority has expired or is not valid yet.
     pub(super) fn check(&self, now: OffsetDateTime) -> Result<(), Error> {
-        let not_after = self.validity().not_after;
+        let Validity { not_before, not_after } = self.validity();
+        if now < not_before {
+            let path = self.certificate_path.clone();
+            return Err(Error::AuthorityNotYetValid { path, not_before, now });
+        }
         if not_after <= now {
             return Err(Error::AuthorityExpired {
                 path: self.certificate_path.clone(),

@@ -49,7 +49,7 @@ impl std::fmt::Display for Condition {
             Self::KeyMissing => "has no key",
             Self::Unreadable(reason) => return write!(formatter, "cannot be read: {reason}"),
             Self::WrongKey => "does not belong to its key",
-            Self::NotYetValid => "is not valid yet",
+            Self::NotYetValid => "is not valid yet by this host's clock",
             Self::Expired => "has expired",
             Self::UnknownIssuer => "was not signed by its authority",
             Self::Lacks(what) => return write!(formatter, "lacks {what}"),

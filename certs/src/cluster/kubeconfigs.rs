@@ -52,7 +52,11 @@ pub(super) fn update(
     let (condition, Some(present)) = examine(&path, authority, leaf, now) else { return Ok(()) };
     let renew = matches!(
         condition,
-        Condition::Due | Condition::Superseded | Condition::Expired | Condition::UnknownIssuer
+        Condition::Due
+            | Condition::Superseded
+            | Condition::Expired
+            | Condition::NotYetValid
+            | Condition::UnknownIssuer
     );
     if !renew && condition != Condition::Valid {
         return Ok(());

@@ -54,6 +54,9 @@ impl std::fmt::Display for UnsignedList {
                 unsigned.certificate.display()
             )?;
         }
+        if self.0.iter().any(|unsigned| unsigned.condition == Condition::Expired) {
+            writeln!(formatter, "if this host's clock is wrong, set it instead")?;
+        }
         formatter.write_str("the key of each lies beside it already")
     }
 }

@@ -57,6 +57,10 @@ impl Validity {
         self.not_before + (self.not_after - self.not_before) * 2 / 3
     }
 
+    pub fn contains(&self, time: OffsetDateTime) -> bool {
+        (self.not_before..self.not_after).contains(&time)
+    }
+
     pub fn is_due(&self, now: OffsetDateTime) -> bool {
         now >= self.renewal()
     }

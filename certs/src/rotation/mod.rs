@@ -31,6 +31,7 @@ mod expiry;
 mod lock;
 mod phase;
 mod record;
+mod redate;
 mod revoke;
 mod rollover;
 #[cfg(test)]
@@ -45,6 +46,6 @@ pub use phase::{Next, Phase, Step, next};
 pub use record::{Pace, Record};
 pub use revoke::{REVOCATION_LISTS, revoke, revoke_serial};
 pub use rollover::{Rollover, min_pace};
-pub use round::{Round, round, round_after};
+pub use round::{Round, round, round_after, round_after_on};
 pub(crate) use service_accounts::parse_public_keys;
 pub use service_accounts::public_keys;

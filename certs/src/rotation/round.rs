@@ -8,6 +8,7 @@ use time::{Duration, OffsetDateTime};
 use super::expiry::{Expiry, expiries};
 use super::lock::Lock;
 use super::phase::{Next, Phase, Step};
+use super::redate::redate;
 use super::rollover::Rollover;
 use crate::cluster::{AuthorityKind, ClusterPki, HostNames, Settings, Validity};
 use crate::error::Error;
@@ -26,8 +27,9 @@ pub struct Round {
     pub next: OffsetDateTime,
 }
 
-/// Takes the rollover steps that are due, then issues leaves that are missing, due or signed by a former
-/// authority. Idempotent: a second round at the same time changes nothing.
+/// Gives new dates to own authorities that are not valid at `now`, takes the rollover steps that are due,
+/// then issues leaves that are missing, due or signed by a former authority.
+/// Idempotent: a second round at the same time changes nothing.
 ///
 /// Fails with the list of certificates that an external authority has to sign first.
 pub fn round(
@@ -43,7 +45,16 @@ pub fn round(
 /// authority can renew do not fail the round, even if they have expired: they are requested and logged,
 /// and the former ones stay in use until the new ones are put there.
 pub fn round_after(former: &ClusterPki, now: OffsetDateTime) -> Result<Round, Error> {
-    perform(former.directory(), former.host(), former.settings(), Some(former), now)
+    round_after_on(former, former.host(), now)
+}
+
+/// As [`round_after`], on a host whose names or addresses may have changed.
+pub fn round_after_on(
+    former: &ClusterPki,
+    host: &HostNames,
+    now: OffsetDateTime,
+) -> Result<Round, Error> {
+    perform(former.directory(), host, former.settings(), Some(former), now)
 }
 
 fn perform(
@@ -56,6 +67,7 @@ fn perform(
     let _lock = Lock::take(directory)?;
     let mut steps = Vec::new();
     for kind in AuthorityKind::ALL {
+        redate(directory, kind, settings, now)?;
         let rollover = Rollover::read(directory, kind, settings, now)?;
         let Some(rollover) = rollover else { continue };
         rollover.remove_stale_record()?;
@@ -67,6 +79,8 @@ fn perform(
             };
             rollover.take(step, pace, now)?;
             steps.push((kind, step));
+            // A successor that signs from now on has dates of its own.
+            redate(directory, kind, settings, now)?;
         }
     }
     let pki = ClusterPki::ensure_at(directory, host, settings, former, now)?;
@@ -84,6 +98,8 @@ fn perform(
             next = next.min(renewal);
         }
     }
+    let beginnings = expiries.iter().map(|expiry| expiry.validity.not_before);
+    let next = beginnings.filter(|begin| *begin > now).fold(next, OffsetDateTime::min);
     Ok(Round { pki, steps, expiries, next })
 }
 
