@@ -11,6 +11,9 @@ use kube::api::{GetParams, PostParams, Request};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+/// Lateness of a timer that only a paused process explains.
+const PAUSE: Duration = Duration::from_secs(1);
+
 #[derive(Clone, Debug)]
 pub struct Config {
     pub namespace: String,
@@ -45,15 +48,23 @@ impl Candidate {
     }
 
     /// Renews the Lease; returns once leadership is lost.
+    ///
+    /// A process that was paused past its deadline has had no chance to renew. As in client-go, it gets
+    /// the time once more, and loses at the first answer if another candidate has taken over.
     pub async fn hold(&mut self) {
+        let mut awake = self.renewed;
         loop {
-            let deadline = self.renewed + self.config.renew_deadline;
+            let deadline = self.renewed.max(awake) + self.config.renew_deadline;
             let renewal = async {
                 sleep(self.config.retry_period).await;
                 self.attempt().await
             };
-            if let Err(_) | Ok(Some(false)) = timeout_at(deadline, renewal).await {
-                return;
+            match timeout_at(deadline, renewal).await {
+                Ok(Some(true) | None) => {}
+                Err(_) if awake <= self.renewed && deadline.elapsed() > PAUSE => {
+                    awake = Instant::now();
+                }
+                Ok(Some(false)) | Err(_) => return,
             }
         }
     }

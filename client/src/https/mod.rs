@@ -4,11 +4,13 @@
 //! new requests use new connections; requests on the former ones finish.
 
 mod kubeconfig;
+mod reconnect;
 mod servers;
 mod service;
 mod webhook;
 
 pub use kubeconfig::{Credentials, Kubeconfig, KubeconfigError};
+pub use reconnect::reconnect;
 pub use servers::SERVERS_HEADER;
 pub use service::client;
 pub use webhook::{Webhook, WebhookTls};

@@ -14,11 +14,12 @@ use hyper::body::Incoming;
 use hyper_rustls::HttpsConnectorBuilder;
 use hyper_util::client::legacy::Client as Pool;
 use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
+use hyper_util::rt::TokioTimer;
 use kube::client::Body;
 use rustls::ClientConfig;
 use tower::{BoxError, Service};
 
+use super::reconnect::Executor;
 use super::servers::{AnyServer, SERVERS_HEADER, Servers};
 use crate::connect::agent;
 
@@ -144,7 +145,7 @@ fn pool(tls: &ClientConfig, servers: Arc<Servers>) -> Connections {
         .enable_http1()
         .enable_http2()
         .wrap_connector(tcp);
-    Pool::builder(TokioExecutor::new())
+    Pool::builder(Executor)
         .timer(TokioTimer::new())
         .http2_keep_alive_interval(interval)
         .http2_keep_alive_timeout(timeout)
