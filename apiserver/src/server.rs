@@ -111,7 +111,7 @@ impl ApiServer {
         let peers = Peers {
             registry: state.registry.clone(),
             store: config.store.clone(),
-            own: config.advertise,
+            own: tokio::sync::watch::Sender::new(config.advertise),
             serving: Default::default(),
         };
         let endpoints = if config.shares_store { Existing::Keep } else { Existing::Replace };
@@ -121,7 +121,8 @@ impl ApiServer {
             bootstrap::reconcile_roles(registry, &*config.store, config.access.default_roles),
             bootstrap::run(registry, config.advertise, &network, endpoints),
         )?;
-        let keep = bootstrap::keep(registry.clone(), config.advertise, network, stopping.clone());
+        let own = server.peers.own.subscribe();
+        let keep = bootstrap::keep(registry.clone(), own, endpoints, network, stopping.clone());
         server.tasks.spawn(keep);
         let mut definitions = Definitions::new(registry.clone());
         definitions.serve().await?;
@@ -182,6 +183,11 @@ impl ApiServer {
     /// The chain of authorizers that decides on requests.
     pub fn authorizer(&self) -> &dyn crate::Authorizer {
         &*self.state.authorizer
+    }
+
+    /// Replaces the address of [`Config::advertise`]; the Service `kubernetes` and discovery follow.
+    pub fn advertise(&self, address: std::net::SocketAddr) {
+        self.peers.own.send_if_modified(|own| std::mem::replace(own, address) != address);
     }
 
     /// To be run while this apiserver serves, if it shares its store.

@@ -3,7 +3,6 @@
 //! Each holds a key on a lease of the store, under the prefix that kube-apiserver uses for this, and
 //! each makes the endpoints agree with all such keys.
 
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +28,7 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct Peers {
     pub(crate) registry: Arc<Registry>,
     pub(crate) store: Arc<dyn Store>,
-    pub(crate) own: SocketAddr,
+    pub(crate) own: watch::Sender<SocketAddr>,
     pub(crate) serving: watch::Sender<Vec<SocketAddr>>,
 }
 
@@ -42,7 +41,8 @@ impl Peers {
     /// Keeps this apiserver in the endpoints until `stop`, then takes it out.
     pub async fn run(self, stop: CancellationToken) {
         let mut lease = None;
-        while let Some(Err(error)) = stop.run_until_cancelled(self.follow(&mut lease)).await {
+        while let Some(outcome) = stop.run_until_cancelled(self.follow(&mut lease)).await {
+            let Err(error) = outcome else { continue };
             tracing::warn!(%error, "cannot keep this server in the endpoints of the Service kubernetes");
             stop.run_until_cancelled(tokio::time::sleep(RETRY_PAUSE)).await;
         }
@@ -51,21 +51,23 @@ impl Peers {
         }
     }
 
-    async fn follow(&self, lease: &mut Option<i64>) -> Result<Infallible, store::Error> {
+    /// Returns when this apiserver has another address. The key of the former one expires.
+    async fn follow(&self, lease: &mut Option<i64>) -> Result<(), store::Error> {
+        let own = *self.own.borrow();
         let range = KeyRange::prefix(PREFIX);
         let mut changes =
             self.store.watch(WatchRequest { range: range.clone(), start_revision: 0 }).await?;
         let id = *lease.insert(self.store.lease_grant(0, TTL_SECONDS).await?.id);
-        let key = format!("{PREFIX}{}", self.own).into();
-        let value = objects::endpoints(&endpoints_among(&[self.own])).to_string().into();
+        let key = format!("{PREFIX}{own}").into();
+        let value = objects::endpoints(&endpoints_among(&[own])).to_string().into();
         self.store.put(PutRequest { key, value, lease: id, ..PutRequest::default() }).await?;
         let list = RangeRequest { range, keys_only: true, ..RangeRequest::default() };
-        loop {
+        while own == *self.own.borrow() {
             match tokio::time::timeout(RENEW_EVERY, changes.items.recv()).await {
                 Ok(None) => return Err(store::Error::Stopped),
                 Ok(Some(_)) => {
                     let keys = self.store.range(list.clone()).await?.kvs;
-                    let all = keys.iter().filter_map(|kv| address_of(&kv.key, self.own.port()));
+                    let all = keys.iter().filter_map(|kv| address_of(&kv.key, own.port()));
                     self.serving.send_replace(all.collect());
                 }
                 Err(_) => {}
@@ -75,6 +77,7 @@ impl Peers {
             }
             self.reconcile().await;
         }
+        Ok(())
     }
 
     async fn reconcile(&self) {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use api::Status;
 use api::resource::{flowcontrol, priority_class};
+use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 
@@ -27,19 +28,29 @@ pub enum BootstrapError {
     NoResource(String),
 }
 
-/// Repairs deleted objects until `stopping`.
+/// Repairs deleted objects and follows the advertised address until `stopping`. `on_change` is the policy
+/// for objects with a former address.
 pub async fn keep(
     registry: Arc<Registry>,
-    advertise: SocketAddr,
+    mut advertise: watch::Receiver<SocketAddr>,
+    on_change: Existing,
     network: ServiceNetwork,
     stopping: CancellationToken,
 ) {
     let mut looks = tokio::time::interval_at(Instant::now() + REPAIR_EVERY, REPAIR_EVERY);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    while stopping.run_until_cancelled(looks.tick()).await.is_some() {
-        let repaired = run(&registry, advertise, &network, Existing::Keep).await;
-        if let Err(error) = repaired {
-            tracing::warn!(%error, "the cluster's own objects are not complete");
+    let mut endpoints = Existing::Keep;
+    loop {
+        tokio::select! {
+            () = stopping.cancelled() => return,
+            _ = looks.tick() => {}
+            Ok(()) = advertise.changed() => endpoints = on_change,
+        }
+        let address = *advertise.borrow();
+        registry.serve_at(address.to_string()).await;
+        match run(&registry, address, &network, endpoints).await {
+            Ok(()) => endpoints = Existing::Keep,
+            Err(error) => tracing::warn!(%error, "the cluster's own objects are not complete"),
         }
     }
 }

@@ -93,6 +93,14 @@ impl Registry {
         self.served.store(Arc::new(self.served().with_own_metrics()));
     }
 
+    /// Shows this address (`host:port`) to clients from now on.
+    pub async fn serve_at(&self, address: String) {
+        if self.served().address() != address {
+            let _rows = self.rows.lock().await;
+            self.served.store(Arc::new(self.served().with_address(address)));
+        }
+    }
+
     /// Sets or removes the aggregated API of an APIService.
     pub async fn serve_remote(&self, name: &str, remote: Option<Remote>) {
         let _rows = self.rows.lock().await;

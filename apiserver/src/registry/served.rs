@@ -78,6 +78,11 @@ impl Served {
         Self { kinds, rows, remotes, has_own_metrics: true, ..self.emptied() }
     }
 
+    pub fn with_address(&self, address: String) -> Self {
+        let (kinds, rows, remotes) = (self.kinds.clone(), self.rows.clone(), self.remotes.clone());
+        Self { kinds, rows, remotes, address, ..self.emptied() }
+    }
+
     fn emptied(&self) -> Self {
         Self { has_own_metrics: self.has_own_metrics, ..Self::at(self.address.clone()) }
     }
