@@ -19,7 +19,7 @@ use crate::expectations::DEADLINE;
 use crate::{owner, write};
 
 /// Longest timer. Timers are monotonic while deadlines are wall-clock times, which may jump.
-pub(super) const MAX_DELAY: Duration = Duration::from_secs(600);
+pub(super) const MAX_DELAY: Duration = Duration::from_secs(60);
 
 pub struct Session {
     pub client: Client,

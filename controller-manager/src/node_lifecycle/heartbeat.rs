@@ -33,6 +33,11 @@ impl Heartbeat {
         }
     }
 
+    /// Starts the grace period anew.
+    pub fn restart(&mut self, now: Duration) {
+        self.seen = now;
+    }
+
     /// Time left until the node's grace period ends; zero if it has ended.
     pub fn left(&self, timings: &Timings, now: Duration) -> Duration {
         let has_reported = self.timestamps.status_posted.is_some();

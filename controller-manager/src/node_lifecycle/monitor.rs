@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use client::light::{Node, Pod};
 use client::{Delta, EventRecorder, EventType, WorkQueue};
@@ -24,6 +24,9 @@ use crate::write;
 
 /// Nodes reconciled at a time, as upstream's taint workers.
 const WORKERS: usize = 8;
+/// Interval at which the monitor notes that its process runs, and the gap that counts as a pause.
+const AWAKE_INTERVAL: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_secs(15);
 
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum Key {
@@ -56,6 +59,17 @@ struct State {
     not_ready: HashSet<Arc<str>>,
     /// When a node of each zone last got a NoExecute taint.
     last_tainted: HashMap<Zone, Duration>,
+    /// When this process was last seen to run.
+    awake: Option<Instant>,
+}
+
+impl State {
+    /// No heartbeat could arrive while this process was paused, so every node gets its grace period anew.
+    fn note_awake(&mut self, instant: Instant, now: Duration) {
+        if self.awake.replace(instant).is_some_and(|last| instant.duration_since(last) > PAUSE) {
+            self.heartbeats.values_mut().for_each(|heartbeat| heartbeat.restart(now));
+        }
+    }
 }
 
 /// Runs until cancelled.
@@ -76,12 +90,22 @@ pub async fn run(context: Context) {
     let seen = monitor.clone();
     caches.leases.on_change(move |delta| seen.lease_changed(delta));
     let (queue, cancel) = (monitor.queue.clone(), monitor.context.cancel.clone());
-    reconcile_all(queue, WORKERS, cancel, |key| monitor.reconcile(key)).await;
+    tokio::join!(
+        reconcile_all(queue, WORKERS, cancel, |key| monitor.reconcile(key)),
+        monitor.context.cancel.run_until_cancelled(monitor.watch_for_pauses()),
+    );
 }
 
 impl Monitor {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn watch_for_pauses(&self) {
+        loop {
+            self.state().note_awake(Instant::now(), self.context.clock.monotonic());
+            tokio::time::sleep(AWAKE_INTERVAL).await;
+        }
     }
 
     fn node_changed(&self, delta: &Delta<Node>) {
@@ -165,6 +189,7 @@ impl Monitor {
     async fn reconcile_node(&self, name: Arc<str>) -> Result<()> {
         let Some(node) = self.context.caches.nodes.find("", &name) else { return Ok(()) };
         let now = self.context.clock.monotonic();
+        self.state().note_awake(Instant::now(), now);
         let heartbeat = self.state().heartbeats.get(&name).copied();
         let Some(heartbeat) = heartbeat else { return Ok(()) };
         let left = heartbeat.left(&self.context.timings, now);
@@ -279,5 +304,25 @@ impl Monitor {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Timings;
+
+    #[test]
+    fn only_a_pause_of_this_process_gives_nodes_more_time() {
+        for (interval, is_overdue) in [(AWAKE_INTERVAL, true), (Duration::from_secs(600), false)] {
+            let (mut state, start, mut now) = (State::default(), Instant::now(), Duration::ZERO);
+            state.heartbeats.insert("n".into(), Heartbeat::new(Timestamps::default(), now));
+            state.note_awake(start, now);
+            while now < Duration::from_secs(600) {
+                now += interval;
+                state.note_awake(start + now, now);
+            }
+            assert_eq!(state.heartbeats["n"].left(&Timings::default(), now).is_zero(), is_overdue);
+        }
     }
 }
