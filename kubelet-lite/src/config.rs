@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use client::Connector;
 
+use crate::node::host::HostState;
 use crate::node::machine::Capacity;
 use crate::pod::time::{Clock, system_clock};
 use crate::runtime::{DnsConfig, Runtime};
@@ -27,6 +28,8 @@ pub struct KubeletConfig {
     /// Holds `pods/` (volumes, etc-hosts) and `logs/`.
     pub root_dir: PathBuf,
     pub node_ip: IpAddr,
+    /// The host's changing state. Its address takes the place of `node_ip`.
+    pub host: Option<tokio::sync::watch::Receiver<HostState>>,
     /// Port of `KubeletServer`, published as `daemonEndpoints.kubeletEndpoint.Port`.
     pub kubelet_port: u16,
     /// `spec.podCIDR` of the node; empty leaves it to the controller that allocates ranges.
@@ -78,11 +81,16 @@ impl ClusterDns {
 impl KubeletConfig {
     /// The node's address and, where pods have two ranges, the IPv6 address of its interface after a comma.
     pub(crate) fn node_ips(&self) -> String {
-        let is_dual_stack = self.pod_cidr.contains(',') && self.node_ip.is_ipv4();
-        match is_dual_stack.then(|| network::interfaces::ipv6_beside(self.node_ip)).flatten() {
-            Some(second) => format!("{},{second}", self.node_ip),
-            None => self.node_ip.to_string(),
+        let address = self.address();
+        let is_dual_stack = self.pod_cidr.contains(',') && address.is_ipv4();
+        match is_dual_stack.then(|| network::interfaces::ipv6_beside(address)).flatten() {
+            Some(second) => format!("{address},{second}"),
+            None => address.to_string(),
         }
+    }
+
+    pub(crate) fn address(&self) -> IpAddr {
+        self.host.as_ref().map_or(self.node_ip, |host| host.borrow().address)
     }
 
     /// A node of this machine with upstream's defaults.
@@ -103,6 +111,7 @@ impl KubeletConfig {
             policy: Default::default(),
             root_dir,
             node_ip,
+            host: None,
             kubelet_port,
             pod_cidr: String::new(),
             labels: BTreeMap::new(),

@@ -148,8 +148,7 @@ impl Kubelet {
             pull_records: PullRecords::new(&config.root_dir),
             services: ServiceCache::new(client.clone(), cancel.clone()),
             layout: Layout::new(&config.root_dir),
-            node_ip: config.node_ip.to_string(),
-            node_ips: config.node_ips(),
+            node_ips: Mutex::new(config.node_ips()),
             allocatable: config.capacity.without(&config.reserved).list(),
             pods: registry.clone(),
             mirrors: watch::Sender::default(),
@@ -201,7 +200,8 @@ async fn keep_up(
             join_all(host_tasks(shared, registered)).await;
         }
     };
-    tokio::join!(files, host, mirror::run(shared, manifests.subscribe()), image_gc::run(shared));
+    let mirrors = mirror::run(shared, manifests.subscribe());
+    tokio::join!(files, host, mirrors, image_gc::run(shared), crate::node::host::follow(shared));
 }
 
 /// Resources, shutdown and plug-ins, of which a hollow node has none.

@@ -216,6 +216,14 @@ pub async fn add_host_address(address: Ipv4Addr) -> Result<(), Error> {
     netlink.address(netlink.index(LOOPBACK).await?, address, 32).await
 }
 
+/// Undoes [`add_host_address`].
+pub async fn remove_host_address(address: Ipv4Addr) -> Result<(), Error> {
+    let netlink = Netlink::open()?;
+    let (index, addresses) = (netlink.index(LOOPBACK).await?, netlink.handle.address());
+    let message = addresses.add(index, address.into(), 32).message_mut().clone();
+    addresses.del(message).execute().await.map_err(Error::netlink("remove address", LOOPBACK))
+}
+
 /// The locally administered hardware address that belongs to an IPv4 address: whoever gets the
 /// address later has the same one, so neighbours' caches stay right.
 pub(crate) fn mac_of(address: Ipv4Addr) -> [u8; 6] {

@@ -29,6 +29,10 @@ pub fn renewal_time(
     begin.checked_add(life.mul_f64(part)).ok()
 }
 
+pub fn has_begun(certificate: &Certificate, now: Timestamp) -> bool {
+    certificate.not_before().unix_timestamp() <= now.as_second()
+}
+
 pub fn is_expired(certificate: &Certificate, now: Timestamp) -> bool {
     certificate.not_after().unix_timestamp() <= now.as_second()
 }

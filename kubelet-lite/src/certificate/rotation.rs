@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::error::Error;
-use super::renewal::{is_expired, renewal_time};
+use super::renewal::{has_begun, is_expired, renewal_time};
 use super::request::request_certificate;
 use super::spec::CertificateSpec;
 use super::store::Store;
@@ -21,12 +21,13 @@ const RETRY: Bounds = Bounds { base: Duration::from_secs(1), max: Duration::from
 /// Longest sleep before the clock is read again: the machine may have slept, or its clock been set.
 const LONGEST_SLEEP: Duration = Duration::from_secs(60);
 
+#[derive(Clone)]
 pub struct Rotation {
     pub store: Store,
     pub spec: CertificateSpec,
     /// The node's own client.
     pub client: Client,
-    /// Used when the node's own certificate has expired.
+    /// Used when the node's own certificate has expired or is not valid yet.
     pub bootstrap: Option<Client>,
     pub clock: Clock,
 }
@@ -39,14 +40,20 @@ impl Rotation {
 
     async fn keep(&self, there: &watch::Sender<bool>) {
         let mut backoff = Backoff::new(RETRY);
+        // One that was just issued and is not valid yet comes from a server whose clock is ahead of this
+        // one's. Asking again would bring another of the kind.
+        let mut is_fresh = false;
         loop {
-            let held = self.store.current();
+            let held = self.store.current().filter(|held| is_fresh || has_begun(held, self.now()));
             if let Some(due) = renewal_time(held.as_ref(), &self.spec, self.now(), rand::random()) {
                 there.send_replace(true);
                 self.sleep_until(due).await;
             }
             match self.renew().await {
-                Ok(()) => backoff.reset(),
+                Ok(()) => {
+                    backoff.reset();
+                    is_fresh = true;
+                }
                 Err(error) => {
                     let signer = self.spec.signer;
                     tracing::warn!(signer, error = error.chain(), "no certificate; trying again");
@@ -57,9 +64,17 @@ impl Rotation {
     }
 
     async fn renew(&self) -> Result<(), Error> {
-        let ended = self.store.current().is_none_or(|held| is_expired(&held, self.now()));
-        let client = self.bootstrap.as_ref().filter(|_| ended).unwrap_or(&self.client);
-        let (certificate, key) = request_certificate(client, &self.spec).await?;
+        let (held, now) = (self.store.current(), self.now());
+        let is_valid = held.is_some_and(|held| has_begun(&held, now) && !is_expired(&held, now));
+        let own = || request_certificate(&self.client, &self.spec);
+        let (certificate, key) = match self.bootstrap.as_ref().filter(|_| !is_valid) {
+            None => own().await?,
+            Some(bootstrap) => match request_certificate(bootstrap, &self.spec).await {
+                Ok(issued) => issued,
+                // By the server's clock the node's own certificate may be valid.
+                Err(error) => own().await.map_err(|_| error)?,
+            },
+        };
         self.store.update(&certificate, &key, self.now())?;
         tracing::info!(path = %self.store.current_path().display(), "certificate renewed");
         Ok(())

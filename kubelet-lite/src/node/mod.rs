@@ -2,8 +2,10 @@
 //! registers and updates it (`registration`).
 
 mod features;
+pub mod host;
 pub mod machine;
 pub mod object;
 pub mod observed;
 pub mod registration;
+mod summary;
 pub mod usage;

@@ -7,7 +7,9 @@
 //! ```
 //!
 //! The Lease is the heartbeat: it is small, and the node lifecycle controller reads it. The Node is
-//! watched, so that a deleted one is registered again at once.
+//! watched, so that a deleted one is registered again at once. Each heartbeat also compares the status
+//! with the Node as the watch has last brought it, which costs no request: others write to it, as the
+//! controller does when it takes the node for lost.
 
 use std::time::Duration;
 
@@ -21,15 +23,19 @@ use serde_json::{Value, json};
 use tokio::sync::watch::Receiver;
 use tokio_util::sync::CancellationToken;
 
+use super::host;
 use super::machine::Machine;
 use super::object::{self, Facts, Transitions};
 use super::observed::Observed;
+use super::summary::Summary;
 use crate::config::KubeletConfig;
-use crate::pod::time::Time;
+use crate::pod::time::{NANOS_PER_SECOND, Time};
 use crate::rest::{self, PatchKind};
 
 /// As upstream: a quarter of the lease's duration.
 const RENEW_EVERY: Duration = Duration::from_secs(10);
+/// Pause after a failed renewal: the first request after a sleep may meet a connection that has ended.
+const RENEW_RETRY: Duration = Duration::from_secs(2);
 /// As upstream's nodeStatusReportFrequency.
 const REPORT_EVERY: Duration = Duration::from_secs(300);
 /// Pauses between attempts to register: doubled up to the second.
@@ -48,6 +54,11 @@ pub struct Registration {
     /// The state behind its conditions.
     reported: Observed,
     observed: Receiver<Observed>,
+    /// The kubelet's part of the Node in the API, if the watch has brought one since the last write.
+    stored: Option<Summary>,
+    /// Time of the last renewal of the Lease by the wall clock.
+    renewed: i64,
+    has_failed: bool,
 }
 
 impl Registration {
@@ -67,6 +78,9 @@ impl Registration {
             written: Value::Null,
             reported: Observed::default(),
             observed,
+            stored: None,
+            renewed: 0,
+            has_failed: false,
         }
     }
 
@@ -94,13 +108,18 @@ impl Registration {
         let mut renew = tokio::time::interval_at(self.first_renewal(), RENEW_EVERY);
         renew.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut report = tokio::time::Instant::now() + REPORT_EVERY;
+        let mut host = self.config.host.clone();
         loop {
             let lost = tokio::select! {
                 () = cancel.cancelled() => return,
                 event = watch.next() => self.is_gone(event),
                 _ = renew.tick() => self.heartbeat(&mut report).await,
                 Ok(()) = self.observed.changed() => self.heartbeat(&mut report).await,
+                () = host::changed(&mut host) => self.heartbeat(&mut report).await,
             };
+            if std::mem::take(&mut self.has_failed) {
+                renew.reset_after(RENEW_RETRY);
+            }
             if lost && cancel.run_until_cancelled(self.register()).await.is_none() {
                 return;
             }
@@ -123,6 +142,7 @@ impl Registration {
             Some(Ok(watcher::Event::Init)) => self.listed = false,
             Some(Ok(watcher::Event::InitApply(node) | watcher::Event::Apply(node))) => {
                 self.listed = true;
+                self.stored = Some(Summary::of(&node.status));
                 // Another client may have created it again: it is this kubelet's all the same.
                 self.uid = node.metadata.uid.unwrap_or_default();
             }
@@ -142,12 +162,14 @@ impl Registration {
     async fn heartbeat(&mut self, report: &mut tokio::time::Instant) -> bool {
         if let Err(error) = self.renew().await {
             tracing::warn!(node = self.config.node_name, %error, "lease not renewed");
+            self.has_failed = true;
         }
         let status = self.status().await;
         let due = tokio::time::Instant::now() >= *report;
         let mut observed = self.observed.borrow().clone();
         observed.runtime_fault = self.config.runtime.fault();
-        if !due && status == self.written && observed == self.reported {
+        let is_stored = self.stored.as_ref().is_none_or(|stored| stored.agrees(&status, &observed));
+        if !due && is_stored && status == self.written && observed == self.reported {
             return false;
         }
         match self.write_status(status, observed).await {
@@ -249,12 +271,23 @@ impl Registration {
         let body = json!({"status": full});
         let path = format!("{path}/status");
         rest::patch::<Value>(&self.client, &path, PatchKind::Strategic, &body).await?;
-        (self.written, self.reported) = (status, observed);
+        (self.written, self.reported, self.stored) = (status, observed, None);
         Ok(())
     }
 
-    async fn renew(&self) -> kube::Result<()> {
+    /// A Lease that had run out makes the status due: the watch may be down, and not tell what the
+    /// controller has written meanwhile.
+    async fn renew(&mut self) -> kube::Result<()> {
         let now = (self.config.clock)();
+        self.write_lease(now).await?;
+        let last = std::mem::replace(&mut self.renewed, now);
+        if last != 0 && now.saturating_sub(last) > object::LEASE_SECONDS * NANOS_PER_SECOND {
+            self.written = Value::Null;
+        }
+        Ok(())
+    }
+
+    async fn write_lease(&self, now: i64) -> kube::Result<()> {
         let name = &self.config.node_name;
         let leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
         let path = format!("{leases}/{name}");

@@ -42,14 +42,15 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
         seccomp_default: shared.config.policy.seccomp_default,
     };
     let security = security::security(pod, spec, input.image, node)?;
+    let node_ips = shared.node_ips();
     let pod_ips = if pod.spec.host_network {
-        shared.node_ips.split(',').map(str::to_owned).collect()
+        node_ips.split(',').map(str::to_owned).collect()
     } else {
         input.sandbox.ips.clone()
     };
     let facts = Facts {
         node_name: &shared.config.node_name,
-        host_ip: &shared.node_ips,
+        host_ip: &node_ips,
         pod_ips: &pod_ips,
         allocatable: &shared.allocatable,
     };

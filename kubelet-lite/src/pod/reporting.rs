@@ -62,7 +62,7 @@ impl Worker {
             waiting_reasons: &self.waiting_reasons,
             messages: &self.messages,
             start_time,
-            node_ip: &self.shared.node_ips,
+            node_ip: &self.shared.node_ips(),
             id_prefix: &self.shared.id_prefix,
             back_off_seconds: &back_off_seconds,
             now: Time::from_nanos(self.shared.now()),

@@ -1,5 +1,7 @@
 //! State shared by the pod workers of one kubelet.
 
+use std::sync::{Mutex, PoisonError};
+
 use client::{EventRecorder, EventType};
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::{Client, Resource};
@@ -35,9 +37,7 @@ pub struct Shared {
     pub services: ServiceCache,
     /// `coracle://`, before container ids.
     pub id_prefix: String,
-    pub node_ip: String,
-    /// One of each family, separated by a comma.
-    pub node_ips: String,
+    pub(crate) node_ips: Mutex<String>,
     /// Node's allocatable, for `resourceFieldRef`.
     pub allocatable: std::collections::BTreeMap<String, String>,
 }
@@ -45,6 +45,11 @@ pub struct Shared {
 impl Shared {
     pub fn now(&self) -> i64 {
         (self.config.clock)()
+    }
+
+    /// The node's addresses: one of each family, separated by a comma.
+    pub fn node_ips(&self) -> String {
+        self.node_ips.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Updates the node's status. True if that has changed it.

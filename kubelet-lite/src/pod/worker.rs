@@ -77,6 +77,8 @@ pub struct Worker {
     pub(super) issued: Issued,
     pub(super) resize: Resize,
     probers: Probers,
+    /// Time of the last round by the wall clock.
+    last_round: i64,
 }
 
 /// Result of a task that ran beside the loop.
@@ -122,6 +124,7 @@ impl Worker {
             issued: Issued::default(),
             resize: Resize::default(),
             probers,
+            last_round: 0,
         }
     }
 
@@ -208,6 +211,7 @@ impl Worker {
                 return Next::Sleep(Some(self.after(RETRY)));
             }
         };
+        self.follow_clock();
         if references_changed {
             // Containers may have waited for an object.
             self.retry_at.clear();
@@ -275,6 +279,18 @@ impl Worker {
             return self.delete(&pod).await;
         }
         Next::Sleep(self.next_wake(&plan).into_iter().chain(refresh).min())
+    }
+
+    /// After a step back of the clock, delays would last that much longer, and tokens are not valid yet.
+    fn follow_clock(&mut self) {
+        let now = self.shared.now();
+        if now < self.last_round {
+            (self.crashes, self.pulls) = Default::default();
+            self.retry_at.clear();
+            self.issued.expire();
+            self.volumes_due = Some(0);
+        }
+        self.last_round = now;
     }
 
     /// The plan, with what the node has decided about the pod.

@@ -48,7 +48,7 @@ impl Target {
         let spec =
             pod.spec.container(container).ok_or_else(|| format!("no container {container}"))?;
         let ip = if pod.spec.host_network {
-            shared.node_ip.clone()
+            shared.config.address().to_string()
         } else {
             let (sandboxes, _) =
                 shared.config.runtime.pod(pod.uid()).await.map_err(|error| error.to_string())?;

@@ -78,7 +78,7 @@ impl Probers {
         let running = |id: &str| actual.running().any(|container| container.id == id);
         self.probe_results.lock().unwrap_or_else(PoisonError::into_inner).retain(running);
         let ip = if pod.spec.host_network {
-            Some(self.shared.node_ip.clone())
+            Some(self.shared.config.address().to_string())
         } else {
             actual.ready_sandbox().and_then(|sandbox| sandbox.ips.first().cloned())
         };
@@ -120,7 +120,7 @@ fn seconds(given: Option<i64>, default: i64) -> Duration {
 
 impl Prober {
     /// Probes until it is aborted. An attempt that could not be made does not count.
-    async fn run(self) {
+    async fn run(mut self) {
         let delay = seconds(self.probe.initial_delay_seconds, 0);
         let age = self.shared.now().saturating_sub(self.started_at);
         let age = Duration::from_nanos(u64::try_from(age).unwrap_or(0));
@@ -134,6 +134,9 @@ impl Prober {
         let mut streak = Streak::new(&self.probe);
         loop {
             ticks.tick().await;
+            if self.handle.pod().spec.host_network {
+                self.target.ip = self.shared.config.address().to_string();
+            }
             let kind = self.kind.as_str();
             let outcome =
                 handler::run(&self.shared, &self.target, &self.probe.handler, timeout).await;

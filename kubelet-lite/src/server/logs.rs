@@ -50,7 +50,8 @@ pub(super) async fn logs(
         (StatusCode::BAD_REQUEST, message)
     })?;
     let mut record = record.clone();
-    if record.log_path.as_os_str().is_empty() {
+    // The path of a container from before the data directory was moved is out of date.
+    if !record.log_path.exists() {
         let log = Layout::log(&record.name, record.attempt);
         record.log_path = node.layout.pod_logs(&found).join(log);
     }

@@ -35,7 +35,10 @@ pub enum State {
 /// Needs neither the API nor a driver, so that the containers of an adopted pod restart without them.
 pub fn state(layout: &Layout, uid: &str, volume: &Volume) -> State {
     let Ok(target) = fs::read_link(layout.volume(uid, volume)) else { return State::Missing };
-    let Ok(own) = target.strip_prefix(layout.root()) else { return State::Ready };
+    let Ok(own) = target.strip_prefix(layout.root()) else {
+        // A link from before the data directory was moved leads nowhere.
+        return if target.exists() { State::Ready } else { State::Missing };
+    };
     let records = record::of_pod(&layout.pod(uid)).unwrap_or_default();
     match records.iter().find(|record| record.target() == own) {
         Some(record) if record.is_published(layout) => State::Published,

@@ -49,6 +49,11 @@ impl Issued {
         self.current.values().map(|issue| issue.refresh_at.0).min().map(Time)
     }
 
+    /// Makes every source due. It keeps its files until it has new ones.
+    pub fn expire(&mut self) {
+        self.current.values_mut().for_each(|issue| issue.refresh_at = Time(0));
+    }
+
     /// Fetches what is missing or old. A source that fails keeps its files, and does not hold up others.
     pub async fn refresh(&mut self, client: &Client, pod: &Pod, now: Time) -> Result<(), Error> {
         let mut outcome = Ok(());
