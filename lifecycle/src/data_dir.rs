@@ -18,6 +18,7 @@ pub const KUBECONFIG: &str = "admin.kubeconfig";
 pub const AGENT_KUBECONFIG: &str = "kubelet.kubeconfig";
 /// Marks the directory of a server that has founded or joined a cluster.
 pub const SERVER: &str = "server.json";
+pub const NODE_NAME: &str = "node-name";
 
 /// Content of `run.json`.
 #[derive(Deserialize)]
@@ -46,6 +47,12 @@ pub fn is_agent(path: &Path) -> bool {
 pub fn server_name(path: &Path) -> Option<String> {
     let state: serde_json::Value = files::read_json(&path.join(SERVER)).ok()?;
     state["name"].as_str().filter(|name| !name.is_empty()).map(str::to_owned)
+}
+
+/// The name that the directory's node has kept, whatever the host is called by now.
+pub fn node_name(path: &Path) -> Option<String> {
+    let name = fs::read_to_string(path.join(NODE_NAME)).ok()?;
+    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
 }
 
 /// The pid of the cluster's process, if it runs.

@@ -15,6 +15,7 @@ use kube::Client;
 use kubelet_lite::certificate::{
     CertificateSpec, Joined, Paths, Rotation, Store, follow_authority, join,
 };
+use kubelet_lite::node::host::HostState;
 use kubelet_lite::runtime::hollow::Hollow;
 use kubelet_lite::{Kubelet, KubeletConfig, Nodes, RuntimeKind};
 use tokio::net::TcpListener;
@@ -23,9 +24,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::Options;
 use super::serving::{self, Serving};
+use crate::up::host_watch::{self, Addressing, HostWatch, rerun};
 use crate::up::{
-    Group, NodePlan, Overlay, PodNetwork, Signals, advertised_address, containers_node, host_name,
-    runtime_kind,
+    Group, NodePlan, Overlay, PodNetwork, Signals, advertised_address, certified_name,
+    containers_node, host_name, runtime_kind,
 };
 
 /// Time for remaining tasks to end at exit.
@@ -49,8 +51,13 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
 
 async fn serve(options: &Options) -> anyhow::Result<()> {
     let mut signals = Signals::install()?;
-    let name = options.hostname_override.clone().unwrap_or_else(host_name);
+    // The node may act only under the name in its certificate, whatever the host is called by now.
+    let certified = || certified_name(&Store::client(&options.paths().certificates).current()?);
+    let name = options.hostname_override.clone().or_else(certified).unwrap_or_else(host_name);
     let node_ip = options.node_ip.unwrap_or_else(|| advertised_address(options.address));
+    let is_fixed = options.node_ip.is_some() || !options.address.is_unspecified();
+    let addressing = if is_fixed { Addressing::Fixed } else { Addressing::WithOthers };
+    let host = host_watch::start(node_ip, addressing);
     let address = SocketAddr::new(options.address, options.port);
     let listener = TcpListener::bind(address).await.map_err(|error| {
         anyhow!("cannot listen on {address}: {error}; choose with --address and --port")
@@ -66,7 +73,7 @@ async fn serve(options: &Options) -> anyhow::Result<()> {
         joined = join(&paths, &name) => joined?,
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had joined")),
     };
-    let node = Node { options, name, node_ip, paths };
+    let node = Node { options, name, host, paths };
     tokio::select! {
         started = node.start(&tasks, listener, joined) => started?,
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had started")),
@@ -82,7 +89,7 @@ async fn serve(options: &Options) -> anyhow::Result<()> {
 struct Node<'a> {
     options: &'a Options,
     name: String,
-    node_ip: IpAddr,
+    host: HostWatch,
     paths: Paths,
 }
 
@@ -119,7 +126,8 @@ impl Node<'_> {
         if joined.renews && self.options.rotate_certificates {
             let rotation =
                 self.rotation(Store::client(&self.paths.certificates), client.clone())?;
-            tasks.spawn(rotation.run(tasks.token(), watch::Sender::new(false)));
+            let work = move |_, stop| rotation.clone().run(stop, watch::Sender::new(false));
+            tasks.spawn(rerun(self.host.clone(), |host| host.time_jumps, tasks.token(), work));
         } else {
             tracing::warn!("the client certificate is not renewed automatically");
         }
@@ -137,12 +145,17 @@ impl Node<'_> {
         Ok(())
     }
 
+    fn address(&self) -> IpAddr {
+        self.host.borrow().address
+    }
+
     fn config(&self, plan: NodePlan, client: Client, port: u16) -> KubeletConfig {
         let connector: client::Connector = Arc::new(move |_identity| client.clone());
         let root = self.options.root_dir.clone();
         let name = self.name.clone();
         let mut config =
-            KubeletConfig::new(name, connector, plan.runtime, root, self.node_ip, port);
+            KubeletConfig::new(name, connector, plan.runtime, root, self.address(), port);
+        config.host = Some(self.host.clone());
         config.pod_cidr = plan.pod_cidr;
         config.policy = self.options.containers.policy();
         config.resolv_conf = self.options.resolv_conf.clone();
@@ -192,9 +205,16 @@ impl Node<'_> {
         let Some(own) = PodNetwork::read(&self.options.root_dir.join("runtime"))? else {
             return Ok(None);
         };
-        if let Some(overlay) = Overlay::of(&self.options.network, &own, self.node_ip) {
-            tasks.spawn(overlay.run(client.clone(), self.name.clone(), tasks.token()));
-        }
+        let parts = (self.options.network.clone(), own.clone(), client.clone(), self.name.clone());
+        let work = move |host: HostState, stop| {
+            let (flags, own, client, name) = parts.clone();
+            async move {
+                if let Some(overlay) = Overlay::of(&flags, &own, host.address) {
+                    overlay.run(client, name, stop).await;
+                }
+            }
+        };
+        tasks.spawn(rerun(self.host.clone(), |host| host.address, tasks.token(), work));
         Ok(super::network::cluster_dns(client, &self.name, self.options, &own).await)
     }
 
@@ -232,7 +252,7 @@ impl Node<'_> {
                 .clone()
                 .unwrap_or_else(|| self.paths.authority()),
             cert_dir: self.paths.certificates.clone(),
-            hosts: [self.name.clone(), self.node_ip.to_string()],
+            hosts: [self.name.clone(), self.address().to_string()],
         };
         let (token, own) = (tasks.token(), self.options.own_pair());
         if own.is_some() || !self.options.rotate_server_certificates {
@@ -241,14 +261,14 @@ impl Node<'_> {
         }
         let store = Store::server(&self.paths.certificates);
         let pair = PairFiles { certificate: store.current_path(), key: store.current_path() };
-        let rotation = Rotation {
-            spec: CertificateSpec::serving(&self.name, &[self.node_ip]),
-            bootstrap: None,
-            ..self.rotation(store, client)?
-        };
+        let (rotation, name) = (self.rotation(store, client)?, self.name.clone());
         let available = watch::Sender::new(false);
         let issued = available.subscribe();
-        tasks.spawn(rotation.run(token.clone(), available));
+        let work = move |host: HostState, stop| {
+            let spec = CertificateSpec::serving(&name, &[host.address]);
+            Rotation { spec, bootstrap: None, ..rotation.clone() }.run(stop, available.clone())
+        };
+        tasks.spawn(rerun(self.host.clone(), |host| *host, token.clone(), work));
         tasks.spawn(async move {
             if let Err(error) = serving.with_requested(pair, issued, token).await {
                 tracing::error!(

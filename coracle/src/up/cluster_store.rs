@@ -6,7 +6,7 @@ use anyhow::{Context, anyhow};
 use store::{Embedded, Store};
 
 use super::data_dir::DataDir;
-use super::node::host_name;
+use super::node_name::host_name;
 use super::{Options, Urls};
 
 /// Limit of a store request in bytes, above the API server's limit of 3 MiB for a body.

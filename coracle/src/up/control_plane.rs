@@ -21,6 +21,7 @@ use super::Options;
 use super::authority::FilesAuthority;
 use super::cluster_store::ClusterStore;
 use super::data_dir::DataDir;
+use super::host_watch::HostWatch;
 use super::listeners::EtcdListeners;
 use super::rotation::PkiStatus;
 use super::server::{Work, lead};
@@ -34,6 +35,7 @@ pub const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0
 pub struct Sockets {
     /// Address at which other hosts reach this one.
     pub node_address: IpAddr,
+    pub host: HostWatch,
     pub port: u16,
     /// `None` for a server, which opens and closes the port itself.
     pub apiserver: Option<TcpListener>,
@@ -44,7 +46,9 @@ pub struct Sockets {
 /// The running control plane.
 pub struct ControlPlane {
     pub connector: Connector,
+    /// The node's address at the start; `host` has the present one.
     pub node_address: IpAddr,
+    pub host: HostWatch,
     /// Port of the API on that address.
     pub port: u16,
     /// Address of the Service `kube-dns`.
@@ -69,7 +73,7 @@ impl ControlPlane {
         tls: &Tls,
         pki: PkiStatus,
     ) -> anyhow::Result<Self> {
-        let Sockets { node_address, port, apiserver: listener, insecure, etcd } = sockets;
+        let Sockets { node_address, host, port, apiserver: listener, insecure, etcd } = sockets;
         let prefix = &options.etcd.etcd_prefix;
         let config = apiserver::Config {
             plugins: options.admission.chosen()?,
@@ -138,6 +142,7 @@ impl ControlPlane {
         let started = Self {
             connector,
             node_address,
+            host,
             port,
             dns_address: options.service_ranges.dns_address(),
             ready,

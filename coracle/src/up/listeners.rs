@@ -127,13 +127,19 @@ pub fn advertised_address(bind_address: IpAddr) -> IpAddr {
     if !bind_address.is_unspecified() {
         return bind_address;
     }
-    let routed = || -> std::io::Result<IpAddr> {
-        let socket = UdpSocket::bind("0.0.0.0:0")?;
-        // TEST-NET-1: connecting a datagram socket only looks up the route.
-        socket.connect("192.0.2.1:9")?;
-        Ok(socket.local_addr()?.ip())
-    };
-    routed().unwrap_or(IpAddr::from([127, 0, 0, 1]))
+    default_source().unwrap_or(IpAddr::from([127, 0, 0, 1]))
+}
+
+/// Source address of the default route, by way of an address of TEST-NET-1.
+pub fn default_source() -> Option<IpAddr> {
+    source_towards(IpAddr::from([192, 0, 2, 1]))
+}
+
+/// Source address of the route to an IPv4 address. Connecting a datagram socket only looks up the route.
+pub fn source_towards(target: IpAddr) -> Option<IpAddr> {
+    let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
+    socket.connect((target, 9)).ok()?;
+    Some(socket.local_addr().ok()?.ip()).filter(|source| !source.is_unspecified())
 }
 
 #[cfg(test)]

@@ -4,17 +4,21 @@
 //! API server and its clients. Components stop in reverse order, so that none outlives its server.
 
 mod announce;
+mod api_address;
 mod authority;
 mod cluster_dns;
 mod cluster_store;
 mod control_plane;
 mod data_dir;
+pub mod host_watch;
 mod listeners;
 mod node;
+mod node_name;
 mod options;
 mod overlay;
 mod pod_network;
 mod ready;
+mod relocation;
 mod rotation;
 mod run_file;
 mod runtime;
@@ -55,7 +59,8 @@ pub use self::data_dir::{
     images_path, is_data_dir, is_temporary, lock as lock_data_dir, runtime_path, store_path,
 };
 pub use self::listeners::{advertised_address, local_url};
-pub use self::node::{NodePlan, containers_node, host_name, runtime_kind};
+pub use self::node::{NodePlan, containers_node, runtime_kind};
+pub use self::node_name::{certified_name, host_name};
 pub use self::options::{Options, duration};
 pub use self::overlay::{NetworkOptions, Overlay};
 pub use self::pod_network::{AssignedRanges, PodNetwork, has_pod_network, lock_host};
@@ -71,6 +76,7 @@ pub fn run(mut options: Options) -> anyhow::Result<()> {
     options.check()?;
     let data_dir = DataDir::open(&options)?;
     service_ranges::recall(&mut options, data_dir.path())?;
+    node_name::set_host_name(&node_name::recall(data_dir.path())?);
     rootless::enter(&options, &data_dir.runtime());
     let result = run_in(&options, &data_dir, None, started);
     if result.as_ref().is_err_and(|error| error.is::<StoppedAtOnce>()) {
@@ -115,6 +121,7 @@ async fn serve(
     let mut services = services::Services::bind(options).await?;
     let mut notes = listeners.notes.clone();
     let node_address = options.node_address();
+    let host = host_watch::start(node_address, options.addressing());
     let urls = Urls::of(&listeners)?;
     let kubeconfig_copy = KubeconfigCopy::for_sudo_user(data_dir.path());
     let pki = rotation::PkiConfig {
@@ -146,8 +153,10 @@ async fn serve(
             (store?, pki.await?)
         }
     };
+    node_name::remember(data_dir.path())?;
+    relocation::claim_volumes(data_dir, &store).await?;
 
-    let sockets = control_plane::Sockets { node_address, port, apiserver, insecure, etcd };
+    let sockets = control_plane::Sockets { node_address, host, port, apiserver, insecure, etcd };
     let cluster =
         ControlPlane::start(options, data_dir, sockets, store.clone(), &tls, pki_status).await?;
     let options = match server {
@@ -162,7 +171,7 @@ async fn serve(
     let events = event_recorder(&cluster, &maintenance);
     if nodes.fall_back_to_simulation(options) {
         let note = announce::simulation_note(rootless::is_root());
-        let node = announce::node_reference(&node::host_name());
+        let node = announce::node_reference(&host_name());
         events.event_about(node, EventType::Warning, "PodsSimulated", note.clone());
         notes.push(note);
     }
@@ -172,7 +181,8 @@ async fn serve(
     } else if nodes.run_containers() {
         options.workloads.install_class(data_dir, &cluster, &maintenance);
     }
-    maintain_pki(&maintenance, rotation, &tls, events);
+    api_address::follow(&maintenance, &cluster, &data_dir.runtime(), events.clone());
+    maintain_pki(&maintenance, rotation, &tls, cluster.host.clone(), events);
     let outcome = tokio::select! {
         ready = ready::wait(options, &cluster, &nodes) => ready,
         signal = signals.next() => Err(anyhow::anyhow!("stopped by {signal} before it was ready")),
@@ -251,7 +261,7 @@ impl Urls {
 
 fn host_names(options: &Options, node_address: IpAddr) -> HostNames {
     HostNames {
-        node_name: node::host_name(),
+        node_name: host_name(),
         addresses: vec![options.bind_address, node_address],
         service_address: Some(options.service_ranges.get().first()),
     }
@@ -273,7 +283,7 @@ fn settings(options: &Options) -> Settings {
 
 /// Records events of the cluster as a whole.
 fn event_recorder(cluster: &ControlPlane, group: &Group) -> EventRecorder {
-    EventRecorder::start(cluster.admin(), "coracle", &node::host_name(), group.token())
+    EventRecorder::start(cluster.admin(), "coracle", &host_name(), group.token())
 }
 
 /// Completes the PKI on another thread, which begins before the result is awaited.
@@ -290,11 +300,17 @@ fn start_pki(
 }
 
 /// Starts the tasks that renew certificates and follow the revocation lists.
-fn maintain_pki(group: &Group, rotation: Rotation, tls: &Arc<Tls>, events: EventRecorder) {
+fn maintain_pki(
+    group: &Group,
+    rotation: Rotation,
+    tls: &Arc<Tls>,
+    host: host_watch::HostWatch,
+    events: EventRecorder,
+) {
     let (token, tls) = (group.token(), Arc::clone(tls));
     group.spawn(async move { token.run_until_cancelled(tls.follow()).await });
     let token = group.token();
-    group.spawn(async move { token.run_until_cancelled(rotation.run(events)).await });
+    group.spawn(async move { token.run_until_cancelled(rotation.run(host, events)).await });
 }
 
 /// Writes `run.json`, from which other programs on this host read the addresses.

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use anyhow::Context;
 use ipnet::Ipv4Net;
@@ -18,35 +18,13 @@ use super::Options;
 use super::announce;
 use super::control_plane::{ControlPlane, Group};
 use super::data_dir::DataDir;
+use super::node_name::host_name;
 use super::pod_network::{self, AssignedRanges, PodNetwork};
 use super::tls::Tls;
 use crate::rootless;
 
 /// Address range of simulated pods. It is never routed, so any private range works.
 const HOLLOW_NETWORK: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 128, 0, 0), 10);
-
-static GIVEN_NAME: OnceLock<String> = OnceLock::new();
-
-/// Fixes [`host_name`] for the life of the process.
-pub fn set_host_name(name: &str) {
-    GIVEN_NAME.get_or_init(|| name.to_owned());
-}
-
-/// This host's name as a valid node name: RFC 1123, lower case.
-pub fn host_name() -> String {
-    if let Some(name) = GIVEN_NAME.get() {
-        return name.clone();
-    }
-    let name = nix::unistd::gethostname().unwrap_or_default();
-    node_name(&name.to_string_lossy())
-}
-
-fn node_name(host: &str) -> String {
-    let valid = |character: &char| character.is_ascii_alphanumeric() || "-.".contains(*character);
-    let name: String = host.to_lowercase().chars().filter(valid).collect();
-    let name = name.trim_matches(|character: char| !character.is_ascii_alphanumeric());
-    if name.is_empty() { "coracle".to_owned() } else { name.to_owned() }
-}
 
 /// The running nodes.
 pub struct Nodes {
@@ -92,6 +70,7 @@ impl Nodes {
                 cluster.node_address,
                 port,
             );
+            config.host = Some(cluster.host.clone());
             config.pod_cidr = plan.pod_cidr.clone();
             config.cluster_dns = super::cluster_dns::start(
                 &kubelets,
@@ -233,6 +212,7 @@ pub async fn containers_node(
     options: &super::NetworkOptions,
     runtime: &super::RuntimeOptions,
 ) -> anyhow::Result<NodePlan> {
+    super::relocation::stop_moved_pods(runtime_dir).await?;
     let network = PodNetwork::claim(runtime_dir, assigned, options).await?;
     let shim = std::env::current_exe().context("cannot find this program's own file")?;
     let config = ContainersConfig::new(
@@ -281,19 +261,6 @@ fn hollow_node(name: String, range: Ipv4Net) -> NodePlan {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn any_host_name_becomes_a_node_name() {
-        for (host, node) in [
-            ("node-1", "node-1"),
-            ("Build_Box.Local", "buildbox.local"),
-            ("-edge-", "edge"),
-            ("", "coracle"),
-            ("___", "coracle"),
-        ] {
-            assert_eq!(node_name(host), node, "{host:?}");
-        }
-    }
 
     #[test]
     fn hollow_nodes_have_names_and_ranges_of_their_own() {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use certs::x509::KeyAlgorithm;
 use kubelet_lite::RuntimeKind;
 
+use super::host_watch::Addressing;
 use crate::admission_plugins::AdmissionPlugins;
 use crate::apiserver::AccessOptions;
 use crate::etcd::EtcdOptions;
@@ -105,6 +106,16 @@ impl Options {
     /// Address at which other hosts reach this one.
     pub fn node_address(&self) -> IpAddr {
         self.host.address.unwrap_or_else(|| super::advertised_address(self.bind_address))
+    }
+
+    pub fn addressing(&self) -> Addressing {
+        if self.host.address.is_some() || !self.bind_address.is_unspecified() {
+            Addressing::Fixed
+        } else if self.host.is_server {
+            Addressing::WithOthers
+        } else {
+            Addressing::Alone
+        }
     }
 
     /// Refuses combinations of flags that clap cannot detect.

@@ -1,8 +1,11 @@
 //! Certificate rotation: renews certificates, replaces authorities, and publishes the results.
 //!
 //! It only writes files, which listeners and clients reload. Every second it checks whether a renewal is
-//! due or a command such as `certs renew` has changed the PKI's directories.
+//! due, the host has another address, the clock has stepped back, or a command such as `certs renew` has
+//! changed the PKI's directories.
 
+use std::net::IpAddr;
+use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,13 +14,14 @@ use std::time::Duration;
 use anyhow::Context;
 use certs::HostNames;
 use certs::cluster::{AuthorityKind, ClusterPki, Settings};
-use certs::rotation::{Expiry, Round, Step, round, round_after};
+use certs::rotation::{Expiry, Round, Step, round, round_after_on};
 use client::{EventRecorder, EventType};
 use k8s_openapi::api::core::v1::ObjectReference;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::sync::watch;
 
+use super::host_watch::HostWatch;
 use super::sudo_user::KubeconfigCopy;
 
 /// Polling interval. A check reads the modification times of two directories.
@@ -48,7 +52,8 @@ pub struct Rotation {
     config: Arc<PkiConfig>,
     /// The PKI in use since the last round.
     pki: Arc<ClusterPki>,
-    next: OffsetDateTime,
+    /// Times at which the last round holds: from when it ran until the next is due.
+    holds: Range<OffsetDateTime>,
     /// Modification times of the directories after the last round.
     seen: Vec<Stamp>,
     roots: watch::Sender<String>,
@@ -66,23 +71,30 @@ impl Rotation {
         let (endings, of_endings) = watch::channel(first.expiries);
         let status = PkiStatus { roots: of_roots, endings: of_endings };
         let pki = Arc::new(first.pki);
-        let rotation = Self { config, pki, next: first.next, seen, roots, endings };
+        let holds = OffsetDateTime::now_utc()..first.next;
+        let rotation = Self { config, pki, holds, seen, roots, endings };
         Ok((rotation, status))
     }
 
     /// Never returns.
-    pub async fn run(mut self, events: EventRecorder) {
+    pub async fn run(mut self, host: HostWatch, events: EventRecorder) {
         self.report_expiring(&events);
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
-            if OffsetDateTime::now_utc() < self.next && stamps(&self.config.pki) == self.seen {
+            let (now, address) = (OffsetDateTime::now_utc(), host.borrow().address);
+            let is_covered = self.pki.host().addresses.contains(&address);
+            if is_covered && self.holds.contains(&now) && stamps(&self.config.pki) == self.seen {
                 continue;
             }
             let (config, current) = (Arc::clone(&self.config), Arc::clone(&self.pki));
             let outcome =
-                tokio::task::spawn_blocking(move || run_round(&config, Some(&current))).await;
+                tokio::task::spawn_blocking(move || run_round(&config, Some((&current, address))))
+                    .await;
             match outcome.context("a round of the rotation was interrupted").flatten() {
-                Ok((round, seen)) => self.publish(round, seen, &events),
+                Ok((round, seen)) => {
+                    (self.holds, self.seen) = (now..round.next, seen);
+                    self.publish(round, &events);
+                }
                 Err(error) => {
                     let message = format!("cannot renew certificates: {error:#}");
                     tracing::error!("{message}");
@@ -98,8 +110,7 @@ impl Rotation {
         }
     }
 
-    fn publish(&mut self, round: Round, seen: Vec<Stamp>, events: &EventRecorder) {
-        (self.next, self.seen) = (round.next, seen);
+    fn publish(&mut self, round: Round, events: &EventRecorder) {
         for (kind, step) in round.steps {
             let message = step_message(kind, step);
             tracing::info!("{message}");
@@ -161,14 +172,25 @@ fn subject() -> ObjectReference {
     }
 }
 
-/// One round. `current` is the PKI that the running cluster uses; none at the start.
+/// One round. `current` is the PKI that the running cluster uses, with the node's present address; none
+/// at the start.
 fn run_round(
     config: &PkiConfig,
-    current: Option<&ClusterPki>,
+    current: Option<(&ClusterPki, IpAddr)>,
 ) -> anyhow::Result<(Round, Vec<Stamp>)> {
     let now = OffsetDateTime::now_utc();
     let round = match current {
-        Some(current) => round_after(current, now)?,
+        Some((current, address)) => {
+            // A round would found new authorities at the former place.
+            anyhow::ensure!(
+                config.pki.exists(),
+                "{} is gone; if the data directory was moved, stop the cluster and start it with the new --data-dir",
+                config.pki.display()
+            );
+            let mut host = config.host.clone();
+            host.addresses.push(address);
+            round_after_on(current, &host, now)?
+        }
         None => round(&config.pki, &config.host, &config.settings, now)?,
     };
     round.pki.ensure_admin_kubeconfig(&config.kubeconfig, &config.server)?;

@@ -5,7 +5,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::control_plane::{ControlPlane, Group};
 use super::data_dir::DataDir;
-use super::node::host_name;
+use super::node_name::host_name;
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Workloads {

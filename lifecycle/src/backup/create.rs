@@ -53,11 +53,12 @@ impl Backup {
             arguments.set("--node-name", name);
         }
         let config = pid.map(|pid| config_files(&arguments, pid)).unwrap_or_default();
+        let node = data_dir::node_name(path).unwrap_or_else(|| host.node_name.clone());
         let manifest = Manifest {
             format: manifest::FORMAT,
             release: env!("CARGO_PKG_VERSION").to_owned(),
             created: jiff::Timestamp::now().as_second(),
-            node: arguments.value("--node-name").unwrap_or(&host.node_name).to_owned(),
+            node: arguments.value("--node-name").unwrap_or(&node).to_owned(),
             data_dir: path.to_owned(),
             arguments,
             revision: status.revision,

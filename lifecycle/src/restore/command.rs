@@ -53,7 +53,9 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
         );
     } else {
         staging.create_store(&snapshot, &process::own_binary())?;
-        let node = manifest.arguments.value("--node-name").unwrap_or(&host.node_name);
+        let kept = data_dir::node_name(&path).unwrap_or_else(|| host.node_name.clone());
+        let node = manifest.arguments.value("--node-name").unwrap_or(&kept);
+        files::write(&staging.entry(data_dir::NODE_NAME), files::PRIVATE, node.as_bytes())?;
         let volumes = files::names(&staging.entry(data_dir::VOLUMES))?;
         let relocation = Relocation { from: &manifest, node, data_dir: &path, volumes };
         relocation.apply(&staging.entry(data_dir::STORE))?;

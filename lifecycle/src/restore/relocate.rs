@@ -1,5 +1,5 @@
-//! Changes to a restored store for another host or directory. They are made before any controller runs, and
-//! to fields that the API does not let change.
+//! Changes to a restored or moved store for another host or directory. They are made before any controller
+//! runs, and to fields that the API does not let change.
 
 use std::path::Path;
 
@@ -43,29 +43,52 @@ impl Relocation<'_> {
             let range = KeyRange::single(format!("/registry/minions/{}", self.from.node));
             store.delete_range(DeleteRangeRequest { range, prev_kv: false }).await?;
         }
-        for name in &self.volumes {
-            let range = KeyRange::single(format!("/registry/persistentvolumes/{name}"));
-            let mut found = store.range(RangeRequest { range, ..Default::default() }).await?;
-            let Some(stored) = found.kvs.pop() else { continue };
-            let Ok(volume) = serde_json::from_slice(&stored.value) else {
-                eprintln!("note: PersistentVolume {name} is encrypted and keeps its node and path");
-                continue;
-            };
-            if let Some(moved) = self.moved(name, volume) {
-                let value = api::object::encode(&moved).into();
-                store.put(PutRequest { key: stored.key, value, ..Default::default() }).await?;
-            }
+        for name in place_volumes(store, self.data_dir, self.node, &self.volumes).await?.encrypted {
+            eprintln!("note: PersistentVolume {name} is encrypted and keeps its node and path");
         }
         Ok(())
     }
+}
 
-    /// A volume of the local provisioner, at its new place.
-    fn moved(&self, name: &str, mut volume: Value) -> Option<Value> {
-        if text(&volume, PROVISIONER) != "coracle.io/local-path" {
-            return None;
+/// Names of the volumes that [`place_volumes`] has changed, and of those that it cannot read.
+#[derive(Default)]
+pub struct Placed {
+    pub moved: Vec<String>,
+    pub encrypted: Vec<String>,
+}
+
+/// Gives the local provisioner's volumes of these names their path in `data_dir`, and their node.
+pub async fn place_volumes(
+    store: &dyn Store,
+    data_dir: &Path,
+    node: &str,
+    names: &[String],
+) -> anyhow::Result<Placed> {
+    let mut placed = Placed::default();
+    for name in names {
+        let range = KeyRange::single(format!("/registry/persistentvolumes/{name}"));
+        let mut found = store.range(RangeRequest { range, ..Default::default() }).await?;
+        let Some(stored) = found.kvs.pop() else { continue };
+        let Ok(volume) = serde_json::from_slice(&stored.value) else {
+            placed.encrypted.push(name.clone());
+            continue;
+        };
+        if let Some(moved) = moved(&volume, &data_dir.join(VOLUMES).join(name), node) {
+            let value = api::object::encode(&moved).into();
+            store.put(PutRequest { key: stored.key, value, ..Default::default() }).await?;
+            placed.moved.push(name.clone());
         }
-        *volume.pointer_mut(PATH)? = self.data_dir.join(VOLUMES).join(name).to_str()?.into();
-        *volume.pointer_mut(NODE)? = self.node.into();
-        Some(volume)
     }
+    Ok(placed)
+}
+
+/// A volume of the local provisioner at its new place; `None` if it is there already.
+fn moved(volume: &Value, path: &Path, node: &str) -> Option<Value> {
+    if text(volume, PROVISIONER) != "coracle.io/local-path" {
+        return None;
+    }
+    let mut moved = volume.clone();
+    *moved.pointer_mut(PATH)? = path.to_str()?.into();
+    *moved.pointer_mut(NODE)? = node.into();
+    (moved != *volume).then_some(moved)
 }

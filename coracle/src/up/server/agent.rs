@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
 use certs::{Credentials, Kubeconfig};
+use client::https;
 
 use super::join;
 use super::options::{node_name, server_url};
@@ -11,9 +12,8 @@ use super::token::TokenFlags;
 use crate::exit::Usage;
 use crate::kubelet;
 use crate::up::data_dir::{self, AGENT_KUBECONFIG};
+use crate::up::node_name::FILE as NAME_FILE;
 use crate::up::{default_data_dir, host_name};
-
-const NAME_FILE: &str = "node-name";
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args(for_agent))]
@@ -62,6 +62,9 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let (bootstrap, kubeconfig) = (path.join(AGENT_KUBECONFIG), path.join("kubelet.kubeconfig"));
     let has_joined = kubeconfig.exists();
     options.hostname_override = Some(name(&path, options.hostname_override.take(), has_joined)?);
+    if has_joined {
+        follow_move(&kubeconfig, &path)?;
+    }
     // `coracle join` has done the discovery, and written the bootstrap kubeconfig.
     if !has_joined && (server.is_some() || !bootstrap.exists()) {
         let (Some(server), Some(token)) = (server, token.read()?) else {
@@ -107,12 +110,35 @@ fn name(data_dir: &Path, given: Option<String>, has_joined: bool) -> anyhow::Res
 
 /// Follows a new `--server`, as after a restore on other hosts. The authority stays.
 fn redirect(kubeconfig: &Path, server: &str) -> anyhow::Result<()> {
-    let former = client::https::Kubeconfig::read(kubeconfig)?.server;
+    let former = https::Kubeconfig::read(kubeconfig)?.server;
     if former != server {
         certs::write_private(
             kubeconfig,
             textfile::read(kubeconfig)?.replace(&former, server).as_bytes(),
         )?;
+    }
+    Ok(())
+}
+
+/// The kubeconfig names the node's certificates by absolute paths, which a move of the directory outdates.
+fn follow_move(kubeconfig: &Path, data_dir: &Path) -> anyhow::Result<()> {
+    // A damaged one makes the node join again.
+    let Ok(https::Credentials::Files(files)) =
+        https::Kubeconfig::read(kubeconfig).map(|read| read.credentials)
+    else {
+        return Ok(());
+    };
+    let own = data_dir.join("pki");
+    let is_here = files.certificate.file_name().is_some_and(|name| own.join(name).exists());
+    if let Some(former) = files.certificate.parent().filter(|former| is_here && *former != own) {
+        // The paths are written as JSON strings, of which this is the beginning.
+        let opening = |directory: &Path| {
+            let mut quoted = serde_json::Value::from(directory.to_string_lossy()).to_string();
+            quoted.pop();
+            quoted + "/"
+        };
+        let text = textfile::read(kubeconfig)?.replace(&opening(former), &opening(&own));
+        certs::write_private(kubeconfig, text.as_bytes())?;
     }
     Ok(())
 }

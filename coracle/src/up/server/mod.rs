@@ -12,6 +12,7 @@ mod life;
 mod listener;
 mod member;
 mod membership;
+mod new_address;
 mod options;
 mod protocol;
 mod roster;

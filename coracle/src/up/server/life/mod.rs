@@ -22,7 +22,7 @@ use super::{join, member, vip, witness};
 use crate::exit::Usage;
 use crate::up::control_plane::ControlPlane;
 use crate::up::data_dir::DataDir;
-use crate::up::node::set_host_name;
+use crate::up::node_name::{self, set_host_name};
 use crate::up::{Group, Options, PodNetwork, host_name};
 
 /// Time for the proxies of all nodes to stop sending pods here, before the port closes.
@@ -58,7 +58,7 @@ impl<'a> Server<'a> {
             "the server of {path} was removed from its cluster; join again with an empty --data-dir"
         );
         match (&flags.node_name, state.name.as_str()) {
-            (None, "") => set_host_name(&host_name()),
+            (None, "") => set_host_name(&node_name::recall(data_dir.path())?),
             (Some(name), "") => set_host_name(name),
             (Some(name), kept) if name != kept => {
                 bail!("the server of {path} is called {kept}: leave out --node-name")

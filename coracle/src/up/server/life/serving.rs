@@ -13,6 +13,7 @@ use crate::up::server::duties::{label_node, provisioner};
 use crate::up::server::leading::{lead, whenever};
 use crate::up::server::listener::Listener;
 use crate::up::server::membership::Membership;
+use crate::up::server::new_address::follow_address;
 use crate::up::server::roster::{Record, Roster};
 use crate::up::server::routes::Routes;
 use crate::up::server::token::{AGENT_FILE, SERVER_FILE, Token};
@@ -53,6 +54,13 @@ impl Server<'_> {
         .await?;
 
         let (tasks, mut serving) = (&self.presence, peers.serving());
+        let moving = follow_address(
+            cluster.host.clone(),
+            roster.clone(),
+            record.clone(),
+            self.member.get().cloned(),
+        );
+        tasks.spawn(tasks.token().run_until_cancelled_owned(moving));
         let duties =
             self.duties.clone().run(roster, peers.serving(), self.data_dir.path().to_owned());
         tasks.spawn(tasks.token().run_until_cancelled_owned(duties));
@@ -70,7 +78,9 @@ impl Server<'_> {
         if nodes.names().next().is_some() {
             label_node(cluster.admin(), &options.host.labels).await?;
         }
-        serving.wait_for(|all| all.contains(&record.address)).await?;
+        let host = cluster.host.clone();
+        let present = || SocketAddr::new(host.borrow().address, cluster.port);
+        serving.wait_for(|all| all.contains(&record.address) || all.contains(&present())).await?;
         Ok(())
     }
 

@@ -1,0 +1,69 @@
+//! A data directory that was moved: its volumes, and pods that have outlived the last process.
+//!
+//! No former place is recorded. Each start compares, so a crash in between loses nothing.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use kubelet_lite::containers::leftovers::Shim;
+
+use super::cluster_store::ClusterStore;
+use super::data_dir::DataDir;
+use super::{PodNetwork, host_name};
+
+/// Binds the volumes in the data directory to its path and its node, before any component reads them.
+pub async fn claim_volumes(data_dir: &DataDir, store: &ClusterStore) -> anyhow::Result<()> {
+    let volumes = data_dir.path().join("volumes");
+    let names = children(&volumes).filter_map(|path| Some(path.file_name()?.to_str()?.to_owned()));
+    let names: Vec<String> = names.collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+    relink(&data_dir.kubelet(), &volumes).context("cannot update the pods' links to volumes")?;
+    let placed = lifecycle::place_volumes(&*store.shared(), data_dir.path(), &host_name(), &names)
+        .await
+        .context("cannot update the volumes of the class standard")?;
+    for name in placed.moved {
+        tracing::info!("PersistentVolume {name} is in {} now", volumes.display());
+    }
+    Ok(())
+}
+
+/// Pods have links to their claims' volumes. In a copy of the directory they would lead into the original.
+fn relink(kubelet: &Path, volumes: &Path) -> std::io::Result<()> {
+    let plugins = children(&kubelet.join("pods")).flat_map(|pod| children(&pod.join("volumes")));
+    for link in plugins.flat_map(|plugin| children(&plugin)) {
+        let Ok(target) = fs::read_link(&link) else { continue };
+        let Some(own) = target.file_name().map(|name| volumes.join(name)) else { continue };
+        let is_provisioned = target.parent().is_some_and(|parent| parent.ends_with("volumes"));
+        if is_provisioned && own != target && own.is_dir() {
+            // After a crash in between, the kubelet makes the link.
+            fs::remove_file(&link)?;
+            std::os::unix::fs::symlink(own, &link)?;
+        }
+    }
+    Ok(())
+}
+
+fn children(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path())
+}
+
+/// Stops pods that were started under another path, so that the kubelet starts them again: their shims
+/// could neither start containers nor record exits. The bridge goes with them.
+pub async fn stop_moved_pods(runtime_dir: &Path) -> anyhow::Result<()> {
+    let Some(network) = PodNetwork::read(runtime_dir)? else { return Ok(()) };
+    let sandboxes: Vec<PathBuf> = children(&runtime_dir.join("sandboxes")).collect();
+    let is_moved = |shim: &Shim| {
+        sandboxes.iter().any(|own| own.file_name() == shim.sandbox.file_name())
+            && !shim.sandbox.exists()
+    };
+    if sandboxes.is_empty() || !Shim::all().iter().any(is_moved) {
+        return Ok(());
+    }
+    tracing::warn!("the data directory was moved while its pods ran: they are started again");
+    crate::clean::stop_pods(&network, runtime_dir)
+        .await
+        .context("cannot stop the pods from before the data directory was moved")
+}
