@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use crate::link::Netlink;
-use crate::{Error, Names, nat, netns};
+use crate::{Error, Names, firewall, nat, netns};
 
 /// Interfaces and namespaces of a cluster that exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -57,6 +57,7 @@ pub async fn cleanup(names: &Names) -> Result<(), Error> {
         note(netns::delete(namespace));
     }
     note(nat::remove_table(names));
+    note(firewall::withdraw(names));
     first_failure
 }
 

@@ -30,13 +30,13 @@ pub enum Error {
     NoFreeCidr,
     #[error("{cidr} is too small for a node: it needs a /29 or larger")]
     CidrTooSmall { cidr: ipnet::Ipv4Net },
-    #[error("nft refused the rules of table {table}: {reason}")]
+    #[error("cannot write the nftables table {table}: {reason}")]
     Nft { table: String, reason: String },
     #[error("{field} {value:?} cannot be served: a port is 1 to 65535, an address is IPv4")]
     InvalidHostPort { field: &'static str, value: String },
     #[error("hostPort {port} is taken by another pod of this node")]
     HostPortTaken { port: crate::HostPort },
-    #[error("hostPort needs the program nft, which is neither on PATH nor in /usr/sbin")]
+    #[error("hostPort needs a kernel with nf_tables (try `modprobe nf_tables`)")]
     HostPortNeedsNft,
     #[error("the thread that works in namespace {name} ended early")]
     WorkerLost { name: String },

@@ -3,9 +3,8 @@
 //! Rules are made of the numbers and addresses parsed here, never of a user's text.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 
-use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
@@ -75,30 +74,6 @@ impl HostPort {
             && self.host_port == other.host_port
             && (self.host_ip == other.host_ip || self.host_ip.is_none() || other.host_ip.is_none())
     }
-
-    /// The rule that sends packets for the node's port to the pod.
-    pub(crate) fn forward(&self, pod: IpAddr) -> String {
-        let Self { host_port, container_port, .. } = self;
-        let protocol = self.protocol.keyword();
-        let address = self.host_ip.map(|address| format!("ip daddr {address} "));
-        let address = address.unwrap_or_default();
-        format!(
-            "{address}{protocol} dport {host_port} dnat to {}",
-            SocketAddr::new(pod, *container_port)
-        )
-    }
-
-    /// The rule that makes the pod answer by way of the node, where the connection came from the
-    /// node's loopback or from a pod beside it: only the node can put its own address back.
-    pub(crate) fn masquerade(&self, pod: IpAddr, pods: IpNet) -> String {
-        let Self { host_port, container_port, .. } = self;
-        let protocol = self.protocol.keyword();
-        let (ip, loopback) = if pod.is_ipv4() { ("ip", "127.0.0.0/8") } else { ("ip6", "::1") };
-        format!(
-            "{ip} saddr {{ {loopback}, {pods} }} {ip} daddr {pod} {protocol} dport {container_port} \
-             ct status dnat ct original proto-dst {host_port} masquerade"
-        )
-    }
 }
 
 impl Protocol {
@@ -142,15 +117,14 @@ mod tests {
     }
 
     #[test]
-    fn fields_become_rules() {
-        let pod = Ipv4Addr::new(10, 244, 0, 5);
-        for (ip, protocol, rule) in [
-            ("", "", "tcp dport 8080 dnat to 10.244.0.5:80"),
-            ("0.0.0.0", "TCP", "tcp dport 8080 dnat to 10.244.0.5:80"),
-            ("192.0.2.1", "UDP", "ip daddr 192.0.2.1 udp dport 8080 dnat to 10.244.0.5:80"),
-            ("127.0.0.1", "SCTP", "ip daddr 127.0.0.1 sctp dport 8080 dnat to 10.244.0.5:80"),
+    fn empty_fields_are_tcp_on_all_addresses() {
+        for (ip, protocol, text) in [
+            ("", "", "8080/tcp"),
+            ("0.0.0.0", "TCP", "8080/tcp"),
+            ("192.0.2.1", "UDP", "192.0.2.1:8080/udp"),
+            ("127.0.0.1", "SCTP", "127.0.0.1:8080/sctp"),
         ] {
-            assert_eq!(port(ip, 8080, protocol).forward(pod.into()), rule);
+            assert_eq!(port(ip, 8080, protocol).to_string(), text);
         }
     }
 

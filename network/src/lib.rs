@@ -1,7 +1,8 @@
 //! A node's pod network: namespaces, links, addresses, NAT and address management.
 //!
-//! Nothing here knows the API or decides anything: every function does one thing to the
-//! kernel (or to one file) and returns. The kubelet's runtime decides when.
+//! Nothing here knows the API: a function does one thing to the kernel (or to one file) and returns,
+//! and the kubelet's runtime decides when. Only [`NatTable`] and [`firewall::Admission`] go on by
+//! themselves, to put back rules that other programs remove.
 //!
 //! Everything that is created carries a name derived from the cluster ([`Names`]), so that
 //! [`cleanup`] can remove all of one cluster's traces without a record of what was made, and two
@@ -13,21 +14,27 @@
 pub mod cidr;
 mod cleanup;
 pub mod cni;
+pub mod conntrack;
 mod error;
+pub mod firewall;
 pub mod floating;
 mod host_port;
 pub mod interfaces;
 pub mod ipam;
 pub mod ipv6;
+mod keeper;
 mod link;
+pub mod mtu;
 mod names;
 pub mod nat;
 pub mod netlink;
 pub mod netns;
+pub mod nftables;
 pub mod node_netns;
 pub mod overlay;
 mod pod;
 mod pod_settings;
+mod program;
 
 pub use cidr::{choose_cluster_cidr, free_node_cidr, host_routes};
 pub use cleanup::{Leftovers, cleanup, clusters, delete_link, leftovers};

@@ -49,6 +49,11 @@ impl Names {
         format!("cv{}-", self.tag)
     }
 
+    /// The interfaces through which pods reach the node. `*` stands for any ending.
+    pub fn pod_interfaces(&self) -> [String; 2] {
+        [self.bridge(), self.veth_prefix() + "*"]
+    }
+
     pub fn veth(&self, sandbox_id: &str) -> String {
         format!("{}{}", self.veth_prefix(), short(sandbox_id))
     }

@@ -117,9 +117,15 @@ impl Socket {
     pub fn exchange(&self, messages: &[u8], each: &mut dyn FnMut(&[u8])) -> io::Result<()> {
         send(self.0.as_raw_fd(), messages, MsgFlags::empty())?;
         let (mut buffer, mut result) = (vec![0; RECEIVE_BUFFER], Ok(()));
+        let mut has_overflowed = false;
         loop {
             match recv(self.0.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT) {
                 Ok(length) => result = result.and(read(&buffer[..length], each)),
+                // A batch with many errors overflows the queue. The first ones are still there.
+                Err(Errno::ENOBUFS) if !has_overflowed => has_overflowed = true,
+                Err(Errno::EAGAIN) if has_overflowed => {
+                    return result.and(Err(Errno::ENOBUFS.into()));
+                }
                 Err(Errno::EAGAIN) => return result,
                 Err(errno) => return result.and(Err(errno.into())),
             }

@@ -13,6 +13,7 @@ use crate::{Error, ipv6, nat, netns};
 /// Gateway of routed pods, as in Calico. No interface has it: the pod has a fixed neighbour entry.
 const ROUTER: Ipv4Addr = Ipv4Addr::new(169, 254, 1, 1);
 const INTERFACE_MTU: u32 = 1500;
+const LEAST_IPV6_MTU: u32 = 1280;
 /// Name of the interface inside a pod.
 pub(crate) const POD_INTERFACE: &str = "eth0";
 
@@ -110,7 +111,7 @@ impl PodLink {
             false => host.hairpin(outer, &self.veth).await?,
         }
         let default = RouteMessageBuilder::<Ipv4Addr>::new().gateway(gateway);
-        pod.route(self.with_mtu(default.build()), interface).await?;
+        pod.route(self.with_mtu(default.build(), 0), interface).await?;
         self.add_ipv6(ends).await?;
         Ok(ends)
     }
@@ -149,11 +150,12 @@ impl PodLink {
             host.address6(outer, gateway, ipv6::NODE_PREFIX_LEN).await?;
             host.route(on(outer).destination_prefix(address, 128).build(), &self.veth).await?;
         }
-        pod.route(self.with_mtu(on(inner).gateway(gateway).onlink().build()), &self.veth).await
+        let default = on(inner).gateway(gateway).onlink().build();
+        pod.route(self.with_mtu(default, LEAST_IPV6_MTU), &self.veth).await
     }
 
-    fn with_mtu(&self, mut route: RouteMessage) -> RouteMessage {
-        let mtu = self.options.mtu.filter(|mtu| *mtu < INTERFACE_MTU);
+    fn with_mtu(&self, mut route: RouteMessage, least: u32) -> RouteMessage {
+        let mtu = self.options.mtu.filter(|mtu| *mtu < INTERFACE_MTU).map(|mtu| mtu.max(least));
         route
             .attributes
             .extend(mtu.map(|mtu| RouteAttribute::Metrics(vec![RouteMetric::Mtu(mtu)])));

@@ -29,6 +29,11 @@ impl PodSettings {
             .unwrap_or_default()
     }
 
+    /// The MTU of a new pod's default route: the smaller of those to other hosts and to the world.
+    pub fn route_mtu(&self) -> Option<u32> {
+        self.mtu.into_iter().chain(crate::mtu::of_default_route()).min()
+    }
+
     /// Replaces the file atomically, if `change` changes anything.
     pub fn update(directory: &Path, change: impl FnOnce(&mut Self)) -> Result<(), Error> {
         let former = Self::read(directory);

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 
 use network::{Error, HostPort, Ipam, Names, NatTable, PodLink, PodPorts};
-use network::{attach_pod, cleanup, detach_pod, ensure_bridge, leftovers, nat, netns};
+use network::{attach_pod, cleanup, detach_pod, ensure_bridge, leftovers, nat, netns, nftables};
 
 fn require_root() {
     assert!(
@@ -89,16 +89,21 @@ async fn a_failed_attachment_leaves_nothing() {
 }
 
 #[test]
-fn rules_come_and_go_where_nft_is() {
+fn rules_come_and_go() {
     require_root();
-    let names = Names::of(&format!("network-nat-{}", std::process::id()));
+    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
+    let (names, kernel) = (Names::of("abcd"), nftables::Kernel::open().unwrap());
     let pods = "198.51.100.0/24".parse().expect("a literal network");
-    // Twice, since a restart replaces what a crash left. Without nft both say so.
-    let table = NatTable::new(names.clone(), pods, pods);
-    let first = table.install().unwrap();
-    assert_eq!(table.install().unwrap(), first);
-    nat::remove_table(&names).unwrap();
-    nat::remove_table(&names).unwrap();
+    let is_there = || kernel.has_table(nftables::Family::Ip, &names.nft_table()).unwrap();
+    // Twice, since a restart replaces what a crash left.
+    for _ in 0..2 {
+        let installed = NatTable::new(names.clone(), pods, pods).install().unwrap();
+        assert!(installed == nat::Masquerade::Installed && is_there());
+    }
+    for _ in 0..2 {
+        nat::remove_table(&names).unwrap();
+        assert!(!is_there());
+    }
 }
 
 /// The node is a namespace of its own, so that no firewall of this machine has a say.
@@ -120,7 +125,6 @@ fn a_host_port_leads_to_its_pod() {
     node.join().unwrap();
 }
 
-/// Where nft is missing, the port is refused by that name.
 async fn host_port_leads_to_its_pod() {
     let names = Names::of(&format!("network-port-{}", std::process::id()));
     let cidr: ipnet::Ipv4Net = "203.0.113.0/24".parse().expect("a literal network");
@@ -151,36 +155,31 @@ async fn host_port_leads_to_its_pod() {
     let port = HostPort::parse("", free.into(), 8080, "TCP").unwrap();
     let ports = PodPorts { address, ports: vec![port] };
     let table = NatTable::new(names.clone(), cidr, cidr);
-    match table.install().unwrap() {
-        nat::Masquerade::NoNft => {
-            let refused = table.open_ports("dddddddd", ports).unwrap_err();
-            assert!(matches!(refused, Error::HostPortNeedsNft), "{refused}");
-        }
-        nat::Masquerade::Installed => {
-            table.open_ports("dddddddd", ports.clone()).unwrap();
-            let restored = ports.clone();
-            let taken = table.open_ports("eeeeeeee", ports).unwrap_err();
-            assert!(matches!(taken, Error::HostPortTaken { .. }), "{taken}");
-            let gateway = network::ipam::gateway(cidr);
-            assert_eq!(ask_at((Ipv4Addr::LOCALHOST, free).into()), "hello");
-            assert_eq!(ask_at((gateway, free).into()), "hello");
-            for id in ["dddddddd", "eeeeeeee"] {
-                let from_pod = move || ask_at((gateway, free).into());
-                assert_eq!(netns::within(&names.netns(id), from_pod).unwrap(), "hello", "{id}");
-            }
-            table.close_ports("dddddddd").unwrap();
-            table.close_ports("dddddddd").unwrap();
-            let is_open = || TcpStream::connect((Ipv4Addr::LOCALHOST, free)).is_ok();
-            assert!(!is_open(), "the port is closed with its pod");
-
-            // After a restart: first with the pod adopted, then without it.
-            let table = NatTable::new(names.clone(), cidr, cidr);
-            table.restore([("dddddddd".to_owned(), restored)].into()).unwrap();
-            assert_eq!(ask_at((Ipv4Addr::LOCALHOST, free).into()), "hello");
-            NatTable::new(names.clone(), cidr, cidr).restore([].into()).unwrap();
-            assert!(!is_open(), "the port of a pod that is gone is closed");
-        }
+    assert_eq!(table.install().unwrap(), nat::Masquerade::Installed);
+    table.open_ports("dddddddd", ports.clone()).unwrap();
+    let restored = ports.clone();
+    let taken = table.open_ports("eeeeeeee", ports).unwrap_err();
+    assert!(matches!(taken, Error::HostPortTaken { .. }), "{taken}");
+    let gateway = network::ipam::gateway(cidr);
+    assert_eq!(ask_at((Ipv4Addr::LOCALHOST, free).into()), "hello");
+    assert_eq!(ask_at((gateway, free).into()), "hello");
+    for id in ["dddddddd", "eeeeeeee"] {
+        let from_pod = move || ask_at((gateway, free).into());
+        assert_eq!(netns::within(&names.netns(id), from_pod).unwrap(), "hello", "{id}");
     }
+    table.close_ports("dddddddd").unwrap();
+    table.close_ports("dddddddd").unwrap();
+    let is_open = || TcpStream::connect((Ipv4Addr::LOCALHOST, free)).is_ok();
+    assert!(!is_open(), "the port is closed with its pod");
+
+    // After a restart: first with the pod adopted, then without it.
+    table.stop();
+    let table = NatTable::new(names.clone(), cidr, cidr);
+    table.restore([("dddddddd".to_owned(), restored)].into()).unwrap();
+    assert_eq!(ask_at((Ipv4Addr::LOCALHOST, free).into()), "hello");
+    table.stop();
+    NatTable::new(names.clone(), cidr, cidr).restore([].into()).unwrap();
+    assert!(!is_open(), "the port of a pod that is gone is closed");
     cleanup(&names).await.unwrap();
 }
 

@@ -1,15 +1,17 @@
 //! The host's side of a plan: tunnel, routes, masquerading and `subnet.env`.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 
+use network::firewall::{self, Admission, Peers, Traffic};
 use network::nat::{self, Masquerade};
 use network::overlay::{Routes, SubnetEnv, Tunnel, Underlay, remove_tunnels, wireguard};
-use network::{Names, NatTable, PodSettings, ipam, ipv6};
+use network::{Names, NatTable, PodSettings, Protocol, ipam, ipv6};
 
 use crate::net_conf::Backend;
 use crate::plan::{Plan, View};
 use crate::relay::{Endpoint, Relay};
-use crate::{Config, Error, Role};
+use crate::{Config, Error, Role, bgp};
 
 /// Owner of the daemon's tunnel and table.
 const DAEMON: &str = "flanneld";
@@ -19,11 +21,21 @@ pub struct Datapath<'a> {
     relay: Option<Relay>,
     wireguard: wireguard::Peers,
     written: Option<SubnetEnv>,
+    /// The daemon's, which repairs itself while it is kept.
+    nat: Option<NatTable>,
+    admitted: Option<(Traffic, Admission)>,
 }
 
 impl<'a> Datapath<'a> {
     pub fn new(config: &'a Config) -> Self {
-        Self { config, relay: None, wireguard: Default::default(), written: None }
+        Self {
+            config,
+            relay: None,
+            wireguard: Default::default(),
+            written: None,
+            nat: None,
+            admitted: None,
+        }
     }
 
     pub async fn apply(
@@ -59,6 +71,7 @@ impl<'a> Datapath<'a> {
         let applied =
             Routes { owner, is_partial, hops: &hops, underlay: underlay.index, tunnel, source }
                 .apply();
+        self.admit(view, underlay, backend).await?;
         if backend.is_some() {
             self.announce(SubnetEnv {
                 network: conf.network,
@@ -70,6 +83,33 @@ impl<'a> Datapath<'a> {
             })?;
         }
         Ok(applied?)
+    }
+
+    /// Opens the host's firewalls for the pods of other hosts, and for the way on which they come.
+    async fn admit(
+        &mut self,
+        view: &View,
+        underlay: &Underlay,
+        backend: Option<Backend>,
+    ) -> Result<(), Error> {
+        let ranges = view.networks().filter(|_| backend.is_some()).collect();
+        let peers = backend.and_then(|backend| peers(view, underlay, backend));
+        let (names, traffic) = match &self.config.role {
+            Role::Kubelet { bridge, .. } => {
+                (Names::owner_of(bridge), Traffic::Hosts { ranges, peers })
+            }
+            Role::Daemon { .. } => (Some(Names::of(DAEMON)), Traffic::Network { ranges, peers }),
+        };
+        let is_admitted = self.admitted.as_ref().is_some_and(|(known, _)| *known == traffic);
+        let Some(names) = names.filter(|_| !is_admitted) else { return Ok(()) };
+        let former = self.admitted.take();
+        let replace = move || {
+            drop(former);
+            Admission::start(&names, &traffic).map(|admission| (traffic, admission))
+        };
+        let started = tokio::task::spawn_blocking(replace).await;
+        self.admitted = started.ok().transpose()?;
+        Ok(())
     }
 
     /// The index of the back end's interface, if it has one.
@@ -108,14 +148,15 @@ impl<'a> Datapath<'a> {
         if env.ipv6.is_some() {
             ipv6::enable_forwarding()?;
         }
+        self.nat = None;
         match self.config.role {
             Role::Daemon { masquerades: true } => {
-                if NatTable::new(Names::of(DAEMON), env.subnet, env.network)
-                    .with_ipv6(env.ipv6)
-                    .install()?
-                    != Masquerade::Installed
-                {
-                    tracing::warn!("--ip-masq needs the program nft: pods do not reach the world");
+                let nat = NatTable::new(Names::of(DAEMON), env.subnet, env.network);
+                let nat = self.nat.insert(nat.with_ipv6(env.ipv6).without_admission());
+                if nat.install()? != Masquerade::Installed {
+                    tracing::warn!(
+                        "--ip-masq needs a kernel with nf_tables: pods do not reach the world"
+                    );
                 }
             }
             Role::Daemon { masquerades: false } => nat::remove_table(&Names::of(DAEMON))?,
@@ -142,5 +183,27 @@ impl<'a> Datapath<'a> {
         if matches!(self.config.role, Role::Kubelet { .. }) && self.written.is_some() {
             let _ = std::fs::remove_file(&self.config.subnet_file);
         }
+        // A node's rules go with its bridge. Nothing else would remove the daemon's.
+        if matches!(self.config.role, Role::Daemon { .. })
+            && self.admitted.take().is_some()
+            && let Err(error) = firewall::withdraw(&Names::of(DAEMON))
+        {
+            tracing::warn!(%error, "rules of the pod network stay in the host's firewall");
+        }
     }
+}
+
+/// The hosts that send to a port of this one, if the back end has a port.
+fn peers(view: &View, underlay: &Underlay, backend: Backend) -> Option<Peers> {
+    let (protocol, port) = match backend {
+        Backend::HostGateway => return None,
+        Backend::Vxlan { vxlan, .. } => (Protocol::Udp, vxlan.port),
+        Backend::Udp { port } => (Protocol::Udp, port),
+        Backend::Wireguard(settings) => (Protocol::Udp, settings.port),
+        Backend::Bgp { .. } | Backend::Calico { .. } => (Protocol::Tcp, bgp::PORT),
+    };
+    let nodes = view.remote_peers(underlay).map(|peer| peer.lease.public_ip);
+    let routers = view.conf.peering.routers.iter().map(|router| router.address);
+    let addresses = BTreeSet::from_iter(nodes.chain(routers));
+    Some(Peers { addresses: addresses.into_iter().map(Into::into).collect(), protocol, port })
 }

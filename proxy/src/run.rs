@@ -8,6 +8,7 @@ use std::time::Duration;
 use client::backoff::{Backoff, Bounds};
 use client::cache::Config as Selectors;
 use client::{Cache, ObjectKey};
+use network::firewall::Changes;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -27,6 +28,8 @@ const PROXIED: &str = "!service.kubernetes.io/service-proxy-name,!service.kubern
 const RETRY: Bounds = Bounds { base: Duration::from_millis(100), max: Duration::from_secs(30) };
 /// Time without the lists from the API after which the log says so.
 const SLOW_START: Duration = Duration::from_secs(30);
+/// Time between looks for a change of the host's firewalls, which may have removed the rules.
+const FIREWALL_PERIOD: Duration = Duration::from_secs(10);
 
 pub struct Options {
     pub client: kube::Client,
@@ -50,6 +53,27 @@ struct Proxy {
     health: Health,
 }
 
+struct Firewalls {
+    changes: Changes,
+    look_at: Instant,
+}
+
+impl Firewalls {
+    /// Also returns for the proxy's own changes. Safe to cancel.
+    async fn changed(&mut self) {
+        if network::node_netns::is_separate() {
+            return std::future::pending().await; // No other program writes rules there.
+        }
+        loop {
+            tokio::time::sleep_until(self.look_at + FIREWALL_PERIOD).await;
+            self.look_at = Instant::now();
+            if self.changes.happened() {
+                return;
+            }
+        }
+    }
+}
+
 /// Serves the cluster's Services on this node until `stop`. The rules stay, so that traffic flows
 /// during a restart.
 pub async fn run(options: Options, stop: CancellationToken) {
@@ -61,6 +85,7 @@ pub async fn run(options: Options, stop: CancellationToken) {
     proxy.read_settings().await;
     let mut backoff = Backoff::new(RETRY);
     let mut check_at = Instant::now() + proxy.settings.config.sync_period;
+    let mut firewalls = Firewalls { changes: Changes::default(), look_at: Instant::now() };
     // A sync is never cancelled: its blocking part would go on, and write after the rules were removed.
     while !stop.is_cancelled() {
         match proxy.sync().await {
@@ -77,6 +102,7 @@ pub async fn run(options: Options, stop: CancellationToken) {
             () = services_changed.notified() => {}
             () = node_changed.notified() => proxy.read_settings().await,
             Ok(()) = proxy.options.config.changed() => proxy.read_settings().await,
+            () = firewalls.changed() => proxy.check().await,
             () = tokio::time::sleep_until(check_at) => {
                 check_at = Instant::now() + sync_period;
                 proxy.check().await;

@@ -7,12 +7,12 @@
 use std::collections::BTreeSet;
 
 use ipnet::IpNet;
-use network::Names;
+use network::{Names, nftables};
 
 use crate::config::Mode;
 use crate::model::Family;
 use crate::netlink::link;
-use crate::{Embedding, Error, iptables, ipvs, nftables, program, settings, userspace};
+use crate::{Embedding, Error, iptables, ipvs, program, settings, userspace};
 
 #[derive(Default)]
 pub struct Traces {
@@ -88,7 +88,7 @@ impl Traces {
                 Mode::Userspace => link::delete(userspace::LINK).map_err(failed())?,
             }
             if has_table(mode) && !kept.is_some_and(has_table) {
-                let delete = |family| nftables::delete_table(family, &self.table);
+                let delete = |family: Family| nftables::delete_table(family.into(), &self.table);
                 Family::ALL.into_iter().try_for_each(delete).map_err(failed())?;
             }
             self.modes.remove(&mode);

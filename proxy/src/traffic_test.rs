@@ -228,12 +228,28 @@ fn udp_flows_follow_their_service(lab: &mut Lab) {
 
 fn restart_repair_and_cleanup(lab: &mut Lab) {
     let rules = || run("nft", &["list", "ruleset"], "").unwrap();
+    if lab.settings.config.mode == Mode::Nftables {
+        let saved = rules();
+        run("nft", &["--check", "-f", "-"], &saved.replace("kube-proxy", "copy")).expect(&saved);
+    }
     lab.dataplane = Dataplane::default();
     lab.dataplane.configure(lab.settings.clone());
     lab.set(lab.tcp(7), ClusterIp, Cluster, lab.port(&[3], &[]));
     assert!(lab.connect(At::Outside, lab.tcp(5), SILENCE).is_err());
     assert!(!rules().contains(&lab.ip(2, 2).to_string()), "{}", rules());
 
+    if lab.settings.config.mode == Mode::Nftables {
+        let table = format!("{} kube-proxy", lab.family.keyword());
+        let stale_copy = format!("flush ruleset\n{}", rules().replace(". 8080", ". 1"));
+        for damage in
+            [format!("flush table {table}"), format!("flush chain {table} services"), stale_copy]
+        {
+            run("nft", &["-f", "-"], &damage).unwrap();
+            lab.dataplane.maintain();
+            lab.dataplane.apply(vec![]).unwrap();
+            assert_eq!(lab.answers(At::Outside, lab.tcp(7)), [[3, 1]], "{damage}");
+        }
+    }
     crate::remove_all(vec![]).unwrap();
     assert!(!rules().to_lowercase().contains("kube"), "{}", rules());
     lab.dataplane.maintain();

@@ -9,6 +9,7 @@ mod ctl;
 mod custom_resources;
 mod dns;
 mod etcdctl;
+mod firewalls;
 mod images;
 mod kubeadm;
 mod kubectl;

@@ -14,6 +14,8 @@ use tests::{
     ip, run, until,
 };
 
+use crate::firewalls;
+
 /// Timeout of one attempt among many.
 const ATTEMPT: Duration = Duration::from_millis(500);
 
@@ -28,12 +30,12 @@ fn command(directory: &TempDir, line: &str) -> Command {
     command
 }
 
-fn kubectl(cluster: &Cluster, line: &str) -> Answer {
+pub fn kubectl(cluster: &Cluster, line: &str) -> Answer {
     cluster.kubectl(&line.split(' ').collect::<Vec<_>>())
 }
 
 /// Waits until what `look` returns has `part` in it.
-fn shows(part: &str, mut look: impl FnMut() -> String) {
+pub fn shows(part: &str, mut look: impl FnMut() -> String) {
     until(part, || {
         let text = look();
         text.contains(part).then_some(()).ok_or(text)
@@ -41,7 +43,7 @@ fn shows(part: &str, mut look: impl FnMut() -> String) {
 }
 
 /// A request of several full packets.
-fn call(address: &str) -> String {
+pub fn call(address: &str) -> String {
     let attempt = || -> io::Result<String> {
         let mut stream =
             TcpStream::connect_timeout(&address.parse().expect("an address"), ATTEMPT)?;
@@ -56,7 +58,7 @@ fn call(address: &str) -> String {
 }
 
 /// Address and network of a pod, once it runs.
-fn running(cluster: &Cluster, name: &str) -> (String, Namespace) {
+pub fn running(cluster: &Cluster, name: &str) -> (String, Namespace) {
     kubectl(cluster, &format!("wait pod {name} --for=condition=Ready --timeout=80s")).ok();
     let id = cluster.field(&["pod", name], "{.status.containerStatuses[0].containerID}");
     (
@@ -118,7 +120,13 @@ fn pods_of_two_hosts_talk_over_each_back_end() {
     let files = directory();
     let env = files.path().join("subnet.env");
     let up = Up::containers().on_all_addresses().arg("--cluster-cidr=10.244.0.0/16,fd00::/56");
+    // Of the host's own ports, the operator opens that of the API.
+    firewalls::close("iptables-nft");
+    firewalls::close("ip6tables-nft");
     let mut cluster = up.arg(format!("--subnet-file={}", env.display())).start();
+    let api = cluster.kubectl(&["config", "view", "-o=jsonpath={..server}"]).ok();
+    let port = api.rsplit(':').next().expect("a port");
+    firewalls::shell(&format!("iptables-nft -A INPUT -p tcp --dport {port} -j ACCEPT"));
     kubectl(&cluster, "run a --image=coracle/hello:1").ok();
     let (a, in_a) = running(&cluster, "a");
     eventually("DNS", || kubectl(&cluster, "-n kube-system get service kube-dns").succeeded());
@@ -176,9 +184,10 @@ fn pods_of_two_hosts_talk_over_each_back_end() {
 
     drop(second);
     cluster.stop();
-    let left = ip("link\nroute show table all");
+    let left = ip("link\nroute show table all") + &firewalls::shell("nft list ruleset");
     assert!(
         !left.contains("fd00")
+            && !left.contains("coracle")
             && !left.contains("flannel")
             && !left.contains("10.244")
             && !env.exists(),

@@ -72,6 +72,12 @@ pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow:
     };
     let found = leftovers::find(names, runtime_dir).await?;
     if found.is_empty() {
+        // Rules may be there without any interface. Only root can see them.
+        if rustix::process::geteuid().is_root()
+            && let Err(error) = network::cleanup(names).await
+        {
+            tracing::warn!(%error, "rules of the cluster may stay on this host");
+        }
         record::remove(names.tag());
         return Ok(Removal { removed: found, result: Ok(()) });
     }

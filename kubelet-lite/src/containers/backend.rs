@@ -246,6 +246,7 @@ impl Runtime for Containers {
 
     async fn shutdown(&self) -> Result<(), Error> {
         self.stopping.cancel();
+        self.nat.stop();
         self.close().await
     }
 }

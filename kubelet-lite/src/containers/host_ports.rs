@@ -64,7 +64,7 @@ impl Containers {
         let restored = blocking(OPEN, move || nat.restore(open).map_err(failed(OPEN))).await;
         match restored {
             Ok(Masquerade::NoNft) if has_ports => {
-                tracing::warn!("host ports of running pods need nft, which is not installed");
+                tracing::warn!("host ports of running pods need a kernel with nf_tables");
             }
             Ok(Masquerade::NoNft | Masquerade::Installed) => {}
             Err(error) => tracing::warn!(%error, "host ports of running pods are not restored"),

@@ -39,7 +39,7 @@ impl Containers {
             options: LinkOptions {
                 // Further blocks are not on the bridge, whatever the back end is by now.
                 routed: settings.routed || !range.contains(&record.address),
-                mtu: settings.mtu,
+                mtu: settings.route_mtu(),
                 ipv6: record
                     .address6
                     .zip(self.config.ipv6.map(|ranges| ipv6::gateway(ranges.node))),

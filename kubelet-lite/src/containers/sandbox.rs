@@ -162,8 +162,8 @@ impl Containers {
             }
             match nat.install() {
                 Ok(network::nat::Masquerade::Installed) => {}
-                Ok(network::nat::Masquerade::NoNft) => tracing::info!(
-                    "nft is not installed: pods reach this machine and each other, not the world"
+                Ok(network::nat::Masquerade::NoNft) => tracing::warn!(
+                    "the kernel has no nf_tables: pods reach this machine and each other, not the world"
                 ),
                 Err(error) => tracing::warn!(%error, "pods will not reach beyond this machine"),
             }

@@ -198,6 +198,7 @@ impl Runtime for Cri {
         ended.collect::<Vec<_>>().await.into_iter().collect::<Result<(), Error>>()?;
         let names = &self.config.names;
         pod_cgroup::remove(Some(names.cgroup())).await.map_err(failed(SHUT_DOWN))?;
+        self.nat.iter().for_each(network::NatTable::stop);
         network::cleanup(names).await.map_err(failed(SHUT_DOWN))?;
         let file = self.config.network.as_ref().map(|network| network.file(names));
         file.map_or(Ok(()), std::fs::remove_file).map_err(failed(SHUT_DOWN))

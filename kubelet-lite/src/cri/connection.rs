@@ -46,6 +46,8 @@ pub struct Cri {
     pub(super) version: String,
     pub(super) images: Client,
     pub(super) events: Events,
+    /// That of the built-in network.
+    pub(super) nat: Option<network::NatTable>,
     runtime: Client,
     known: Mutex<Known>,
 }
@@ -66,12 +68,14 @@ impl Cri {
             images: Client::new(&config.image_socket),
             version: String::new(),
             events: Events::default(),
+            nat: None,
             known: Mutex::default(),
             config,
         };
         cri.greet().await.map_err(failed("no CRI v1 runtime answers"))?;
         if let Some(network) = &cri.config.network {
-            network.install(&cri.config.names).map_err(failed("install the pod network"))?;
+            let installed = network.install(&cri.config.names);
+            cri.nat = Some(installed.map_err(failed("install the pod network"))?);
         }
         let cri = Arc::new(cri);
         tokio::spawn(super::relist::run(Arc::downgrade(&cri))); // Ends with the runtime.

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use ipnet::Ipv4Net;
+use network::nat::Masquerade;
 use network::{Names, NatTable};
 use serde_json::json;
 
@@ -28,7 +29,8 @@ pub struct BuiltinNetwork {
 }
 
 impl BuiltinNetwork {
-    pub(super) fn install(&self, names: &Names) -> Result<(), String> {
+    /// Returns the table, which repairs itself while it is kept.
+    pub(super) fn install(&self, names: &Names) -> Result<NatTable, String> {
         let file = self.file(names);
         if let Some(other) = self.other_than(&file) {
             return Err(format!(
@@ -46,12 +48,18 @@ impl BuiltinNetwork {
         ]});
         let nat =
             NatTable::new(names.clone(), self.pod_cidr, self.cluster_cidr).with_ipv6(self.ipv6);
-        if let Err(error) = nat.install() {
-            tracing::warn!(%error, "pods will not reach beyond this machine");
+        match nat.install() {
+            Ok(Masquerade::Installed) => {}
+            Ok(Masquerade::NoNft) => {
+                tracing::warn!(
+                    "the kernel has no nf_tables: pods will not reach beyond this machine"
+                );
+            }
+            Err(error) => tracing::warn!(%error, "pods will not reach beyond this machine"),
         }
         let written = fs::create_dir_all(&self.config_dir)
             .and_then(|()| fs::write(&file, format!("{list:#}\n")));
-        written.map_err(|error| format!("{}: {error}", file.display()))
+        written.map(|()| nat).map_err(|error| format!("{}: {error}", file.display()))
     }
 
     pub(super) fn file(&self, names: &Names) -> PathBuf {

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::link::Netlink;
 use crate::names::fnv1a;
 use crate::overlay::SubnetEnv;
-use crate::{Error, Ipam, LinkOptions, PodLink, PodSettings, ipam, ipv6, nat, netns};
+use crate::{Error, Ipam, LinkOptions, Names, PodLink, PodSettings, ipam, ipv6, nat, netns};
 
 const VERSIONS: [&str; 4] = ["0.3.0", "0.3.1", "0.4.0", "1.0.0"];
 const MAX_INPUT: u64 = 1 << 20;
@@ -133,6 +133,8 @@ struct Call {
     /// Container and interface.
     holder: String,
     veth: String,
+    /// The name on another bridge than a cluster's, and that which earlier versions gave every pod.
+    plain_veth: String,
     addresses: PathBuf,
     settings: PodSettings,
     /// Runtimes call for many pods at once.
@@ -149,8 +151,12 @@ impl Call {
         }
         let interface = variable("CNI_IFNAME")?;
         let holder = format!("{}/{interface}", variable("CNI_CONTAINERID")?);
+        let hash = fnv1a(format!("{}/{holder}", config.name).as_bytes()) >> 20;
+        let plain_veth = format!("veth{hash:011x}");
+        // A cluster's rules know its routed pods by the names of their interfaces.
+        let cluster = config.bridge.as_deref().and_then(Names::owner_of);
         let veth =
-            format!("veth{:011x}", fnv1a(format!("{}/{holder}", config.name).as_bytes()) >> 20);
+            cluster.map_or(plain_veth.clone(), |names| names.veth(&format!("{:08x}", hash as u32)));
         let directory = config.data_dir.clone().unwrap_or_else(|| "/var/lib/cni/coracle".into());
         let opened = fs::create_dir_all(&directory).and_then(|()| File::open(&directory));
         let locked = opened.and_then(|file| file.lock().map(|()| file));
@@ -159,7 +165,7 @@ impl Call {
             Some(node) => (node.join(ipam::FILE), PodSettings::read(node)),
             None => (directory.join(format!("{}.json", config.name)), PodSettings::default()),
         };
-        Ok(Self { config, interface, holder, veth, addresses, settings, _lock })
+        Ok(Self { config, interface, holder, veth, plain_veth, addresses, settings, _lock })
     }
 
     fn node(&self) -> Result<Node, Failure> {
@@ -227,7 +233,7 @@ impl Call {
             address,
             prefix_len: subnet.prefix_len(),
             gateway: ipam::gateway(subnet),
-            options: LinkOptions { routed, mtu: self.settings.mtu, ipv6 },
+            options: LinkOptions { routed, mtu: self.settings.route_mtu(), ipv6 },
         };
         link.prepare_bridge()?;
         if let Some(node) = subnet6 {
@@ -243,7 +249,9 @@ impl Call {
 
     /// Needs neither the namespace nor `subnet.env`, which a reboot takes away.
     async fn delete(&self) -> Result<(), Failure> {
-        Netlink::open()?.delete(&self.veth).await?;
+        let netlink = Netlink::open()?;
+        netlink.delete(&self.veth).await?;
+        netlink.delete(&self.plain_veth).await?;
         Ok(Ipam::existing(&self.addresses)?
             .map_or(Ok(()), |mut addresses| addresses.release(&self.holder))?)
     }
@@ -252,7 +260,10 @@ impl Call {
         let address =
             Ipam::existing(&self.addresses)?.and_then(|addresses| addresses.of(&self.holder));
         let address = address.ok_or(Failure::Detached)?;
-        Netlink::open()?.index(&self.veth).await?;
+        let netlink = Netlink::open()?;
+        if netlink.find(&self.plain_veth).await?.is_none() {
+            netlink.index(&self.veth).await?;
+        }
         // Only an address of the namespace can be bound there.
         let bound = netns::within(&sandbox()?, move || std::net::UdpSocket::bind((address, 0)))?;
         bound.map(drop).map_err(|_| Failure::Detached)

@@ -21,3 +21,4 @@ mod update;
 
 pub use speaker::Speaker;
 pub use topology::{Peering, Router};
+pub(crate) use transport::PORT;

@@ -12,7 +12,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::failure::Failure;
 
-const PORT: u16 = 179;
+pub const PORT: u16 = 179;
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const BACKLOG: u32 = 1024;
 const MAX_PASSWORD: usize = 80;

@@ -59,8 +59,13 @@ impl Backend for Tables {
     }
 
     fn maintain(&mut self) -> bool {
-        let check = ["-w", LOCK_TIMEOUT, "-t", NAT, "-C", "OUTPUT", "-j", "KUBE-SERVICES"];
-        run(self.family, "", &check, "").is_ok()
+        // A flush takes one table at a time.
+        [(NAT, "OUTPUT", "KUBE-SERVICES"), (FILTER, "FORWARD", "KUBE-FORWARD")].iter().all(
+            |(table, from, to)| {
+                run(self.family, "", &["-w", LOCK_TIMEOUT, "-t", table, "-C", from, "-j", to], "")
+                    .is_ok()
+            },
+        )
     }
 }
 

@@ -82,13 +82,14 @@ impl Family {
         }
     }
 
-    /// The name in nft's rules, and before `tables`.
+    /// The start of the names of iptables' programs.
     pub(crate) fn keyword(self) -> &'static str {
         self.either("ip", "ip6")
     }
 
-    pub(crate) fn loopback(self) -> &'static str {
-        self.either("127.0.0.0/8", "::1/128")
+    pub(crate) fn loopback(self) -> IpNet {
+        let v4 = IpNet::new_assert(Ipv4Addr::new(127, 0, 0, 0).into(), 8);
+        self.either(v4, IpAddr::V6(Ipv6Addr::LOCALHOST).into())
     }
 
     pub(crate) fn unspecified(self) -> IpAddr {
@@ -105,6 +106,12 @@ impl Family {
             Self::V4 => Some((*bytes.first_chunk::<4>()?).into()),
             Self::V6 => Some((*bytes.first_chunk::<16>()?).into()),
         }
+    }
+}
+
+impl From<Family> for network::nftables::Family {
+    fn from(family: Family) -> Self {
+        family.either(Self::Ip, Self::Ip6)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Blocking netlink, for nftables, conntrack, IPVS and a few links and addresses.
+//! Blocking netlink, for conntrack, IPVS and a few links and addresses.
 
 pub mod conntrack;
 pub mod link;

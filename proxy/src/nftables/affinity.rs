@@ -4,14 +4,16 @@
 
 use std::net::SocketAddr;
 
+use network::nftables::{Element, Field, Op, Rule, SetKind, Side, Table, Term, Value, Verdict};
+
 use super::elements::{self, Pool};
-use super::ruleset::Script;
 use crate::model::{Change, Counted, Frontend, Route, digest};
 
 /// Start of the names of these chains and sets.
-pub const PREFIX: &str = "affinity-";
+const PREFIX: &str = "affinity-";
 /// Clients that one endpoint remembers.
 const MAX_CLIENTS: u32 = 65_535;
+const CLIENT: [Field; 1] = [Field::Address(Side::From)];
 
 #[derive(Default)]
 pub struct Affinity {
@@ -29,26 +31,24 @@ struct Chain<'a> {
 }
 
 impl Affinity {
-    pub fn write(&mut self, script: &mut Script, changes: &[Change]) {
+    pub fn write(&mut self, table: &mut Table, changes: &[Change]) {
         let old: Vec<_> = changes.iter().flat_map(|one| chains(one.frontend, &one.old)).collect();
         for chain in &old {
-            let map = chain.pool.name("affinity");
-            script.command("delete element", &format!("{map} {{ {} }}", chain.key()));
-            script.command("flush chain", &chain.name());
-            script.command("delete chain", &chain.name());
+            let entry = Element::of(elements::key(&chain.frontend));
+            table.delete_elements(&chain.pool.name("affinity"), &[entry]);
+            table.delete_chain(&chain.name());
         }
         for chain in changes.iter().flat_map(|one| chains(one.frontend, &one.new)) {
-            let address = chain.frontend.family().either("ipv4_addr", "ipv6_addr");
             for set in chain.sets().filter(|set| self.sets.add(set.clone())) {
-                let kind = format!("type {address}; flags dynamic,timeout; size {MAX_CLIENTS};");
-                script.command("add set", &format!("{set} {{ {kind} }}"));
+                table.add_set(&set, &CLIENT, SetKind::Recent(MAX_CLIENTS));
             }
-            let (map, name) = (chain.pool.name("affinity"), chain.name());
-            script.chain(&name, &chain.rules());
-            script.command("add element", &format!("{map} {{ {} : jump {name} }}", chain.key()));
+            table.add_chain(&chain.name(), &chain.rules());
+            let value = Value::Verdict(Verdict::Jump(chain.name()));
+            let entry = Element { key: elements::key(&chain.frontend), value };
+            table.add_elements(&chain.pool.name("affinity"), &[entry]);
         }
         for set in old.iter().flat_map(Chain::sets).filter(|set| self.sets.remove(set)) {
-            script.command("delete set", &set);
+            table.delete_set(&set);
         }
     }
 }
@@ -63,13 +63,7 @@ fn chains(frontend: Frontend, route: &Option<Route>) -> Vec<Chain<'_>> {
 
 impl Chain<'_> {
     fn name(&self) -> String {
-        format!("{PREFIX}{}", digest(&self.pool.name(&self.key())))
-    }
-
-    fn key(&self) -> String {
-        let Frontend { address, protocol } = self.frontend;
-        let port = format!("{} . {}", protocol as u8, address.port());
-        if self.frontend.is_node_port() { port } else { format!("{} . {port}", address.ip()) }
+        format!("{PREFIX}{}", digest(&self.pool.name(&self.frontend.to_string())))
     }
 
     fn sets(&self) -> impl Iterator<Item = String> {
@@ -77,14 +71,20 @@ impl Chain<'_> {
         self.endpoints.iter().map(name)
     }
 
-    fn rules(&self) -> Vec<String> {
-        let (ip, protocol) = (self.frontend.family().keyword(), self.frontend.protocol as u8);
+    fn rules(&self) -> Vec<Rule> {
         let (mut known, mut new) = (vec![], vec![]);
         for (set, endpoint) in self.sets().zip(self.endpoints) {
-            let remember = format!("update @{set} {{ {ip} saddr timeout {}s }}", self.seconds);
-            let send = format!("meta l4proto {protocol} {remember} dnat to {endpoint}");
-            known.push(format!("{ip} saddr @{set} {send}"));
-            new.push(format!("numgen random mod {} 0 {send}", self.endpoints.len() - new.len()));
+            let send = |condition| {
+                let remember = Term::Remember { set: set.clone(), seconds: self.seconds };
+                vec![
+                    condition,
+                    Term::Protocol(self.frontend.protocol),
+                    remember,
+                    Term::Dnat(*endpoint),
+                ]
+            };
+            known.push(send(Term::Member(CLIENT.into(), Op::Is, set.clone())));
+            new.push(send(Term::OneIn((self.endpoints.len() - new.len()) as u32)));
         }
         [known, new].concat()
     }

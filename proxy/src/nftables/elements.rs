@@ -2,6 +2,8 @@
 
 use std::net::SocketAddr;
 
+use network::nftables::{self, Field, SetKind, Side, Value};
+
 use crate::model::{Frontend, Policy, Route, octets};
 
 /// Endpoints of one port that get traffic. Endpoint `i` of `n` has the slot `n * MAX_ENDPOINTS + i`, so
@@ -41,13 +43,7 @@ pub enum Set {
     Hairpins,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Element {
-    pub set: Set,
-    pub key: Vec<u8>,
-    /// The value in a map, the last key of a range, or empty.
-    pub value: Vec<u8>,
-}
+pub type Element = (Set, nftables::Element);
 
 impl Scope {
     pub const ALL: [Self; 2] = [Self::Address, Self::NodePort];
@@ -60,6 +56,13 @@ impl Scope {
         match self {
             Self::Address => "service",
             Self::NodePort => "nodeport",
+        }
+    }
+
+    pub fn key(self) -> Vec<Field> {
+        match self {
+            Self::Address => vec![Field::Address(Side::To), Field::Protocol, Field::Port],
+            Self::NodePort => vec![Field::Protocol, Field::Port],
         }
     }
 }
@@ -79,7 +82,7 @@ impl Pool {
 }
 
 impl Set {
-    pub fn of_frontends(scope: Scope) -> [Self; 4] {
+    fn of_frontends(scope: Scope) -> [Self; 4] {
         [Self::Frontends(scope), Self::Masqueraded(scope), Self::Local(scope), Self::Dropped(scope)]
     }
 
@@ -101,6 +104,36 @@ impl Set {
             Self::Hairpins => "hairpins".to_owned(),
         }
     }
+
+    pub fn key(self) -> Vec<Field> {
+        let [client, server] = [Side::From, Side::To].map(Field::Address);
+        match self {
+            Self::Frontends(scope)
+            | Self::Masqueraded(scope)
+            | Self::Local(scope)
+            | Self::Dropped(scope) => scope.key(),
+            Self::Endpoints(pool) => {
+                [pool.0.key(), vec![Field::Random { modulus: 1, offset: 0 }]].concat()
+            }
+            Self::Restricted => Scope::Address.key(),
+            // With `meta l4proto` in the key of a range, nft 1.0 could not load a saved ruleset again.
+            Self::SourceRanges => vec![server, Field::HeaderProtocol, Field::Port, client],
+            Self::Hairpins => vec![client, server],
+        }
+    }
+
+    pub fn kind(self) -> SetKind {
+        match self {
+            Self::Endpoints(_) => SetKind::Servers,
+            Self::SourceRanges => SetKind::Ranges,
+            Self::Frontends(_)
+            | Self::Masqueraded(_)
+            | Self::Local(_)
+            | Self::Dropped(_)
+            | Self::Restricted
+            | Self::Hairpins => SetKind::Plain,
+        }
+    }
 }
 
 /// The pools in which a route has endpoints.
@@ -115,11 +148,14 @@ pub fn pools<'a>(frontend: &Frontend, route: &'a Route) -> Vec<(Pool, &'a [Socke
     [(Clients::Any, inside)].into_iter().chain(outside).filter_map(pool).collect()
 }
 
+pub fn key(frontend: &Frontend) -> Vec<u8> {
+    let address = if frontend.is_node_port() { vec![] } else { octets(frontend.address.ip()) };
+    [&address[..], &[frontend.protocol as u8, 0, 0, 0], &port(frontend.address)].concat()
+}
+
 /// Sorted.
 pub fn of(frontend: &Frontend, route: &Route) -> Vec<Element> {
-    let scope = Scope::of(frontend);
-    let address = if frontend.is_node_port() { vec![] } else { octets(frontend.address.ip()) };
-    let key = [&address[..], &[frontend.protocol as u8, 0, 0, 0], &port(frontend.address)].concat();
+    let (scope, key) = (Scope::of(frontend), key(frontend));
     let with = |field: &[u8]| [&key[..], field].concat();
     let memberships = [
         (Set::Frontends(scope), true),
@@ -129,16 +165,18 @@ pub fn of(frontend: &Frontend, route: &Route) -> Vec<Element> {
         (Set::Restricted, route.source_ranges().is_some()),
     ];
     let sets = memberships.into_iter().filter(|(_, is_member)| *is_member);
-    let mut all: Vec<_> =
-        sets.map(|(set, _)| Element { set, key: key.clone(), value: vec![] }).collect();
+    let mut all: Vec<_> = sets.map(|(set, _)| (set, nftables::Element::of(key.clone()))).collect();
     for range in route.source_ranges().unwrap_or_default() {
-        let [key, value] = [range.network(), range.broadcast()].map(|end| with(&octets(end)));
-        all.push(Element { set: Set::SourceRanges, key, value });
+        let [key, last] = [range.network(), range.broadcast()].map(|end| with(&octets(end)));
+        all.push((Set::SourceRanges, nftables::Element { key, value: Value::Last(last) }));
     }
     for (pool, endpoints) in pools(frontend, route) {
         for (slot, endpoint) in (endpoints.len() as u32 * MAX_ENDPOINTS..).zip(endpoints) {
-            let value = [&octets(endpoint.ip())[..], &port(*endpoint)].concat();
-            all.push(Element { set: Set::Endpoints(pool), key: with(&slot.to_ne_bytes()), value });
+            let value = Value::Data([&octets(endpoint.ip())[..], &port(*endpoint)].concat());
+            all.push((
+                Set::Endpoints(pool),
+                nftables::Element { key: with(&slot.to_ne_bytes()), value },
+            ));
         }
     }
     all.sort_unstable();

@@ -1,15 +1,16 @@
 //! The table of one family.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::affinity::{self, Affinity};
-use super::batch::Batch;
+use network::nftables;
+
+use super::affinity::Affinity;
 use super::elements::{self, Element, Pool, Set};
-use super::ruleset::{LAYOUT, Ruleset, Script};
+use super::ruleset::{self, Ruleset};
 use crate::dataplane::Backend;
 use crate::model::{Change, Counted, Family, Frontend, Route, octets};
-use crate::{Error, Settings, program};
+use crate::{Error, Settings};
 
 /// Rules for numbers of endpoints that no Service has any more. Some stay for the next Service to pass
 /// that number, because a new rule makes the kernel validate the table.
@@ -23,10 +24,9 @@ pub enum Balancer {
 }
 
 pub struct Table {
-    family: Family,
     name: String,
     balancer: Balancer,
-    batch: Batch,
+    kernel: nftables::Table,
     affinity: Affinity,
     hairpins: Counted<IpAddr>,
     /// Numbers of endpoints that frontends have, and those that have a rule.
@@ -35,28 +35,15 @@ pub struct Table {
 }
 
 impl Table {
-    /// Writes the rules. The elements of an earlier run serve until the first `apply` replaces them.
+    /// The table of an earlier run serves until the first `apply` replaces it.
     pub fn open(family: Family, settings: &Settings, balancer: Balancer) -> Result<Self, Error> {
         let name = settings.table();
-        let mut batch = Batch::open(family, &name).map_err(Error::io("reach nftables"))?;
-        let mut script = Script::new(family, &name);
-        let is_ours = batch.has_chain(LAYOUT);
-        if !is_ours {
-            script.reset();
-        }
-        Ruleset { family, settings, balancer }.write(&mut script);
-        if is_ours {
-            for (verb, names) in [("delete chain", batch.chains()), ("delete set", batch.sets())] {
-                let names = names.map_err(Error::io(format!("list the table {name}")))?;
-                let stale = names.iter().filter(|name| name.starts_with(affinity::PREFIX));
-                stale.for_each(|name| script.command(verb, name));
-            }
-            Set::all().for_each(|set| batch.flush(set));
-            Pool::all().for_each(|pool| batch.flush_draws(pool));
-        }
-        program::run("nft", &["-f", "-"], &script.text)?;
+        let mut kernel =
+            nftables::Table::open(family.into(), &name).map_err(Error::io("reach nftables"))?;
+        kernel.reset();
+        Ruleset { family, settings, balancer }.write(&mut kernel);
         let (affinity, hairpins, counts, draws) = Default::default();
-        Ok(Self { family, name, balancer, batch, affinity, hairpins, counts, draws })
+        Ok(Self { name, balancer, kernel, affinity, hairpins, counts, draws })
     }
 
     fn stage_elements(&mut self, changes: &[Change]) {
@@ -67,19 +54,19 @@ impl Table {
             added.extend(new.into_iter().filter(|one| old.binary_search(one).is_err()));
         }
         // Also endpoints that name no node may be on this one.
-        let hairpin = |ip| Element { set: Set::Hairpins, key: octets(ip).repeat(2), value: vec![] };
+        let hairpin = |ip| (Set::Hairpins, nftables::Element::of(octets(ip).repeat(2)));
         let new = changes.iter().flat_map(|change| &change.new).flat_map(addresses);
         added.extend(new.filter(|ip| self.hairpins.add(*ip)).map(hairpin));
         let old = changes.iter().flat_map(|change| &change.old).flat_map(addresses);
         deleted.extend(old.filter(|ip| self.hairpins.remove(ip)).map(hairpin));
-        self.batch.delete(deleted);
-        self.batch.add(added);
+        by_set(deleted).for_each(|(set, all)| self.kernel.delete_elements(&set.name(), &all));
+        by_set(added).for_each(|(set, all)| self.kernel.add_elements(&set.name(), &all));
     }
 
     fn elements(&self, frontend: &Frontend, route: &Option<Route>) -> Vec<Element> {
         let mut all = route.as_ref().map_or(vec![], |route| elements::of(frontend, route));
         if self.balancer == Balancer::Ipvs {
-            all.retain(|element| !matches!(element.set, Set::Endpoints(_)));
+            all.retain(|(set, _)| !matches!(set, Set::Endpoints(_)));
         }
         all
     }
@@ -96,12 +83,18 @@ impl Table {
         let needed: BTreeSet<_> = self.counts.iter().copied().collect();
         if self.draws.len() > needed.len() + SPARE_DRAWS {
             self.draws.clear();
-            Pool::all().for_each(|pool| self.batch.flush_draws(pool));
+            Pool::all().for_each(|pool| self.kernel.flush_chain(&pool.name("draw")));
         }
         for (pool, count) in needed.into_iter().filter(|draw| self.draws.insert(*draw)) {
-            self.batch.add_draw(pool, count);
+            self.kernel.append(&pool.name("draw"), &ruleset::draw(pool, count));
         }
     }
+}
+
+fn by_set(elements: Vec<Element>) -> impl Iterator<Item = (Set, Vec<nftables::Element>)> {
+    let mut sets = BTreeMap::<Set, Vec<_>>::new();
+    elements.into_iter().for_each(|(set, element)| sets.entry(set).or_default().push(element));
+    sets.into_iter()
 }
 
 fn addresses(route: &Route) -> impl Iterator<Item = IpAddr> {
@@ -111,18 +104,14 @@ fn addresses(route: &Route) -> impl Iterator<Item = IpAddr> {
 impl Backend for Table {
     fn apply(&mut self, changes: &[Change]) -> Result<(), Error> {
         if self.balancer == Balancer::Nftables {
-            let mut script = Script::new(self.family, &self.name);
-            self.affinity.write(&mut script, changes);
-            if !script.text.is_empty() {
-                program::run("nft", &["-f", "-"], &script.text)?;
-            }
+            self.affinity.write(&mut self.kernel, changes);
             self.stage_draws(changes);
         }
         self.stage_elements(changes);
-        self.batch.commit().map_err(Error::io(format!("update the table {}", self.name)))
+        self.kernel.commit_in_parts().map_err(Error::io(format!("update the table {}", self.name)))
     }
 
     fn maintain(&mut self) -> bool {
-        self.batch.has_chain(LAYOUT)
+        self.kernel.is_intact()
     }
 }

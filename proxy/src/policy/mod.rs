@@ -1,7 +1,7 @@
 //! NetworkPolicy, enforced in an nftables table of its own for the pods of this node.
 //!
 //! `world` derives `rules` from policies, pods and namespaces; `run` replaces the table, in one transaction,
-//! when its text changes, and hands the same rules to the `gate` of relays. Without a policy there is no
+//! when they change, and hands the same rules to the `gate` of relays. Without a policy there is no
 //! table, and pods are not watched.
 
 mod gate;

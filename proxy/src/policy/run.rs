@@ -89,10 +89,10 @@ impl Enforcer {
                 }
                 Some(Ok(_)) => {
                     let (chains, cluster) = (self.chains(&pods, &namespaces), self.cluster.clone());
-                    let (script, former) = (table::script(&cluster.names, &chains), written.take());
+                    let (content, former) = (table::content(&chains), written.take());
                     let write = move || {
                         cluster.gate.set(Verdicts { chains, node: link::addresses(|_| true) });
-                        table::write(&cluster.names, script, former)
+                        table::write(&cluster.names, content, former)
                     };
                     let result = program::on_node(write).await;
                     self.report(result.as_ref().err().map(Error::to_string));

@@ -9,15 +9,31 @@
 //! Postrouting sees bridged, routed and IPVS packets alike, after DNAT and before masquerading. Every
 //! packet from a connection's client is judged, so a new policy also ends existing connections.
 
-use std::net::IpAddr;
+use std::io;
+use std::net::{IpAddr, Ipv6Addr};
 
+use ipnet::IpNet;
 use network::Names;
+use network::nftables::Op::Is;
+use network::nftables::Term::{Address, Then};
+use network::nftables::{self, ChainType, Flow, Hook, Rule, Side, Table, Term, Verdict};
 
 use super::rules::{Addresses, Chain, Peer, Port};
 use crate::model::Family;
-use crate::nftables::{self, Script};
 use crate::settings::BRIDGE_NETFILTER;
 use crate::{Error, program};
+
+/// Link-local and multicast addresses.
+const ON_LINK: IpNet = IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(0xfe00, 0, 0, 0, 0, 0, 0, 0)), 7);
+
+/// The chains of one family by their names, without that of the hook.
+type Content = Vec<(&'static str, Vec<Rule>)>;
+
+/// The rules that are in force, and the table of each family.
+pub struct Written {
+    content: [Content; 2],
+    tables: Vec<Table>,
+}
 
 fn table(names: &Names) -> String {
     format!("{}-policy", names.nft_table())
@@ -25,108 +41,129 @@ fn table(names: &Names) -> String {
 
 /// Idempotent.
 pub fn remove(names: &Names) -> Result<(), Error> {
-    let delete = |family| nftables::delete_table(family, &table(names));
+    let delete = |family: Family| nftables::delete_table(family.into(), &table(names));
     Family::ALL.into_iter().try_for_each(delete).map_err(Error::io("remove the policy table"))
 }
 
-/// Returns the script that is in force.
-pub fn write(names: &Names, script: String, former: Option<String>) -> Result<String, Error> {
-    if former.as_ref() != Some(&script) || !nftables::has_table(Family::V4, &table(names)) {
-        program::run("nft", &["-f", "-"], &script)?;
-        // Packets between pods of one bridge meet the table only this way.
-        program::require_module("br_netfilter", BRIDGE_NETFILTER)?;
-        program::set_sysctl(BRIDGE_NETFILTER, 1)?;
-        program::set_sysctl("bridge/bridge-nf-call-ip6tables", 1)?;
-    }
-    Ok(script)
+pub fn content(chains: &[Chain]) -> [Content; 2] {
+    Family::ALL.map(|family| {
+        chains.iter().map(|chain| (chain.direction.name(), rules(chain, family))).collect()
+    })
 }
 
-pub fn script(names: &Names, chains: &[Chain]) -> String {
-    let of_family = |family| {
-        let mut script = Script::new(family, &table(names));
-        script.reset();
-        script.command("add chain", "postrouting { type filter hook postrouting priority 0; }");
-        let passes = ["ct direction reply", "ct state related", "fib saddr type local", "oif lo"];
-        let mut hook = passes.map(|condition| format!("{condition} accept")).to_vec();
-        if family == Family::V6 {
-            hook.push(
-                "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } ip6 hoplimit 255 accept"
-                    .into(),
-            );
-            // Link-local addresses would lead around every policy.
-            let bridge = names.bridge();
-            hook.extend(
-                ["saddr", "daddr"]
-                    .map(|field| format!("oifname \"{bridge}\" ip6 {field} fe00::/7 drop")),
-            );
+/// Writes nothing if `former` has this content and is still in the kernel.
+pub fn write(
+    names: &Names,
+    content: [Content; 2],
+    former: Option<Written>,
+) -> Result<Written, Error> {
+    let mut tables = match former {
+        Some(mut former) => {
+            if former.content == content && former.tables.iter_mut().all(Table::is_intact) {
+                return Ok(former);
+            }
+            former.tables
         }
-        for chain in chains {
-            script.chain(chain.direction.name(), &rules(chain, family));
-            hook.push(format!("jump {}", chain.direction.name()));
+        None => {
+            let open = Family::ALL.map(|family| Table::open(family.into(), &table(names)));
+            open.into_iter().collect::<io::Result<_>>().map_err(Error::io("reach nftables"))?
         }
-        script.chain("postrouting", &hook);
-        script.text
     };
-    Family::ALL.map(of_family).concat()
+    for ((table, chains), family) in tables.iter_mut().zip(&content).zip(Family::ALL) {
+        table.reset();
+        let mut rules = exemptions(names, family);
+        for (name, chain) in chains {
+            table.add_chain(name, chain);
+            rules.push(vec![Then(Verdict::Jump((*name).to_owned()))]);
+        }
+        table.add_base_chain("postrouting", (ChainType::Filter, Hook::Postrouting, 0), &rules);
+        table.commit().map_err(Error::io("write the policy table"))?;
+    }
+    // Packets between pods of one bridge meet the table only this way.
+    program::require_module("br_netfilter", BRIDGE_NETFILTER)?;
+    program::set_sysctl(BRIDGE_NETFILTER, 1)?;
+    program::set_sysctl("bridge/bridge-nf-call-ip6tables", 1)?;
+    Ok(Written { content, tables })
+}
+
+/// The rules for packets that no policy decides on.
+fn exemptions(names: &Names, family: Family) -> Vec<Rule> {
+    let passes =
+        [Term::Reply, Term::Flow(Flow::Related), Term::Local(Side::From), Term::Loopback(Is)];
+    let mut rules = passes.map(|condition| vec![condition, Then(Verdict::Accept)]).to_vec();
+    if family == Family::V6 {
+        rules.push(vec![Term::NeighbourDiscovery, Then(Verdict::Accept)]);
+        // Link-local addresses would lead around every policy.
+        rules.extend([Side::From, Side::To].map(|side| {
+            let bridge = Term::Interface(Side::To, Is, names.bridge());
+            vec![bridge, Address(side, Is, ON_LINK), Then(Verdict::Drop)]
+        }));
+    }
+    rules
 }
 
 /// Empty if no pod of this node is isolated.
-pub fn rules(chain: &Chain, family: Family) -> Vec<String> {
-    let fields = chain.direction.either(["saddr", "daddr"], ["daddr", "saddr"]);
-    let [field, other] = fields.map(|field| format!("{} {field}", family.keyword()));
+pub fn rules(chain: &Chain, family: Family) -> Vec<Rule> {
+    let [side, other] = chain.direction.either([Side::From, Side::To], [Side::To, Side::From]);
     let mut rules = vec![];
     for rule in &chain.allowed {
-        let Some(subjects) = address_set(&rule.subjects, family) else { continue };
-        let peers: Vec<_> = rule.peers.iter().filter_map(|one| peer(one, &other, family)).collect();
+        let Some(subjects) = any_of(&rule.subjects, side, family) else { continue };
+        let peers: Vec<_> = rule.peers.iter().filter_map(|one| peer(one, other, family)).collect();
         for port in rule.ports.iter().filter_map(|one| port(one, family)) {
-            rules.extend(peers.iter().map(|peer| format!("{field} {subjects}{peer}{port} return")));
+            let (subjects, allow) = (std::slice::from_ref(&subjects), [Then(Verdict::Return)]);
+            rules.extend(peers.iter().map(|peer| [subjects, peer, &port, &allow].concat()));
         }
     }
-    rules.extend(address_set(&chain.isolated, family).map(|pods| format!("{field} {pods} drop")));
+    rules.extend(any_of(&chain.isolated, side, family).map(|pods| vec![pods, Then(Verdict::Drop)]));
     if let Some((ranges, known)) = &chain.unknown {
-        rules.extend(address_set(known, family).map(|known| format!("{field} {known} return")));
-        rules.extend(family.ranges(ranges).map(|range| format!("{field} {range} drop")));
+        rules.extend(any_of(known, side, family).map(|known| vec![known, Then(Verdict::Return)]));
+        rules.extend(
+            family.ranges(ranges).map(|it| vec![Address(side, Is, it), Then(Verdict::Drop)]),
+        );
     }
     rules
 }
 
 /// `None` if nothing of this family matches.
-fn peer(peer: &Peer, field: &str, family: Family) -> Option<String> {
+fn peer(peer: &Peer, side: Side, family: Family) -> Option<Vec<Term>> {
     Some(match peer {
-        Peer::Any => String::new(),
-        Peer::Pods(pods) => format!(" {field} {}", address_set(pods, family)?),
+        Peer::Any => vec![],
+        Peer::Pods(pods) => vec![any_of(pods, side, family)?],
         Peer::Block { range, except } => {
-            let except = set(family.ranges(except).map(|range| range.to_string()).collect());
-            let except = except.map(|ranges| format!(" {field} != {ranges}")).unwrap_or_default();
-            format!(" {field} {}{except}", family.ranges(&[*range]).next()?)
+            let within = Address(side, Is, family.ranges(&[*range]).next()?);
+            let except = filled(family.ranges(except)).map(|all| Term::Outside(side, all));
+            [within].into_iter().chain(except).collect()
         }
     })
 }
 
-fn port(port: &Port, family: Family) -> Option<String> {
-    let (protocol, condition) = match port {
-        Port::Any => return Some(String::new()),
-        Port::Numbers(protocol, all) if all.start() == all.end() => {
-            (protocol, format!("th dport {}", all.end()))
-        }
-        Port::Numbers(protocol, all) => {
-            (protocol, format!("th dport {}-{}", all.start(), all.end()))
-        }
+fn port(port: &Port, family: Family) -> Option<Vec<Term>> {
+    Some(match port {
+        Port::Any => vec![],
+        Port::Numbers(protocol, all) => vec![Term::Protocol(*protocol), Term::Ports(all.clone())],
         Port::Named(protocol, servers) => {
-            let servers = servers.iter().filter(|one| Family::of(one.ip()) == family);
-            let servers =
-                set(servers.map(|one| format!("{} . {}", one.ip(), one.port())).collect())?;
-            (protocol, format!("{} daddr . th dport {servers}", family.keyword()))
+            let servers = servers.iter().copied().filter(|one| Family::of(one.ip()) == family);
+            vec![Term::Protocol(*protocol), Term::AnyServer(filled(servers)?)]
         }
-    };
-    Some(format!(" meta l4proto {} {condition}", *protocol as u8))
+    })
 }
 
-fn address_set(all: &Addresses, family: Family) -> Option<String> {
-    set(all.iter().filter(|one| Family::of(**one) == family).map(IpAddr::to_string).collect())
+fn any_of(all: &Addresses, side: Side, family: Family) -> Option<Term> {
+    let own = all.iter().copied().filter(|one| Family::of(*one) == family);
+    Some(Term::AnyAddress(side, filled(own)?))
 }
 
 /// `None` if it is empty, which nft cannot express.
-fn set(members: Vec<String>) -> Option<String> {
-    (!members.is_empty()).then(|| format!("{{ {} }}", members.join(", ")))
+fn filled<T>(members: impl Iterator<Item = T>) -> Option<Vec<T>> {
+    Some(Vec::from_iter(members)).filter(|all| !all.is_empty())
+}
+
+/// The rules as `nft` lists them, from a network namespace that the calling thread keeps.
+#[cfg(test)]
+pub fn listed(chain: Chain) -> Vec<String> {
+    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).expect("run as root");
+    let (names, name) = (Names::of("abcd"), chain.direction.name());
+    write(&names, content(&[chain]), None).unwrap();
+    let text = program::run("nft", &["list", "chain", "ip", &table(&names), name], "").unwrap();
+    text.lines().filter_map(|line| line.strip_prefix("\t\t")).map(str::to_owned).collect()
 }

@@ -118,11 +118,10 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::model::Family;
     use crate::policy::{Connection, table};
 
     fn rules(app: &str, rule: Value) -> Vec<String> {
-        table::rules(&chain(app, rule), Family::V4)
+        table::listed(chain(app, rule))
     }
 
     /// Ingress rules of a policy in namespace `a` for the pods of an app.
@@ -161,11 +160,11 @@ mod tests {
             (json!({"from": [{"ipBlock": {"cidr": "::/0"}}]}), &[]),
             (
                 json!({"from": [{"podSelector": web, "namespaceSelector": b}]}),
-                &[" ip saddr { 10.0.0.3 }"],
+                &[" ip saddr 10.0.0.3"],
             ),
             (
                 json!({"from": [{"podSelector": web}, {"namespaceSelector": b}]}),
-                &[" ip saddr { 10.0.0.2 }", " ip saddr { 10.0.0.3 }"],
+                &[" ip saddr 10.0.0.2", " ip saddr 10.0.0.3"],
             ),
             (
                 json!({"from": [{"ipBlock": {"cidr": "10.0.0.0/8", "except": ["10.1.0.0/16"]}}]}),
@@ -173,15 +172,11 @@ mod tests {
             ),
             (
                 json!({"ports": [{"port": "db"}, {"protocol": "UDP", "port": 1, "endPort": 9}]}),
-                &[
-                    " meta l4proto 6 ip daddr . th dport { 10.0.0.1 . 7 }",
-                    " meta l4proto 17 th dport 1-9",
-                ],
+                &[" ip daddr . tcp dport { 10.0.0.1 . 7 }", " udp dport 1-9"],
             ),
         ] {
             let ends = allowed.iter().map(|one| format!("{one} return")).chain([" drop".into()]);
-            let expected: Vec<_> =
-                ends.map(|end| format!("ip daddr {{ 10.0.0.1 }}{end}")).collect();
+            let expected: Vec<_> = ends.map(|end| format!("ip daddr 10.0.0.1{end}")).collect();
             assert_eq!(rules("db", rule), expected);
         }
     }

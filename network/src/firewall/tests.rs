@@ -1,0 +1,124 @@
+//! Admission in real tables, read back by the programs that own them. Needs root.
+
+use nix::sched::{CloneFlags, unshare};
+
+use super::*;
+use crate::{Names, Protocol, program};
+
+#[track_caller]
+fn shell(script: &str) -> String {
+    program::run("sh", &["-ec", &format!("PATH=$PATH:/usr/sbin; {script}")]).unwrap()
+}
+
+/// Moves the test's thread into a new network namespace with a firewall.
+fn host(firewall: &str) -> Names {
+    unshare(CloneFlags::CLONE_NEWNET).expect("run as root");
+    shell(firewall);
+    Names::of("abcd")
+}
+
+fn admit(names: &Names, traffic: &Traffic) {
+    Admission::start(names, traffic).unwrap();
+}
+
+fn verdicts(names: &Names) -> Vec<(String, bool)> {
+    survey(Some(names)).unwrap().into_iter().map(|one| (one.name, one.admits)).collect()
+}
+
+fn hosts(peer: &str) -> Traffic {
+    let peers =
+        Peers { addresses: vec![peer.parse().unwrap()], protocol: Protocol::Udp, port: 8472 };
+    let ranges = ["10.244.0.0/16", "fd00::/56"].map(|range| range.parse().unwrap());
+    Traffic::Hosts { ranges: ranges.into(), peers: Some(peers) }
+}
+
+#[test]
+fn iptables_reads_saves_and_restores_our_rules() {
+    for iptables in ["iptables-nft", "iptables-legacy"] {
+        let names = host(&format!(
+            "{iptables} -N DOCKER-USER; {iptables} -A FORWARD -j DOCKER-USER; {iptables} -P FORWARD DROP
+             {iptables} -N ufw-reject; {iptables} -A ufw-reject -m comment --comment 'all else' -j REJECT
+             {iptables} -A INPUT -j ufw-reject; {iptables} -A OUTPUT -d 192.0.2.1 -j DROP"
+        ));
+        let list = || shell(&format!("{iptables} -S"));
+        let (before, pods) = (list(), Traffic::of_pods(&names, false));
+        admit(&names, &hosts("192.0.2.7"));
+        admit(&names, &hosts("192.0.2.8"));
+        assert!(verdicts(&names).iter().all(|(_, admits)| !admits));
+        admit(&names, &pods);
+        let mut found = verdicts(&names);
+        found.sort();
+        assert_eq!(found, [("Docker".to_owned(), true), ("ufw".to_owned(), true)]);
+        let admitted = list();
+        for rule in [
+            "-A INPUT -i cora-abcd -m comment",
+            "-A INPUT -s 192.0.2.8/32 -p udp -m udp --dport 8472 -m comment",
+            "-A FORWARD -s 10.244.0.0/16 -d 10.244.0.0/16 -m comment",
+            "-A FORWARD -o cora-abcd -m conntrack --ctstate RELATED,ESTABLISHED -m comment",
+            "-A FORWARD -o cvabcd-+ -m conntrack --ctstate DNAT -m comment",
+        ] {
+            assert_eq!(admitted.matches(rule).count(), 1, "{rule} in {admitted}");
+        }
+        assert!(!admitted.contains("192.0.2.7") && !admitted.contains("OUTPUT -o"), "{admitted}");
+        shell(&format!("saved=$({iptables}-save); echo \"$saved\" | {iptables}-restore"));
+        admit(&names, &pods);
+        withdraw(&Names::of("abce")).unwrap();
+        assert_eq!(list(), admitted);
+        withdraw(&names).unwrap();
+        assert_eq!(list(), before);
+    }
+}
+
+#[test]
+fn the_command_of_a_survey_admits_pods() {
+    let nft =
+        "nft 'add table inet mine; add chain inet mine in { type filter hook forward priority 0; }
+               add rule inet mine in counter reject'";
+    for (name, firewall) in [
+        ("iptables", "iptables-nft -P FORWARD DROP"),
+        ("iptables-legacy", "iptables-legacy -P OUTPUT DROP"),
+        ("nftables (table inet mine)", nft),
+    ] {
+        let names = host(firewall);
+        assert_eq!(verdicts(&names), [(name.to_owned(), false)]);
+        shell(&survey(Some(&names)).unwrap()[0].command.replace("iptables ", "iptables-nft "));
+        assert_eq!(verdicts(&names), [(name.to_owned(), true)]);
+    }
+}
+
+#[test]
+fn only_chains_that_drop_by_default_get_rules() {
+    let names = host(
+        "nft 'add table inet mine; add chain inet mine closed { type filter hook input priority 0; policy drop; }
+         add chain inet mine open { type filter hook forward priority 0; }
+         add rule inet mine open ip daddr 192.0.2.1 drop'",
+    );
+    let list = |chain| shell(&format!("nft -s list chain inet mine {chain}"));
+    admit(&names, &hosts("192.0.2.7"));
+    for rule in ["ip6 saddr fd00::/56 ip6 daddr fd00::/56", "ip saddr 192.0.2.7 udp dport 8472"] {
+        let rule = format!("\t{rule} counter accept comment \"coracle-abcd-hosts-");
+        assert!(list("closed").contains(&rule), "{}", list("closed"));
+    }
+    assert!(!list("open").contains("coracle"));
+    shell("nft 'add chain inet mine closed { policy accept; }'");
+    admit(&names, &hosts("192.0.2.7"));
+    assert!(!list("closed").contains("coracle"));
+}
+
+#[test]
+fn changes_of_rules_and_policies_are_noticed() {
+    host("true");
+    let mut changes = Changes::default();
+    assert!(changes.happened());
+    for change in [
+        "iptables-nft -P INPUT DROP",
+        "iptables-legacy -A INPUT -j ACCEPT",
+        "iptables-legacy -P FORWARD DROP",
+        "ip6tables-legacy -A INPUT -j ACCEPT",
+        "ip6tables-legacy -P OUTPUT DROP",
+    ] {
+        assert!(!changes.happened(), "before {change}");
+        shell(change);
+        assert!(changes.happened(), "{change}");
+    }
+}

@@ -1,0 +1,13 @@
+//! Address translation between pods and the world: masquerading and host ports, in one nftables
+//! table for each cluster and family.
+
+mod flows;
+mod rules;
+mod sysctl;
+mod table;
+
+pub use sysctl::enable_forwarding;
+pub(crate) use sysctl::set;
+pub use table::{Masquerade, NatTable, remove_table};
+
+pub use crate::program::find_program;

@@ -1,0 +1,140 @@
+//! The rules of one family's table.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use ipnet::IpNet;
+
+use crate::nftables::ChainType::{Filter, Nat};
+use crate::nftables::Op::{Is, IsNot};
+use crate::nftables::Side::{From, To};
+use crate::nftables::{Flow, Hook, Rule, Table, Term, Verdict};
+use crate::{HostPort, Names};
+
+const RAW: i32 = -300;
+const MANGLE: i32 = -150;
+const DNAT: i32 = -100;
+const SNAT: i32 = 100;
+const LOOPBACK: IpNet = IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 0)), 8);
+const MULTICAST: IpNet = IpNet::new_assert(IpAddr::V4(Ipv4Addr::new(224, 0, 0, 0)), 4);
+const MULTICAST6: IpNet =
+    IpNet::new_assert(IpAddr::V6(Ipv6Addr::new(0xff00, 0, 0, 0, 0, 0, 0, 0)), 8);
+
+/// A host port with the address of its pod.
+pub type Forward = (IpAddr, HostPort);
+
+/// Replaces the table's content.
+pub fn stage(table: &mut Table, names: &Names, cluster: IpNet, forwards: &[Forward]) {
+    table.reset();
+    let is_ipv4 = cluster.addr().is_ipv4();
+    if is_ipv4 {
+        table.add_base_chain("martians", (Filter, Hook::Prerouting, RAW), &martians(names));
+    }
+    // The kernel's fib module is needed by host ports alone.
+    if !forwards.is_empty() {
+        table.add_chain("host_ports", &Vec::from_iter(forwards.iter().map(translation)));
+        // IPv6 routes nothing from loopback. A refusal sends clients of localhost on to 127.0.0.1.
+        let localhost = Term::Address(To, IsNot, IpAddr::from(Ipv6Addr::LOCALHOST).into());
+        let mut rule = Vec::from_iter((!is_ipv4).then_some(localhost));
+        rule.extend([Term::Local(To), Term::Then(Verdict::Jump("host_ports".to_owned()))]);
+        for hook in [Hook::Prerouting, Hook::Output] {
+            table.add_base_chain(hook.keyword(), (Nat, hook, DNAT), std::slice::from_ref(&rule));
+        }
+    }
+    let leaving = [Term::Address(From, Is, cluster), Term::Address(To, IsNot, cluster)];
+    // A pod has the MTU that the host had at its start. A VPN may have come since, or serve some routes only.
+    let clamp = [&leaving[..], &[Term::ClampSegments]].concat();
+    table.add_base_chain("segments", (Filter, Hook::Forward, MANGLE), &[clamp]);
+    let unicast = Term::Address(To, IsNot, if is_ipv4 { MULTICAST } else { MULTICAST6 });
+    let mut rules = Vec::from_iter(forwards.iter().flat_map(|one| hairpins(one, cluster)));
+    rules.push([&leaving[..], &[unicast, Term::Masquerade]].concat());
+    table.add_base_chain("postrouting", (Nat, Hook::Postrouting, SNAT), &rules);
+}
+
+/// Does what the kernel does by itself until `route_localnet` is set: without these rules, pods could reach
+/// services that listen on the node's 127.0.0.1 only.
+fn martians(names: &Names) -> Vec<Rule> {
+    let drops = names.pod_interfaces().map(|link| {
+        [From, To].map(|side| {
+            let link = Term::Interface(From, Is, link.clone());
+            vec![link, Term::Address(side, Is, LOOPBACK), Term::Then(Verdict::Drop)]
+        })
+    });
+    drops.concat()
+}
+
+/// Sends packets for the node's port to the pod.
+fn translation((pod, port): &Forward) -> Rule {
+    let address = port.host_ip.map(|own| Term::Address(To, Is, IpAddr::V4(own).into()));
+    let terms = [
+        Term::Protocol(port.protocol),
+        Term::Ports(port.host_port..=port.host_port),
+        Term::Dnat(SocketAddr::new(*pod, port.container_port)),
+    ];
+    address.into_iter().chain(terms).collect()
+}
+
+/// Makes the pod answer by way of the node, where the connection came from the node's loopback or from a
+/// pod beside it: only the node can put its own address back.
+fn hairpins((pod, port): &Forward, cluster: IpNet) -> impl Iterator<Item = Rule> {
+    pod.is_ipv4().then_some(LOOPBACK).into_iter().chain([cluster]).map(|clients| {
+        vec![
+            Term::Address(From, Is, clients),
+            Term::Address(To, Is, (*pod).into()),
+            Term::Protocol(port.protocol),
+            Term::Ports(port.container_port..=port.container_port),
+            Term::Flow(Flow::Translated),
+            Term::OriginalPort(port.host_port),
+            Term::Masquerade,
+        ]
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use nix::sched::{CloneFlags, unshare};
+
+    use super::*;
+    use crate::nftables::Family;
+
+    fn listed(cluster: &str, forwards: &[Forward]) -> String {
+        unshare(CloneFlags::CLONE_NEWNET).expect("run as root");
+        let cluster: IpNet = cluster.parse().unwrap();
+        let mut table = Table::open(Family::of(cluster.addr()), "test").unwrap();
+        stage(&mut table, &Names::of("abcd"), cluster, forwards);
+        table.commit().unwrap();
+        crate::program::run("nft", &["list", "ruleset"]).unwrap()
+    }
+
+    #[test]
+    fn rules_name_the_pods_and_spare_the_cluster() {
+        let rules = listed("fd00::/56", &[]);
+        for action in
+            ["ip6 daddr != ff00::/8 masquerade", "tcp flags syn tcp option maxseg size set rt mtu"]
+        {
+            let rule = format!("\tip6 saddr fd00::/56 ip6 daddr != fd00::/56 {action}\n");
+            assert!(rules.contains(&rule), "{rules}");
+        }
+        assert!(!rules.contains("fib") && !rules.contains("dnat"));
+    }
+
+    #[test]
+    fn host_ports_are_forwarded_for_others_and_for_the_node_itself() {
+        let ports = [("", "TCP"), ("192.0.2.1", "SCTP")].map(|(ip, protocol)| {
+            ([10, 244, 0, 5].into(), HostPort::parse(ip, 8080, 80, protocol).unwrap())
+        });
+        let rules = listed("10.244.0.0/16", &ports);
+        for (text, count) in [
+            ("\ttcp dport 8080 dnat to 10.244.0.5:80\n", 1),
+            ("\tip daddr 192.0.2.1 sctp dport 8080 dnat to 10.244.0.5:80\n", 1),
+            ("\tfib daddr type local jump host_ports\n", 2),
+            ("\tiifname \"cora-abcd\" ip daddr 127.0.0.0/8 drop\n", 1),
+            ("\tiifname \"cvabcd-*\" ip saddr 127.0.0.0/8 drop\n", 1),
+            (
+                " ip daddr 10.244.0.5 tcp dport 80 ct status dnat ct original proto-dst 8080 masquerade\n",
+                2,
+            ),
+        ] {
+            assert_eq!(rules.matches(text).count(), count, "{text:?} in {rules}");
+        }
+    }
+}

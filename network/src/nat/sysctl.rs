@@ -1,0 +1,19 @@
+//! Kernel settings that translation needs.
+
+use std::fs;
+
+use crate::Error;
+
+/// Lets the kernel route between the pods and the world. Stays set when the cluster ends, since
+/// others may have come to rely on it.
+pub fn enable_forwarding() -> Result<(), Error> {
+    set("/proc/sys/net/ipv4/ip_forward", "1")
+}
+
+pub(crate) fn set(sysctl: &str, value: &str) -> Result<(), Error> {
+    let current = fs::read_to_string(sysctl).map_err(Error::io("read", sysctl))?;
+    if current.trim() == value {
+        return Ok(());
+    }
+    fs::write(sysctl, value).map_err(Error::io("write", sysctl))
+}

@@ -1,0 +1,88 @@
+//! Programs of the host.
+
+use std::ffi::OsStr;
+use std::fs;
+use std::io::{self, ErrorKind, Read, Seek};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use nix::sys::memfd::{MFdFlags, memfd_create};
+
+/// Searched after PATH, which a service's environment may cut short.
+const SYSTEM_DIRECTORIES: [&str; 4] = ["/usr/sbin", "/sbin", "/usr/local/sbin", "/usr/bin"];
+/// Longer than the 25 s after which D-Bus gives up, so that its message comes through.
+const TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_PAUSE: Duration = Duration::from_millis(5);
+
+/// Runs a program and returns all that it prints. That is also the error's text if it fails.
+pub(crate) fn run(name: &str, arguments: &[impl AsRef<OsStr>]) -> io::Result<String> {
+    let missing = || io::Error::new(ErrorKind::NotFound, format!("{name} is not installed"));
+    let path = find_program(name, std::env::var_os("PATH").as_deref()).ok_or_else(missing)?;
+    // A pipe would have to be read while the time is watched.
+    let mut output = fs::File::from(memfd_create("output", MFdFlags::MFD_CLOEXEC)?);
+    let mut command = Command::new(path);
+    command.args(arguments).stdin(Stdio::null());
+    let mut child = command.stdout(output.try_clone()?).stderr(output.try_clone()?).spawn()?;
+    let deadline = Instant::now() + TIMEOUT;
+    while child.try_wait()?.is_none() {
+        if Instant::now() > deadline {
+            child.kill()?;
+        }
+        std::thread::sleep(POLL_PAUSE);
+    }
+    let (status, mut bytes) = (child.wait()?, vec![]);
+    output.rewind()?;
+    output.read_to_end(&mut bytes)?;
+    let text = String::from_utf8_lossy(&bytes);
+    match status.success() {
+        true => Ok(text.into_owned()),
+        false => Err(io::Error::other(format!("{name} failed ({status}): {}", text.trim()))),
+    }
+}
+
+/// The first executable of this name on `path`, else in a system directory. Relative entries of
+/// `path` are skipped, because the program runs as root.
+pub fn find_program(name: &str, path: Option<&OsStr>) -> Option<PathBuf> {
+    let on_path = path.into_iter().flat_map(std::env::split_paths).filter(|dir| dir.is_absolute());
+    on_path
+        .chain(SYSTEM_DIRECTORIES.iter().map(PathBuf::from))
+        .map(|directory| directory.join(name))
+        .find(|file| is_executable(file))
+}
+
+fn is_executable(file: &Path) -> bool {
+    fs::metadata(file).is_ok_and(|data| data.is_file() && data.permissions().mode() & 0o111 != 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn programs_are_searched_on_path_first() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let (first, second) = (dir.path().join("first"), dir.path().join("second"));
+        for (directory, name, mode) in
+            [(&first, "plain", 0o644), (&second, "plain", 0o755), (&second, "env", 0o755)]
+        {
+            fs::create_dir_all(directory).expect("a directory");
+            fs::write(directory.join(name), "").expect("a file");
+            fs::set_permissions(directory.join(name), fs::Permissions::from_mode(mode))
+                .expect("a mode");
+        }
+        let path = std::env::join_paths([Path::new("."), &first, &second]).expect("a PATH");
+        for (name, path, expected) in [
+            ("plain", Some(path.as_os_str()), Some(second.join("plain"))),
+            ("env", Some(path.as_os_str()), Some(second.join("env"))),
+            ("plain", None, None),
+        ] {
+            assert_eq!(find_program(name, path), expected, "{name} on {path:?}");
+        }
+        assert!(
+            find_program("env", None).is_some(),
+            "system directories are searched without PATH"
+        );
+    }
+}
