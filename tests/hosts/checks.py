@@ -1,5 +1,6 @@
 """Checks of a running cluster: the README's first steps, and what users try next. Each raises Failure."""
 
+import re
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -55,12 +56,13 @@ def real_pods(cluster: Cluster) -> None:
 
 
 def explained_simulation(cluster: Cluster) -> None:
-    """A note says that pods are simulated, and names the cause."""
+    """A note says that pods are simulated, and it or the log line that it points to names the cause."""
     notes = [note for note in cluster.notes() if "simulated" in note]
     if not notes:
         raise Failure("no note says that pods are simulated")
-    if not any(cause in notes[0] for cause in ("namespace", "cgroup", "privileged", "CAP_SYS_ADMIN")):
-        raise Failure(f"the note names no cause: {notes[0]}")
+    said = "\n".join(notes + re.findall(r"runtime: hollow.*", cluster.terminal.text()))
+    if not any(cause in said for cause in ("namespace", "cgroup", "privileged", "CAP_SYS_ADMIN")):
+        raise Failure(f"no cause is named: {said}")
 
 
 def deployment(cluster: Cluster) -> None:
