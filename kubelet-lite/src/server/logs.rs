@@ -12,7 +12,7 @@ use crate::logs::options::Options;
 use crate::logs::stream;
 use crate::pod::actual::Actual;
 use crate::pod::status::PodStatus;
-use crate::runtime::Container;
+use crate::runtime::{Container, ContainerState};
 
 pub(super) async fn logs(
     State(nodes): State<Nodes>,
@@ -38,7 +38,12 @@ pub(super) async fn logs(
         .await
         .map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
     let actual = Actual::new(sandboxes, containers);
-    let record = choose(status, &actual, &container, options.previous).ok_or_else(|| {
+    let removed = removed(status, &container).filter(|record| {
+        let log = Layout::log(&record.name, record.attempt);
+        !options.previous && node.layout.pod_logs(&found).join(log).exists()
+    });
+    let record = choose(status, &actual, &container, options.previous).or(removed.as_ref());
+    let record = record.ok_or_else(|| {
         let message = if options.previous {
             format!("previous terminated container \"{container}\" in pod \"{pod}\" not found")
         } else {
@@ -76,12 +81,35 @@ fn choose<'a>(
     actual.containers.iter().find(|record| record.id == id)
 }
 
+/// A container that has ended and is known from the status alone: a stop of the node removes its record,
+/// and keeps its log.
+fn removed(status: &PodStatus, container: &str) -> Option<Container> {
+    let status = status.container(container)?;
+    Some(Container {
+        id: String::new(),
+        sandbox_id: String::new(),
+        pod_uid: String::new(),
+        name: container.to_owned(),
+        attempt: status.restart_count,
+        image: String::new(),
+        image_ref: String::new(),
+        state: ContainerState::Exited,
+        created_at: 0,
+        started_at: 0,
+        finished_at: 0,
+        exit_code: status.state.terminated.as_ref()?.exit_code,
+        signal: 0,
+        reason: String::new(),
+        message: String::new(),
+        log_path: std::path::PathBuf::new(),
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::runtime::ContainerState;
 
     fn record(attempt: u32) -> Container {
         Container {
