@@ -23,4 +23,4 @@ mod upgrade;
 mod wait;
 
 pub use command::{Command, Host, run};
-pub use restore::{Placed, place_volumes};
+pub use restore::{Place, Placed, place_volumes};

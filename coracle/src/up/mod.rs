@@ -154,7 +154,7 @@ async fn serve(
         }
     };
     node_name::remember(data_dir.path())?;
-    relocation::claim_volumes(data_dir, &store).await?;
+    relocation::claim_volumes(options, data_dir, &store).await?;
 
     let sockets = control_plane::Sockets { node_address, host, port, apiserver, insecure, etcd };
     let cluster =

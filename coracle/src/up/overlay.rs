@@ -109,7 +109,7 @@ pub fn start(
     let own = plans.iter().find(|plan| !plan.runtime.pretends()).map(|plan| plan.name.clone());
     let (connector, ready, ranges) =
         (cluster.connector.clone(), cluster.ready.clone(), cluster.cluster_cidr.clone());
-    let (flags, address, stop) = (options.network.clone(), cluster.node_address, group.token());
+    let (flags, host, stop) = (options.network.clone(), cluster.host.clone(), group.token());
     // Thousands of simulated nodes are not worth another cache of them.
     let expects_hosts = plans.len() <= 1 && flags.cni_conf_dir.is_none();
     let is_first = own.is_none() || options.host.ranges.is_none();
@@ -123,11 +123,17 @@ pub fn start(
         if let Err(error) = stop.run_until_cancelled(bootstrap::create_config_map(&admin, range.ipv4, range.ipv6)).await? {
             tracing::warn!(%error, "cannot create the ConfigMap kube-flannel-cfg; nodes use vxlan without it");
         }
-        let name = own?;
-        match Overlay::of(&flags, &kept?, address) {
-            Some(overlay) => overlay.run(connector(Identity::node(&name)), name, stop).await,
-            None => tracing::warn!("without root, this node's pods and those of other hosts do not reach each other"),
-        }
+        let (name, kept) = (own?, kept?);
+        super::host_watch::rerun(host, |host| host.address, stop, |host, stop| {
+            let (overlay, client) = (Overlay::of(&flags, &kept, host.address), connector(Identity::node(&name)));
+            let name = name.clone();
+            async move {
+                match overlay {
+                    Some(overlay) => overlay.run(client, name, stop).await,
+                    None => tracing::warn!("without root, this node's pods and those of other hosts do not reach each other"),
+                }
+            }
+        }).await;
         Some(())
     });
 }

@@ -10,10 +10,14 @@ use kubelet_lite::containers::leftovers::Shim;
 
 use super::cluster_store::ClusterStore;
 use super::data_dir::DataDir;
-use super::{PodNetwork, host_name};
+use super::{Options, PodNetwork, host_name};
 
 /// Binds the volumes in the data directory to its path and its node, before any component reads them.
-pub async fn claim_volumes(data_dir: &DataDir, store: &ClusterStore) -> anyhow::Result<()> {
+pub async fn claim_volumes(
+    options: &Options,
+    data_dir: &DataDir,
+    store: &ClusterStore,
+) -> anyhow::Result<()> {
     let volumes = data_dir.path().join("volumes");
     let names = children(&volumes).filter_map(|path| Some(path.file_name()?.to_str()?.to_owned()));
     let names: Vec<String> = names.collect();
@@ -21,7 +25,10 @@ pub async fn claim_volumes(data_dir: &DataDir, store: &ClusterStore) -> anyhow::
         return Ok(());
     }
     relink(&data_dir.kubelet(), &volumes).context("cannot update the pods' links to volumes")?;
-    let placed = lifecycle::place_volumes(&*store.shared(), data_dir.path(), &host_name(), &names)
+    // A server may have an empty directory left from an attempt at a volume that another has provisioned.
+    let takes_over = !options.host.is_server;
+    let place = lifecycle::Place { data_dir: data_dir.path(), node: &host_name(), takes_over };
+    let placed = lifecycle::place_volumes(&*store.shared(), place, &names)
         .await
         .context("cannot update the volumes of the class standard")?;
     for name in placed.moved {

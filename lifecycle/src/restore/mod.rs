@@ -5,5 +5,5 @@ mod relocate;
 mod staging;
 
 pub use command::{Arguments, run};
-pub use relocate::{Placed, place_volumes};
+pub use relocate::{Place, Placed, place_volumes};
 pub use staging::{Staging, replace_store};

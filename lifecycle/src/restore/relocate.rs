@@ -43,11 +43,21 @@ impl Relocation<'_> {
             let range = KeyRange::single(format!("/registry/minions/{}", self.from.node));
             store.delete_range(DeleteRangeRequest { range, prev_kv: false }).await?;
         }
-        for name in place_volumes(store, self.data_dir, self.node, &self.volumes).await?.encrypted {
+        let place = Place { data_dir: self.data_dir, node: self.node, takes_over: true };
+        for name in place_volumes(store, place, &self.volumes).await?.encrypted {
             eprintln!("note: PersistentVolume {name} is encrypted and keeps its node and path");
         }
         Ok(())
     }
+}
+
+/// The home of local volumes.
+#[derive(Clone, Copy)]
+pub struct Place<'a> {
+    pub data_dir: &'a Path,
+    pub node: &'a str,
+    /// False leaves the volumes of other nodes alone.
+    pub takes_over: bool,
 }
 
 /// Names of the volumes that [`place_volumes`] has changed, and of those that it cannot read.
@@ -57,11 +67,10 @@ pub struct Placed {
     pub encrypted: Vec<String>,
 }
 
-/// Gives the local provisioner's volumes of these names their path in `data_dir`, and their node.
+/// Gives the local provisioner's volumes of these names the path and the node of `place`.
 pub async fn place_volumes(
     store: &dyn Store,
-    data_dir: &Path,
-    node: &str,
+    place: Place<'_>,
     names: &[String],
 ) -> anyhow::Result<Placed> {
     let mut placed = Placed::default();
@@ -73,7 +82,7 @@ pub async fn place_volumes(
             placed.encrypted.push(name.clone());
             continue;
         };
-        if let Some(moved) = moved(&volume, &data_dir.join(VOLUMES).join(name), node) {
+        if let Some(moved) = moved(&volume, name, place) {
             let value = api::object::encode(&moved).into();
             store.put(PutRequest { key: stored.key, value, ..Default::default() }).await?;
             placed.moved.push(name.clone());
@@ -83,12 +92,52 @@ pub async fn place_volumes(
 }
 
 /// A volume of the local provisioner at its new place; `None` if it is there already.
-fn moved(volume: &Value, path: &Path, node: &str) -> Option<Value> {
-    if text(volume, PROVISIONER) != "coracle.io/local-path" {
+fn moved(volume: &Value, name: &str, place: Place<'_>) -> Option<Value> {
+    let Place { data_dir, node, takes_over } = place;
+    let is_ours = takes_over || text(volume, NODE) == node;
+    if !is_ours || text(volume, PROVISIONER) != "coracle.io/local-path" {
         return None;
     }
     let mut moved = volume.clone();
-    *moved.pointer_mut(PATH)? = path.to_str()?.into();
+    *moved.pointer_mut(PATH)? = data_dir.join(VOLUMES).join(name).to_str()?.into();
     *moved.pointer_mut(NODE)? = node.into();
     (moved != *volume).then_some(moved)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn volume(provisioner: &str, path: &str, node: &str) -> Value {
+        let terms = json!([{"matchExpressions": [{"values": [node]}]}]);
+        json!({
+            "metadata": {"annotations": {"pv.kubernetes.io/provisioned-by": provisioner}},
+            "spec": {
+                "hostPath": {"path": path},
+                "nodeAffinity": {"required": {"nodeSelectorTerms": terms}},
+            },
+        })
+    }
+
+    #[test]
+    fn only_own_volumes_that_are_elsewhere_move() {
+        const LOCAL: &str = "coracle.io/local-path";
+        for (provisioner, path, node, takes_over, moves) in [
+            (LOCAL, "/new/volumes/v", "n", true, false),
+            (LOCAL, "/old/volumes/v", "n", false, true),
+            (LOCAL, "/new/volumes/v", "other", true, true),
+            (LOCAL, "/old/volumes/v", "other", false, false),
+            ("example.com/disks", "/old/volumes/v", "n", true, false),
+        ] {
+            let place = Place { data_dir: Path::new("/new"), node: "n", takes_over };
+            let wanted = moves.then(|| volume(LOCAL, "/new/volumes/v", "n"));
+            assert_eq!(
+                moved(&volume(provisioner, path, node), "v", place),
+                wanted,
+                "{path} {node}"
+            );
+        }
+    }
 }
