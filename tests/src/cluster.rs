@@ -66,11 +66,18 @@ pub struct Up {
     /// Path of the binary for `nobody`, who runs the cluster then.
     rootless: Option<PathBuf>,
     extra: Vec<String>,
+    environment: Vec<(&'static str, PathBuf)>,
 }
 
 impl Up {
     fn with(runtime: &'static str) -> Self {
-        Self { runtime, address: "127.0.0.1", rootless: None, extra: Vec::new() }
+        Self {
+            runtime,
+            address: "127.0.0.1",
+            rootless: None,
+            extra: Vec::new(),
+            environment: Vec::new(),
+        }
     }
 
     /// Simulated pods.
@@ -113,6 +120,11 @@ impl Up {
         self
     }
 
+    pub fn env(mut self, name: &'static str, value: impl Into<PathBuf>) -> Self {
+        self.environment.push((name, value.into()));
+        self
+    }
+
     /// The command, for a test that wants it to fail.
     pub fn command(&self, data_dir: &Path) -> Command {
         let mut command = match &self.rootless {
@@ -128,7 +140,8 @@ impl Up {
             .args(["--secure-port", "0", "--client-port", "0", "--peer-port", "0"])
             .arg("--data-dir")
             .arg(data_dir)
-            .args(&self.extra);
+            .args(&self.extra)
+            .envs(self.environment.iter().cloned());
         command
     }
 

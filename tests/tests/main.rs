@@ -10,6 +10,7 @@ mod custom_resources;
 mod dns;
 mod etcdctl;
 mod firewalls;
+mod host_changes;
 mod images;
 mod kubeadm;
 mod kubectl;
