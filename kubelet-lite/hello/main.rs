@@ -19,13 +19,14 @@ use std::process::exit;
 use std::time::Duration;
 
 const USAGE: &str = "usage: hello [serve [--port N]] | pause | sleep SECONDS [--ignore-term] \
-| exit CODE | signal | print TEXT… | complain TEXT… | env | id | cat FILE… | list DIRECTORY | write FILE TEXT | mkdir DIRECTORY | allocate MIB";
+| exit CODE | signal | print TEXT… | complain TEXT… | env | id | cat FILE… | list DIRECTORY | write FILE TEXT | mkdir DIRECTORY | allocate MIB | connect ADDRESS PORT";
 
 const DEFAULT_PORT: u16 = 8080;
 /// Longest request line with headers, in bytes.
 const REQUEST_LIMIT: u64 = 16 * 1024;
 /// Timeout for a client's request.
 const TIMEOUT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 const SIGINT: i32 = 2;
 const SIGPIPE: i32 = 13;
@@ -92,6 +93,7 @@ fn main() {
         ["mkdir", directory] => check(directory, std::fs::create_dir(directory)),
         ["write", file, text] => check(file, std::fs::write(file, text)),
         ["allocate", mebibytes] => allocate(number(mebibytes)),
+        ["connect", address, port] => connect(address, number(port)),
         _ => fail(USAGE),
     }
 }
@@ -190,6 +192,12 @@ fn await_signal() {
     println!("ready");
     // SAFETY: `pause` takes nothing and returns after a signal.
     unsafe { pause() };
+}
+
+/// Fails unless a TCP connection is accepted.
+fn connect(host: &str, port: u16) {
+    let address = SocketAddr::new(check(host, dns::resolve(host)), port);
+    check(&address.to_string(), TcpStream::connect_timeout(&address, CONNECT_TIMEOUT));
 }
 
 fn sleep(seconds: u64) {

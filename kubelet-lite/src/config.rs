@@ -15,7 +15,7 @@ use crate::{eviction, shutdown};
 
 /// Free disk below which pods are evicted by default. On a developer's machine others fill the disk,
 /// and the cluster has to work for as long as it can.
-const MIN_FREE_DISK_BYTES: u64 = 100 << 20;
+pub const MIN_FREE_DISK_BYTES: u64 = 100 << 20;
 
 /// Configuration of one node's kubelet. Every kubelet needs a runtime of its own: pods in it that
 /// the API does not bind to this node are stopped.

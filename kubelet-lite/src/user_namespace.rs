@@ -35,6 +35,11 @@ impl Ids {
     }
 }
 
+/// Mount option of overlayfs, with its comma: the attributes that it uses by default are root's.
+pub(crate) fn overlay_attributes() -> &'static str {
+    if Ids::users().is_complete() { "" } else { ",userxattr" }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

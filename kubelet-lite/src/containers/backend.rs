@@ -37,8 +37,8 @@ impl Runtime for Containers {
         self.config.handlers.names().map(|name| (name.to_owned(), features)).collect()
     }
 
-    fn enforces_limits(&self) -> bool {
-        self.rootless.as_ref().is_none_or(|rootless| rootless.limits)
+    fn unenforced_limits(&self) -> &'static [&'static str] {
+        self.rootless.as_ref().map_or(&[], |rootless| rootless.unenforced_limits())
     }
 
     async fn run_pod_sandbox(&self, config: SandboxConfig) -> Result<Sandbox, Error> {
@@ -128,7 +128,7 @@ impl Runtime for Containers {
         pod: Resources,
         containers: BTreeMap<String, Resources>,
     ) -> Result<(), Error> {
-        if !self.enforces_limits() {
+        if self.rootless.as_ref().is_some_and(|rootless| !rootless.limits) {
             return Ok(());
         }
         let sandbox = self.find_pod(sandbox_id)?;

@@ -122,6 +122,11 @@ impl SandboxDirectory {
         self.0.join("pause")
     }
 
+    /// The same directory, with the places of a container's overlay.
+    pub(crate) fn pause_as_container(&self) -> ContainerDirectory {
+        ContainerDirectory(self.pause())
+    }
+
     pub(crate) fn user_namespace(&self) -> PathBuf {
         self.0.join("userns")
     }

@@ -44,6 +44,7 @@ mod host_ports;
 mod launch;
 pub mod leftovers;
 mod mount_tree;
+mod pause;
 mod pod;
 mod pod_link;
 mod pod_users;
@@ -63,6 +64,7 @@ mod sysctl;
 mod user;
 mod volume;
 
+pub use cgroup::delegation;
 pub use config::{ContainersConfig, OpenError, check};
 pub use handler::Handlers;
 pub use shim::shim_main;

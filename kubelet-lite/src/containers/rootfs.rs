@@ -10,7 +10,7 @@ use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, mkdirat, openat, openat2};
 
 use super::directory::ContainerDirectory;
-use crate::user_namespace::Ids;
+use crate::user_namespace::{Ids, overlay_attributes};
 
 /// Longest mount options, in bytes: the kernel takes one page.
 const OPTIONS_LIMIT: usize = 4000;
@@ -82,8 +82,7 @@ fn overlay(target: &Path, options: &str) -> Result<(), MountError> {
 
 fn options(layers: &[PathBuf], upper: &Path, work: &Path) -> String {
     let layers: Vec<String> = layers.iter().map(|layer| layer.display().to_string()).collect();
-    // The attributes that overlayfs uses by default are root's.
-    let attributes = if Ids::users().is_complete() { "" } else { ",userxattr" };
+    let attributes = overlay_attributes();
     format!(
         "lowerdir={},upperdir={},workdir={}{attributes}",
         layers.join(":"),

@@ -21,8 +21,9 @@ pub(crate) struct Rootless {
     groups: Ids,
     /// False where a single group is mapped: the kernel then refuses supplementary groups.
     sets_groups: bool,
-    /// True if the user was given a cgroup with all controllers that limits need.
+    /// True if the node has a cgroup in which it limits memory and processes.
     pub(crate) limits: bool,
+    limits_cpu: bool,
 }
 
 impl Rootless {
@@ -31,7 +32,7 @@ impl Rootless {
         if !network::node_netns::is_separate() {
             return None;
         }
-        let limits = cgroup::check();
+        let limits = cgroup::check_delegated();
         if let Err(reason) = &limits {
             tracing::info!(reason, "containers run without limits");
         }
@@ -41,7 +42,16 @@ impl Rootless {
             groups: Ids::groups(),
             sets_groups: setgroups.trim() != "deny",
             limits: limits.is_ok(),
+            limits_cpu: limits == Ok(true),
         })
+    }
+
+    pub(crate) fn unenforced_limits(&self) -> &'static [&'static str] {
+        match (self.limits, self.limits_cpu) {
+            (false, _) => &["cpu", "memory"],
+            (true, false) => &["cpu"],
+            (true, true) => &[],
+        }
     }
 
     /// Fails if the container's user does not exist here, or a group that the pod asks for. Groups that the
@@ -50,7 +60,7 @@ impl Rootless {
         let missing = |kind: &str, id: u32| {
             format!(
                 "{kind} {id} is not available without root: it takes newuidmap, newgidmap and ids in \
-                 /etc/subuid and /etc/subgid"
+                 /etc/subuid and /etc/subgid; `coracle doctor` prints the commands"
             )
         };
         if !self.users.contains(identity.uid) {
@@ -77,7 +87,10 @@ impl Rootless {
         if let Some(linux) = config["linux"].as_object_mut() {
             match linux.get_mut("resources").and_then(Value::as_object_mut) {
                 // The host's permissions decide on devices; no user may create one.
-                Some(resources) if self.limits => _ = resources.remove("devices"),
+                Some(resources) if self.limits => {
+                    resources
+                        .retain(|name, _| name != "devices" && (name != "cpu" || self.limits_cpu));
+                }
                 _ => _ = linux.remove("resources"),
             }
         }
@@ -129,7 +142,7 @@ mod tests {
 
     fn rootless(map: &str, sets_groups: bool) -> Rootless {
         let ids = Ids::parse(map);
-        Rootless { users: ids.clone(), groups: ids, sets_groups, limits: false }
+        Rootless { users: ids.clone(), groups: ids, sets_groups, limits: false, limits_cpu: false }
     }
 
     #[test]

@@ -12,6 +12,7 @@ use super::client::{Listener, ShimClient, ShimError};
 use super::directory::{DnsRecord, SandboxDirectory, SandboxRecord, save};
 use super::host_namespaces::HostNamespaces;
 use super::launch::Launch;
+use super::pause;
 use super::pod::Pod;
 use super::protocol::{Reply, Request, SHIM_VERSION, StartPause};
 use super::rootfs;
@@ -19,7 +20,6 @@ use super::rootless::Rootless;
 use super::spec::PauseSpec;
 use super::state::{Containers, blocking, failed, now, random_id};
 use super::sysctl;
-use crate::image::HELLO;
 use crate::runtime::{Error, Sandbox, SandboxConfig};
 
 const CREATE: &str = "create pod sandbox";
@@ -96,8 +96,9 @@ impl Containers {
     /// process, which needs all three.
     async fn set_up(&self, pod: &Arc<Pod>, config: &SandboxConfig) -> Result<(), Error> {
         let record = pod.state().record.clone();
+        let rootfs = self.pause_rootfs(&pod.directory).await?;
         if let (Some(ids), Some(network)) = (record.users, &record.network) {
-            let pause = self.pause_rootfs().await?.join("hello");
+            let pause = rootfs.join(pause::PROGRAM);
             let (file, netns) = (pod.directory.user_namespace(), network.netns.clone());
             let create = move || {
                 super::pod_users::create(ids, &pause, &file, &netns)
@@ -106,7 +107,6 @@ impl Containers {
             blocking(CREATE, create).await?;
         }
         let prepared = async {
-            let rootfs = self.pause_rootfs().await?;
             let (directory, record) = (pod.directory.clone(), record.clone());
             let sysctls = config.sysctls.clone();
             let (resources, rootless) = (config.resources.clone(), self.rootless.clone());
@@ -152,7 +152,7 @@ impl Containers {
         let index = network::ensure_bridge(&self.names, self.config.pod_cidr).await;
         let index = index.map_err(failed(CREATE))?;
         if self.rootless.is_some() {
-            return Ok(index); // Nothing to forward to.
+            return Ok(index); // `network::egress` is the way out.
         }
         let nat = self.nat.clone();
         // Pods reach each other without these, so a failure is logged and the pod runs.
@@ -172,13 +172,18 @@ impl Containers {
         Ok(index)
     }
 
-    /// Root directory of pause processes, which holds the program alone.
-    async fn pause_rootfs(&self) -> Result<PathBuf, Error> {
-        let rootfs = self.pause_rootfs.get_or_try_init(|| async {
+    /// Root directory of a sandbox's pause process.
+    async fn pause_rootfs(&self, sandbox: &SandboxDirectory) -> Result<PathBuf, Error> {
+        let shared = self.pause_rootfs.get_or_try_init(|| async {
             let root = self.config.root.join("pause");
-            blocking(CREATE, move || write_pause_rootfs(&root).map_err(failed(CREATE))).await
+            blocking(CREATE, move || pause::write_rootfs(&root).map_err(failed(CREATE))).await
         });
-        rootfs.await.cloned()
+        let (shared, sandbox) = (shared.await?.clone(), sandbox.clone());
+        if !pause::is_noexec(&shared) {
+            return Ok(shared);
+        }
+        blocking(CREATE, move || pause::mount_executable(shared, &sandbox).map_err(failed(CREATE)))
+            .await
     }
 
     /// Starts the shim. It inherits its first connection, so there is no socket to wait for.
@@ -430,24 +435,6 @@ fn resolv_conf(dns: &DnsRecord) -> String {
         text += &format!("nameserver {server}\n");
     }
     text
-}
-
-fn write_pause_rootfs(root: &Path) -> std::io::Result<PathBuf> {
-    use std::os::unix::fs::PermissionsExt;
-    let rootfs = root.join("rootfs");
-    for directory in ["proc", "dev", "sys"] {
-        std::fs::create_dir_all(rootfs.join(directory))?;
-    }
-    let program = rootfs.join("hello");
-    if std::fs::read(&program).is_ok_and(|bytes| bytes == HELLO) {
-        return Ok(rootfs);
-    }
-    // Replaced, not overwritten: pods of an earlier version may still run the old one.
-    let new = root.join("hello.new");
-    std::fs::write(&new, HELLO)?;
-    std::fs::set_permissions(&new, PermissionsExt::from_mode(0o755))?;
-    std::fs::rename(&new, &program)?;
-    Ok(rootfs)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use crate::containers::cgroup::{DEFAULT_PERIOD, weight};
 use crate::dbus::Argument::{self, Flag, NoUnits, Properties, Text};
-use crate::dbus::Connection;
+use crate::dbus::{Connection, Variant};
 use crate::runtime::Resources;
 
 /// The private socket of systemd, which works without a bus daemon.
@@ -30,7 +30,7 @@ pub fn unit(path: &str) -> Option<&str> {
 }
 
 pub async fn start(unit: &str, limits: &Resources) -> io::Result<()> {
-    let properties = properties(limits);
+    let properties = variants(limits);
     let arguments = [Text(unit), Text("replace"), Properties(&properties), NoUnits];
     match call("StartTransientUnit", &arguments).await {
         Ok(()) => Ok(()),
@@ -41,7 +41,7 @@ pub async fn start(unit: &str, limits: &Resources) -> io::Result<()> {
 
 pub async fn set_limits(unit: &str, limits: &Resources) -> io::Result<()> {
     let until_reboot = Flag(true);
-    call("SetUnitProperties", &[Text(unit), until_reboot, Properties(&properties(limits))]).await
+    call("SetUnitProperties", &[Text(unit), until_reboot, Properties(&variants(limits))]).await
 }
 
 /// Idempotent. Ends what still runs in the slice.
@@ -57,6 +57,10 @@ async fn call(method: &str, arguments: &[Argument<'_>]) -> io::Result<()> {
     let mut connection =
         connection.map_err(|error| io::Error::other(format!("{SOCKET}: {error}")))?;
     connection.call(SYSTEMD, &format!("{SYSTEMD}.Manager.{method}"), arguments).await.map(drop)
+}
+
+fn variants(limits: &Resources) -> Vec<(&'static str, Variant<'static>)> {
+    properties(limits).into_iter().map(|(name, value)| (name, Variant::Number(value))).collect()
 }
 
 /// By the names of cgroup v2, which systemd translates on v1.

@@ -31,10 +31,43 @@ pub struct Message {
 pub enum Argument<'a> {
     Text(&'a str),
     Flag(bool),
-    /// Properties of a systemd unit whose values are numbers.
-    Properties(&'a [(&'a str, u64)]),
+    /// Properties of a systemd unit.
+    Properties(&'a [(&'a str, Variant<'a>)]),
     /// An empty list of further units with their properties.
     NoUnits,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Variant<'a> {
+    Number(u64),
+    Flag(bool),
+    Text(&'a str),
+    Ids(&'a [u32]),
+}
+
+impl Variant<'_> {
+    fn put(self, bytes: &mut Vec<u8>) {
+        match self {
+            Self::Number(number) => {
+                bytes.extend(b"\x01t\0");
+                pad(bytes, 8);
+                bytes.extend(number.to_le_bytes());
+            }
+            Self::Flag(flag) => {
+                bytes.extend(b"\x01b\0");
+                put_number(bytes, flag.into());
+            }
+            Self::Text(text) => {
+                bytes.extend(b"\x01s\0");
+                put_string(bytes, text);
+            }
+            Self::Ids(ids) => {
+                bytes.extend(b"\x02au\0");
+                put_number(bytes, size_of_val(ids) as u32);
+                ids.iter().for_each(|id| put_number(bytes, *id));
+            }
+        }
+    }
 }
 
 impl Argument<'_> {
@@ -91,13 +124,12 @@ fn put_string(bytes: &mut Vec<u8>, text: &str) {
     bytes.extend(text.bytes().chain([0]));
 }
 
-fn put_properties(bytes: &mut Vec<u8>, properties: &[(&str, u64)]) {
+fn put_properties(bytes: &mut Vec<u8>, properties: &[(&str, Variant<'_>)]) {
     let mut items = Vec::new();
     for (name, value) in properties {
-        put_string(&mut items, name);
-        items.extend([1, b't', 0]);
         pad(&mut items, 8);
-        items.extend(value.to_le_bytes());
+        put_string(&mut items, name);
+        value.put(&mut items);
     }
     put_number(bytes, items.len() as u32);
     pad(bytes, 8);
@@ -169,9 +201,24 @@ mod tests {
     }
 
     #[test]
+    fn each_property_begins_at_eight_bytes() {
+        let mut body = Vec::new();
+        put_properties(&mut body, &[("A", Variant::Ids(&[9])), ("B", Variant::Flag(true))]);
+        let expected: [&[u8]; 3] = [
+            b"\x28\0\0\0\0\0\0\0",
+            b"\x01\0\0\0A\0\x02au\0\0\0\x04\0\0\0\x09\0\0\0\0\0\0\0",
+            b"\x01\0\0\0B\0\x01b\0\0\0\0\x01\0\0\0",
+        ];
+        assert_eq!(body, expected.concat());
+    }
+
+    #[test]
     fn arrays_of_structures_begin_at_eight_bytes_even_if_empty() {
-        let arguments =
-            [Argument::Properties(&[("A", 7)]), Argument::NoUnits, Argument::Flag(true)];
+        let arguments = [
+            Argument::Properties(&[("A", Variant::Number(7))]),
+            Argument::NoUnits,
+            Argument::Flag(true),
+        ];
         let message = take(&mut call(1, "a.b", "a.b.Do", &arguments)).unwrap().unwrap();
         let expected: [&[u8]; 5] = [
             b"\x18\0\0\0\0\0\0\0",

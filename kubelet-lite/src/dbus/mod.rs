@@ -4,4 +4,4 @@ mod connection;
 mod message;
 
 pub use connection::Connection;
-pub use message::Argument;
+pub use message::{Argument, Variant};

@@ -30,12 +30,11 @@ fn request(container: &Container, name: &str) -> Option<Quantity> {
     quantity(&container.resources.requests, name).or_else(|| limit(container, name))
 }
 
-/// True if the CPU or the memory of the pod or of one of its containers is limited.
-pub fn has_limits(pod: &Pod) -> bool {
+/// True if the pod or one of its containers has a limit of this resource.
+pub fn has_limit(pod: &Pod, name: &str) -> bool {
     let spec = &pod.spec;
     let mut containers = spec.init_containers.iter().chain(&spec.containers);
-    ["cpu", "memory"].iter().any(|name| pod_limit(pod, name).is_some())
-        || containers.any(|one| limit(one, "cpu").or_else(|| limit(one, "memory")).is_some())
+    pod_limit(pod, name).is_some() || containers.any(|one| limit(one, name).is_some())
 }
 
 /// Limit of the pod as a whole, if its spec has one.

@@ -57,9 +57,14 @@ impl Worker {
                     let message = "Pod sandbox changed, it was killed and re-created.";
                     self.shared.event(pod, Normal, "SandboxChanged", message);
                 }
-                if !self.shared.config.runtime.enforces_limits() && qos::has_limits(pod) {
-                    let message = "The pod's limits are not enforced: the node runs without root and has no \
-                                   cgroup to set them in.";
+                let mut ignored = self.shared.config.runtime.unenforced_limits().to_vec();
+                ignored.retain(|name| qos::has_limit(pod, name));
+                if !ignored.is_empty() {
+                    let message = format!(
+                        "The pod's limits of {} are not enforced: the node runs without root and has no \
+                         cgroup for them. `coracle doctor` tells how to get one.",
+                        ignored.join(" and ")
+                    );
                     self.shared.event(pod, Warning, "LimitsNotEnforced", message);
                 }
                 self.sandbox_failures = 0;

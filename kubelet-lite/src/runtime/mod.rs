@@ -408,9 +408,9 @@ pub trait Runtime: Send + Sync + 'static {
         None
     }
 
-    /// False if containers run without the limits of their `resources`.
-    fn enforces_limits(&self) -> bool {
-        true
+    /// Names of the resources whose limits have no effect on containers.
+    fn unenforced_limits(&self) -> &'static [&'static str] {
+        &[]
     }
 
     /// A container's log in CRI format, if it is not in the file at `log_path`.

@@ -4,6 +4,7 @@
 //! libcontainer creates and limits the containers' own groups. Their parents are managed here with
 //! plain files: [`remove`] must work on what a crash has left, without any saved state.
 
+pub mod delegation;
 mod running;
 mod unified;
 
@@ -77,6 +78,18 @@ pub(crate) fn check() -> Result<(), String> {
     if is_unified() {
         unified::check(root())?;
     }
+    check_writable()
+}
+
+/// The same for a node without root, which may lack the controller `cpu`: true if it has it.
+pub(crate) fn check_delegated() -> Result<bool, String> {
+    match unified::lacking(root()).map_err(|error| error.to_string())?.as_slice() {
+        [] => check_writable().map(|()| unified::has_cpu(root())),
+        missing => Err(format!("the cgroup lacks the controllers {}", missing.join(", "))),
+    }
+}
+
+fn check_writable() -> Result<(), String> {
     let hierarchies = hierarchies();
     let Some(first) = hierarchies.first() else {
         return Err(format!("no cgroup hierarchy is mounted at {}", root().display()));
@@ -182,7 +195,8 @@ fn remove_tree(group: &Path) -> io::Result<()> {
         remove_tree(&child)?;
     }
     match fs::remove_dir(group) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        // A read-only mount refuses before it looks.
+        Err(error) if error.kind() != io::ErrorKind::NotFound && group.exists() => Err(error),
         _ => Ok(()),
     }
 }

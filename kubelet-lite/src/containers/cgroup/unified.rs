@@ -10,12 +10,14 @@ use super::DEFAULT_PERIOD;
 use crate::runtime::Resources;
 
 /// Controllers that pods' limits need.
-const CONTROLLERS: [&str; 4] = ["cpu", "cpuset", "memory", "pids"];
+const CONTROLLERS: [&str; 3] = [CPU, "memory", "pids"];
+/// A node without root does without this one where the user's systemd does not delegate it.
+const CPU: &str = "cpu";
 const CONTROLLERS_FILE: &str = "cgroup.controllers";
 const SUBTREE_CONTROL: &str = "cgroup.subtree_control";
-const PROCS: &str = "cgroup.procs";
+pub(super) const PROCS: &str = "cgroup.procs";
 /// Takes the processes of the root cgroup, as in k3s and docker-in-docker.
-const LEAF: &str = "init";
+pub(super) const LEAF: &str = "init";
 /// Processes may fork while they are moved.
 const MOVE_ATTEMPTS: u32 = 100;
 
@@ -34,6 +36,18 @@ pub(super) fn check(root: &Path) -> Result<(), String> {
     }
 }
 
+/// The controllers without which a group is of no use.
+pub(super) fn lacking(group: &Path) -> io::Result<Vec<&'static str>> {
+    let file = group.join(CONTROLLERS_FILE);
+    let available = fs::read_to_string(&file).map_err(|error| named(&file, &error))?;
+    Ok(missing(&CONTROLLERS, &available).into_iter().filter(|name| *name != CPU).collect())
+}
+
+pub(super) fn has_cpu(group: &Path) -> bool {
+    let available = fs::read_to_string(group.join(CONTROLLERS_FILE));
+    available.is_ok_and(|available| missing(&[CPU], &available).is_empty())
+}
+
 /// Makes the controllers available to the children of a group.
 ///
 /// A group other than the machine's root cannot have both processes and controlled children. In a
@@ -41,7 +55,8 @@ pub(super) fn check(root: &Path) -> Result<(), String> {
 /// to a child.
 pub(super) fn enable_controllers(group: &Path) -> io::Result<()> {
     let file = group.join(SUBTREE_CONTROL);
-    let missing = missing(&CONTROLLERS, &fs::read_to_string(&file)?);
+    let mut missing = missing(&CONTROLLERS, &fs::read_to_string(&file)?);
+    missing.retain(|controller| *controller != CPU || has_cpu(group));
     if missing.is_empty() {
         return Ok(());
     }
@@ -91,7 +106,9 @@ pub(super) fn create(root: &Path, path: &str, resources: &Resources) -> io::Resu
             _ => {}
         }
     }
-    for (file, value) in limits(resources) {
+    let limits_cpu = has_cpu(root);
+    let possible = |(file, _): &(&str, String)| limits_cpu || !file.starts_with(CPU);
+    for (file, value) in limits(resources).into_iter().filter(possible) {
         fs::write(group.join(file), value).map_err(|error| named(&group.join(file), &error))?;
     }
     Ok(())
@@ -132,7 +149,7 @@ pub(crate) fn weight(shares: u64) -> u64 {
     }
 }
 
-fn named(path: &Path, error: &io::Error) -> io::Error {
+pub(super) fn named(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
@@ -184,6 +201,24 @@ mod tests {
         assert_eq!(missing(&CONTROLLERS, ""), CONTROLLERS);
     }
 
+    /// As systemd before version 252 delegates.
+    #[test]
+    fn memory_is_limited_without_the_controller_cpu() {
+        let root = tempfile::tempdir().expect("a temporary directory");
+        fs::write(root.path().join(CONTROLLERS_FILE), "memory pids\n").unwrap();
+        fs::write(root.path().join(SUBTREE_CONTROL), "").unwrap();
+        assert_eq!(lacking(root.path()).unwrap(), [""; 0]);
+        let resources = Resources {
+            memory_limit_bytes: Some(4096),
+            cpu_quota: Some(1000),
+            ..Resources::default()
+        };
+        create(root.path(), "/pod", &resources).expect("a group");
+        let read = |path: &str| fs::read_to_string(root.path().join(path)).ok();
+        assert_eq!(read(SUBTREE_CONTROL).as_deref(), Some("+memory +pids"));
+        assert_eq!((read("pod/memory.max").as_deref(), read("pod/cpu.max")), (Some("4096"), None));
+    }
+
     /// Plain files stand in for the kernel's, which are not here on a machine with cgroup v1.
     #[test]
     fn a_group_is_created_with_controllers_above_it() {
@@ -191,18 +226,19 @@ mod tests {
         let write = |path: &str, text: &str| fs::write(root.path().join(path), text).unwrap();
         write(CONTROLLERS_FILE, "cpu memory");
         let error = check(root.path()).expect_err("controllers are missing");
-        assert!(error.contains("does not list cpuset, pids"), "{error}");
-        write(CONTROLLERS_FILE, "cpuset cpu memory pids");
+        assert!(error.contains("does not list pids"), "{error}");
+        write(CONTROLLERS_FILE, "cpu memory pids");
         assert_eq!(check(root.path()), Ok(()));
 
         write(SUBTREE_CONTROL, "memory");
         fs::create_dir(root.path().join("cluster")).unwrap();
         write("cluster/cgroup.subtree_control", "");
+        write("cluster/cgroup.controllers", "cpu memory pids");
         let resources = Resources { memory_limit_bytes: Some(4096), ..Resources::default() };
         create(root.path(), "/cluster/pod", &resources).expect("a group");
         let read = |path: &str| fs::read_to_string(root.path().join(path)).unwrap();
-        assert_eq!(read(SUBTREE_CONTROL), "+cpu +cpuset +pids");
-        assert_eq!(read("cluster/cgroup.subtree_control"), "+cpu +cpuset +memory +pids");
+        assert_eq!(read(SUBTREE_CONTROL), "+cpu +pids");
+        assert_eq!(read("cluster/cgroup.subtree_control"), "+cpu +memory +pids");
         assert_eq!(read("cluster/pod/memory.max"), "4096");
 
         write(PROCS, "17\n");

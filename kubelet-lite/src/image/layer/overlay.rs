@@ -14,10 +14,13 @@ use nix::sched::{CloneFlags, unshare};
 use rustix::fs::{CWD, Mode, OFlags, openat};
 
 use super::super::error::Error;
+use crate::user_namespace::overlay_attributes;
 
 /// The upper layer becomes a lower one later, possibly where these features are off. What is written
 /// need not reach the disk at the unmount. Kernels that do not know one of them refuse them all.
 const OPTIONS: &str = ",metacopy=off,redirect_dir=off,index=off,volatile";
+/// `userxattr` turns the first two off, and refuses to be told.
+const USER_OPTIONS: &str = ",index=off,volatile";
 
 /// Calls `write` with a directory that shows the layers `below`, the topmost first, and puts all
 /// changes into `upper`. `scratch` is an empty directory of the same file system.
@@ -60,11 +63,14 @@ fn mount_overlay(below: &[PathBuf], upper: &Path, work: &Path, at: &Path) -> Res
     let names: Vec<String> =
         open.iter().map(|open| format!("/proc/self/fd/{}", open.as_raw_fd())).collect();
     let (lower, own) = names.split_at(below.len());
-    let options = format!("lowerdir={},upperdir={},workdir={}", lower.join(":"), own[0], own[1]);
+    let attributes = overlay_attributes();
+    let options =
+        format!("lowerdir={},upperdir={},workdir={}{attributes}", lower.join(":"), own[0], own[1]);
+    let features = if attributes.is_empty() { OPTIONS } else { USER_OPTIONS };
     let mount = |options: &str| {
         mount(Some("overlay"), at, Some("overlay"), MsFlags::empty(), Some(options))
     };
-    match mount(&format!("{options}{OPTIONS}")) {
+    match mount(&format!("{options}{features}")) {
         Err(Errno::EINVAL) => mount(&options),
         other => other,
     }
