@@ -15,6 +15,7 @@ pub mod cidr;
 mod cleanup;
 pub mod cni;
 pub mod conntrack;
+pub mod egress;
 mod error;
 pub mod firewall;
 pub mod floating;

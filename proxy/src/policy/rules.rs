@@ -70,8 +70,9 @@ impl Direction {
 }
 
 impl Connection {
+    /// A pod without root that calls the host counts as itself, not as the node.
     pub fn new(client: SocketAddr, server: SocketAddr, protocol: Protocol) -> Self {
-        Self { client: client.ip().to_canonical(), server, protocol }
+        Self { client: network::egress::origin(client, protocol), server, protocol }
     }
 }
 

@@ -90,8 +90,11 @@ impl Enforcer {
                 Some(Ok(_)) => {
                     let (chains, cluster) = (self.chains(&pods, &namespaces), self.cluster.clone());
                     let (content, former) = (table::content(&chains), written.take());
+                    // Without root, the host's addresses are in another namespace than the bridge's.
+                    let mut node = link::addresses(|_| true);
                     let write = move || {
-                        cluster.gate.set(Verdicts { chains, node: link::addresses(|_| true) });
+                        node.extend(link::addresses(|_| true));
+                        cluster.gate.set(Verdicts { chains, node });
                         table::write(&cluster.names, content, former)
                     };
                     let result = program::on_node(write).await;

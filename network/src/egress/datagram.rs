@@ -1,0 +1,142 @@
+//! The table of pods' UDP flows and pings. Each has a connected socket on the host.
+
+use std::collections::HashMap;
+use std::io;
+use std::net::UdpSocket;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use tokio::task::JoinHandle;
+
+use super::link::{self, Link};
+use super::origin::{Origin, local_end};
+use super::packet::{self, Flow, Kind, Packet, Quote};
+use crate::Protocol;
+
+/// Silence after which a flow ends, as conntrack has it for a UDP stream.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
+const MAX_DATAGRAM_BYTES: usize = 65_507;
+
+struct Socket {
+    inner: AsyncFd<UdpSocket>,
+    used: Mutex<Instant>,
+    /// The flow's first packet, for errors.
+    quote: Quote,
+    _origin: Option<Origin>,
+}
+
+struct Entry {
+    socket: Arc<Socket>,
+    task: JoinHandle<()>,
+}
+
+impl Drop for Entry {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+pub(super) struct Flows {
+    link: Arc<Link>,
+    entries: HashMap<(Kind, Flow), Entry>,
+    /// Beyond it the least recently used flow ends: resolvers take a port for each query.
+    limit: usize,
+}
+
+impl Flows {
+    pub fn new(link: Arc<Link>, limit: usize) -> Self {
+        Self { link, entries: HashMap::new(), limit }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    pub fn take_from_pod(&mut self, packet: &Packet<'_>, now: Instant) {
+        let sent = self.socket_for(packet, now).and_then(|socket| {
+            socket.touch(now);
+            socket.inner.get_ref().send(packet.payload())
+        });
+        if let Err(error) = sent
+            && error.kind() != io::ErrorKind::WouldBlock
+        {
+            // The host may have another address by now, which the next socket gets.
+            self.entries.remove(&(packet.kind, packet.flow));
+            self.link.send(&packet.quote().unreachable(link::unreachable(&error)));
+        }
+    }
+
+    fn socket_for(&mut self, packet: &Packet<'_>, now: Instant) -> io::Result<&Socket> {
+        let key = (packet.kind, packet.flow);
+        if !self.entries.contains_key(&key) {
+            let socket = Arc::new(Socket::open(packet, now)?);
+            if self.entries.len() >= self.limit {
+                let oldest = self.entries.iter().min_by_key(|(_, entry)| entry.socket.used());
+                oldest.map(|(key, _)| *key).and_then(|key| self.entries.remove(&key));
+            }
+            let task = tokio::spawn(answer(self.link.clone(), socket.clone(), key));
+            self.entries.insert(key, Entry { socket, task });
+        }
+        Ok(&self.entries[&key].socket)
+    }
+
+    pub fn sweep(&mut self, now: Instant) {
+        self.entries.retain(|_, entry| now.duration_since(entry.socket.used()) < IDLE_TIMEOUT);
+    }
+}
+
+impl Socket {
+    /// A ping needs the user's group in `net.ipv4.ping_group_range`.
+    fn open(packet: &Packet<'_>, now: Instant) -> io::Result<Self> {
+        let Flow { source, destination } = packet.flow;
+        let protocol =
+            if packet.kind == Kind::Echo { SockProtocol::Icmp } else { SockProtocol::Udp };
+        let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
+        let inner =
+            UdpSocket::from(socket(AddressFamily::Inet, SockType::Datagram, flags, protocol)?);
+        inner.connect(destination)?;
+        // Connecting has given it a port of its own.
+        let is_local = packet.kind == Kind::Udp && local_end(*destination.ip()).is_some();
+        let local = inner.local_addr()?;
+        Ok(Self {
+            // SAFETY: a `UdpSocket` keeps its descriptor until it is dropped.
+            inner: unsafe {
+                AsyncFd::register_with_interest(inner, Interest::READABLE | Interest::ERROR)
+            }?,
+            used: Mutex::new(now),
+            quote: packet.quote(),
+            _origin: is_local.then(|| Origin::note(local, Protocol::Udp, *source.ip())),
+        })
+    }
+
+    fn used(&self) -> Instant {
+        *self.used.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn touch(&self, now: Instant) {
+        *self.used.lock().unwrap_or_else(PoisonError::into_inner) = now;
+    }
+}
+
+/// Passes what a flow's socket receives on to the pod, errors too.
+async fn answer(link: Arc<Link>, socket: Arc<Socket>, (kind, flow): (Kind, Flow)) {
+    let receive = |inner: &UdpSocket| {
+        let mut datagram = [0; MAX_DATAGRAM_BYTES];
+        let length = inner.recv(&mut datagram)?;
+        Ok(packet::answer(kind, flow, &datagram[..length]))
+    };
+    loop {
+        let frame = match socket.inner.async_io(Interest::READABLE | Interest::ERROR, receive).await
+        {
+            Ok(frame) => frame,
+            Err(error) => Some(socket.quote.unreachable(link::unreachable(&error))),
+        };
+        socket.touch(Instant::now());
+        frame.into_iter().for_each(|frame| link.send(&frame));
+        // A flood from outside must not keep the thread to itself.
+        tokio::task::consume_budget().await;
+    }
+}

@@ -1,0 +1,180 @@
+//! The veth pair at the end of the node's default route, and the packet sockets at its far end.
+//!
+//! A tun device would do, but hosts and containers may withhold `/dev/net/tun`.
+
+use std::future::poll_fn;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddrV4, TcpListener};
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::task::Poll;
+
+use ipnet::Ipv4Net;
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::socket::{
+    self, AddressFamily, Backlog, MsgFlags, SockFlag, SockType, SockaddrIn, setsockopt, sockopt,
+};
+use rtnetlink::{LinkUnspec, LinkVeth, RouteMessageBuilder};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+
+use super::packet::{MAC, Unreachable};
+use crate::link::Netlink;
+use crate::netlink::{self, Message};
+use crate::{Error, node_netns};
+
+const NEAR_END: &str = "egress0";
+const FAR_END: &str = "egress1";
+/// The near end has the first address. The others stand for pods' connections at the listener.
+pub(super) const RANGE: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(169, 254, 254, 1), 24);
+/// Any datagram fits. Segments have the size that the pod asks for.
+const MTU: u32 = 65_535;
+
+/// Sockets over which the kernel spreads flows. A user's socket queues `net.core.rmem_max` at most, which
+/// can be as little as six large segments.
+const QUEUES: usize = 16;
+const QUEUE_BYTES: usize = 4 << 20;
+/// Data in flight on one inner connection, so that it fits into a queue. The kernel doubles it.
+const WINDOW_BYTES: usize = 96 << 10;
+
+const PACKET_VNET_HDR: libc::c_int = 15;
+
+/// Sockets in the node's namespace.
+pub(super) struct Sockets {
+    pub queues: Vec<OwnedFd>,
+    pub listener: TcpListener,
+}
+
+/// Creates the pair, in place of one that an earlier process has left, and routes everything to it.
+pub(super) async fn create() -> Result<Sockets, Error> {
+    let netlink = Netlink::open()?;
+    netlink.delete(NEAR_END).await?;
+    let pair = LinkVeth::new(NEAR_END, FAR_END).address(MAC.to_vec()).mtu(MTU).arp(false).up();
+    let added = netlink.handle.link().add(pair.build()).execute().await;
+    added.map_err(Error::netlink("create link", NEAR_END))?;
+    let (near, far) = (netlink.index(NEAR_END).await?, netlink.index(FAR_END).await?);
+    let up = LinkUnspec::new_with_index(far).mtu(MTU).arp(false).up().build();
+    netlink.handle.link().set(up).execute().await.map_err(Error::netlink("bring up", FAR_END))?;
+    netlink.address(near, RANGE.addr(), RANGE.prefix_len()).await?;
+    let default = RouteMessageBuilder::<Ipv4Addr>::new().output_interface(near);
+    netlink.route(default.build(), NEAR_END).await?;
+    let sockets = node_netns::open(move || {
+        crate::nat::enable_forwarding().map_err(io::Error::other)?;
+        if let Err(error) = split_datagrams(near) {
+            tracing::debug!(%error, "pods' UDP that asks for segmentation offload is not split");
+        }
+        let queues = (0..QUEUES).map(|_| queue(far)).collect::<io::Result<_>>()?;
+        Ok(Sockets { queues, listener: listener()? })
+    });
+    sockets.map_err(Error::io("open sockets on", FAR_END))
+}
+
+/// Has the kernel split what a program sends with `UDP_SEGMENT`, as QUIC libraries do.
+fn split_datagrams(link: u32) -> io::Result<()> {
+    const SET_FEATURES: u8 = 12;
+    const HEADER: u16 = 1;
+    const LINK: u16 = 1;
+    const WANTED: u16 = 3;
+    const BITS: u16 = 3;
+    const BIT: u16 = 1;
+    const NAME: u16 = 2;
+    let (socket, family) = netlink::Socket::generic("ethtool")?;
+    // A bit that is named without a value is cleared.
+    let off = |bits: Message| bits.nested(BIT, |bit| bit.string(NAME, "tx-udp-segmentation"));
+    let request = Message::new(family, 0, &[SET_FEATURES, 1, 0, 0])
+        .nested(HEADER, |header| header.number(LINK, link))
+        .nested(WANTED, |wanted| wanted.nested(BITS, off));
+    socket.execute(request)
+}
+
+fn queue(link: u32) -> io::Result<OwnedFd> {
+    let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
+    let queue = socket::socket(AddressFamily::Packet, SockType::Raw, flags, None)?;
+    setsockopt(&queue, sockopt::RcvBuf, &QUEUE_BYTES)?;
+    // Segments then come and go 64 KiB at a time.
+    set_packet_option(&queue, PACKET_VNET_HDR, 1)?;
+    let address = libc::sockaddr_ll {
+        sll_family: libc::AF_PACKET as u16,
+        sll_protocol: (libc::ETH_P_IP as u16).to_be(),
+        sll_ifindex: link as i32,
+        sll_hatype: 0,
+        sll_pkttype: 0,
+        sll_halen: 0,
+        sll_addr: [0; 8],
+    };
+    let size = size_of_val(&address) as libc::socklen_t;
+    // SAFETY: the kernel reads `size` bytes of `address`.
+    Errno::result(unsafe { libc::bind(queue.as_raw_fd(), (&raw const address).cast(), size) })?;
+    let mode = libc::PACKET_FANOUT_HASH | libc::PACKET_FANOUT_FLAG_DEFRAG;
+    set_packet_option(&queue, libc::PACKET_FANOUT, mode << 16 | link & 0xffff)?;
+    Ok(queue)
+}
+
+fn set_packet_option(socket: &OwnedFd, name: libc::c_int, value: u32) -> io::Result<()> {
+    let (socket, size) = (socket.as_raw_fd(), size_of_val(&value) as libc::socklen_t);
+    // SAFETY: the kernel reads `size` bytes of `value`.
+    let result = unsafe {
+        libc::setsockopt(socket, libc::SOL_PACKET, name, (&raw const value).cast(), size)
+    };
+    Ok(Errno::result(result).map(drop)?)
+}
+
+fn listener() -> io::Result<TcpListener> {
+    let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
+    let listener = socket::socket(AddressFamily::Inet, SockType::Stream, flags, None)?;
+    // No pod can connect to it, or pose as another's connection.
+    setsockopt(&listener, sockopt::BindToDevice, &NEAR_END.into())?;
+    setsockopt(&listener, sockopt::RcvBuf, &WINDOW_BYTES)?;
+    setsockopt(&listener, sockopt::SndBuf, &WINDOW_BYTES)?;
+    socket::bind(listener.as_raw_fd(), &SockaddrIn::from(SocketAddrV4::new(RANGE.addr(), 0)))?;
+    socket::listen(&listener, Backlog::MAXALLOWABLE)?;
+    Ok(listener.into())
+}
+
+/// The far end.
+pub(super) struct Link(Vec<AsyncFd<OwnedFd>>);
+
+impl Link {
+    pub fn new(queues: Vec<OwnedFd>) -> io::Result<Self> {
+        // SAFETY: an `OwnedFd` keeps its descriptor until it is dropped.
+        let register =
+            |queue| Ok(unsafe { AsyncFd::register_with_interest(queue, Interest::READABLE) }?);
+        queues.into_iter().map(register).collect::<io::Result<_>>().map(Self)
+    }
+
+    /// A frame that the kernel has no room for is lost, as on any link.
+    pub fn send(&self, frame: &[u8]) {
+        if let Err(errno) = socket::send(self.0[0].as_raw_fd(), frame, MsgFlags::empty()) {
+            tracing::debug!(%errno, "a packet for a pod is dropped");
+        }
+    }
+
+    /// Waits for a frame and returns its length. `turn` is the queue that is read first, and moves on.
+    pub async fn receive(&self, frame: &mut [u8], turn: &mut usize) -> io::Result<usize> {
+        poll_fn(|context| {
+            for _ in 0..self.0.len() {
+                *turn = (*turn + 1) % self.0.len();
+                while let Poll::Ready(ready) = self.0[*turn].poll_read_ready(context) {
+                    let read = |queue: &AsyncFd<OwnedFd>| {
+                        Ok(socket::recv(queue.as_raw_fd(), frame, MsgFlags::empty())?)
+                    };
+                    if let Ok(read) = ready?.try_io(read) {
+                        return Poll::Ready(read);
+                    }
+                }
+            }
+            Poll::Pending
+        })
+        .await
+    }
+}
+
+/// The ICMP code that gives a pod the error of a socket on the host.
+pub(super) fn unreachable(error: &io::Error) -> Unreachable {
+    match error.kind() {
+        io::ErrorKind::ConnectionRefused => Unreachable::Port,
+        io::ErrorKind::NetworkUnreachable => Unreachable::Network,
+        io::ErrorKind::PermissionDenied => Unreachable::Prohibited,
+        _ => Unreachable::Host,
+    }
+}

@@ -1,0 +1,159 @@
+//! The thread that reads the pods' packets and owns their flows.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use ipnet::Ipv4Net;
+use nix::unistd::{SysconfVar, sysconf};
+use tokio::net::TcpListener;
+use tokio::time::MissedTickBehavior;
+
+use super::datagram::Flows;
+use super::link::{self, Link, RANGE, Sockets};
+use super::packet::{Kind, MAX_FRAME_BYTES, Packet, Unreachable};
+use super::tcp::Connections;
+use crate::Error;
+
+/// TCP connections and UDP flows of all pods together, if the process may open enough files.
+const MAX_CONNECTIONS: usize = 16_384;
+const MAX_FLOWS: usize = 4096;
+/// Each of the two limits is at most this part of the limit of open files, which the store needs too.
+const SHARE_OF_FILES: usize = 8;
+const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
+/// Pause after a failed `accept`, which is for want of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Lets the pods of a separate node ([`crate::node_netns`]) reach what the user reaches, but for the host's
+/// loopback and the rest of their own range `cluster`. Serves until the process ends.
+pub async fn start(cluster: Ipv4Net) -> Result<(), Error> {
+    let sockets = link::create().await?;
+    let spawn = || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let opened = {
+            let _context = runtime.enter();
+            Egress::open(sockets, cluster)
+        };
+        let egress = match opened {
+            Ok(egress) => egress,
+            Err(error) => {
+                runtime.shutdown_background(); // A drop would block the caller's runtime.
+                return Err(error);
+            }
+        };
+        let thread = std::thread::Builder::new().name("egress".to_owned());
+        thread.spawn(move || runtime.block_on(egress.run())).map(drop)
+    };
+    spawn().map_err(Error::io("start", "the relay of pods' connections"))
+}
+
+struct Egress {
+    link: Arc<Link>,
+    listener: TcpListener,
+    connections: Connections,
+    flows: Flows,
+    cluster: Ipv4Net,
+}
+
+impl Egress {
+    fn open(sockets: Sockets, cluster: Ipv4Net) -> io::Result<Self> {
+        let link = Arc::new(Link::new(sockets.queues)?);
+        let address = SocketAddrV4::new(RANGE.addr(), sockets.listener.local_addr()?.port());
+        Ok(Self {
+            listener: TcpListener::from_std(sockets.listener)?,
+            connections: Connections::new(link.clone(), address, within_files(MAX_CONNECTIONS)),
+            flows: Flows::new(link.clone(), within_files(MAX_FLOWS)),
+            link,
+            cluster,
+        })
+    }
+
+    async fn run(mut self) {
+        let (mut frame, mut turn) = (vec![0; MAX_FRAME_BYTES], 0);
+        let mut sweeps = tokio::time::interval(SWEEP_INTERVAL);
+        sweeps.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let is_idle = self.connections.is_empty() && self.flows.is_empty();
+            tokio::select! {
+                received = self.link.receive(&mut frame, &mut turn) => match received {
+                    Ok(length) => self.dispatch(&mut frame[..length]),
+                    Err(error) => tracing::debug!(%error, "a packet of a pod is dropped"),
+                },
+                accepted = self.listener.accept() => match accepted {
+                    Ok((stream, alias)) => self.connections.accept(stream, alias),
+                    Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
+                },
+                _ = sweeps.tick(), if !is_idle => self.sweep(),
+            }
+        }
+    }
+
+    fn dispatch(&mut self, frame: &mut [u8]) {
+        let (Some(packet), now) = (Packet::parse(frame), Instant::now()) else { return };
+        match packet.kind {
+            Kind::Tcp if self.connections.is_inner(&packet) => {
+                self.connections.pass_to_pod(packet, now)
+            }
+            _ if !is_outside(*packet.flow.destination.ip(), self.cluster) => {
+                self.link.send(&packet.quote().unreachable(Unreachable::Host));
+            }
+            Kind::Tcp => self.connections.take_from_pod(packet, now),
+            Kind::Udp | Kind::Echo => self.flows.take_from_pod(&packet, now),
+        }
+    }
+
+    fn sweep(&mut self) {
+        let now = Instant::now();
+        self.flows.sweep(now);
+        super::origin::sweep(now);
+        let refused = self.connections.sweep(now);
+        if refused > 0 {
+            let limit = within_files(MAX_CONNECTIONS);
+            tracing::warn!(
+                "{refused} connections of pods were reset: without root, pods have at most {limit} to the outside"
+            );
+        }
+    }
+}
+
+fn within_files(limit: usize) -> usize {
+    let files =
+        sysconf(SysconfVar::OPEN_MAX).ok().flatten().and_then(|files| files.try_into().ok());
+    files.map_or(limit, |files: usize| limit.min(files / SHARE_OF_FILES))
+}
+
+/// True for a destination that a socket on the host may be opened to. The first two would lead to its loopback.
+fn is_outside(destination: Ipv4Addr, cluster: Ipv4Net) -> bool {
+    !(destination.is_loopback()
+        || destination.octets()[0] == 0
+        || destination.is_multicast()
+        || destination.is_broadcast()
+        || RANGE.contains(&destination)
+        || cluster.contains(&destination))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pods_reach_neither_the_hosts_loopback_nor_their_own_range_through_it() {
+        let outside =
+            |address: &str| is_outside(address.parse().unwrap(), "10.244.0.0/16".parse().unwrap());
+        for address in ["192.0.2.1", "10.245.0.1", "198.51.100.7"] {
+            assert!(outside(address), "{address}");
+        }
+        for address in [
+            "127.0.0.1",
+            "127.9.9.9",
+            "0.0.0.0",
+            "224.0.0.1",
+            "255.255.255.255",
+            "169.254.254.9",
+            "10.244.3.1",
+        ] {
+            assert!(!outside(address), "{address}");
+        }
+    }
+}
