@@ -1,53 +1,95 @@
-//! Choice of the pods' address range.
+//! Choice of the address ranges of pods and Services, beside the host's routes.
 
-use std::net::Ipv4Addr;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
 
-use futures::TryStreamExt;
 use ipnet::Ipv4Net;
-use rtnetlink::RouteMessageBuilder;
-use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute};
+use nix::libc;
+use nix::net::if_::if_indextoname;
+use nix::sys::socket::SockProtocol;
 
-use crate::Error;
-use crate::link::Netlink;
+use crate::netlink::{self, DUMP, Message, Socket};
+use crate::{Error, Names};
 
 /// The range that kubeadm's examples and flannel use.
-pub const DEFAULT_CLUSTER_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16);
+pub const DEFAULT_CLUSTER_CIDR: Ipv4Net = range(10, 244, 16);
+/// Ranges for Services in the order of preference: kubeadm's, OpenShift's, and half of the range for
+/// benchmarks (RFC 2544). Pods get none of them by default.
+pub const SERVICE_CIDRS: [Ipv4Net; 3] = [range(10, 96, 12), range(172, 30, 16), range(198, 19, 16)];
+/// Wider routes are parts of a default route, which VPN clients lay over the real one.
+const WIDEST_NETWORK: u8 = 8;
 
-/// Destinations of this machine's routes, without the default route.
-pub async fn host_routes() -> Result<Vec<Ipv4Net>, Error> {
-    let netlink = Netlink::open_here()?;
-    let request = RouteMessageBuilder::<Ipv4Addr>::new().build();
-    let listed: Result<Vec<_>, _> =
-        netlink.handle.route().get(request).execute().try_collect().await;
-    let routes = listed.map_err(Error::netlink("list", "routes"))?;
-    Ok(routes
-        .iter()
-        .filter(|route| route.header.destination_prefix_length > 0)
-        .filter_map(|route| {
-            let destination = route.attributes.iter().find_map(|attribute| match attribute {
-                RouteAttribute::Destination(RouteAddress::Inet(address)) => Some(*address),
-                _ => None,
-            })?;
-            Ipv4Net::new(destination, route.header.destination_prefix_length).ok()
-        })
-        .collect())
+const fn range(first: u8, second: u8, prefix_len: u8) -> Ipv4Net {
+    Ipv4Net::new_assert(Ipv4Addr::new(first, second, 0, 0), prefix_len)
 }
 
-/// 10.244.0.0/16, else the next /16 that overlaps none of `taken`: up to 10.255, then from 10.0,
-/// then 172.16 to 172.31.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Route {
+    pub destination: Ipv4Net,
+    /// Empty for a route without a single interface.
+    pub link: String,
+}
+
+/// This machine's routes to particular networks, in all tables, each with its `RTN_*` type.
+fn routes() -> io::Result<Vec<(Route, u8)>> {
+    let read = |answer: &[u8]| {
+        let (header, rest) = answer.split_first_chunk::<12>()?;
+        let IpAddr::V4(address) = netlink::address(rest, libc::RTA_DST)? else { return None };
+        let destination = Ipv4Net::new(address, header[1]).ok()?;
+        let link = netlink::number(rest, libc::RTA_OIF);
+        (header[1] >= WIDEST_NETWORK).then_some((destination, link, header[7]))
+    };
+    let header = [libc::AF_INET as u8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+    let (request, mut all) = (Message::new(libc::RTM_GETROUTE, DUMP, &header).finish(), Vec::new());
+    let socket = Socket::open(SockProtocol::NetlinkRoute)?;
+    socket.exchange(&request, &mut |answer| all.extend(read(answer)))?;
+    let mut names = std::collections::HashMap::new();
+    let named = all.into_iter().map(|(destination, link, kind)| {
+        let name = || link.and_then(|index| if_indextoname(index).ok()?.into_string().ok());
+        let link = names.entry(link).or_insert_with(name).clone().unwrap_or_default();
+        (Route { destination, link }, kind)
+    });
+    Ok(named.collect())
+}
+
+/// Destinations of this machine's routes, those of clusters too, without what stands for the default route.
+pub async fn host_routes() -> Result<Vec<Ipv4Net>, Error> {
+    let routes = routes().map_err(Error::io("list", "routes"))?;
+    Ok(routes.into_iter().map(|(route, _)| route.destination).collect())
+}
+
+/// The routes that lead elsewhere than to the bridges and pods of this host's clusters.
+pub fn foreign_routes() -> io::Result<Vec<Route>> {
+    let is_foreign = |(Route { link, .. }, kind): &(Route, u8)| {
+        *kind == libc::RTN_UNICAST && Names::owner_of(link).is_none()
+    };
+    Ok(routes()?.into_iter().filter(is_foreign).map(|(route, _)| route).collect())
+}
+
+/// 10.244.0.0/16, else the next /16 that overlaps none of `taken`: up to 10.255, then from 10.0, then 172.16 to
+/// 172.31, then 198.18. If all do, the first that only lies within a wider route: the narrower route wins.
 pub fn choose_cluster_cidr(taken: &[Ipv4Net]) -> Result<Ipv4Net, Error> {
-    candidates()
-        .find(|candidate| !taken.iter().any(|route| overlaps(candidate, route)))
-        .ok_or(Error::NoFreeCidr)
+    let free = candidates().find(|one| !taken.iter().any(|route| overlaps(one, route)));
+    free.or_else(|| candidates().find(|one| !clashes(one, taken))).ok_or(Error::NoFreeCidr)
+}
+
+/// True if a route leads to `range` or a part of it, so that packets for pods would follow that route.
+pub fn clashes(range: &Ipv4Net, routes: &[Ipv4Net]) -> bool {
+    routes.iter().any(|route| range.contains(route))
+}
+
+/// The first of [`SERVICE_CIDRS`] that overlaps none of `taken`, or else the first.
+pub fn choose_service_cidr(taken: &[Ipv4Net]) -> Ipv4Net {
+    let is_free = |one: &Ipv4Net| !taken.iter().any(|route| overlaps(one, route));
+    SERVICE_CIDRS.into_iter().find(is_free).unwrap_or(SERVICE_CIDRS[0])
 }
 
 fn candidates() -> impl Iterator<Item = Ipv4Net> {
     let start = DEFAULT_CLUSTER_CIDR.addr().octets()[1];
     let ten = (start..=255).chain(0..start).map(|second| (10, second));
-    let private = (16..=31).map(|second| (172, second));
-    ten.chain(private).map(|(first, second)| {
-        Ipv4Net::new(Ipv4Addr::new(first, second, 0, 0), 16).expect("16 is a valid prefix length")
-    })
+    let all = ten.chain((16..=31).map(|second| (172, second))).chain([(198, 18)]);
+    let ranges = all.map(|(first, second)| range(first, second, 16));
+    ranges.filter(|pods| !SERVICE_CIDRS.iter().any(|services| overlaps(pods, services)))
 }
 
 pub fn overlaps(a: &Ipv4Net, b: &Ipv4Net) -> bool {
@@ -78,6 +120,12 @@ mod tests {
             (nets(&["10.240.0.0/12"]), "10.0.0.0/16"),
             (nets(&["10.0.0.0/8"]), "172.16.0.0/16"),
             (nets(&["10.0.0.0/8", "172.16.0.1/32"]), "172.17.0.0/16"),
+            (nets(&["10.240.0.0/12", "10.0.0.0/10", "10.64.0.0/11"]), "10.112.0.0/16"),
+            (nets(&["10.0.0.0/8", "172.16.0.0/12"]), "198.18.0.0/16"),
+            (
+                nets(&["10.0.0.0/8", "172.16.0.0/12", "198.18.0.0/15", "10.244.0.0/24"]),
+                "10.245.0.0/16",
+            ),
         ] {
             let chosen = choose_cluster_cidr(&taken).expect("a free range");
             assert_eq!(chosen.to_string(), expected, "taken {taken:?}");
@@ -85,9 +133,21 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_routes_every_private_range_has_none() {
-        let taken = nets(&["10.0.0.0/8", "172.16.0.0/12"]);
+    fn a_machine_with_a_route_into_every_range_has_none() {
+        let taken = Vec::from_iter(candidates());
         assert!(matches!(choose_cluster_cidr(&taken), Err(Error::NoFreeCidr)));
+    }
+
+    #[test]
+    fn services_avoid_what_the_host_routes() {
+        for (taken, expected) in [
+            (nets(&["10.0.0.0/24"]), "10.96.0.0/12"),
+            (nets(&["10.100.0.0/24"]), "172.30.0.0/16"),
+            (nets(&["10.0.0.0/8", "172.16.0.0/12"]), "198.19.0.0/16"),
+            (nets(&["10.0.0.0/8", "172.16.0.0/12", "198.18.0.0/15"]), "10.96.0.0/12"),
+        ] {
+            assert_eq!(choose_service_cidr(&taken).to_string(), expected, "taken {taken:?}");
+        }
     }
 
     #[test]
