@@ -127,6 +127,12 @@ pub enum Command {
     ///
     /// Works on the data directory, before the first start, while the cluster runs, and after.
     Image(image::Arguments),
+    /// Check this host and its running cluster, and print what mends each problem
+    ///
+    /// Checks the kernel, namespaces, cgroups, routes, ports, disk, clock, proxy variables and firewalls, for the
+    /// user who runs it. If the cluster runs, two pods in a namespace of their own try DNS, a Service and the
+    /// API. The exit code is 1 if there is a problem, and 0 if there are only warnings.
+    Doctor(crate::doctor::Arguments),
     /// Remove what killed clusters have left on this host
     ///
     /// After `kill -9` the pods of a cluster go on running, and its next start adopts them. If its data

@@ -12,6 +12,7 @@ mod cli;
 mod completion;
 mod component;
 mod coredns;
+mod doctor;
 mod etcd;
 mod exit;
 mod explain;
@@ -26,6 +27,7 @@ mod logging;
 mod operate;
 mod program;
 mod rootless;
+mod shell;
 mod snapshots;
 mod store;
 mod token;
@@ -53,5 +55,6 @@ fn main() -> ExitCode {
         return network::cni::plugin_main();
     }
     broken_pipe::install();
+    shell::raise_open_files();
     program::run(arguments)
 }

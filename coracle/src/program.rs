@@ -88,6 +88,14 @@ fn reorder_ctl_flags(mut arguments: Vec<OsString>) -> Vec<OsString> {
 
 fn dispatch(cli: Cli) -> ExitCode {
     logging::start(&cli.log);
+    if let Command::Up(_)
+    | Command::Server(_)
+    | Command::Agent(_)
+    | Command::Kubelet(_)
+    | Command::Image(_) = cli.command
+    {
+        crate::shell::reset();
+    }
     let result = match cli.command {
         Command::Up(options) => up::run(*options),
         Command::Server(arguments) => up::server::run(*arguments),
@@ -117,6 +125,7 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::Dns(options) => crate::coredns::run(&options),
         Command::Network(options) => crate::flanneld::run(&options),
         Command::Image(arguments) => image::run(arguments),
+        Command::Doctor(arguments) => crate::doctor::run(&arguments),
         Command::Clean(arguments) => clean::run(arguments),
         Command::Lifecycle(command) => crate::operate::run(&command),
         Command::Completion(arguments) => completion::run(&arguments),
@@ -143,6 +152,7 @@ fn run_kubelet(arguments: Vec<OsString>) -> ExitCode {
     match kubelet::Cli::try_parse_from(arguments) {
         Ok(cli) => {
             logging::start(&cli.log);
+            crate::shell::reset();
             exit::of_result(kubelet::run(&cli.options))
         }
         Err(error) => exit::of_usage(&error),

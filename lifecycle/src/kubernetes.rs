@@ -46,13 +46,26 @@ impl Api {
         self.send(request.body(change.to_string().into())?)
     }
 
+    pub fn delete(&self, path: &str) -> anyhow::Result<Value> {
+        self.send(http::Request::delete(path).body(Vec::new())?)
+    }
+
+    /// An answer that is no JSON, such as a log.
+    pub fn get_text(&self, path: &str) -> anyhow::Result<String> {
+        self.exchange(http::Request::get(path).body(Vec::new())?)
+    }
+
     fn send(&self, request: http::Request<Vec<u8>>) -> anyhow::Result<Value> {
+        Ok(serde_json::from_str(&self.exchange(request)?)?)
+    }
+
+    fn exchange(&self, request: http::Request<Vec<u8>>) -> anyhow::Result<String> {
         let answer = self.runtime.block_on(async {
             tokio::time::timeout(REQUEST_TIMEOUT, self.client.request_text(request)).await
         });
         match answer.context("the API does not answer")? {
             Err(kube::Error::Api(status)) => anyhow::bail!("{}", status.message),
-            other => Ok(serde_json::from_str(&other?)?),
+            other => Ok(other?),
         }
     }
 

@@ -42,7 +42,7 @@ pub use cleanup::{Leftovers, cleanup, clusters, delete_link, leftovers};
 pub use error::Error;
 pub use host_port::{HostPort, PodPorts, Protocol};
 pub use ipam::Ipam;
-pub use link::{add_host_address, ensure_bridge, remove_host_address};
+pub use link::ensure_bridge;
 pub use names::Names;
 pub use nat::NatTable;
 pub use pod::{LinkOptions, PodLink, attach_pod, detach_pod};

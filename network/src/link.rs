@@ -209,21 +209,6 @@ pub async fn ensure_bridge(names: &Names, cidr: Ipv4Net) -> Result<u32, Error> {
     netlink.bridge(&names.bridge(), cidr).await
 }
 
-/// Makes an address of the host one of the node's own namespace too, so that pods find there what they look
-/// for at that address.
-pub async fn add_host_address(address: Ipv4Addr) -> Result<(), Error> {
-    let netlink = Netlink::open()?;
-    netlink.address(netlink.index(LOOPBACK).await?, address, 32).await
-}
-
-/// Undoes [`add_host_address`].
-pub async fn remove_host_address(address: Ipv4Addr) -> Result<(), Error> {
-    let netlink = Netlink::open()?;
-    let (index, addresses) = (netlink.index(LOOPBACK).await?, netlink.handle.address());
-    let message = addresses.add(index, address.into(), 32).message_mut().clone();
-    addresses.del(message).execute().await.map_err(Error::netlink("remove address", LOOPBACK))
-}
-
 /// The locally administered hardware address that belongs to an IPv4 address: whoever gets the
 /// address later has the same one, so neighbours' caches stay right.
 pub(crate) fn mac_of(address: Ipv4Addr) -> [u8; 6] {

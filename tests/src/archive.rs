@@ -16,12 +16,22 @@ pub struct Content<'a> {
 
 /// Writes an OCI archive of one image with one layer.
 pub fn write_oci(path: &Path, name: &str, config: &Value, layer: &[Content<'_>]) -> io::Result<()> {
-    let layer = tar_of(layer)?;
+    write_layers(path, name, config, &[layer])
+}
+
+/// The same with several layers, the lowest first.
+pub fn write_layers(
+    path: &Path,
+    name: &str,
+    config: &Value,
+    layers: &[&[Content<'_>]],
+) -> io::Result<()> {
+    let layers = layers.iter().map(|layer| tar_of(layer)).collect::<io::Result<Vec<_>>>()?;
     let config = json!({
         "architecture": architecture(),
         "os": "linux",
         "config": config,
-        "rootfs": {"type": "layers", "diff_ids": [digest(&layer)]},
+        "rootfs": {"type": "layers", "diff_ids": Vec::from_iter(layers.iter().map(|layer| digest(layer)))},
     });
     let config = config.to_string().into_bytes();
     let descriptor = |media_type: &str, bytes: &[u8]| {
@@ -35,13 +45,14 @@ pub fn write_oci(path: &Path, name: &str, config: &Value, layer: &[Content<'_>])
         "schemaVersion": 2,
         "mediaType": "application/vnd.oci.image.manifest.v1+json",
         "config": descriptor("config.v1+json", &config),
-        "layers": [descriptor("layer.v1.tar", &layer)],
+        "layers": Vec::from_iter(layers.iter().map(|layer| descriptor("layer.v1.tar", layer))),
     });
     let manifest = manifest.to_string().into_bytes();
     let mut entry = descriptor("manifest.v1+json", &manifest);
     entry["annotations"] = json!({"io.containerd.image.name": name});
     let index = json!({"schemaVersion": 2, "manifests": [entry]}).to_string();
-    let blobs = [&layer, &config, &manifest].map(|bytes| (blob_path(bytes), bytes.as_slice()));
+    let blobs = layers.iter().chain([&config, &manifest]);
+    let blobs = Vec::from_iter(blobs.map(|bytes| (blob_path(bytes), bytes.as_slice())));
     let mut files = vec![Content {
         path: "oci-layout",
         mode: 0o644,

@@ -19,7 +19,7 @@ mod tools;
 mod user;
 mod wait;
 
-pub use archive::{Content, hello_program, write_oci};
+pub use archive::{Content, hello_program, write_layers, write_oci};
 pub use client::{Answer, etcdctl, kubectl, openssl, run};
 pub use cluster::{Cluster, Up, built, coracle, give_to_nobody, install};
 pub use containerd::Containerd;

@@ -25,21 +25,21 @@ const HOST: &str = "192.0.2.1";
 const HOST_PORT: u16 = 8081;
 
 /// The binary where every user reaches it.
-struct Installed(TempDir);
+pub struct Installed(TempDir);
 
 impl Installed {
-    fn new() -> Self {
+    pub fn new() -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory can be made");
         fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o755)).expect("our own");
         install(directory.path());
         Self(directory)
     }
 
-    fn binary(&self) -> PathBuf {
+    pub fn binary(&self) -> PathBuf {
         self.0.path().join("coracle")
     }
 
-    fn up(&self) -> Up {
+    pub fn up(&self) -> Up {
         Up::auto().as_nobody(self.binary()).on_all_addresses()
     }
 
@@ -228,7 +228,8 @@ fn where_the_kernel_refuses_pods_are_simulated() {
         let line = cluster.next_line().expect("a running cluster");
         line.strip_prefix("note: ").map(str::to_owned).ok_or(line)
     });
-    for part in ["pods are only simulated", "`sudo ", "the kernel refuses a user namespace"] {
+    for part in ["pods are only simulated", "the kernel refuses a user namespace"] {
         assert!(note.contains(part), "{note}");
     }
+    assert!(note.contains("`sudo ") || note.contains("`docker run --privileged"), "{note}");
 }

@@ -34,7 +34,7 @@ pub fn expose(cluster: &Cluster) -> String {
 }
 
 /// Starts a pod of that Service and returns its address.
-fn pod(cluster: &Cluster, name: &str) -> String {
+pub fn pod(cluster: &Cluster, name: &str) -> String {
     kubectl(cluster, &format!("run {name} --image=coracle/hello:1 -l app=hello,name={name}"));
     kubectl(cluster, &format!("wait --for=condition=Ready pod/{name} --timeout=80s"));
     cluster.field(&["pod", name], "{.status.podIP}")

@@ -5,7 +5,9 @@
 
 use std::fs;
 use std::io::{Read, Write};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
+use std::sync::OnceLock;
 
 use nix::fcntl::OFlag;
 use nix::libc;
@@ -23,18 +25,38 @@ pub struct Subordinate {
     groups: Vec<Range>,
 }
 
+/// Reason for which a namespace has no id but root.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoIds {
+    #[error("/etc/subuid and /etc/subgid give this user no ids")]
+    Unlisted,
+    #[error("newuidmap is not installed")]
+    NoProgram,
+    #[error("{0}")]
+    Refused(String),
+}
+
 impl Subordinate {
-    /// `None` if the user has none.
-    pub fn of_user() -> Option<Self> {
+    pub fn of_user() -> Result<Self, NoIds> {
         let uid = getuid();
-        let name = User::from_uid(uid).ok().flatten().map(|user| user.name).unwrap_or_default();
+        let name = user_name();
         let read = |path| {
             let text = fs::read_to_string(path).unwrap_or_default();
-            ranges(&text, &name, uid.as_raw())
+            ranges(&text, name, uid.as_raw())
         };
         let found = Self { users: read("/etc/subuid"), groups: read("/etc/subgid") };
-        (!found.users.is_empty() && !found.groups.is_empty()).then_some(found)
+        if found.users.is_empty() || found.groups.is_empty() {
+            return Err(NoIds::Unlisted);
+        }
+        program("newuidmap").map(|_| found).ok_or(NoIds::NoProgram)
     }
+}
+
+/// The name of the user outside the namespace, or the number of one without a name.
+pub fn user_name() -> &'static str {
+    static NAME: OnceLock<String> = OnceLock::new();
+    let name = |uid| User::from_uid(uid).ok().flatten().map_or(uid.to_string(), |user| user.name);
+    NAME.get_or_init(|| name(getuid()))
 }
 
 /// The ranges of a user, who is listed by name or by number.
@@ -105,8 +127,31 @@ fn enter_with(subordinate: &Subordinate) -> Result<(), String> {
     }
 }
 
-fn run(program: &str, process: Pid, own: u32, ranges: &[Range]) -> bool {
-    let mut command = Command::new(program);
+/// The first id of a range of the usual size that follows all that `/etc/subuid` and `/etc/subgid` list.
+pub fn first_free_id() -> u64 {
+    let read = |path| fs::read_to_string(path).unwrap_or_default();
+    first_free(&[read("/etc/subuid"), read("/etc/subgid")].join("\n"))
+}
+
+fn first_free(text: &str) -> u64 {
+    /// `SUB_UID_MIN` of login.defs.
+    const FIRST: u64 = 100_000;
+    let end = |line: &str| {
+        line.trim()
+            .split(':')
+            .skip(1)
+            .map(|n| n.parse::<u32>().ok().map(u64::from))
+            .sum::<Option<u64>>()
+    };
+    text.lines().filter_map(end).fold(FIRST, u64::max)
+}
+
+fn program(name: &str) -> Option<PathBuf> {
+    network::nat::find_program(name, std::env::var_os("PATH").as_deref())
+}
+
+fn run(name: &str, process: Pid, own: u32, ranges: &[Range]) -> bool {
+    let mut command = Command::new(program(name).unwrap_or_else(|| name.into()));
     command.arg(process.to_string()).args(map(own, ranges).iter().map(u32::to_string));
     command.stdin(Stdio::null()).stderr(Stdio::null());
     command.status().is_ok_and(|status| status.success())
@@ -133,6 +178,7 @@ mod tests {
         assert_eq!(ranges(text, "ann", 1000), [(100_000, 65536), (300_000, 10)]);
         assert_eq!(ranges(text, "bob", 1001), [(1, 2)]);
         assert_eq!(ranges(text, "", 7), []);
+        assert_eq!((first_free(text), first_free("")), (300_010, 100_000));
     }
 
     #[test]

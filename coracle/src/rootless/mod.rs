@@ -16,15 +16,20 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use kubelet_lite::RuntimeKind;
+use kubelet_lite::containers::delegation::{self, Delegation};
 use network::node_netns;
 use nix::unistd::geteuid;
 
+use self::namespaces::{Cgroup, Trial};
+use self::survivor::Survivor;
 use crate::clean;
 use crate::up::Options;
 
+pub use self::ids::{NoIds, first_free_id, user_name};
 pub use self::setting::way_out;
 
 static ENTERED: OnceLock<Result<(), String>> = OnceLock::new();
+static ABILITIES: OnceLock<Abilities> = OnceLock::new();
 
 /// Enters the user namespace if `options` ask for real containers and the user is not root. Must be called
 /// before any thread exists.
@@ -42,11 +47,53 @@ pub fn enter(options: &Options, runtime_dir: &Path) {
     if killed > 0 {
         tracing::info!("killed {killed} pods whose cluster was killed and its data deleted");
     }
-    let entered = match survivor::join(runtime_dir) {
+    let follow = |shim: &Survivor| {
+        if let Err(error) = delegation::follow(shim.pid) {
+            tracing::warn!(
+                %error,
+                "cannot join the cgroup of the running pods, so no further container may start: stop the cluster and start it again"
+            );
+        }
+    };
+    let entered = match survivor::join(runtime_dir, follow) {
         true => Ok(()),
-        false => namespaces::create(),
+        false => create(),
     };
     ENTERED.set(entered).expect("a process starts one cluster");
+}
+
+/// Enters a cgroup, if the user has one to give, and new namespaces.
+fn create() -> Result<(), String> {
+    let trial = Trial::run()?;
+    let limits_cpu =
+        Delegation::find().and_then(|found| found.enter().map(|()| found.limits_cpu()));
+    trial.enter(if limits_cpu.is_ok() { Cgroup::Own } else { Cgroup::Foreign })?;
+    let abilities = Abilities { ids: trial.subordinate.map(drop), limits_cpu };
+    ABILITIES.get_or_init(|| abilities);
+    Ok(())
+}
+
+/// Features that containers have on some hosts only.
+#[derive(Debug)]
+pub struct Abilities {
+    /// Users other than root.
+    pub ids: Result<(), NoIds>,
+    /// An error if there are no limits at all.
+    pub limits_cpu: Result<bool, delegation::Error>,
+}
+
+impl Abilities {
+    /// Those of this process's node, unless it has taken up the namespaces of an earlier one.
+    pub fn entered() -> Option<&'static Self> {
+        ABILITIES.get()
+    }
+
+    /// Those that a node would have, or the reason for which it could not run containers. Changes nothing. Must
+    /// be called before any thread exists.
+    pub fn expected() -> Result<Self, String> {
+        let ids = Trial::run()?.subordinate.map(drop);
+        Ok(Self { ids, limits_cpu: Delegation::find().map(|found| found.limits_cpu()) })
+    }
 }
 
 /// Enters the namespaces of a killed cluster, to remove what is in them, its files included. Must be called
@@ -76,9 +123,9 @@ pub fn enter_for_files(runtime_dir: &Path) -> Origin {
     if geteuid().is_root() {
         return Origin::New;
     }
-    let (entered, origin) = match survivor::join(runtime_dir) {
+    let (entered, origin) = match survivor::join(runtime_dir, |_| {}) {
         true => (Ok(()), Origin::Pods),
-        false => (namespaces::create(), Origin::New),
+        false => (Trial::run().and_then(|trial| trial.enter(Cgroup::Foreign)), Origin::New),
     };
     if let Err(reason) = &entered {
         tracing::debug!(reason, "files are accessed with the user's own rights");

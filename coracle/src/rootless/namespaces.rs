@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{Read, Write};
 
+use kubelet_lite::containers::delegation;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
@@ -11,37 +12,63 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, fork, pipe2};
 
-use super::ids::{Subordinate, enter_namespace};
+use super::ids::{NoIds, Subordinate, enter_namespace};
 
 const CGROUPS: &str = "/sys/fs/cgroup";
+const FLAGS: MsFlags = MsFlags::MS_NOSUID.union(MsFlags::MS_NODEV).union(MsFlags::MS_NOEXEC);
 
-/// Enters new namespaces, or fails with the reason and changes nothing.
-pub fn create() -> Result<(), String> {
-    let subordinate = Subordinate::of_user().filter(|ids| match attempt(|| try_out(Some(ids))) {
-        Ok(()) => true,
-        Err(reason) => {
-            tracing::info!(reason, "containers have a single user");
-            false
-        }
-    });
-    if subordinate.is_none() {
-        attempt(|| try_out(None))?;
-    }
-    enter(subordinate.as_ref())
+/// The use that the process may make of the cgroup that it is in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cgroup {
+    Own,
+    Foreign,
 }
 
-fn enter(subordinate: Option<&Subordinate>) -> Result<(), String> {
+/// Namespaces that a child process has entered with success.
+pub struct Trial {
+    /// Further ids, or the reason for which containers have a single user.
+    pub subordinate: Result<Subordinate, NoIds>,
+}
+
+impl Trial {
+    /// Fails with the reason for which containers cannot run. Changes nothing.
+    pub fn run() -> Result<Self, String> {
+        let subordinate = Subordinate::of_user()
+            .and_then(|ids| attempt(|| try_out(Some(&ids))).map(|()| ids).map_err(NoIds::Refused));
+        if subordinate.is_err() {
+            attempt(|| try_out(None))?;
+        }
+        Ok(Self { subordinate })
+    }
+
+    pub fn enter(&self, cgroup: Cgroup) -> Result<(), String> {
+        enter(self.subordinate.as_ref().ok(), cgroup)
+    }
+}
+
+fn enter(subordinate: Option<&Subordinate>, cgroup: Cgroup) -> Result<(), String> {
     enter_namespace(subordinate)?;
     unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWCGROUP)
         .map_err(|errno| format!("the kernel refuses a mount namespace: {}", errno.desc()))?;
-    // libcontainer does without cgroups that it may not write on v2 only. Where the user has been given a
-    // group of v2 (`Delegate=yes` in systemd), this shows it as the root, which can be limited.
-    mount_new("cgroup2", CGROUPS)
+    // The kernel refuses a file system on a mount of the same one, as hosts with v2 alone have here.
+    mount_new("tmpfs", CGROUPS)?;
+    // Shows this process's group as the root. Also on a host with v1: libcontainer does without cgroups that it
+    // may not write on v2 only.
+    mount_new("cgroup2", CGROUPS)?;
+    match cgroup {
+        Cgroup::Own => delegation::enter_leaf().map_err(|error| format!("cgroups: {error}")),
+        // libcontainer would enable controllers in the group of the user's terminal.
+        Cgroup::Foreign => {
+            let flags = FLAGS | MsFlags::MS_REMOUNT | MsFlags::MS_BIND | MsFlags::MS_RDONLY;
+            mount(None::<&str>, CGROUPS, None::<&str>, flags, None::<&str>)
+                .map_err(|errno| format!("the kernel refuses to protect cgroups: {}", errno.desc()))
+        }
+    }
 }
 
 /// Does what a container needs.
 fn try_out(subordinate: Option<&Subordinate>) -> Result<(), String> {
-    enter(subordinate)?;
+    enter(subordinate, Cgroup::Foreign)?;
     let kinds = CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWIPC;
     unshare(kinds).map_err(|errno| format!("the kernel refuses namespaces: {}", errno.desc()))?;
     // The first child is the first process of the new PID namespace.
@@ -49,8 +76,7 @@ fn try_out(subordinate: Option<&Subordinate>) -> Result<(), String> {
 }
 
 fn mount_new(kind: &str, target: &str) -> Result<(), String> {
-    let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
-    mount(Some(kind), target, Some(kind), flags, None::<&str>)
+    mount(Some(kind), target, Some(kind), FLAGS, None::<&str>)
         .map_err(|errno| format!("the kernel refuses to mount {kind}: {}", errno.desc()))
 }
 

@@ -10,8 +10,6 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::ObjectReference;
 
-use crate::rootless;
-
 /// Facts that the text depends on.
 pub struct Announcement<'a> {
     pub took: Duration,
@@ -57,28 +55,10 @@ impl Announcement<'_> {
     }
 }
 
-/// Note and node event if pods are simulated because this host cannot run containers.
-pub fn simulation_note(is_root: bool) -> String {
-    // With its path, because sudo searches only the system's directories.
-    let program = std::env::current_exe().unwrap_or_else(|_| "coracle".into());
-    let way_out = match (is_root, rootless::refusal()) {
-        (true, _) | (false, None) => {
-            "the log line `runtime: …` names what this host lacks for containers".to_owned()
-        }
-        (false, Some(reason)) => {
-            let setting = rootless::way_out();
-            let setting = setting.map(|command| format!(", or `{command}`")).unwrap_or_default();
-            let program = program.display();
-            format!("real containers need root here: `sudo {program} up`{setting} ({reason})")
-        }
-    };
-    format!("pods are only simulated, so nothing answers at their addresses; {way_out}")
-}
-
 /// Note if containers run without root.
 pub fn rootless_note() -> String {
-    "without root, pods have a network of their own: a node port or `hostPort` leads to them from this \
-     host, and they reach each other and the API only"
+    "without root, pods have a network of their own: they reach this host and the world, and a node port or \
+     `hostPort` leads to them"
         .to_owned()
 }
 

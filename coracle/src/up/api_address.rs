@@ -1,11 +1,9 @@
-//! The API's part in a change of the host's address: the Service `kubernetes`, and the way to it for pods
-//! without root.
+//! The API's part in a change of the host's address: the endpoint of the Service `kubernetes`.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use client::{EventRecorder, EventType};
-use network::node_netns;
 
 use super::control_plane::{ControlPlane, Group};
 use super::{PodNetwork, announce, host_name};
@@ -18,9 +16,6 @@ pub fn follow(group: &Group, cluster: &ControlPlane, runtime_dir: &Path, events:
     group.spawn(group.token().run_until_cancelled_owned(async move {
         while let Ok(new) = host.wait_for(|now| now.address != current).await.map(|now| now.address)
         {
-            if let Err(error) = move_in_pod_network(current, new).await {
-                tracing::error!(%error, "pods may not reach the API at {new}");
-            }
             // Loopback is no endpoint, and the bridge is there without any network.
             let endpoint = bridge.filter(|_| new.is_loopback()).unwrap_or(new);
             apiserver.advertise(SocketAddr::new(endpoint, port));
@@ -30,18 +25,4 @@ pub fn follow(group: &Group, cluster: &ControlPlane, runtime_dir: &Path, events:
             current = new;
         }
     }));
-}
-
-async fn move_in_pod_network(old: IpAddr, new: IpAddr) -> Result<(), network::Error> {
-    let added = |address| match address {
-        IpAddr::V4(address) if node_netns::is_separate() && !address.is_loopback() => Some(address),
-        IpAddr::V4(_) | IpAddr::V6(_) => None,
-    };
-    if let Some(new) = added(new) {
-        network::add_host_address(new).await?;
-    }
-    match added(old) {
-        Some(old) => network::remove_host_address(old).await,
-        None => Ok(()),
-    }
 }

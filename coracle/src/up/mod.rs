@@ -50,7 +50,7 @@ use self::rotation::{PkiStatus, Rotation};
 use self::run_file::RunFile;
 use self::server::Server;
 use self::tls::Tls;
-use crate::rootless;
+use crate::{doctor, rootless};
 
 pub use self::authority::FilesAuthority;
 pub use self::control_plane::Group;
@@ -60,11 +60,12 @@ pub use self::data_dir::{
 };
 pub use self::listeners::{advertised_address, local_url};
 pub use self::node::{NodePlan, containers_node, runtime_kind};
-pub use self::node_name::{certified_name, host_name};
+pub use self::node_name::{certified_name, host_name, node_name_of};
 pub use self::options::{Options, duration};
 pub use self::overlay::{NetworkOptions, Overlay};
 pub use self::pod_network::{AssignedRanges, PodNetwork, has_pod_network, lock_host};
 pub use self::runtime::RuntimeOptions;
+pub use self::service_ranges::service_range_of;
 pub use self::signals::{Signals, StopSignal};
 pub use self::sudo_user::KubeconfigCopy;
 
@@ -170,12 +171,16 @@ async fn serve(
     let maintenance = Group::default();
     let events = event_recorder(&cluster, &maintenance);
     if nodes.fall_back_to_simulation(options) {
-        let note = announce::simulation_note(rootless::is_root());
+        let note = doctor::simulation_note();
         let node = announce::node_reference(&host_name());
         events.event_about(node, EventType::Warning, "PodsSimulated", note.clone());
         notes.push(note);
     }
     notes.extend(nodes.note());
+    if nodes.run_containers() {
+        notes.extend(doctor::notes(data_dir.path()));
+        follow_routes(&maintenance, data_dir, events.clone());
+    }
     if let Some(server) = server {
         signals.or_stop(Box::pin(server.serve(options, &cluster, &nodes, &tls))).await?;
     } else if nodes.run_containers() {
@@ -284,6 +289,17 @@ fn settings(options: &Options) -> Settings {
 /// Records events of the cluster as a whole.
 fn event_recorder(cluster: &ControlPlane, group: &Group) -> EventRecorder {
     EventRecorder::start(cluster.admin(), "coracle", &host_name(), group.token())
+}
+
+/// Warns when the host gets a route to addresses that the cluster uses.
+fn follow_routes(group: &Group, data_dir: &DataDir, events: EventRecorder) {
+    let warn = move |note: String| {
+        tracing::warn!("{note}");
+        let node = announce::node_reference(&host_name());
+        events.event_about(node, EventType::Warning, "RangeOverlapsRoute", note);
+    };
+    let following = doctor::follow_routes(data_dir.path().to_owned(), warn);
+    group.spawn(group.token().run_until_cancelled_owned(following));
 }
 
 /// Completes the PKI on another thread, which begins before the result is awaited.

@@ -1,6 +1,6 @@
 //! Nodes of `coracle up`: one that runs containers, or any number that simulate pods (hollow nodes).
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -52,7 +52,7 @@ impl Nodes {
     ) -> anyhow::Result<Self> {
         let plans = plan(options, data_dir).await?;
         if node_netns::is_separate() {
-            serve_pods(cluster, tls).await.context("cannot serve the API to pods")?;
+            serve_pods(cluster, tls).context("cannot serve the API to pods")?;
         }
         let port = listener.local_addr()?.port();
         let kubelets = Group::default();
@@ -145,13 +145,8 @@ impl Nodes {
     }
 }
 
-/// Pods without root do not reach the host's network, so the API has a listener in theirs.
-async fn serve_pods(cluster: &ControlPlane, tls: &Tls) -> anyhow::Result<()> {
-    if let IpAddr::V4(address) = cluster.node_address
-        && !address.is_loopback()
-    {
-        network::add_host_address(address).await?;
-    }
+/// The API's listener in the network of pods without root, to which the Service `kubernetes` leads there.
+fn serve_pods(cluster: &ControlPlane, tls: &Tls) -> anyhow::Result<()> {
     let listener = node_netns::listen((Ipv4Addr::UNSPECIFIED, cluster.port).into())?;
     cluster.serve_on(listener, tls);
     Ok(())

@@ -44,6 +44,11 @@ pub fn recall(data_dir: &Path) -> anyhow::Result<String> {
     Ok(kept.unwrap_or(host))
 }
 
+/// The same for another process than the cluster's, which does without a damaged record.
+pub fn node_name_of(data_dir: &Path) -> String {
+    kept(data_dir).ok().flatten().unwrap_or_else(of_host)
+}
+
 fn kept(data_dir: &Path) -> anyhow::Result<Option<String>> {
     let path = data_dir.join(FILE);
     if path.exists() {

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use controller_manager::PodRanges;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use network::cidr::clashes;
 use network::{Names, ipv6, node_netns};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
@@ -61,7 +62,10 @@ impl AssignedRanges {
             return Ok((known.find(|cluster| cluster.contains(&own)).unwrap_or(around), own));
         }
         let flag = self.cluster.filter(|_| self.own.is_none());
-        if let Some(kept) = kept.filter(|kept| !is_taken(kept.pod_cidr, routes)) {
+        // A wider route, as a VPN brings, is no reason to leave it.
+        if let Some(kept) =
+            kept.filter(|kept| !clashes(&kept.cluster_cidr, &near(kept.pod_cidr, routes)))
+        {
             anyhow::ensure!(
                 flag.is_none_or(|flag| flag == kept.ranges()),
                 "this cluster's pods have {}, a /{} for each node: leave out --cluster-cidr, or use another --data-dir",
@@ -73,7 +77,7 @@ impl AssignedRanges {
         let PodRanges { ipv4: cluster, node_prefix_len, .. } =
             flag.map_or_else(|| network::choose_cluster_cidr(routes).map(PodRanges::from), Ok)?;
         anyhow::ensure!(
-            !is_taken(cluster, routes),
+            !clashes(&cluster, routes),
             "--cluster-cidr {cluster} overlaps a route of this host (see `ip route`): choose another"
         );
         let own = network::free_node_cidr(cluster, node_prefix_len, &self.others)
@@ -174,6 +178,10 @@ impl PodNetwork {
         {
             release(&chosen.names()).await;
             return Err(error).context("a dual-stack cluster needs IPv6 on this host");
+        }
+        if node_netns::is_separate() {
+            let started = network::egress::start(cluster_cidr).await;
+            started.context("cannot connect the pods' network with the host's")?;
         }
         Ok(chosen)
     }
@@ -289,6 +297,11 @@ async fn routes() -> anyhow::Result<Vec<Ipv4Net>> {
     network::host_routes().await.context("cannot read this host's routes")
 }
 
+/// The routes that overlap a range.
+fn near(cidr: Ipv4Net, routes: &[Ipv4Net]) -> Vec<Ipv4Net> {
+    routes.iter().copied().filter(|route| is_taken(cidr, &[*route])).collect()
+}
+
 fn is_taken(cidr: Ipv4Net, routes: &[Ipv4Net]) -> bool {
     routes.iter().any(|route| cidr.contains(route) || route.contains(&cidr))
 }
@@ -310,6 +323,10 @@ mod tests {
             ("10.8.0.0/14", "10.9.3.0/24", "", "10.9.0.0/16", "10.244.0.0/16 10.244.0.0/24"),
             ("10.8.0.0/14", "", "", "", "10.8.0.0/14 10.8.0.0/24"),
             ("10.8.0.0/14", "", "", "10.9.0.0/16", "overlaps a route"),
+            // Routes of a VPN.
+            ("", "", "", "10.0.0.0/8", "172.16.0.0/16 172.16.0.0/24"),
+            ("", "", "10.244.7.0/24", "10.0.0.0/8", "10.244.0.0/16 10.244.7.0/24"),
+            ("10.8.0.0/14", "", "", "10.0.0.0/8", "10.8.0.0/14 10.8.0.0/24"),
             ("10.8.0.0/14", "", "10.244.0.0/24", "", "leave out --cluster-cidr"),
         ] {
             let ranges = AssignedRanges {

@@ -11,7 +11,7 @@ use anyhow::{Context, bail};
 use apiserver::{ApiServer, ServiceRanges};
 use ipnet::{IpAdd, IpNet, Ipv4Net};
 use kubelet_lite::RuntimeKind;
-use network::cidr::{DEFAULT_CLUSTER_CIDR, overlaps};
+use network::cidr::{self, DEFAULT_CLUSTER_CIDR, overlaps};
 
 use super::Options;
 use super::control_plane::SERVICE_CIDR;
@@ -28,7 +28,7 @@ const MAX_PREFIX_LEN: u8 = 27;
 #[derive(Clone, Debug, clap::Args)]
 pub struct RangeOption {
     /// Addresses of Services: an IPv4 range, and for dual stack an IPv6 one, which can be added later
-    /// [default: as at the last start, or 10.96.0.0/12]
+    /// [default: as at the last start, or 10.96.0.0/12 unless this host routes a part of it]
     #[arg(long, alias = "service-cidr", value_name = "CIDR[,CIDR]", value_parser = parse)]
     service_cluster_ip_range: Option<ServiceRanges>,
     #[arg(skip)]
@@ -65,24 +65,63 @@ impl RangeOption {
                 "this cluster's Services have {own}: give that to {FLAG}, or use another --data-dir"
             ),
             (None, Some(own)) => tracing::warn!("this cluster's Services need {FLAG} {own}"),
-            (Some(given), None) if Some(given) != self.kept => {
-                certs::write_public(&data_dir.join(FILE), format!("{given}\n").as_bytes())?;
-            }
+            (Some(given), None) if Some(given) != self.kept => write(data_dir, given)?,
             (_, None) => {}
         }
         Ok(())
     }
 }
 
-/// Reads the ranges of the last start, and checks those in force against the pods'.
-pub fn recall(options: &mut Options, data_dir: &Path) -> anyhow::Result<()> {
+fn read(data_dir: &Path) -> anyhow::Result<Option<ServiceRanges>> {
     let path = data_dir.join(FILE);
     let kept = match std::fs::read_to_string(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => None,
         read => Some(read.map_err(anyhow::Error::from).and_then(|text| parse(&text))),
     };
-    let advice = || format!("cannot use {} (remove it and give {FLAG})", path.display());
-    options.service_ranges.kept = kept.transpose().with_context(advice)?;
+    kept.transpose()
+        .with_context(|| format!("cannot use {} (remove it and give {FLAG})", path.display()))
+}
+
+fn write(data_dir: &Path, ranges: ServiceRanges) -> anyhow::Result<()> {
+    Ok(certs::write_public(&data_dir.join(FILE), format!("{ranges}\n").as_bytes())?)
+}
+
+/// The IPv4 range of a cluster that has started.
+pub fn service_range_of(data_dir: &Path) -> Ipv4Net {
+    read(data_dir).ok().flatten().and_then(|ranges| ranges.v4()).unwrap_or(SERVICE_CIDR)
+}
+
+/// A range for a new cluster whose default one would hide machines from this host. Servers keep the default,
+/// because all of a cluster must agree on it before they join.
+fn choose(options: &Options, data_dir: &Path) -> anyhow::Result<Option<ServiceRanges>> {
+    let is_new = !super::store_path(data_dir).exists() && !options.etcd.is_external();
+    let is_simulated =
+        options.nodes > 1 || matches!(options.runtime, RuntimeKind::Hollow | RuntimeKind::None);
+    if !is_new || is_simulated || options.host.is_server {
+        return Ok(None);
+    }
+    let routes = cidr::foreign_routes().context("cannot read this host's routes")?;
+    let pods = options.cluster_cidr.map(|pods| pods.ipv4);
+    let taken = Vec::from_iter(routes.iter().map(|route| route.destination).chain(pods));
+    let chosen = cidr::choose_service_cidr(&taken);
+    if chosen == SERVICE_CIDR {
+        return Ok(None);
+    }
+    tracing::info!(
+        "this host routes addresses of {SERVICE_CIDR}, so Services get {chosen} ({FLAG})"
+    );
+    write(data_dir, chosen.into())?;
+    Ok(Some(chosen.into()))
+}
+
+/// Reads the ranges of the last start or chooses them, and checks those in force against the pods'.
+pub fn recall(options: &mut Options, data_dir: &Path) -> anyhow::Result<()> {
+    options.service_ranges.kept = match read(data_dir)? {
+        None if options.service_ranges.service_cluster_ip_range.is_none() => {
+            choose(options, data_dir)?
+        }
+        kept => kept,
+    };
     let has_pods = options.runtime != RuntimeKind::None;
     let pods =
         options.cluster_cidr.map(|pods| pods.ipv4).or(has_pods.then_some(DEFAULT_CLUSTER_CIDR));

@@ -86,7 +86,8 @@ impl Services {
         if !self.options.no_proxy {
             add_route(&embedding).await;
         }
-        if cluster.node_address.is_loopback() && !self.options.no_proxy {
+        let is_on_bridge = cluster.node_address.is_loopback() || node_netns::is_separate();
+        if is_on_bridge && !self.options.no_proxy {
             let api = SocketAddr::from((network::ipam::gateway(embedding.pod_range), cluster.port));
             embedding.api = Some(api);
             // Otherwise a listener covers the bridge already.

@@ -1,0 +1,89 @@
+//! Arguments and report of `coracle doctor`.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+use clap::ValueEnum;
+use lifecycle::data_dir;
+use serde_json::json;
+
+use super::finding::{Finding, Status};
+use super::{clock, cluster, containers, disk, firewall, kernel, ports, proxies, routes};
+use crate::exit::Usage;
+use crate::up::{self, PodNetwork};
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+enum Output {
+    #[default]
+    Text,
+    Json,
+}
+
+/// Flags of `coracle doctor`. The command's help text is in `cli.rs`.
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    /// The cluster's data directory [default: as for `coracle up`]
+    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
+    data_dir: Option<PathBuf>,
+    /// Check the host alone, and start no pod
+    #[arg(long)]
+    host_only: bool,
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t)]
+    output: Output,
+}
+
+pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let path = arguments.data_dir.clone().map_or_else(up::default_data_dir, Ok)?;
+    let path =
+        std::path::absolute(&path).with_context(|| format!("cannot use {}", path.display()))?;
+    let is_missing = path.try_exists().is_ok_and(|exists| !exists);
+    if is_missing && arguments.data_dir.is_some() && !arguments.host_only {
+        bail!(Usage(format!(
+            "{} does not exist; with --host-only the place is checked for a new cluster",
+            path.display()
+        )));
+    }
+    let mut findings = Vec::new();
+    examine(&path, arguments.host_only, &mut |finding| {
+        if arguments.output == Output::Text {
+            println!("{finding}");
+        }
+        findings.push(finding);
+    });
+    let count = |status| findings.iter().filter(|finding| finding.status == status).count();
+    let (problems, warnings) = (count(Status::Problem), count(Status::Warning));
+    let summary = format!("{}, {}", counted(problems, "problem"), counted(warnings, "warning"));
+    if arguments.output == Output::Json {
+        let report = json!({"dataDir": path.to_string_lossy(), "problems": problems, "warnings": warnings, "checks": findings});
+        println!("{report:#}");
+    } else if problems == 0 {
+        println!("{summary}");
+    }
+    if problems > 0 {
+        bail!("found {summary}");
+    }
+    Ok(())
+}
+
+fn examine(path: &Path, host_only: bool, report: &mut dyn FnMut(Finding)) {
+    let is_root = crate::rootless::is_root();
+    // First: it forks, which a process with threads must not.
+    let abilities = containers::check(is_root);
+    let (running, network) = (data_dir::running(path), PodNetwork::read(&up::runtime_path(path)));
+    let network = network.inspect_err(|error| tracing::warn!("{error:#}")).ok().flatten();
+    kernel::check(is_root).into_iter().chain(abilities).for_each(&mut *report);
+    routes::check(path, network.as_ref()).into_iter().for_each(&mut *report);
+    report(ports::check(running.as_ref()));
+    report(disk::check(path));
+    report(clock::check(path));
+    report(proxies::check(&|name| std::env::var(name).ok()));
+    let has_run_pods = !host_only && cluster::check(path, report);
+    // Last: a node adds its rules with its first pod.
+    let names = network.filter(|_| has_run_pods).map(|network| network.names());
+    firewall::check(is_root, names.as_ref()).into_iter().for_each(report);
+}
+
+fn counted(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}

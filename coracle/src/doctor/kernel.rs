@@ -1,0 +1,104 @@
+//! Version and modules of the kernel.
+
+use std::fs;
+use std::path::Path;
+
+use super::finding::Finding;
+
+const CHECK: &str = "kernel";
+/// `openat2` came with the first, overlayfs in user namespaces with the second.
+const OLDEST_FOR_ROOT: (u32, u32) = (5, 6);
+const OLDEST_FOR_USERS: (u32, u32) = (5, 11);
+/// Every pod needs them. The kernel loads them on demand, also for a user.
+const MODULES: [&str; 3] = ["overlay", "bridge", "veth"];
+const BRIDGE_FILTER: &str = "br_netfilter";
+
+pub fn check(is_root: bool) -> Vec<Finding> {
+    let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+    let release = release.trim();
+    let modules = Modules::of(release);
+    let mut faults = Vec::from_iter(version(release, is_root));
+    faults.extend(modules.lacking());
+    faults.extend(nf_tables());
+    let is_filtering = Path::new("/proc/sys/net/bridge/bridge-nf-call-iptables").exists();
+    // Root's node loads it with the first policy.
+    if !is_filtering && (!is_root || modules.has(BRIDGE_FILTER) == Some(false)) {
+        faults.push(Finding::warning(
+            CHECK,
+            "the module br_netfilter is not loaded, so network policies are not enforced",
+            "sudo modprobe br_netfilter && echo br_netfilter | sudo tee /etc/modules-load.d/coracle.conf",
+        ));
+    }
+    if faults.is_empty() {
+        faults.push(Finding::ok(CHECK, format!("Linux {release} has what pods need")));
+    }
+    faults
+}
+
+fn version(release: &str, is_root: bool) -> Option<Finding> {
+    let mut numbers = release.split(|letter: char| !letter.is_ascii_digit()).map(str::parse);
+    let found: (u32, u32) = (numbers.next()?.ok()?, numbers.next()?.ok()?);
+    let (major, minor) = if is_root { OLDEST_FOR_ROOT } else { OLDEST_FOR_USERS };
+    // Vendors bring features to older versions.
+    (found < (major, minor)).then(|| {
+        let cause =
+            format!("Linux {release} is older than {major}.{minor}, so containers may not start");
+        Finding::warning(CHECK, cause, "coracle up --runtime hollow  # or install a newer kernel")
+    })
+}
+
+pub fn nf_tables() -> Option<Finding> {
+    matches!(network::nftables::is_supported(), Ok(false)).then(|| {
+        let cause = "the kernel lacks nf_tables, without which pods have no host ports and no network policies, and \
+                     root's pods do not reach the world";
+        Finding::problem(CHECK, cause, "sudo modprobe nf_tables")
+    })
+}
+
+/// The lists of a kernel's modules, if they are installed; containers have none.
+struct Modules(Option<String>);
+
+impl Modules {
+    fn of(release: &str) -> Self {
+        let read =
+            |list| fs::read_to_string(Path::new("/lib/modules").join(release).join(list)).ok();
+        Self(
+            read("modules.dep")
+                .zip(read("modules.builtin"))
+                .map(|(built, built_in)| built + &built_in),
+        )
+    }
+
+    fn has(&self, module: &str) -> Option<bool> {
+        let is_loaded = Path::new("/sys/module").join(module).exists();
+        Some(is_loaded || self.0.as_ref()?.contains(&format!("/{module}.ko")))
+    }
+
+    fn lacking(&self) -> Option<Finding> {
+        let missing =
+            Vec::from_iter(MODULES.into_iter().filter(|name| self.has(name) == Some(false)));
+        (!missing.is_empty()).then(|| {
+            let cause = format!("the kernel lacks the modules {}", missing.join(", "));
+            Finding::problem(CHECK, cause, "sudo apt-get install linux-modules-extra-$(uname -r)")
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn users_need_a_newer_kernel_than_root() {
+        for (release, for_root, for_users) in [
+            ("6.1.0-37-amd64", true, true),
+            ("5.11.0", true, true),
+            ("5.10.0-rc1", true, false),
+            ("4.18.0-553.el8", false, false),
+            ("", true, true),
+        ] {
+            let suits = |is_root| version(release, is_root).is_none();
+            assert_eq!((suits(true), suits(false)), (for_root, for_users), "{release}");
+        }
+    }
+}

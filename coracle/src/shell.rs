@@ -1,0 +1,32 @@
+//! Attributes that the process inherits from the shell that started it, reset so that nothing depends on them.
+
+use nix::sys::signal::{SigHandler, SigSet, Signal, signal};
+use rustix::fs::Mode;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
+
+/// Containers inherit the limit, and some programs visit every possible descriptor at their start.
+const MAX_OPEN_FILES: u64 = 1 << 20;
+
+/// Raises the soft limit of open files to the hard one, as every Go program does.
+pub fn raise_open_files() {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let wanted = maximum.unwrap_or(MAX_OPEN_FILES).min(MAX_OPEN_FILES);
+    if current.is_some_and(|current| current < wanted) {
+        // Up to the hard limit it cannot fail.
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum });
+    }
+}
+
+/// For commands that make what pods see. Secrets are written with modes of their own, in a closed directory.
+/// Must be called before any thread exists.
+pub fn reset() {
+    umask(Mode::from_raw_mode(0o022));
+    // SAFETY: no other thread reads the environment, and the default action runs no code.
+    unsafe {
+        // Messages of the programs that we run become part of ours.
+        std::env::set_var("LC_ALL", "C");
+        // If it is ignored, children have no exit code.
+        let _ = signal(Signal::SIGCHLD, SigHandler::SigDfl);
+    }
+    let _ = SigSet::empty().thread_set_mask(); // Fails only for an invalid operation.
+}
