@@ -1,4 +1,4 @@
-//! Link settings of the profile `dist` that keep most of the binary out of memory
+//! Link settings of the profile `release` that keep most of the binary out of memory
 //! (`docs/adr/0037-hot-functions-lie-together.md`).
 
 use std::process::Command;

@@ -1,5 +1,5 @@
 //! The time of one authorization among many bindings:
-//! `cargo run --profile dist -p apiserver --example rbac_cost -- [BINDINGS]`.
+//! `cargo run --release -p apiserver --example rbac_cost -- [BINDINGS]`.
 //!
 //! Each binding gives one user a role of its own; half are cluster-wide, the others in 100 namespaces.
 //! Users take turns, so a check does not find their bindings and roles in the processor's first caches.

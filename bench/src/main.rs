@@ -1,7 +1,7 @@
 //! Benchmarks of the whole binary as a separate process, and of its store in comparison with a real
 //! etcd.
 //!
-//! `cargo run --profile dist -p bench -- all` and `… -- compare` measure what `docs/benchmarks.md`
+//! `cargo run --release -p bench -- all` and `… -- compare` measure what `docs/benchmarks.md`
 //! lists. Every figure is a distribution over runs; machines are noisy, so quote medians.
 
 mod api;
