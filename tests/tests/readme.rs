@@ -13,9 +13,10 @@ use tests::{give_to_nobody, install, require_tool, run, users_can_create_namespa
 
 const README: &str = include_str!("../../README.md");
 
-/// Commands that install the binary and run the tests, as this test run has done.
-const DONE: [&str; 2] =
-    ["cargo install --locked --path coracle", "cargo test --locked --workspace"];
+/// The part of the first command that installs the binary, and the command that runs the tests. This test run
+/// has done both.
+const INSTALL: &str = "cargo install --locked --path coracle && ";
+const TEST: &str = "tests/run";
 
 /// Commands that serve until Ctrl-C, and the text that shows that they are ready.
 const SERVERS: [(&str, &str); 2] =
@@ -41,12 +42,11 @@ fn commands() -> Vec<&'static str> {
 
 fn script(commands: &[&str]) -> String {
     let mut script = FUNCTIONS.to_owned();
-    for command in commands.iter().filter(|command| !DONE.contains(command)) {
+    for command in commands.iter().filter(|command| **command != TEST) {
+        let command = command.trim_start_matches(INSTALL);
         let server = SERVERS.iter().find(|(start, _)| command.starts_with(start));
-        let line = server.map_or_else(
-            || (*command).to_owned(),
-            |(_, ready)| format!("serve '{ready}' {command}"),
-        );
+        let line = server
+            .map_or_else(|| command.to_owned(), |(_, ready)| format!("serve '{ready}' {command}"));
         // Writing to a string cannot fail.
         let _ = writeln!(script, "echo '+' {}\n{line}", quoted(command));
     }
@@ -61,7 +61,7 @@ fn quoted(text: &str) -> String {
 #[test]
 fn every_command_works_in_order() {
     let commands = commands();
-    assert!(DONE.iter().all(|done| commands.contains(done)), "{commands:?}");
+    assert_eq!(commands[..2], [&format!("{INSTALL}coracle up"), TEST]);
     for tool in ["curl", "etcdctl", "ip", "kubectl", "setpriv", "unshare"] {
         require_tool(tool);
     }
