@@ -64,7 +64,9 @@ impl<'a> Rollover<'a> {
     }
 
     pub fn next(&self, now: OffsetDateTime) -> Next {
-        let begins = self.is_renewable() && !self.settings.shares_authorities;
+        // One that has expired may be the user's under a wrong clock, and must not be replaced for that.
+        let has_expired = self.validity().not_after <= now;
+        let begins = self.is_renewable() && !self.settings.shares_authorities && !has_expired;
         next(self.phase, &self.authority.validity(), begins, now)
     }
 
