@@ -1,4 +1,4 @@
-//! Finds what a cluster has left on the host: processes, mounts, interfaces, namespaces, cgroups.
+//! Finds what a cluster has left on the host: processes, mounts, interfaces, namespaces, cgroups, rules.
 
 use std::fs;
 use std::path::Path;
@@ -26,7 +26,16 @@ pub fn leftovers(data_dir: &Path, tag: &str) -> Vec<String> {
     let namespaces = names("/run/netns").into_iter().filter(|name| name.starts_with(&netns));
     found.extend(namespaces.map(|name| format!("network namespace {name}")));
     found.extend(cgroups(&group).into_iter().map(|one| format!("cgroup {one}")));
+    found.extend(rules(&group).into_iter().map(|one| format!("rule {one}")));
     found
+}
+
+/// The cluster's nftables tables, and its rules in those of others. None for a test that has hidden `nft`.
+fn rules(mark: &str) -> Vec<String> {
+    let listing = std::process::Command::new("nft").args(["list", "ruleset"]).output();
+    let text =
+        listing.map(|it| String::from_utf8_lossy(&it.stdout).into_owned()).unwrap_or_default();
+    text.lines().filter(|line| line.contains(mark)).map(|line| line.trim().to_owned()).collect()
 }
 
 /// Processes that have the data directory on their command line, or run in the cluster's cgroup.

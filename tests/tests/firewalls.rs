@@ -4,6 +4,8 @@ use std::net::{TcpListener, UdpSocket};
 use std::process::Command;
 use std::time::Duration;
 
+use nix::sys::socket::getsockopt;
+use nix::sys::socket::sockopt::TcpMaxSeg;
 use serde_json::json;
 use tests::{Cluster, HOST_ADDRESS, Namespace, Up, coracle, eventually, ip, isolate_run, run};
 
@@ -114,7 +116,7 @@ fn pods_pass_firewalls_also_after_a_reload_and_without_nft() {
 
 #[test]
 fn a_pod_gets_the_hosts_mtu_and_the_flows_of_its_udp_port() {
-    let (up, outside) = (Up::containers(), Namespace::host(2));
+    let (up, (outside, server)) = (Up::containers(), world());
     ip("link set host0 mtu 1400");
     let cluster = up.start();
     start_pod(&cluster, "first", json!([])); // From here on the host tracks connections.
@@ -133,6 +135,11 @@ fn a_pod_gets_the_hosts_mtu_and_the_flows_of_its_udp_port() {
     arrives_at(pod.enter(listen));
     let route = pod.enter(|| ip("route show default"));
     assert!(route.contains("mtu 1400"), "{route}");
+    ip("link set host0 mtu 1300");
+    pod.enter(|| eventually("the world", || connects(&format!("{OUTSIDE}:80"))));
+    let segment =
+        getsockopt(&server.accept().expect("a connection").0, TcpMaxSeg).expect("a socket");
+    assert!((1200..=1260).contains(&segment), "segments of {segment} bytes after the MTU fell");
     kubectl(&cluster, "delete pod agent").ok();
     arrives_at(listen());
 }

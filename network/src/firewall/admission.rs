@@ -27,7 +27,7 @@ struct Upkeep {
     told: Vec<String>,
 }
 
-struct Failure {
+pub(super) struct Failure {
     firewall: String,
     cause: io::Error,
     command: String,
@@ -68,7 +68,7 @@ impl Upkeep {
 }
 
 impl Failure {
-    fn warning(&self) -> String {
+    pub(super) fn warning(&self) -> String {
         let Self { firewall, cause, command } = self;
         let advice = if command.is_empty() { "" } else { "; admit them with: " };
         format!("the firewall {firewall} may block pods: {cause}{advice}{command}")
@@ -92,7 +92,7 @@ pub fn withdraw(names: &Names) -> Result<(), Error> {
 }
 
 /// Leaves exactly the rules for `traffic` among those that have the mark.
-fn reconcile(mark: &str, traffic: Option<&Traffic>) -> Vec<Failure> {
+pub(super) fn reconcile(mark: &str, traffic: Option<&Traffic>) -> Vec<Failure> {
     let mut failures = vec![];
     let unreadable =
         |name: &str, cause| Failure { firewall: name.to_owned(), cause, command: String::new() };

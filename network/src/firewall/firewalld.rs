@@ -30,6 +30,9 @@ struct Record {
     /// The handle of firewalld's table when all settings were in force. A reload makes a new table.
     table: Option<u64>,
     settings: Vec<Setting>,
+    /// Those that the operator had made before. They stay.
+    #[serde(default)]
+    foreign: Vec<Setting>,
 }
 
 /// The handle of firewalld's table, if it is active with its nftables back end. With iptables as its back
@@ -72,14 +75,26 @@ pub fn admit(kernel: &Kernel, mark: &str, traffic: &Traffic) -> io::Result<()> {
     }
     let stale = without(&former.settings, &wanted);
     let missing = without(&wanted, if is_current { &former.settings } else { &[] });
+    let settings = [&wanted[..], &stale].concat();
+    let mut record = Record { table: None, settings, foreign: former.foreign };
     // Before the change, so that a crash leaves nothing unrecorded.
-    write(&path, &Record { table: None, settings: [&wanted[..], &stale].concat() })?;
-    change("remove", &stale)?;
-    change("add", &missing)?;
+    write(&path, &record)?;
+    change("remove", &without(&stale, &record.foreign))?;
+    let output = change("add", &missing)?;
+    let new = without(&missing, &former.settings).into_iter();
+    record.foreign.extend(new.filter(|setting| was_set(setting, &output)));
+    record.foreign.retain(|setting| wanted.contains(setting));
     if !trusts(kernel, traffic)? {
         return Err(io::Error::other("the pods' interfaces are not in the zone trusted"));
     }
-    write(&path, &Record { table: Some(table), settings: wanted })
+    write(&path, &Record { table: Some(table), settings: wanted, ..record })
+}
+
+/// True if `firewall-cmd` has warned that it had the setting already. Only a cluster names its interfaces.
+fn was_set(setting: &Setting, output: &str) -> bool {
+    let (Setting::Source(value) | Setting::RichRule(value)) = setting else { return false };
+    let mut warnings = output.lines().filter(|line| line.contains("ALREADY_"));
+    warnings.any(|line| line.replace(['"', '\''], "").contains(&format!(" {value}")))
 }
 
 /// Removes the settings of all records whose name begins with `mark`.
@@ -88,7 +103,8 @@ pub fn withdraw(kernel: &Kernel, mark: &str) -> io::Result<()> {
     let own = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(mark));
     for path in Vec::<PathBuf>::from_iter(own.map(|entry| entry.path())) {
         if table(kernel)?.is_some() {
-            change("remove", &read(&path).settings)?;
+            let Record { settings, foreign, .. } = read(&path);
+            change("remove", &without(&settings, &foreign))?;
         }
         fs::remove_file(path)?;
     }
@@ -135,16 +151,18 @@ fn calls(verb: &str, settings: &[Setting]) -> impl Iterator<Item = Vec<String>> 
     [interfaces, sources, rules].into_iter().filter(move |call| !call.is_empty() && *call != zone())
 }
 
-fn change(verb: &str, settings: &[Setting]) -> io::Result<()> {
+/// Returns the program's output.
+fn change(verb: &str, settings: &[Setting]) -> io::Result<String> {
     // After a reload the settings are gone already.
     let is_gone = |error: &io::Error| {
         let codes = ["UNKNOWN_INTERFACE", "UNKNOWN_SOURCE", "NOT_ENABLED"];
         verb == "remove" && codes.iter().any(|code| error.to_string().contains(code))
     };
-    calls(verb, settings).try_for_each(|call| match program::run(PROGRAM, &call) {
-        Err(error) if !is_gone(&error) => Err(error),
-        Ok(_) | Err(_) => Ok(()),
-    })
+    let run = |call: Vec<String>| match program::run(PROGRAM, &call) {
+        Err(error) if is_gone(&error) => Ok(String::new()),
+        result => result,
+    };
+    calls(verb, settings).map(run).collect()
 }
 
 fn read(path: &Path) -> Record {
@@ -154,4 +172,38 @@ fn read(path: &Path) -> Record {
 fn write(path: &Path, record: &Record) -> io::Result<()> {
     fs::create_dir_all(RECORDS)?;
     ipam::write(path, record).map_err(io::Error::other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::firewall::Peers;
+    use crate::{Names, Protocol};
+
+    #[test]
+    fn traffic_becomes_commands() {
+        assert_eq!(
+            command(&Traffic::of_pods(&Names::of("abcd"), true)),
+            "firewall-cmd --zone=trusted --add-interface=cora-abcd --add-interface=cvabcd-+"
+        );
+        let peers =
+            Peers { addresses: vec![[192, 0, 2, 7].into()], protocol: Protocol::Tcp, port: 179 };
+        let ranges = vec!["10.244.0.0/16".parse().unwrap()];
+        assert_eq!(
+            command(&Traffic::Hosts { ranges, peers: Some(peers) }),
+            "firewall-cmd --zone=trusted --add-source=10.244.0.0/16 && firewall-cmd \
+             '--add-rich-rule=rule family=ipv4 source address=192.0.2.7 port port=179 protocol=tcp accept'"
+        );
+    }
+
+    #[test]
+    fn the_operators_settings_are_told_by_their_warning() {
+        let output =
+            "Warning: ZONE_ALREADY_SET: '10.244.0.0/16' already bound to 'trusted'\nsuccess";
+        for (range, expected) in
+            [("10.244.0.0/16", true), ("0.244.0.0/16", false), ("fd00::/56", false)]
+        {
+            assert_eq!(was_set(&Setting::Source(range.to_owned()), output), expected, "{range}");
+        }
+    }
 }

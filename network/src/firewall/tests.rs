@@ -1,5 +1,8 @@
 //! Admission in real tables, read back by the programs that own them. Needs root.
 
+use std::io::Write;
+use std::process::{Command, Stdio};
+
 use nix::sched::{CloneFlags, unshare};
 
 use super::*;
@@ -121,4 +124,41 @@ fn changes_of_rules_and_policies_are_noticed() {
         shell(change);
         assert!(changes.happened(), "{change}");
     }
+}
+
+#[test]
+fn firewalld_admits_pods_whose_interfaces_lead_to_its_trusted_zone() {
+    let names = host(
+        r#"nft 'add table inet firewalld; add chain inet firewalld filter_IN_trusted
+        add chain inet firewalld filter_INPUT { type filter hook input priority 10; }
+        add rule inet firewalld filter_INPUT reject
+        insert rule inet firewalld filter_INPUT iifname "cora-abcd" goto filter_IN_trusted'"#,
+    );
+    assert_eq!(verdicts(&names), [("firewalld".to_owned(), false)]);
+    shell(
+        r#"nft 'insert rule inet firewalld filter_INPUT iifname "cvabcd-*" jump filter_IN_trusted'"#,
+    );
+    assert_eq!(verdicts(&names), [("firewalld".to_owned(), true)]);
+}
+
+#[test]
+fn a_table_that_refuses_is_named_with_the_command() {
+    let names = host("true");
+    // The table is closed to others while the socket of its owner is open.
+    let mut owner =
+        Command::new("nft").arg("-i").stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+    let table = "add table ip shut { flags owner; chain in { type filter hook input priority 0; policy drop; }; }";
+    writeln!(owner.stdin.as_ref().unwrap(), "{table}").unwrap();
+    shell("until nft list table ip shut; do sleep 0.02; done");
+    let traffic = Traffic::of_pods(&names, false);
+    let warning = admission::reconcile(&traffic.mark(&names), Some(&traffic))[0].warning();
+    owner.wait().unwrap();
+    assert!(
+        warning.starts_with("the firewall nftables (table ip shut) may block pods"),
+        "{warning}"
+    );
+    assert!(
+        warning.contains("with: nft 'insert rule ip shut in iifname \"cora-abcd\""),
+        "{warning}"
+    );
 }

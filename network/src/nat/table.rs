@@ -51,6 +51,8 @@ struct State {
     host_ports: HostPorts,
     /// One for each family, with the ports that it has. Empty unless the last write succeeded.
     written: Vec<(Table, Vec<Forward>)>,
+    /// Ends repairs, each of which would make the kernel run `modprobe`.
+    lacks_nftables: bool,
 }
 
 enum Upkeep {
@@ -160,7 +162,7 @@ impl State {
             );
             self.written.clear();
         }
-        if self.written.is_empty() {
+        if self.written.is_empty() && !self.lacks_nftables {
             self.rewrite(layout)?;
         }
         Ok(())
@@ -178,11 +180,12 @@ impl State {
         let mut former = std::mem::take(&mut self.written).into_iter();
         let families = layout.families(&wanted).into_iter();
         let written = families.map(|(cluster, ports)| layout.write(former.next(), cluster, ports));
-        self.written = match written.collect::<io::Result<_>>() {
-            Ok(written) => written,
-            Err(_) if nftables::is_supported().is_ok_and(|is| !is) => return Ok(Masquerade::NoNft),
-            Err(error) => return Err(refused(&layout.names, &error)),
-        };
+        let written = written.collect::<io::Result<_>>();
+        self.lacks_nftables = written.is_err() && nftables::is_supported().is_ok_and(|is| !is);
+        if self.lacks_nftables {
+            return Ok(Masquerade::NoNft);
+        }
+        self.written = written.map_err(|error| refused(&layout.names, &error))?;
         if !wanted.is_empty() {
             // For connections from the node to its own 127.0.0.1. After the table, which has the
             // guard that this needs.
