@@ -90,7 +90,8 @@ impl Argument<'_> {
     }
 }
 
-/// A call of `interface.Member` on the object that has the service's name as its path.
+/// A call of `interface.Member` on the object that has the service's name as its path, or on one below, as in
+/// `a.b/c`.
 pub fn call(serial: u32, service: &str, method: &str, arguments: &[Argument<'_>]) -> Vec<u8> {
     let (interface, member) = method.rsplit_once('.').unwrap_or_default();
     let path = format!("/{}", service.replace('.', "/"));
@@ -99,7 +100,7 @@ pub fn call(serial: u32, service: &str, method: &str, arguments: &[Argument<'_>]
         (PATH, b'o', path.as_str()),
         (INTERFACE, b's', interface),
         (MEMBER, b's', member),
-        (DESTINATION, b's', service),
+        (DESTINATION, b's', service.split_once('/').map_or(service, |(name, _)| name)),
     ] {
         fields.extend([code, 1, kind, 0]);
         put_string(&mut fields, value);

@@ -15,7 +15,7 @@ use rustix::fs::{Access, access, getxattr};
 
 use super::unified::{self, LEAF, PROCS};
 use super::{directory, groups, is_unified, remove_tree, root};
-use crate::dbus::Argument::{NoUnits, Properties, Text};
+use crate::dbus::Argument::{self, NoUnits, Properties, Text};
 use crate::dbus::{Connection, Variant};
 
 const SYSTEMD: &str = "org.freedesktop.systemd1";
@@ -59,8 +59,11 @@ impl Delegation {
         let base = own.parent().filter(|_| own.ends_with(LEAF)).unwrap_or(&own).to_owned();
         let is_writable = access(base.join(PROCS), Access::WRITE_OK).is_ok();
         let is_managed = base.iter().any(|name| name.as_encoded_bytes().starts_with(b"user@"));
-        let found = match user_manager() {
-            _ if is_writable && is_marked(&base) && is_alone_in(&own) => Self::InPlace(base),
+        let manager = user_manager();
+        let is_delegated = || is_marked(&base) || manager.as_ref().is_some_and(|socket| delegates(socket, &base));
+        let is_ours = is_writable && is_alone_in(&own) && is_delegated();
+        let found = match manager {
+            _ if is_ours => Self::InPlace(base),
             Some(socket) => Self::Systemd(socket),
             None if is_writable && !is_managed => Self::InPlace(base),
             None => return Err(Error::NotDelegated(own)),
@@ -140,10 +143,25 @@ fn user_manager() -> Option<PathBuf> {
     sockets.find(|socket| access(socket, Access::WRITE_OK).is_ok())
 }
 
-/// True for a unit with `Delegate=yes`.
+/// True for a unit of the system with `Delegate=yes`.
 fn is_marked(group: &Path) -> bool {
     let mut value = [0_u8; 1];
     getxattr(group, "user.delegate", &mut value).is_ok() && value == *b"1"
+}
+
+/// The same for this process's unit under the user's systemd, which marks none.
+fn delegates(socket: &Path, group: &Path) -> bool {
+    /// A variant that holds `true`.
+    const YES: &[u8] = b"\x01b\0\0\x01\0\0\0";
+    let kind = if group.extension().is_some_and(|kind| kind == "scope") { "Scope" } else { "Service" };
+    let (unit, interface) = (format!("{SYSTEMD}/unit/self"), format!("{SYSTEMD}.{kind}"));
+    let arguments = [Text(&interface), Text("Delegate")];
+    call(socket, &unit, "org.freedesktop.DBus.Properties.Get", &arguments).is_ok_and(|answer| answer == YES)
+}
+
+fn call(socket: &Path, object: &str, method: &str, arguments: &[Argument<'_>]) -> io::Result<Vec<u8>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(async { Connection::open(socket, None).await?.call(object, method, arguments).await })
 }
 
 /// True if the group has nothing but this process and its children.
@@ -185,10 +203,7 @@ fn start_scope(socket: &Path) -> io::Result<PathBuf> {
         ("TasksMax", Variant::Number(u64::MAX)),
     ];
     let arguments = [Text(&unit), Text("fail"), Properties(&properties), NoUnits];
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        let mut connection = Connection::open(socket, None).await?;
-        connection.call(SYSTEMD, &format!("{SYSTEMD}.Manager.StartTransientUnit"), &arguments).await
-    })?;
+    call(socket, SYSTEMD, &format!("{SYSTEMD}.Manager.StartTransientUnit"), &arguments)?;
     let deadline = Instant::now() + SCOPE_TIMEOUT;
     while Instant::now() < deadline {
         let group = group_of("self")?;
