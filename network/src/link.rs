@@ -13,7 +13,7 @@ use rtnetlink::packet_route::route::RouteMessage;
 use rtnetlink::{Handle, LinkBridge, LinkBridgePort, LinkMessageBuilder, LinkUnspec, LinkVeth};
 
 use crate::error::is_errno;
-use crate::{Error, Names, ipam, netns, node_netns};
+use crate::{Error, Names, ipam, mtu, netns, node_netns};
 
 /// Interface of a namespace to itself.
 pub(crate) const LOOPBACK: &str = "lo";
@@ -156,6 +156,27 @@ impl Netlink {
         Ok(index)
     }
 
+    pub(crate) async fn mtu(&self, index: u32) -> Result<u32, Error> {
+        let found = self.handle.link().get().match_index(index).execute().try_next().await;
+        let found = found.map_err(Error::netlink("look up link", index.to_string()))?;
+        let mut attributes = found.into_iter().flat_map(|link| link.attributes);
+        let mtu = attributes.find_map(|attribute| match attribute {
+            LinkAttribute::Mtu(mtu) => Some(mtu),
+            _ => None,
+        });
+        Ok(mtu.unwrap_or(mtu::ETHERNET))
+    }
+
+    pub(crate) async fn set_mtu(&self, index: u32, name: &str, mtu: u32) -> Result<(), Error> {
+        let message = LinkUnspec::new_with_index(index).mtu(mtu).build();
+        self.handle
+            .link()
+            .set(message)
+            .execute()
+            .await
+            .map_err(Error::netlink("set the MTU of", name))
+    }
+
     /// Creates a pair: `name` here, up, on `bridge` if any, and `peer` in the namespace behind `netns`.
     pub(crate) async fn veth(
         &self,
@@ -197,6 +218,7 @@ impl Drop for Netlink {
 
 /// Creates the cluster's bridge with the first address of `cidr`, or adopts it. Returns its index.
 ///
+/// A new one gets the MTU of the host's link, if that is below Ethernet's, and passes it on to its pods.
 /// Its hardware address is derived from that address: a bridge that is given none takes its lowest
 /// port's, which changes as pods come and go, and every pod's neighbour entry with it.
 pub async fn ensure_bridge(names: &Names, cidr: Ipv4Net) -> Result<u32, Error> {
@@ -206,7 +228,13 @@ pub async fn ensure_bridge(names: &Names, cidr: Ipv4Net) -> Result<u32, Error> {
         netlink.up(netlink.index(LOOPBACK).await?, LOOPBACK).await?;
         node_netns::has_pods(cidr);
     }
-    netlink.bridge(&names.bridge(), cidr).await
+    let (name, is_new) = (names.bridge(), netlink.find(&names.bridge()).await?.is_none());
+    let index = netlink.bridge(&name, cidr).await?;
+    // Only a new one: its pods have to agree on the MTU.
+    if let Some(mtu) = mtu::of_default_route().filter(|mtu| is_new && *mtu < mtu::ETHERNET) {
+        netlink.set_mtu(index, &name, mtu.max(mtu::LEAST_FOR_IPV6)).await?;
+    }
+    Ok(index)
 }
 
 /// The locally administered hardware address that belongs to an IPv4 address: whoever gets the

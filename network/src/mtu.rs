@@ -7,6 +7,9 @@ use nix::sys::socket::SockProtocol;
 
 use crate::netlink::{self, Message, Socket};
 
+pub(crate) const ETHERNET: u32 = 1500;
+pub(crate) const LEAST_FOR_IPV6: u32 = 1280;
+
 /// Addresses that no network has, so that they take the default route, or a VPN's in its place. Nothing is
 /// sent to them.
 const FAR_AWAY: [IpAddr; 2] = [

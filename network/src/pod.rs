@@ -2,18 +2,17 @@
 
 use std::fs::File;
 use std::net::{Ipv4Addr, Ipv6Addr};
+use std::ops::Range;
 use std::os::fd::AsRawFd;
 
 use rtnetlink::RouteMessageBuilder;
 use rtnetlink::packet_route::route::{RouteAttribute, RouteMessage, RouteMetric, RouteScope};
 
 use crate::link::{LOOPBACK, Netlink, ROUTER_MAC, mac_of};
-use crate::{Error, ipv6, nat, netns};
+use crate::{Error, ipv6, mtu, nat, netns};
 
 /// Gateway of routed pods, as in Calico. No interface has it: the pod has a fixed neighbour entry.
 const ROUTER: Ipv4Addr = Ipv4Addr::new(169, 254, 1, 1);
-const INTERFACE_MTU: u32 = 1500;
-const LEAST_IPV6_MTU: u32 = 1280;
 /// Name of the interface inside a pod.
 pub(crate) const POD_INTERFACE: &str = "eth0";
 
@@ -36,7 +35,7 @@ pub struct PodLink {
 pub struct LinkOptions {
     /// True for a host route in place of a port of the bridge.
     pub routed: bool,
-    /// MTU of the default route. The interface keeps its own, which its neighbours on the bridge rely on.
+    /// MTU of the default route. The interface has that of the bridge, which its neighbours on the bridge rely on.
     pub mtu: Option<u32>,
     /// The pod's address and that of the bridge.
     pub ipv6: Option<(Ipv6Addr, Ipv6Addr)>,
@@ -103,6 +102,11 @@ impl PodLink {
             .await?;
         let (outer, inner) = (host.index(&self.veth).await?, pod.index(interface).await?);
         let ends = [(host, outer), (pod, inner)];
+        let link_mtu = host.mtu(self.bridge).await?.min(mtu::ETHERNET);
+        if link_mtu < mtu::ETHERNET {
+            host.set_mtu(outer, &self.veth, link_mtu).await?;
+            pod.set_mtu(inner, interface, link_mtu).await?;
+        }
         let (prefix_len, gateway) = self.ipv4();
         pod.address(inner, self.address, prefix_len).await?;
         pod.up(inner, interface).await?;
@@ -111,8 +115,8 @@ impl PodLink {
             false => host.hairpin(outer, &self.veth).await?,
         }
         let default = RouteMessageBuilder::<Ipv4Addr>::new().gateway(gateway);
-        pod.route(self.with_mtu(default.build(), 0), interface).await?;
-        self.add_ipv6(ends).await?;
+        pod.route(self.with_mtu(default.build(), 0..link_mtu), interface).await?;
+        self.add_ipv6(ends, link_mtu).await?;
         Ok(ends)
     }
 
@@ -142,7 +146,11 @@ impl PodLink {
         entry.execute().await.map_err(Error::netlink("add neighbour", ROUTER.to_string()))
     }
 
-    async fn add_ipv6(&self, [(host, outer), (pod, inner)]: [End<'_>; 2]) -> Result<(), Error> {
+    async fn add_ipv6(
+        &self,
+        [(host, outer), (pod, inner)]: [End<'_>; 2],
+        link_mtu: u32,
+    ) -> Result<(), Error> {
         let Some((address, gateway)) = self.ipv6() else { return Ok(()) };
         let on = |index| RouteMessageBuilder::<Ipv6Addr>::new().output_interface(index);
         pod.address6(inner, address, 128).await?;
@@ -151,11 +159,13 @@ impl PodLink {
             host.route(on(outer).destination_prefix(address, 128).build(), &self.veth).await?;
         }
         let default = on(inner).gateway(gateway).onlink().build();
-        pod.route(self.with_mtu(default, LEAST_IPV6_MTU), &self.veth).await
+        pod.route(self.with_mtu(default, mtu::LEAST_FOR_IPV6..link_mtu), &self.veth).await
     }
 
-    fn with_mtu(&self, mut route: RouteMessage, least: u32) -> RouteMessage {
-        let mtu = self.options.mtu.filter(|mtu| *mtu < INTERFACE_MTU).map(|mtu| mtu.max(least));
+    /// `possible` ends at the MTU of the interface.
+    fn with_mtu(&self, mut route: RouteMessage, possible: Range<u32>) -> RouteMessage {
+        let mtu =
+            self.options.mtu.map(|mtu| mtu.max(possible.start)).filter(|mtu| *mtu < possible.end);
         route
             .attributes
             .extend(mtu.map(|mtu| RouteAttribute::Metrics(vec![RouteMetric::Mtu(mtu)])));

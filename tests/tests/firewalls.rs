@@ -133,9 +133,11 @@ fn a_pod_gets_the_hosts_mtu_and_the_flows_of_its_udp_port() {
     let port = json!([{"containerPort": 8125, "hostPort": 8125, "protocol": "UDP"}]);
     let (_, pod) = start_pod(&cluster, "agent", port);
     arrives_at(pod.enter(listen));
-    let route = pod.enter(|| ip("route show default"));
-    assert!(route.contains("mtu 1400"), "{route}");
+    let link = pod.enter(|| ip("link show eth0"));
+    assert!(link.contains("mtu 1400"), "{link}");
     ip("link set host0 mtu 1300");
+    let route = start_pod(&cluster, "later", json!([])).1.enter(|| ip("route show default"));
+    assert!(route.contains("mtu 1300"), "{route}");
     pod.enter(|| eventually("the world", || connects(&format!("{OUTSIDE}:80"))));
     let segment =
         getsockopt(&server.accept().expect("a connection").0, TcpMaxSeg).expect("a socket");

@@ -7,7 +7,6 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use ipnet::{Ipv4Net, Ipv6Net};
-use rtnetlink::LinkUnspec;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -241,8 +240,7 @@ impl Call {
         }
         for (netlink, index) in link.connect(&host, &pod, &namespace, &self.interface).await? {
             let Some(mtu) = mtu else { break };
-            let set = netlink.handle.link().set(LinkUnspec::new_with_index(index).mtu(mtu).build());
-            set.execute().await.map_err(Error::netlink("set the MTU", mtu.to_string()))?;
+            netlink.set_mtu(index, &self.veth, mtu).await?;
         }
         nat::enable_forwarding().map(|()| link)
     }
