@@ -149,8 +149,12 @@ fn on_cgroup_v2_alone_a_user_gets_containers_and_the_terminals_group_stays() {
     assert!(read("cgroup.stat").contains("nr_descendants 0"));
 
     let pid = fs::read_to_string(data_dir.join("lock")).expect("a running cluster");
-    kill(Pid::from_raw(pid.trim().parse().expect("a pid")), Signal::SIGTERM).expect("our child");
+    // As a terminal that is closed.
+    for _ in 0..2 {
+        kill(Pid::from_raw(pid.trim().parse().expect("a pid")), Signal::SIGHUP).expect("our child");
+    }
     while cluster.next_line().is_some() {}
+    assert!(!data_dir.join("run.json").exists(), "an orderly end");
     drop(cluster);
     until("an empty group", || fs::remove_dir(&group));
 }

@@ -117,7 +117,7 @@ async fn serve(
     started: Instant,
 ) -> anyhow::Result<()> {
     // Installed first: Ctrl-C during the start must also stop in order.
-    let mut signals = signals::Signals::install()?;
+    let mut signals = signals::Signals::install()?.with_hangup()?;
     let listeners = Listeners::bind(options).await?;
     let mut services = services::Services::bind(options).await?;
     let mut notes = listeners.notes.clone();

@@ -1,13 +1,16 @@
-//! Handling of SIGINT and SIGTERM.
+//! Handling of SIGINT, SIGTERM and SIGHUP.
 
 use std::fmt;
 
 use anyhow::Context;
+use futures::future::OptionFuture;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 pub struct Signals {
     interrupt: Signal,
     terminate: Signal,
+    /// Until the first stop signal: a closed terminal sends several.
+    hangup: Option<Signal>,
 }
 
 /// The received signal.
@@ -15,6 +18,7 @@ pub struct Signals {
 pub enum StopSignal {
     Interrupt,
     Terminate,
+    Hangup,
 }
 
 impl StopSignal {
@@ -23,6 +27,7 @@ impl StopSignal {
         let signal = match self {
             StopSignal::Interrupt => nix::sys::signal::Signal::SIGINT,
             StopSignal::Terminate => nix::sys::signal::Signal::SIGTERM,
+            StopSignal::Hangup => nix::sys::signal::Signal::SIGHUP,
         };
         // SAFETY: the default action runs no code of this process.
         let reset =
@@ -39,6 +44,7 @@ impl fmt::Display for StopSignal {
         formatter.write_str(match self {
             StopSignal::Interrupt => "SIGINT",
             StopSignal::Terminate => "SIGTERM",
+            StopSignal::Hangup => "SIGHUP",
         })
     }
 }
@@ -60,13 +66,29 @@ impl Signals {
         Ok(Self {
             interrupt: install(SignalKind::interrupt())?,
             terminate: install(SignalKind::terminate())?,
+            hangup: None,
         })
     }
 
+    /// Also stops in order when the terminal is closed, which would leave the pods running. Under `nohup` the
+    /// signal stays ignored.
+    pub fn with_hangup(self) -> anyhow::Result<Self> {
+        use nix::sys::signal::{self, SigHandler};
+        // SAFETY: neither action runs code of this process, and no handler was installed before.
+        let former = unsafe { signal::signal(signal::Signal::SIGHUP, SigHandler::SigIgn) }?;
+        let install = || signal(SignalKind::hangup()).context("cannot handle signals");
+        let hangup = (!matches!(former, SigHandler::SigIgn)).then(install).transpose()?;
+        Ok(Self { hangup, ..self })
+    }
+
     pub async fn next(&mut self) -> StopSignal {
-        tokio::select! {
+        let hangup = OptionFuture::from(self.hangup.as_mut().map(Signal::recv));
+        let received = tokio::select! {
             _ = self.interrupt.recv() => StopSignal::Interrupt,
             _ = self.terminate.recv() => StopSignal::Terminate,
-        }
+            Some(_) = hangup => StopSignal::Hangup,
+        };
+        self.hangup = None;
+        received
     }
 }
