@@ -87,3 +87,19 @@ fn faults_of_the_host_are_named_with_their_mend() {
     assert!(!data_dir.exists());
     run(Command::new("umount").arg(disk.path()), "").ok();
 }
+
+#[test]
+fn the_printed_command_opens_a_firewall_that_the_node_may_not_change() {
+    let cluster = Up::containers().arg("--no-firewall-rules").start();
+    run(Command::new("iptables").args(["-P", "FORWARD", "DROP"]), "").ok();
+    super::services::pod(&cluster, "web");
+    let (code, check) = checks(&cluster.data_dir, &["--host-only"]);
+    assert_eq!((code, &check("firewall")["status"]), (Some(1), &"problem".into()));
+    let fix = check("firewall")["fix"].as_str().expect("a command").to_owned();
+    run(Command::new("sh").args(["-c", fix.trim_start_matches("sudo ")]), "").ok();
+    let (code, check) = checks(&cluster.data_dir, &[]);
+    assert_eq!(
+        (code, &check("firewall")["message"]),
+        (Some(0), &"iptables admits the pods".into())
+    );
+}

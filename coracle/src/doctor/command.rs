@@ -78,10 +78,20 @@ fn examine(path: &Path, host_only: bool, report: &mut dyn FnMut(Finding)) {
     report(disk::check(path));
     report(clock::check(path));
     report(proxies::check(&|name| std::env::var(name).ok()));
-    let has_run_pods = !host_only && cluster::check(path, report);
+    let mut has_failed = false;
+    let mut note = |finding: Finding| {
+        has_failed |= finding.status == Status::Problem;
+        report(finding);
+    };
+    let has_run_pods = !host_only && cluster::check(path, &mut note);
     // Last: a node adds its rules with its first pod.
-    let names = network.filter(|_| has_run_pods).map(|network| network.names());
-    firewall::check(is_root, names.as_ref()).into_iter().for_each(report);
+    let sandboxes = std::fs::read_dir(up::runtime_path(path).join("sandboxes"));
+    let has_pods =
+        data_dir::holder(path).is_some() && sandboxes.is_ok_and(|mut all| all.next().is_some());
+    let names = network.filter(|_| has_run_pods || has_pods).map(|network| network.names());
+    firewall::check(is_root, names.as_ref(), has_run_pods && !has_failed)
+        .into_iter()
+        .for_each(report);
 }
 
 fn counted(number: usize, noun: &str) -> String {

@@ -7,8 +7,9 @@ use super::finding::{Finding, quoted};
 
 const CHECK: &str = "firewall";
 
-/// `cluster` is one whose node has run a pod, and so has asked the firewalls.
-pub fn check(is_root: bool, cluster: Option<&Names>) -> Vec<Finding> {
+/// `cluster` is one whose node has run a pod, and so has asked the firewalls. If its pods `have_passed` the
+/// checks of their network, an operator's own rules may admit them.
+pub fn check(is_root: bool, cluster: Option<&Names>, have_passed: bool) -> Vec<Finding> {
     if !is_root {
         let reason = "without root, pods use this user's sockets and need no rule";
         return vec![Finding::ok(CHECK, reason)];
@@ -20,7 +21,12 @@ pub fn check(is_root: bool, cluster: Option<&Names>) -> Vec<Finding> {
         (Some(_), true) => Finding::ok(CHECK, format!("{name} admits the pods")),
         (Some(_), false) => {
             let fix = format!("sudo sh -c {}", quoted(command));
-            Finding::problem(CHECK, format!("{name} drops the pods' packets"), fix)
+            let cause = format!("{name} drops packets by default, and lacks the rules for pods");
+            if have_passed {
+                Finding::warning(CHECK, cause, fix)
+            } else {
+                Finding::problem(CHECK, cause, fix)
+            }
         }
     };
     match survey(cluster) {

@@ -36,6 +36,9 @@ pub struct NetworkOptions {
     /// Password of BGP sessions (TCP-MD5)
     #[arg(long, value_name = "FILE", conflicts_with = "cni_conf_dir")]
     bgp_password_file: Option<PathBuf>,
+    /// Add no rules for pods to the firewalls of Docker, ufw, firewalld and others
+    #[arg(long)]
+    pub no_firewall_rules: bool,
 }
 
 impl NetworkOptions {

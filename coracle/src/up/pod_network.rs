@@ -130,6 +130,9 @@ impl PodNetwork {
     ) -> anyhow::Result<Self> {
         let uses_cni = options.cni().is_some();
         anyhow::ensure!(!uses_cni || !node_netns::is_separate(), "--cni-conf-dir needs root");
+        if options.no_firewall_rules {
+            network::firewall::forbid_admission();
+        }
         let kept = Self::read(runtime_dir)?;
         let own = kept.as_ref().map(|kept| kept.names().tag().to_owned());
         let locked = tokio::task::spawn_blocking(move || {

@@ -1,6 +1,7 @@
 //! The upkeep and the removal of a cluster's rules in other firewalls.
 
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::chain::Chain;
 use super::grant::Dialect;
@@ -15,7 +16,14 @@ const CHECKS_PER_RETRY: u32 = 12;
 
 /// Keeps traffic admitted until it is dropped. The rules stay then, for pods that go on running.
 pub struct Admission {
-    _keeper: Keeper,
+    _keeper: Option<Keeper>,
+}
+
+static IS_FORBIDDEN: AtomicBool = AtomicBool::new(false);
+
+/// Keeps this process from adding rules to other firewalls: their operator wants to write them.
+pub fn forbid_admission() {
+    IS_FORBIDDEN.store(true, Ordering::Relaxed);
 }
 
 struct Upkeep {
@@ -37,6 +45,9 @@ impl Admission {
     /// Admits the traffic before it returns, in place of that of the same kind. A firewall that refuses gets
     /// a warning in the log.
     pub fn start(names: &Names, traffic: &Traffic) -> Result<Self, Error> {
+        if IS_FORBIDDEN.load(Ordering::Relaxed) {
+            return Ok(Self { _keeper: None });
+        }
         let mut upkeep = Upkeep {
             mark: traffic.mark(names),
             traffic: traffic.clone(),
@@ -46,7 +57,7 @@ impl Admission {
         };
         upkeep.check();
         let keeper = Keeper::start(move || upkeep.check());
-        Ok(Self { _keeper: keeper.map_err(Error::io("watch", "the host's firewalls"))? })
+        Ok(Self { _keeper: Some(keeper.map_err(Error::io("watch", "the host's firewalls"))?) })
     }
 }
 

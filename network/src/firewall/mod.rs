@@ -24,7 +24,7 @@ mod survey;
 mod tests;
 mod traffic;
 
-pub use admission::{Admission, withdraw};
+pub use admission::{Admission, forbid_admission, withdraw};
 pub use stamp::Changes;
 pub use survey::{Firewall, survey};
 pub use traffic::{Peers, Traffic};

@@ -60,7 +60,8 @@ impl Delegation {
         let is_writable = access(base.join(PROCS), Access::WRITE_OK).is_ok();
         let is_managed = base.iter().any(|name| name.as_encoded_bytes().starts_with(b"user@"));
         let manager = user_manager();
-        let is_delegated = || is_marked(&base) || manager.as_ref().is_some_and(|socket| delegates(socket, &base));
+        let is_delegated =
+            || is_marked(&base) || manager.as_ref().is_some_and(|socket| delegates(socket, &base));
         let is_ours = is_writable && is_alone_in(&own) && is_delegated();
         let found = match manager {
             _ if is_ours => Self::InPlace(base),
@@ -153,15 +154,24 @@ fn is_marked(group: &Path) -> bool {
 fn delegates(socket: &Path, group: &Path) -> bool {
     /// A variant that holds `true`.
     const YES: &[u8] = b"\x01b\0\0\x01\0\0\0";
-    let kind = if group.extension().is_some_and(|kind| kind == "scope") { "Scope" } else { "Service" };
+    let kind =
+        if group.extension().is_some_and(|kind| kind == "scope") { "Scope" } else { "Service" };
     let (unit, interface) = (format!("{SYSTEMD}/unit/self"), format!("{SYSTEMD}.{kind}"));
     let arguments = [Text(&interface), Text("Delegate")];
-    call(socket, &unit, "org.freedesktop.DBus.Properties.Get", &arguments).is_ok_and(|answer| answer == YES)
+    call(socket, &unit, "org.freedesktop.DBus.Properties.Get", &arguments)
+        .is_ok_and(|answer| answer == YES)
 }
 
-fn call(socket: &Path, object: &str, method: &str, arguments: &[Argument<'_>]) -> io::Result<Vec<u8>> {
+fn call(
+    socket: &Path,
+    object: &str,
+    method: &str,
+    arguments: &[Argument<'_>],
+) -> io::Result<Vec<u8>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(async { Connection::open(socket, None).await?.call(object, method, arguments).await })
+    runtime.block_on(async {
+        Connection::open(socket, None).await?.call(object, method, arguments).await
+    })
 }
 
 /// True if the group has nothing but this process and its children.
