@@ -436,7 +436,8 @@ fn no_operation_nests_deeper_than_a_stored_object_is_read() {
         let refusal = apply_operations(&target, &patch(64)).expect_err(name).to_string();
         assert!(refusal.contains("128 levels of nesting"), "{refusal}");
     }
-    let double = |step| json!({"op": "copy", "from": "/z", "path": "/z".repeat(1 + (1 << step))});
+    let double =
+        |step: u32| json!({"op": "copy", "from": "/z", "path": "/z".repeat(1 + 2_usize.pow(step))});
     let refusal = apply_operations(&json!({"z": {}}), &(0..15).map(double).collect());
     assert!(matches!(refusal, Err(PatchError::Operation { operation: 6, .. })), "{refusal:?}");
 }
