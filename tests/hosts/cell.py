@@ -90,9 +90,9 @@ class Cell:
             network = [*checks.NETWORK, *([checks.node_port_from_outside] if self.account.endswith("root") else [])]
             working = self._check_all(cluster, network)
             self._check_all(cluster, [checks.logs])
-            # A user in a container has neither a cgroup nor subordinate ids.
-            if self.account != "container-user":
-                self._check_all(cluster, checks.RESOURCES)
+            # The user in the container has no subordinate ids.
+            lacking = [checks.other_user] if self.account == "container-user" else []
+            self._check_all(cluster, [step for step in checks.RESOURCES if step not in lacking])
             reload = RELOADS.get(self.host)
             if reload and self.check("reload", partial(cluster.machine.run, "root", reload, timeout=PREPARE_TIMEOUT)):
                 self._check_all(cluster, working, "after reload: ")

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use kubelet_lite::RuntimeKind;
-use kubelet_lite::containers::delegation::{self, Delegation};
+use kubelet_lite::containers::delegation::{self, Delegation, OwnGroup};
 use network::node_netns;
 use nix::unistd::geteuid;
 
@@ -29,6 +29,7 @@ pub use self::ids::{NoIds, first_free_id, user_name};
 pub use self::setting::way_out;
 
 static ENTERED: OnceLock<Result<(), String>> = OnceLock::new();
+static OWN_GROUP: OnceLock<OwnGroup> = OnceLock::new();
 static ABILITIES: OnceLock<Abilities> = OnceLock::new();
 
 /// Enters the user namespace if `options` ask for real containers and the user is not root. Must be called
@@ -65,12 +66,23 @@ pub fn enter(options: &Options, runtime_dir: &Path) {
 /// Enters a cgroup, if the user has one to give, and new namespaces.
 fn create() -> Result<(), String> {
     let trial = Trial::run()?;
-    let limits_cpu =
-        Delegation::find().and_then(|found| found.enter().map(|()| found.limits_cpu()));
+    let limits_cpu = Delegation::find().and_then(|found| {
+        if let Some(group) = found.enter()? {
+            OWN_GROUP.get_or_init(|| group);
+        }
+        Ok(found.limits_cpu())
+    });
     trial.enter(if limits_cpu.is_ok() { Cgroup::Own } else { Cgroup::Foreign })?;
     let abilities = Abilities { ids: trial.subordinate.map(drop), limits_cpu };
     ABILITIES.get_or_init(|| abilities);
     Ok(())
+}
+
+/// Removes the cgroup that [`enter`] has made, once the pods have ended.
+pub fn leave() {
+    if let Some(Err(error)) = OWN_GROUP.get().map(OwnGroup::leave) {
+        tracing::warn!(%error, "the cluster's cgroup stays until the next start");
+    }
 }
 
 /// Features that containers have on some hosts only.

@@ -84,6 +84,7 @@ pub fn run(mut options: Options) -> anyhow::Result<()> {
         data_dir.close_at_exit();
         return result;
     }
+    rootless::leave();
     data_dir.close().and(result)
 }
 

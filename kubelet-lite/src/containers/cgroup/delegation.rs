@@ -6,8 +6,9 @@
 //!
 //! All of this happens before the process enters its cgroup namespace, whose root the new group becomes.
 
-use std::fs;
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -86,18 +87,43 @@ impl Delegation {
         })
     }
 
-    /// Moves this process into a new group that is its own. Starts no thread.
-    pub fn enter(&self) -> Result<(), Error> {
+    /// Moves this process into a new group that is its own. Starts no thread. Returns the group unless systemd
+    /// removes it.
+    pub fn enter(&self) -> Result<Option<OwnGroup>, Error> {
         match self {
             Self::InPlace(parent) => {
                 unified::enable_controllers(parent)?;
                 remove_abandoned(parent);
-                Ok(move_into(&parent.join(format!("{NODE_PREFIX}{}", std::process::id())))?)
+                let group = OwnGroup {
+                    way_back: File::options().write(true).open(group_of("self")?.join(PROCS))?,
+                    parent: File::open(parent)?,
+                    name: format!("{NODE_PREFIX}{}", std::process::id()),
+                };
+                move_into(&parent.join(&group.name))?;
+                Ok(Some(group))
             }
             Self::Systemd(socket) => {
-                require_controllers(&start_scope(socket).map_err(Error::Scope)?)
+                require_controllers(&start_scope(socket).map_err(Error::Scope)?).map(|()| None)
             }
         }
+    }
+}
+
+/// A group that this process has made. Its surroundings are held open, since a cgroup namespace hides them.
+#[derive(Debug)]
+pub struct OwnGroup {
+    way_back: File,
+    parent: File,
+    name: String,
+}
+
+impl OwnGroup {
+    /// Moves this process back, and removes the group if no pod is left in it.
+    pub fn leave(&self) -> io::Result<()> {
+        (&self.way_back).write_all(b"0")?;
+        remove_tree(
+            &Path::new("/proc/self/fd").join(self.parent.as_raw_fd().to_string()).join(&self.name),
+        )
     }
 }
 
@@ -187,7 +213,7 @@ fn move_into(group: &Path) -> io::Result<()> {
     moved.map_err(|error| unified::named(group, &error))
 }
 
-/// Removes the groups of nodes that have ended: a process cannot remove its own.
+/// Removes the empty groups of nodes that were killed.
 fn remove_abandoned(parent: &Path) {
     for group in groups(parent) {
         let pid = group.file_name().and_then(|name| name.to_str()?.strip_prefix(NODE_PREFIX));
