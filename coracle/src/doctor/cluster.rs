@@ -42,6 +42,9 @@ pub fn check(path: &Path, report: &mut dyn FnMut(Finding)) -> bool {
             ));
             return false;
         }
+        () if path.join(data_dir::FORMAT).try_exists().is_err() => {
+            Some(format!("this user cannot read {}", path.display()))
+        }
         () => Some(format!("none runs in {}; --data-dir names another", path.display())),
     };
     if let Some(reason) = unchecked {

@@ -89,6 +89,9 @@ fn examine(path: &Path, host_only: bool, report: &mut dyn FnMut(Finding)) {
     let has_pods =
         data_dir::holder(path).is_some() && sandboxes.is_ok_and(|mut all| all.next().is_some());
     let names = network.filter(|_| has_run_pods || has_pods).map(|network| network.names());
+    // A user's cluster has its bridge elsewhere, and needs no rules.
+    let names =
+        names.filter(|names| nix::net::if_::if_nametoindex(names.bridge().as_str()).is_ok());
     firewall::check(is_root, names.as_ref(), has_run_pods && !has_failed)
         .into_iter()
         .for_each(report);
