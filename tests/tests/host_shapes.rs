@@ -129,7 +129,7 @@ fn on_cgroup_v2_alone_a_user_gets_containers_and_the_terminals_group_stays() {
         mkdir "$1"; chown -R 65534 "$1""#;
     shell(script, &group);
     let script = r#"echo $$ >"$1/cgroup.procs"; shift
-        exec setpriv --reuid 65534 --regid 65534 --clear-groups "$@""#;
+        exec env --default-signal=HUP setpriv --reuid 65534 --regid 65534 --clear-groups "$@""#;
     let data_dir = home.path().join("data");
     let (up, mut command) = (installed.up().command(&data_dir), Command::new("sh"));
     command.args(["-euc", script, "sh"]).arg(&group).arg(up.get_program()).args(up.get_args());
