@@ -3,7 +3,7 @@
 #
 #   cargo test -p proxy --no-run
 #   apt-get download linux-image-6.1.0-…-cloud-amd64 && dpkg -x linux-image-*.deb /tmp/kernel
-#   KERNEL=/tmp/kernel proxy/ipvs-in-qemu.sh
+#   KERNEL=/tmp/kernel network/proxy/ipvs-in-qemu.sh
 #
 # Needs qemu-system-x86_64, busybox-static, ip, nft and ipvsadm, but no root. Exits with 0 if the test passes.
 set -eu

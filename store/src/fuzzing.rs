@@ -18,7 +18,7 @@ pub struct Target {
     pub examples: fn() -> Vec<Vec<u8>>,
 }
 
-/// All targets. `fuzz/fuzz_targets` has a file for each.
+/// All targets. `tests/fuzz/fuzz_targets` has a file for each.
 pub const TARGETS: &[Target] = &[
     Target {
         name: "wal_segment",

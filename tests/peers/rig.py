@@ -34,7 +34,7 @@ def arguments(description):
 def require(*programs):
     for program in programs:
         if not program.exists():
-            sys.exit(f"{program} is missing: build it (bench/peers/README.md), or give --binary and --peers")
+            sys.exit(f"{program} is missing: build it (tests/peers/README.md), or give --binary and --peers")
 
 
 def run(*command, stdin=""):

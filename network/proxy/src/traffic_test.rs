@@ -282,7 +282,7 @@ fn iptables_carries_traffic() {
 }
 
 #[test]
-#[ignore = "needs a kernel with ip_vs: proxy/ipvs-in-qemu.sh"]
+#[ignore = "needs a kernel with ip_vs: network/proxy/ipvs-in-qemu.sh"]
 fn ipvs_carries_traffic() {
     carries_traffic(Mode::Ipvs);
     let mut lab = Lab::new(Mode::Ipvs, Family::V4);

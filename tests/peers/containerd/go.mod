@@ -1,4 +1,4 @@
-module coracle/bench/peers/containerd
+module coracle/tests/peers/containerd
 
 go 1.26.8
 

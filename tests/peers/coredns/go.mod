@@ -1,4 +1,4 @@
-module coracle/bench/peers/coredns
+module coracle/tests/peers/coredns
 
 go 1.26.8
 

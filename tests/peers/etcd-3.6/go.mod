@@ -1,4 +1,4 @@
-module coracle/bench/peers/etcd-3.6
+module coracle/tests/peers/etcd-3.6
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module coracle/bench/peers/etcd
+module coracle/tests/peers/etcd
 
 go 1.26.0
 

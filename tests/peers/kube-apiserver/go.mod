@@ -1,4 +1,4 @@
-module coracle/bench/peers/kube-apiserver
+module coracle/tests/peers/kube-apiserver
 
 go 1.26.0
 

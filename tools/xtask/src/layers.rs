@@ -123,7 +123,7 @@ fn faults(metadata: &Metadata) -> Vec<String> {
     let mut faults = Vec::new();
     for package in &metadata.packages {
         let Some(allowed) = rules.get(package.name.as_str()) else {
-            faults.push(format!("{} has no row in xtask/src/layers.rs", package.name));
+            faults.push(format!("{} has no row in tools/xtask/src/layers.rs", package.name));
             continue;
         };
         let used = package

@@ -10,7 +10,7 @@ use crate::cluster::Cluster;
 
 #[derive(clap::Args)]
 pub struct Options {
-    /// Directory with etcd and kube-apiserver, as bench/peers/build fills it
+    /// Directory with etcd and kube-apiserver, as tests/peers/build fills it
     #[arg(long, default_value = "target/peers", value_name = "DIR")]
     peers: PathBuf,
     /// Number of pods that are listed; the other counts follow it
