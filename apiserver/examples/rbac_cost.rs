@@ -7,10 +7,10 @@
 
 use std::time::Instant;
 
-use api::Identity;
 use apiserver::{ApiServer, Attributes, Config, Path, ResourcePath};
 use axum::body::Body;
 use futures::future::try_join_all;
+use objects::Identity;
 use serde_json::{Value, json};
 use tower::ServiceExt;
 

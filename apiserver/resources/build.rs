@@ -10,7 +10,7 @@ use std::{env, fs, io};
 /// Names the source directory of k8s-openapi where it is neither in cargo's registry nor in `vendor/`.
 const OVERRIDE: &str = "K8S_OPENAPI_SOURCE";
 const RELEASE: &str = "src/v1_37";
-const TABLE: &str = include_str!("src/schema/v1_37.txt");
+const TABLE: &str = include_str!("../../lib/objects/src/schema/v1_37.txt");
 
 fn main() -> io::Result<()> {
     println!("cargo:rerun-if-env-changed={OVERRIDE}");

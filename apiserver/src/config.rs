@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use api::resource::Resource;
 use certs::{LiveClient, LiveTokenKeys};
+use resources::resource::Resource;
 use store::Store;
 
 use crate::access::Access;
@@ -76,7 +76,7 @@ impl Config {
             compaction_interval: compaction::INTERVAL,
             resource_metrics: false,
             plugins: Plugins::default(),
-            rows: api::resource::builtin(),
+            rows: resources::resource::builtin(),
             sources: Arc::new(SystemSources),
         }
     }

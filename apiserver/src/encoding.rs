@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use api::object::Spliced;
+use objects::object::Spliced;
 
 use crate::cache::Entry;
 
@@ -42,8 +42,8 @@ pub fn partial_metadata_into(out: &mut Vec<u8>, meta_version: &str, revision: i6
 
 #[cfg(test)]
 mod tests {
-    use api::object::{IndexedMetadata, encode};
     use bytes::Bytes;
+    use objects::object::{IndexedMetadata, encode};
     use serde_json::{Value, json};
 
     use super::*;

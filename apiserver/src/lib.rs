@@ -7,7 +7,7 @@
 //! ```
 //!
 //! [`ApiServer::router`] is the whole API as a tower service: the listener puts it behind TLS, the
-//! cluster's own components call it without a socket, with their `api::Identity` as a request
+//! cluster's own components call it without a socket, with their `objects::Identity` as a request
 //! extension.
 
 pub mod access;

@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
-use api::Status;
 use axum::body::Body;
 use bytes::Bytes;
 use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH, VARY};
 use http::request::Parts;
 use http::{HeaderValue, Method, Response, StatusCode};
+use resources::Status;
 use serde_json::{Value, json};
 
 use crate::discovery::Found;
-use crate::metrics::METRICS_CONTENT_TYPE;
 use crate::negotiation::{MediaType, encode_as};
 use crate::registry::Query;
 use crate::rest::json_response;
@@ -106,7 +105,7 @@ fn metrics(state: &State) -> Result<Response<Body>, Status> {
         .map_err(|error| Status::internal(format!("metrics cannot be written: {error}")))?;
     let flows = state.gate.flow_control.as_ref().map(|control| control.metrics());
     let mut response = Response::new(Body::from(text + &flows.unwrap_or_default()));
-    let kind = HeaderValue::from_static(METRICS_CONTENT_TYPE);
+    let kind = HeaderValue::from_static(base::metrics::CONTENT_TYPE);
     response.headers_mut().insert(CONTENT_TYPE, kind);
     Ok(response)
 }

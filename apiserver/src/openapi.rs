@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, OnceLock};
 
-use api::Status;
-use api::resource::Resource;
 use bytes::Bytes;
+use resources::Status;
+use resources::resource::Resource;
 use serde_json::json;
 
 use crate::aggregation::Remotes;
@@ -133,11 +133,10 @@ impl Documents {
             JSON => self
                 .v2
                 .json
-                .get_or_init(|| api::openapi::v2_document(&rows(), &self.foreign).into()),
-            _ => self
-                .v2
-                .protobuf
-                .get_or_init(|| api::openapi::v2_document_protobuf(&rows(), &self.foreign).into()),
+                .get_or_init(|| resources::openapi::v2_document(&rows(), &self.foreign).into()),
+            _ => self.v2.protobuf.get_or_init(|| {
+                resources::openapi::v2_document_protobuf(&rows(), &self.foreign).into()
+            }),
         };
         Ok(Served { media_type, bytes: bytes.clone(), hash: &self.hash })
     }
@@ -155,12 +154,12 @@ impl Documents {
         };
         let rows = || rows.iter().map(AsRef::as_ref).collect::<Vec<&Resource>>();
         let bytes = match media_type {
-            JSON => {
-                forms.json.get_or_init(|| api::openapi::v3_document(group, version, &rows()).into())
-            }
-            _ => forms
-                .protobuf
-                .get_or_init(|| api::openapi::v3_document_protobuf(group, version, &rows()).into()),
+            JSON => forms
+                .json
+                .get_or_init(|| resources::openapi::v3_document(group, version, &rows()).into()),
+            _ => forms.protobuf.get_or_init(|| {
+                resources::openapi::v3_document_protobuf(group, version, &rows()).into()
+            }),
         };
         Some(Ok(Served { media_type, bytes: bytes.clone(), hash }))
     }
@@ -182,7 +181,7 @@ mod tests {
 
     #[test]
     fn the_media_type_follows_the_accept_header() {
-        let documents = Documents::new(&api::resource::builtin(), &Remotes::new());
+        let documents = Documents::new(&resources::resource::builtin(), &Remotes::new());
         let v2 = |accept| documents.v2(accept).map(|served| (served.media_type, served.bytes[0]));
         let v3 = |accept| {
             let served = documents.v3("apis/apps/v1", accept).expect("served");

@@ -5,14 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use api::Status;
-use api::resource::fields::{entry, has, items, number, text, text_or};
-use api::selector::LabelSelector;
 use axum::Json;
 use axum::body::Body;
 use axum::response::IntoResponse;
 use futures::StreamExt;
 use http::{HeaderMap, Method, Request, Response, Uri};
+use objects::fields::{entry, has, items, number, text, text_or};
+use objects::selector::LabelSelector;
+use resources::Status;
 use serde_json::{Value, json};
 
 use crate::aggregation::{Offer, Remote, Remotes};
@@ -95,7 +95,7 @@ async fn measure(state: &State, path: &ResourcePath, query: &Query) -> Result<Va
         );
     }
     let message = format!("{}.{GROUP} {:?} not found", kind.to_lowercase(), path.name);
-    measured.next().ok_or(Status::new(404, api::status::Reason::NotFound, message))
+    measured.next().ok_or(Status::new(404, resources::status::Reason::NotFound, message))
 }
 
 fn select(state: &State, path: &ResourcePath, query: &Query) -> Result<Vec<Value>, Status> {
@@ -133,7 +133,7 @@ fn metrics(kind: &str, object: &Value, summary: &Value) -> Option<Value> {
         // A stock kubelet does not name its window.
         "timestamp": time, "window": text_or(summary, "window", "10s"),
     });
-    api::object::drop_nulls(&mut metrics);
+    objects::object::drop_nulls(&mut metrics);
     if kind == "NodeMetrics" {
         metrics["usage"] = usage(&summary["node"])?;
         return Some(metrics);

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use api::resource::Resource;
 use axum::Router;
 use axum::body::Body;
 use certs::{LiveServer, TokenKeys};
 use http::Request;
+use resources::resource::Resource;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -173,7 +173,7 @@ impl ApiServer {
         bootstrap::other_ranges(&self.state.registry)
     }
 
-    /// The whole API as a service. The client is the `api::Identity` in the request's extensions;
+    /// The whole API as a service. The client is the `objects::Identity` in the request's extensions;
     /// without one it is `system:anonymous`.
     pub fn router(&self) -> Router {
         let state = self.state.clone();

@@ -4,10 +4,10 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use api::Status;
-use api::resource::Resource;
 use axum::body::Body;
 use bytes::Bytes;
+use resources::Status;
+use resources::resource::Resource;
 use serde_json::{Value, json};
 
 use crate::cache::Entry;

@@ -12,7 +12,7 @@ pub enum Error {
     Read { path: PathBuf, source: std::io::Error },
     /// The file is not text, or too large.
     #[error(transparent)]
-    Text(textfile::Error),
+    Text(base::textfile::Error),
     #[error("cannot write {path}")]
     Write { path: PathBuf, source: std::io::Error },
     #[error("{path} holds no PEM {expected}: {reason}")]
@@ -84,10 +84,10 @@ impl Error {
     }
 }
 
-impl From<textfile::Error> for Error {
-    fn from(error: textfile::Error) -> Self {
+impl From<base::textfile::Error> for Error {
+    fn from(error: base::textfile::Error) -> Self {
         match error {
-            textfile::Error::Read { path, source } => Self::Read { path, source },
+            base::textfile::Error::Read { path, source } => Self::Read { path, source },
             other => Self::Text(other),
         }
     }

@@ -42,7 +42,7 @@ pub(crate) fn pair_paths(directory: &Path, name: &str) -> (PathBuf, PathBuf) {
 
 /// Reads a text file; `None` if there is none.
 pub(crate) fn read_optional(path: &Path) -> Result<Option<String>, Error> {
-    match textfile::read(path) {
+    match base::textfile::read(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.is_not_found() => Ok(None),
         Err(error) => Err(error.into()),

@@ -189,8 +189,10 @@ fn unusable(pair: &PairFiles, error: &rustls::Error) -> Error {
 }
 
 fn read_pair(files: &PairFiles) -> Result<Pair, Error> {
-    let pair =
-        Pair { certificate: textfile::read(&files.certificate)?, key: textfile::read(&files.key)? };
+    let pair = Pair {
+        certificate: base::textfile::read(&files.certificate)?,
+        key: base::textfile::read(&files.key)?,
+    };
     let malformed = |path: &Path, expected, reason| Error::Malformed {
         path: path.to_owned(),
         expected,
@@ -223,7 +225,8 @@ fn bundle(path: &Path) -> Result<RootCertStore, Error> {
         expected: "authority certificates",
         reason,
     };
-    let store = roots(&textfile::read(path)?).map_err(|error| malformed(error.to_string()))?;
+    let store =
+        roots(&base::textfile::read(path)?).map_err(|error| malformed(error.to_string()))?;
     if store.is_empty() {
         return Err(malformed("it has no BEGIN CERTIFICATE".to_owned()));
     }

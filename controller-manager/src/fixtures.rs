@@ -1,8 +1,8 @@
 //! Objects for tests.
 
 use client::light::{Node, Pod};
+use client::light::{NodeCondition, PodCondition};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{NodeCondition, PodCondition};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! Start of the controller manager: the caches, then each controller in its own task.
 
-use api::Identity;
+use objects::Identity;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 

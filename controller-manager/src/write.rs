@@ -85,7 +85,7 @@ pub async fn update<K: Resource<DynamicType = ()>>(
     subresource: Option<&str>,
     change: &Value,
 ) -> kube::Result<Item> {
-    let mut object = api::patch::merge(&read::<K>(client, namespace, name).await?, change);
+    let mut object = objects::patch::merge(&read::<K>(client, namespace, name).await?, change);
     // Absent means unchanged, and spares the server their parsing.
     if let Some(metadata) = object["metadata"].as_object_mut() {
         metadata.remove("managedFields");

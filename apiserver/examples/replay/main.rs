@@ -12,8 +12,6 @@ mod compare;
 mod conversation;
 mod texts;
 
-use api::Identity;
-use api::identity::CREDENTIAL_ID;
 use apiserver::admission::Plugins;
 use apiserver::{ApiServer, Config};
 use axum::Router;
@@ -23,6 +21,8 @@ use http::header::{CONTENT_TYPE, HeaderName};
 use http::response::Parts;
 use http::{Method, Request};
 use http_body_util::BodyExt;
+use objects::Identity;
+use objects::identity::CREDENTIAL_ID;
 use serde_json::{Value, json};
 use tower::ServiceExt;
 

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use api::decode::{Format, decode};
-use api::resource::fields::text;
+use objects::decode::{Format, decode};
+use objects::fields::text;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -13,13 +13,13 @@ pub const CONFIGURATION: &str = "apiserver.config.k8s.io";
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
     #[error(transparent)]
-    Read(#[from] textfile::Error),
+    Read(#[from] base::textfile::Error),
     #[error("{path}: {reason}")]
     Unusable { path: PathBuf, reason: String },
 }
 
 pub fn read<T>(path: &Path, parse: impl FnOnce(&str) -> Result<T, String>) -> Result<T, FileError> {
-    parse(&textfile::read(path)?)
+    parse(&base::textfile::read(path)?)
         .map_err(|reason| FileError::Unusable { path: path.into(), reason })
 }
 
@@ -44,7 +44,7 @@ pub fn document(source: &str, group: &str, kind: &str) -> Result<Value, String> 
     if text(&object, "kind") != kind || !matches!(version, Some("/v1" | "/v1beta1" | "/v1alpha1")) {
         return Err(format!("apiVersion: {group}/v1 and kind: {kind} are expected"));
     }
-    api::object::drop_nulls(&mut object);
+    objects::object::drop_nulls(&mut object);
     if let Some(fields) = object.as_object_mut() {
         fields.retain(|name, _| !matches!(name.as_str(), "apiVersion" | "kind" | "metadata"));
     }

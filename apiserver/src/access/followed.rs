@@ -42,7 +42,7 @@ impl<T> Followed<T> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         if last.at.elapsed() >= CHECK_INTERVAL {
             last.at = Instant::now();
-            let text = textfile::read(&self.path).map_err(|error| error.to_string());
+            let text = base::textfile::read(&self.path).map_err(|error| error.to_string());
             if text != last.text {
                 last.text = text.clone();
                 let parsed = text.and_then(|text| (self.parse)(&text));

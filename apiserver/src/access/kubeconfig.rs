@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use api::resource::fields::items;
 use certs::kubeconfig::{CurrentContext, User, decode_pem};
 use certs::{Pair, ServerTrust, client_config_trusting};
+use objects::fields::items;
 use serde_json::json;
 
 use super::file::{self, FileError, require};
@@ -72,7 +72,7 @@ fn content(
     match (data, file) {
         (Some(data), _) => decode_pem(field, &data).map(Some),
         (None, Some(file)) => {
-            textfile::read(&directory.join(file)).map(Some).map_err(|error| error.to_string())
+            base::textfile::read(&directory.join(file)).map(Some).map_err(|error| error.to_string())
         }
         (None, None) => Ok(None),
     }

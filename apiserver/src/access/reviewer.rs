@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api::resource::fields::flag;
 use aws_lc_rs::digest::{SHA256, digest};
+use objects::fields::flag;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::path::Path;
 
-use api::resource::fields::{items, text};
+use objects::fields::{items, text};
 
 use super::file::{self, FileError, each, require};
 use super::kubeconfig::credentials;

@@ -1,8 +1,8 @@
 //! AlwaysPullImages: no pod uses an image that another's credentials have put on the node.
 
-use api::Status;
-use api::resource::fields::{items, items_mut, text};
-use api::validation::FieldError;
+use objects::fields::{items, items_mut, text};
+use objects::validation::FieldError;
+use resources::Status;
 use serde_json::Value;
 
 use super::{Lister, Request};

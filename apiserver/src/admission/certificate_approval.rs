@@ -1,8 +1,8 @@
 //! CertificateApproval: approving a request also takes the verb `approve` for its signer.
 
-use api::Status;
-use api::resource::certificate_signing_request::{GROUP, PLURAL};
-use api::resource::fields::text;
+use objects::fields::text;
+use resources::Status;
+use resources::resource::certificate_signing_request::{GROUP, PLURAL};
 
 use super::{Lister, Operation, Request};
 
@@ -21,7 +21,7 @@ pub fn admit(request: &mut Request<'_>, _lister: &dyn Lister) -> Result<(), Stat
 
 #[cfg(test)]
 mod tests {
-    use api::Identity;
+    use objects::Identity;
     use serde_json::{Value, json};
 
     use super::super::testing::{Case, World};

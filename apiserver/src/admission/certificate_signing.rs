@@ -1,9 +1,9 @@
 //! CertificateSigning: setting a request's certificate or failure also takes the verb `sign` for
 //! its signer.
 
-use api::Status;
-use api::resource::certificate_signing_request::{GROUP, PLURAL};
-use api::resource::fields::{same_at, text};
+use objects::fields::{same_at, text};
+use resources::Status;
+use resources::resource::certificate_signing_request::{GROUP, PLURAL};
 
 use super::{Lister, Operation, Request};
 
@@ -25,7 +25,7 @@ pub fn admit(request: &mut Request<'_>, _lister: &dyn Lister) -> Result<(), Stat
 
 #[cfg(test)]
 mod tests {
-    use api::Identity;
+    use objects::Identity;
     use serde_json::{Value, json};
 
     use super::super::testing::{Case, World};

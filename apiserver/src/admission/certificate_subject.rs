@@ -1,8 +1,8 @@
 //! CertificateSubjectRestriction: no `system:masters` through kube-apiserver-client certificates.
 
-use api::Status;
-use api::resource::certificate_signing_request::{APISERVER_CLIENT, GROUP, PLURAL};
-use api::resource::fields::text;
+use objects::fields::text;
+use resources::Status;
+use resources::resource::certificate_signing_request::{APISERVER_CLIENT, GROUP, PLURAL};
 
 use super::{Lister, Operation, Request};
 use crate::kinds::certificate_request;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use api::Status;
+use resources::Status;
 
 use super::{
     Lister, Operation, Request, Settings, always_pull_images, certificate_approval,
@@ -166,7 +166,7 @@ impl Plugins {
 
 #[cfg(test)]
 mod tests {
-    use api::resource::fields::{items, text};
+    use objects::fields::{items, text};
     use serde_json::json;
 
     use super::super::testing::{Case, World};

@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-use api::Status;
-use api::resource::fields::{entry, has, text};
+use objects::fields::{entry, has, text};
+use resources::Status;
 
 use super::{Lister, Operation, Request};
 

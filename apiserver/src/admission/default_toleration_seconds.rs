@@ -1,8 +1,8 @@
 //! DefaultTolerationSeconds: pods tolerate a node that is not ready or unreachable for five
 //! minutes, unless they say otherwise.
 
-use api::Status;
-use api::resource::fields::{ensure, items, text};
+use objects::fields::{ensure, items, text};
+use resources::Status;
 use serde_json::{Value, json};
 
 use super::{Lister, Operation, Request};

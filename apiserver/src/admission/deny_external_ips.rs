@@ -1,7 +1,7 @@
 //! DenyServiceExternalIPs: no new `externalIPs`, with which a Service can take any address's traffic.
 
-use api::Status;
-use api::resource::fields::items;
+use objects::fields::items;
+use resources::Status;
 
 use super::{Lister, Request};
 

@@ -1,8 +1,8 @@
 //! Access to devices that others use: only in namespaces whose label allows it.
 
-use api::Status;
-use api::resource::fields::{entry, flag, items};
-use api::validation::FieldError;
+use objects::fields::{entry, flag, items};
+use objects::validation::FieldError;
+use resources::Status;
 
 use super::{Lister, Operation, Request};
 

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use api::Status;
-use api::quantity::Quantity;
-use api::resource::fields::{ensure, items, items_mut, map, text};
-use api::resource::pod_amounts;
-use api::resource::resources::quantity;
+use objects::amounts::quantity;
+use objects::fields::{ensure, items, items_mut, map, text};
+use objects::quantity::Quantity;
+use resources::Status;
+use resources::resource::pod_amounts;
 use serde_json::Value;
 
 use super::{Lister, Operation, Request};

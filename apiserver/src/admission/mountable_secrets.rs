@@ -1,7 +1,7 @@
 //! The limit that a service account may put on the Secrets of its pods.
 
-use api::Status;
-use api::resource::fields::{entry, items, text};
+use objects::fields::{entry, items, text};
+use resources::Status;
 use serde_json::Value;
 
 use super::{Lister, Operation, Request};

@@ -1,9 +1,9 @@
 //! NamespaceLifecycle: no new objects in missing or terminating namespaces, and no deletion of the
 //! system's namespaces.
 
-use api::Status;
-use api::resource::fields::text;
-use api::status::{ResourceName, Target};
+use objects::fields::text;
+use resources::Status;
+use resources::status::{ResourceName, Target};
 
 use super::{Lister, Operation, Request};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use api::resource::fields::{ensure, entry, map, text};
+use objects::fields::{ensure, entry, map, text};
 use serde_json::Value;
 
 /// Labels under kubernetes.io that describe a machine.

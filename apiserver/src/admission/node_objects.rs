@@ -1,9 +1,9 @@
 //! Further objects that a kubelet writes: the Node authorizer cannot see whom they speak for.
 
-use api::resource::certificate_signing_request::{
+use objects::fields::{at, entry, flag, items, map, text};
+use resources::resource::certificate_signing_request::{
     APISERVER_CLIENT_KUBELET, GROUP, KUBELET_SERVING, PLURAL,
 };
-use api::resource::fields::{at, entry, flag, items, map, text};
 use serde_json::Value;
 
 use super::node_restriction::MIRROR_ANNOTATION;
@@ -143,7 +143,7 @@ fn admit_pod_certificate(
 
 #[cfg(test)]
 mod tests {
-    use api::Identity;
+    use objects::Identity;
     use serde_json::json;
 
     use super::super::testing::{Case, World};

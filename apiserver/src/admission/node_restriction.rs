@@ -2,8 +2,8 @@
 //!
 //! A kubelet's reads are decided by authorization.
 
-use api::Status;
-use api::resource::fields::{at, entry, has, same_at, text};
+use objects::fields::{at, entry, has, same_at, text};
+use resources::Status;
 use serde_json::Value;
 
 use super::node_labels::{drop_reserved, reserved_changes};
@@ -160,7 +160,7 @@ fn admit_lease(request: &Request<'_>, node: &str) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use api::Identity;
+    use objects::Identity;
     use serde_json::json;
 
     use super::super::testing::{Case, World};

@@ -1,6 +1,6 @@
 //! Tokens that a kubelet may request: for its own pods, and for audiences that they name.
 
-use api::resource::fields::{at, items, text};
+use objects::fields::{at, items, text};
 use serde_json::Value;
 
 use super::{Lister, Request};
@@ -64,7 +64,7 @@ fn admit_audience(request: &Request<'_>, pod: &Value, audience: &str) -> Result<
 
 #[cfg(test)]
 mod tests {
-    use api::Identity;
+    use objects::Identity;
     use serde_json::json;
 
     use super::super::testing::{Case, World};

@@ -1,10 +1,10 @@
 //! PodResizeValidator: no resize beyond what the pod's node could ever give.
 
-use api::Status;
-use api::quantity::Quantity;
-use api::resource::fields::{entry, same_at, text};
-use api::resource::pod_amounts;
-use api::resource::resources::amount;
+use objects::amounts::amount;
+use objects::fields::{entry, same_at, text};
+use objects::quantity::Quantity;
+use resources::Status;
+use resources::resource::pod_amounts;
 
 use super::{Lister, Request};
 

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use api::Status;
-use api::resource::fields::{at, items, text};
-use api::resource::pod_security::{Level, show, violations};
+use objects::fields::{at, items, text};
+use resources::Status;
+use resources::resource::pod_security::{Level, show, violations};
 use serde_json::Value;
 
 use super::{Lister, Operation, Request};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::resource::pod_security::{Level, Policy};
+use resources::resource::pod_security::{Level, Policy};
 use serde::Deserialize;
 
 use crate::access::file::{document, require, typed};

@@ -1,7 +1,7 @@
 //! PodTopologyLabels: a pod gets the zone and region of its node when it is placed.
 
-use api::Status;
-use api::resource::fields::text;
+use objects::fields::text;
+use resources::Status;
 
 use super::{Lister, Operation, Request};
 

@@ -4,9 +4,9 @@
 
 use std::sync::Arc;
 
-use api::Status;
-use api::resource::fields::{at, flag, number, text, text_or};
-use api::resource::priority_class::{GROUP, PLURAL, is_system_class};
+use objects::fields::{at, flag, number, text, text_or};
+use resources::Status;
+use resources::resource::priority_class::{GROUP, PLURAL, is_system_class};
 use serde_json::Value;
 
 use super::{Lister, Operation, Request};

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use api::resource::Resource;
-use api::resource::certificate_signing_request::GROUP;
-use api::resource::fields::text;
-use api::status::Target;
-use api::{Identity, Status};
+use objects::Identity;
+use objects::fields::text;
+use resources::Status;
+use resources::resource::Resource;
+use resources::resource::certificate_signing_request::GROUP;
+use resources::status::Target;
 use serde_json::Value;
 
 use super::Settings;

@@ -1,7 +1,7 @@
 //! RuntimeClass: a new pod's class exists, and gives it its overhead and its place.
 
-use api::Status;
-use api::resource::fields::{at, ensure, has, items, map, same, text};
+use objects::fields::{at, ensure, has, items, map, same, text};
+use resources::Status;
 use serde_json::{Value, json};
 
 use super::{Lister, Operation, Request};

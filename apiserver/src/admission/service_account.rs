@@ -1,9 +1,9 @@
 //! ServiceAccount: every pod runs as a service account of its namespace.
 //! Its token is mounted into every container, unless the pod or the account opts out.
 
-use api::Status;
-use api::resource::fields::{at, entry, items, items_mut, text};
+use objects::fields::{at, entry, items, items_mut, text};
 use rand::seq::IndexedRandom;
+use resources::Status;
 use serde_json::{Value, json};
 
 use super::{Lister, Operation, Request};

@@ -86,7 +86,7 @@ impl Settings {
 
 #[cfg(test)]
 mod tests {
-    use api::Identity;
+    use objects::Identity;
     use serde_json::json;
 
     use super::super::Plugins;

@@ -1,7 +1,7 @@
 //! TaintNodesByCondition: new nodes get the taint `not-ready`, which the node controller removes.
 
-use api::Status;
-use api::resource::fields::{ensure, items, text};
+use objects::fields::{ensure, items, text};
+use resources::Status;
 use serde_json::json;
 
 use super::{Lister, Operation, Request};

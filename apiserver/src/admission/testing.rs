@@ -3,8 +3,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use api::resource::{Resource, builtin};
-use api::{Identity, Status};
+use objects::Identity;
+use resources::Status;
+use resources::resource::{Resource, builtin};
 use serde_json::{Value, json};
 
 use super::{Lister, Operation, Phase, Plugins, Request};

@@ -1,8 +1,8 @@
 //! ClusterTrustBundleAttest: a bundle in a signer's name takes the verb `attest` for that signer.
 
-use api::Status;
-use api::resource::certificate_signing_request::GROUP;
-use api::resource::fields::{same_at, text};
+use objects::fields::{same_at, text};
+use resources::Status;
+use resources::resource::certificate_signing_request::GROUP;
 
 use super::{Lister, Request};
 
@@ -23,7 +23,7 @@ pub fn admit(request: &mut Request<'_>, _lister: &dyn Lister) -> Result<(), Stat
 
 #[cfg(test)]
 mod tests {
-    use api::Identity;
+    use objects::Identity;
     use serde_json::json;
 
     use super::super::testing::{Case, World};

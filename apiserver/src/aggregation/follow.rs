@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::resource::apiregistration::{GROUP, api_service};
 use certs::LiveClient;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use resources::resource::apiregistration::{GROUP, api_service};
 use serde_json::Value;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;

@@ -1,6 +1,6 @@
 //! The parts of another server's OpenAPI documents that are about one API. `path` is `apis/group/version`.
 
-use api::resource::fields::{map, text};
+use objects::fields::{map, text};
 use serde_json::{Map, Value, json};
 
 /// URL of the API's v3 document, from the server's index.

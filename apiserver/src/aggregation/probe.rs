@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use api::Identity;
 use axum::body::{Body, to_bytes};
 use http::Request;
 use http::header::ACCEPT;
+use objects::Identity;
 use serde_json::Value;
 
 use super::openapi;

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use api::{Identity, Status};
 use axum::body::{Body, HttpBody};
 use futures::StreamExt;
 use http::header::{ACCEPT_ENCODING, LOCATION};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri};
+use objects::Identity;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use resources::Status;
 
 use super::Remote;
 use crate::outbound::relay;
@@ -57,7 +58,7 @@ pub async fn proxy(
     let response = response.map_err(|error| unreachable(error.to_string()))?;
     if response.status().is_redirection() && leads_away(response.headers()) {
         let message = "the backend attempted to redirect this request, which is not permitted";
-        return Err(Status::new(502, api::status::Reason::Unknown, message));
+        return Err(Status::new(502, resources::status::Reason::Unknown, message));
     }
     // Watches end when this server stops.
     let stopped = state.stopping.clone().cancelled_owned();

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::resource::apiregistration::GROUP;
-use api::resource::fields::{flag, has, number, text};
 use bytes::Bytes;
 use certs::{
     ClientConfigFiles, LiveClient, PairFiles, Protocol, ServerTrust, Trust, client_config_trusting,
 };
+use objects::fields::{flag, has, number, text};
+use resources::resource::apiregistration::GROUP;
 use rustls::ClientConfig;
 use rustls::client::Resumption;
 use serde_json::Value;

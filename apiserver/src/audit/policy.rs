@@ -145,7 +145,7 @@ impl Resources {
 
 #[cfg(test)]
 mod tests {
-    use api::Identity;
+    use objects::Identity;
 
     use super::*;
 

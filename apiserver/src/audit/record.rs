@@ -4,13 +4,13 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use api::Identity;
-use api::decode::{Format, decode};
-use api::resource::fields::{at, items_mut};
 use axum::body::Body;
 use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, Response};
 use http_body_util::BodyExt;
+use objects::Identity;
+use objects::decode::{Format, decode};
+use objects::fields::{at, items_mut};
 use serde_json::{Value, json};
 
 use super::Audit;

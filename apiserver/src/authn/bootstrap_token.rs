@@ -4,12 +4,12 @@
 //! Each token is a Secret `bootstrap-token-<id>` in kube-system. It is read from the cache, so that
 //! unauthenticated requests cost no read of the store.
 
-use api::Identity;
-use api::resource::fields::{at, entry, text};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
+use objects::Identity;
+use objects::fields::{at, entry, text};
 use serde_json::Value;
 
 use crate::registry::Registry;

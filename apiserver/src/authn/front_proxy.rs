@@ -1,7 +1,7 @@
 //! Authentication by the headers of a proxy that has a certificate of the front-proxy authority.
 
-use api::Identity;
 use http::{HeaderMap, HeaderName};
+use objects::Identity;
 use percent_encoding::percent_decode_str;
 use rustls::pki_types::CertificateDer;
 

@@ -1,7 +1,8 @@
 //! The order in which credentials are tried.
 
-use api::{Identity, Status};
 use http::HeaderMap;
+use objects::Identity;
+use resources::Status;
 
 use super::user::authenticated;
 use super::{bearer, bootstrap_token, service_account, token_secret};

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::path::Path;
 
-use api::Identity;
 use aws_lc_rs::digest::{SHA256, digest};
+use objects::Identity;
 
 use crate::access::file::{self, FileError};
 

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use api::Identity;
-use api::resource::fields::{entry, has, text};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures::FutureExt;
+use objects::Identity;
+use objects::fields::{entry, has, text};
 use serde_json::Value;
 
 use crate::bootstrap::modify_at;

@@ -1,7 +1,7 @@
 //! Users in JSON.
 
-use api::Identity;
-use api::resource::fields::{map, text};
+use objects::Identity;
+use objects::fields::{map, text};
 use serde_json::{Value, json};
 
 use crate::authz::rbac::texts;

@@ -1,7 +1,7 @@
 //! Authentication of tokens by a webhook.
 
-use api::resource::authentication::GROUP;
-use api::resource::fields::flag;
+use objects::fields::flag;
+use resources::resource::authentication::GROUP;
 use serde_json::json;
 
 use super::{Holder, read_user};

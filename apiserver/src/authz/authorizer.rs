@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use api::Identity;
-use api::status::{ResourceName, Status, Target};
 use futures::future::BoxFuture;
+use objects::Identity;
+use resources::status::{ResourceName, Status, Target};
 
 use super::rbac::Rule;
 use crate::chain::Path;

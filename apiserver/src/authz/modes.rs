@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use api::Identity;
 use futures::future::BoxFuture;
+use objects::Identity;
 
 use super::node::NodeAuthorizer;
 use super::rbac::{Rbac, Rule};

@@ -2,8 +2,8 @@
 //!
 //! A requirement that cannot be expressed is left out. That only widens the question.
 
-use api::resource::fields::{items, text};
-use api::selector::{FieldSelector, LabelSelector, Operator, escape_field_value as escape};
+use objects::fields::{items, text};
+use objects::selector::{FieldSelector, LabelSelector, Operator, escape_field_value as escape};
 use serde_json::{Value, json};
 
 use super::rbac::texts;

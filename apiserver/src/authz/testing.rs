@@ -1,6 +1,6 @@
 //! An authorizer for tests without a store.
 
-use api::Identity;
+use objects::Identity;
 
 use super::{Attributes, Authorizer, Decision, MASTERS, Rules};
 use crate::bootstrap::default_rules;

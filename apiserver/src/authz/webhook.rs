@@ -1,10 +1,10 @@
 //! Authorization by a webhook.
 
-use api::Identity;
-use api::resource::authorization::GROUP;
-use api::resource::fields::{flag, text};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use objects::Identity;
+use objects::fields::{flag, text};
+use resources::resource::authorization::GROUP;
 use serde_json::{Value, json};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -39,7 +39,7 @@ impl AuthorizationWebhook {
         if self.reviewer.settings.version == "v1beta1" {
             spec["group"] = spec["groups"].take();
         }
-        api::object::drop_nulls(&mut spec);
+        objects::object::drop_nulls(&mut spec);
         let status = self.reviewer.review(GROUP, "SubjectAccessReview", spec).await?;
         let reason = text(&status, "reason");
         Ok(match (flag(&status, "denied"), flag(&status, "allowed")) {
@@ -70,7 +70,7 @@ fn spec(&Attributes { identity, verb, path, uri_path }: &Attributes<'_>) -> Valu
             });
         }
     }
-    api::object::drop_nulls(&mut spec);
+    objects::object::drop_nulls(&mut spec);
     spec
 }
 

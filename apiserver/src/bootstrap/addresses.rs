@@ -1,7 +1,7 @@
 //! The ServiceCIDR of this server, and IPAddresses that Services have lost.
 
-use api::resource::fields::items;
 use futures::future::try_join_all;
+use objects::fields::items;
 use serde_json::{Value, json};
 
 use super::BootstrapError;

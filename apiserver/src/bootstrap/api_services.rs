@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Status;
-use api::resource::apiregistration::{GROUP, api_service};
-use api::resource::fields::{has, text};
 use futures::future::try_join_all;
+use objects::fields::{has, text};
+use resources::Status;
+use resources::resource::apiregistration::{GROUP, api_service};
 use tokio_util::sync::CancellationToken;
 
 use super::BootstrapError;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Status;
-use api::resource::flowcontrol::GROUP;
+use resources::Status;
+use resources::resource::flowcontrol::GROUP;
 use serde_json::Value;
 
 use super::write::modify;

@@ -4,8 +4,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Status;
-use api::resource::{flowcontrol, priority_class};
+use resources::Status;
+use resources::resource::{flowcontrol, priority_class};
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;

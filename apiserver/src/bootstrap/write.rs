@@ -1,7 +1,8 @@
 //! The server's own writes of objects.
 
-use api::resource::fields::text;
-use api::{Identity, Status};
+use objects::Identity;
+use objects::fields::text;
+use resources::Status;
 use serde_json::Value;
 
 use super::BootstrapError;

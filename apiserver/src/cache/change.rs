@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use api::object::Spliced;
 use bytes::Bytes;
+use objects::object::Spliced;
 
 use super::Entry;
 use crate::encoding::object_into;

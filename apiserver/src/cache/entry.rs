@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 
-use api::object::{IndexedMetadata, IndexedMetadataError, Spliced, decode};
-use api::resource::{Resource, UnreadableValue};
 use bytes::Bytes;
+use objects::object::{IndexedMetadata, IndexedMetadataError, Spliced, decode};
+use resources::resource::{Resource, UnreadableValue};
 use serde_json::Value;
 use store::KeyValue;
 

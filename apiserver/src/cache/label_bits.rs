@@ -5,8 +5,8 @@
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
-use api::object::IndexedMetadata;
-use api::selector::{LabelSelector, Operator};
+use objects::object::IndexedMetadata;
+use objects::selector::{LabelSelector, Operator};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct LabelBits(u64);

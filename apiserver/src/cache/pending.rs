@@ -61,7 +61,7 @@ impl Drop for PendingWrite<'_> {
 
 #[cfg(test)]
 mod tests {
-    use api::object::{IndexedMetadata, encode};
+    use objects::object::{IndexedMetadata, encode};
     use serde_json::json;
 
     use super::*;

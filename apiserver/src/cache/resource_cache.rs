@@ -5,10 +5,10 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use api::object::{decode, encode_with};
-use api::resource::Resource;
 use bytes::Bytes;
 use imbl::OrdMap;
+use objects::object::{decode, encode_with};
+use resources::resource::Resource;
 use serde_json::Value;
 use store::KeyValue;
 
@@ -270,7 +270,7 @@ impl ResourceCache {
 
 #[cfg(test)]
 mod tests {
-    use api::object::encode;
+    use objects::object::encode;
     use serde_json::json;
 
     use super::*;
@@ -287,7 +287,7 @@ mod tests {
 
     #[test]
     fn a_value_that_cannot_be_read_is_passed_over() {
-        let rows = api::resource::builtin();
+        let rows = resources::resource::builtin();
         let row = rows.into_iter().find(|row| row.plural == "namespaces").unwrap();
         let cache = ResourceCache::new(row);
         let good =

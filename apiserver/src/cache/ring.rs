@@ -202,7 +202,7 @@ mod tests {
         assert_eq!(batch.len(), BATCH_CHANGES);
         assert_eq!(ring.read(cursor).unwrap().0.len(), 100 - BATCH_CHANGES);
 
-        let row = api::resource::builtin().remove(0);
+        let row = resources::resource::builtin().remove(0);
         let padding = "x".repeat(BATCH_BYTES / 2);
         let head = format!(r#""apiVersion":"{}","kind":"{}""#, row.api_version(), row.kind);
         let value = format!(r#"{{{head},"metadata":{{"name":"a"}},"data":"{padding}"}}"#);

@@ -207,12 +207,12 @@ mod tests {
     use super::*;
 
     /// Position of `spec.nodeName` among the selectable fields of pods.
-    fn node_name(row: &api::resource::Resource) -> usize {
+    fn node_name(row: &resources::resource::Resource) -> usize {
         row.selectable_fields.iter().position(|field| field == "spec.nodeName").unwrap()
     }
 
-    fn pods() -> Arc<api::resource::Resource> {
-        api::resource::builtin().into_iter().find(|row| row.plural == "pods").unwrap()
+    fn pods() -> Arc<resources::resource::Resource> {
+        resources::resource::builtin().into_iter().find(|row| row.plural == "pods").unwrap()
     }
 
     fn pod(name: &str, node: &str) -> Option<Arc<Entry>> {
@@ -220,7 +220,7 @@ mod tests {
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": "ns"},
             "spec": {"nodeName": node},
         });
-        let value = api::object::encode(&object).into();
+        let value = objects::object::encode(&object).into();
         let kv = KeyValue { value, ..KeyValue::default() };
         Some(Arc::new(Entry::read(&pods(), &kv).unwrap()))
     }

@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
-use api::Status;
-use api::selector::FieldSelector;
-use api::validation::names;
+use objects::selector::FieldSelector;
+use objects::validation::names;
+use resources::Status;
 
 use super::{Attributes, Path, ResourcePath};
 use crate::authz::Decision;

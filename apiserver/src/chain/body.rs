@@ -1,9 +1,9 @@
 //! Reading a request's body, up to a limit.
 
-use api::Status;
 use axum::body::Body;
 use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
+use resources::Status;
 
 /// Upstream's limit on request bodies.
 pub const MAX_BODY_BYTES: usize = 3 << 20;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::Status;
+use resources::Status;
 
 /// Time limit of all requests but watches and followed logs, as upstream.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::{Identity, Status};
 use axum::body::Body;
 use http::{Extensions, HeaderMap, HeaderValue, Response, Uri};
+use objects::Identity;
+use resources::Status;
 
 use super::impersonation::acting;
 use super::{Attributes, Path, authorization};

@@ -5,11 +5,11 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use api::Status;
 use axum::body::Body;
 use futures::FutureExt;
 use http::header::ACCEPT;
 use http::{HeaderName, HeaderValue, Method, Request, Response};
+use resources::Status;
 use tokio::time::Instant;
 
 use super::deadline::deadline;

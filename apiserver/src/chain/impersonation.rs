@@ -3,11 +3,12 @@
 //! A client needs the verb `impersonate` for the user and each of its attributes. Or it is constrained:
 //! it has `impersonate:<mode>` for them, and `impersonate-on:<mode>:<verb>` for what it does as that user.
 
-use api::resource::authentication;
-use api::validation::names;
-use api::{Identity, Status};
 use http::HeaderMap;
+use objects::Identity;
+use objects::validation::names;
 use percent_encoding::percent_decode_str;
+use resources::Status;
+use resources::resource::authentication;
 
 use super::authorization::require;
 use super::{Attributes, Path, ResourcePath};

@@ -1,6 +1,7 @@
 //! Admission of connections, as the operation CONNECT on their options.
 
-use api::{Identity, Status};
+use objects::Identity;
+use resources::Status;
 use serde_json::{Value, json};
 
 use crate::admission::Operation;

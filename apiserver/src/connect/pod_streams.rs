@@ -1,11 +1,12 @@
 //! `pods/exec`, `pods/attach` and `pods/portforward`.
 
-use api::resource::fields::{flag, items, text};
-use api::{Identity, Status};
 use axum::body::Body;
 use http::header::UPGRADE;
 use http::{HeaderMap, Method, Request, Response, StatusCode};
+use objects::Identity;
+use objects::fields::{flag, items, text};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use resources::Status;
 use serde_json::{Value, json};
 
 use super::admission::admit;

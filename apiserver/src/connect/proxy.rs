@@ -3,15 +3,15 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use api::Status;
-use api::resource::fields::{at, items, number, text};
 use axum::body::Body;
 use axum::response::IntoResponse;
 use certs::{ServerTrust, client_config_trusting};
 use futures::StreamExt;
 use http::header::{LOCATION, UPGRADE};
 use http::{HeaderMap, Method, Request, Response, StatusCode};
+use objects::fields::{at, items, number, text};
 use rand::seq::SliceRandom;
+use resources::Status;
 use serde_json::Value;
 
 use super::links;

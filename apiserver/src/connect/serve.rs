@@ -1,8 +1,9 @@
 //! Dispatch of connecting requests, and their relay.
 
-use api::{Identity, Status};
 use axum::body::Body;
 use http::{HeaderMap, Request, Response};
+use objects::Identity;
+use resources::Status;
 use serde_json::Value;
 
 use super::admission::admit_proxy;

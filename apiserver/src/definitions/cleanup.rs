@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Status;
-use api::custom_resource::definition::CLEANUP_FINALIZER;
-use api::custom_resource::status::{Condition, is_true, set_condition};
-use api::custom_resource::{Definition, Names, stored_row};
+use resources::Status;
+use resources::custom_resource::definition::CLEANUP_FINALIZER;
+use resources::custom_resource::status::{Condition, is_true, set_condition};
+use resources::custom_resource::{Definition, Names, stored_row};
 use serde_json::Value;
 use store::KeyRange;
 

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use api::custom_resource::definition::CLEANUP_FINALIZER;
-use api::custom_resource::status::{API_APPROVED, Used, accepted_names, is_true, status};
-use api::custom_resource::{Definition, Names, rows};
-use api::resource::Resource;
-use api::resource::fields::{at, entry, items};
+use objects::fields::{at, entry, items};
+use resources::custom_resource::definition::CLEANUP_FINALIZER;
+use resources::custom_resource::status::{API_APPROVED, Used, accepted_names, is_true, status};
+use resources::custom_resource::{Definition, Names, rows};
+use resources::resource::Resource;
 use serde_json::{Value, json};
 
 use crate::cache::{Entry, Objects};
@@ -75,7 +75,7 @@ impl Known {
                 self.definitions.values().flat_map(|seen| seen.rows.clone()).collect();
             // Discovery has groups by name, and their best version first.
             rows.sort_by_cached_key(|row| {
-                let priority = api::custom_resource::definition::priority(&row.version);
+                let priority = resources::custom_resource::definition::priority(&row.version);
                 (row.group.to_string(), std::cmp::Reverse(priority), row.plural.to_string())
             });
             plan.rows = Some(rows);
@@ -199,8 +199,8 @@ fn outline(cached: &Entry) -> Result<Value, serde_json::Error> {
 
 #[cfg(test)]
 mod tests {
-    use api::object::encode;
-    use api::resource::builtin;
+    use objects::object::encode;
+    use resources::resource::builtin;
     use store::KeyValue;
 
     use super::*;

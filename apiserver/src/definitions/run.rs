@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::resource::Resource;
-use api::resource::fields::text;
 use futures::StreamExt;
+use objects::fields::text;
+use resources::resource::Resource;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 

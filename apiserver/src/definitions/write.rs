@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use api::{Identity, Status};
+use objects::Identity;
+use resources::Status;
 use serde_json::Value;
 
 use crate::registry::{Endpoint, Kind, Registry, Scope, WriteOptions};

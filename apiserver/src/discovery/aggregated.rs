@@ -1,6 +1,6 @@
 //! Aggregated discovery: all groups of `/api` or `/apis` in one document (`apidiscovery.k8s.io`).
 
-use api::resource::{Resource, Subresource};
+use resources::resource::{Resource, Subresource};
 use serde_json::{Map, Value, json};
 
 use super::Versions;

@@ -7,9 +7,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use api::resource::Resource;
-use api::resource::fields::{items, text};
 use bytes::Bytes;
+use objects::fields::{items, text};
+use resources::resource::Resource;
 use serde_json::Value;
 
 use super::{Versions, aggregated, legacy, remote};
@@ -196,7 +196,7 @@ mod tests {
     use super::*;
 
     fn documents() -> Documents {
-        Documents::new(&api::resource::builtin(), "10.0.0.1:6443")
+        Documents::new(&resources::resource::builtin(), "10.0.0.1:6443")
     }
 
     fn get(path: &str, accept: Option<&str>) -> Value {
@@ -320,9 +320,9 @@ mod tests {
             let forms = &documents.paths[path];
             for document in [Some(&forms.legacy), forms.v2.as_ref(), forms.v2beta1.as_ref()] {
                 let Some(document) = document else { continue };
-                let protobuf = api::protobuf::encode(&document.body).expect(path);
+                let protobuf = objects::protobuf::encode(&document.body).expect(path);
                 let decoded =
-                    api::protobuf::decode(&protobuf).map(|decoded| decoded["kind"].clone());
+                    objects::protobuf::decode(&protobuf).map(|decoded| decoded["kind"].clone());
                 let json: Value = serde_json::from_slice(&document.body).expect("JSON");
                 assert_eq!(decoded.ok().as_ref(), Some(&json["kind"]), "{path}");
             }
@@ -332,7 +332,7 @@ mod tests {
     #[test]
     fn hashes_follow_the_content() {
         let (one, same) = (documents(), documents());
-        let other = Documents::new(&api::resource::builtin()[..3], "10.0.0.1:6443");
+        let other = Documents::new(&resources::resource::builtin()[..3], "10.0.0.1:6443");
         let tag = |documents: &Documents| match documents.find("/api/v1", None) {
             Found::Document(document, _) => document.clone(),
             other => panic!("{other:?}"),

@@ -1,11 +1,11 @@
 //! Discovery documents per group version: `/api/v1`, `/apis/{group}/{version}`, and the lists of
 //! groups.
 
-use api::custom_resource::CustomKind;
-use api::resource::{Resource, Subresource, Verb};
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use resources::custom_resource::CustomKind;
+use resources::resource::{Resource, Subresource, Verb};
 use serde_json::{Map, Value, json};
 
 pub(super) fn verb_name(verb: Verb) -> &'static str {

@@ -7,7 +7,7 @@ mod remote;
 
 pub use documents::{Document, Documents, Found};
 
-use api::resource::Resource;
+use resources::resource::Resource;
 
 /// The versions of a group, in order of preference, each with its resources.
 type Versions<'a> = Vec<(&'a str, Vec<&'a Resource>)>;

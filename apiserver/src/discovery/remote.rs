@@ -2,9 +2,9 @@
 
 use std::cmp::Reverse;
 
-use api::custom_resource::definition::priority;
-use api::resource::apiregistration::{GROUP, api_service};
-use api::resource::fields::{flag, items, number, text};
+use objects::fields::{flag, items, number, text};
+use resources::custom_resource::definition::priority;
+use resources::resource::apiregistration::{GROUP, api_service};
 use serde_json::{Value, json};
 
 use crate::aggregation::{Remote, Remotes};

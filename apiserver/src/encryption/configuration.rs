@@ -1,8 +1,8 @@
 //! The file of `--encryption-provider-config`.
 
-use api::resource::fields::{items, text};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use objects::fields::{items, text};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -48,7 +48,7 @@ resources:
 pub fn parse(yaml: &str) -> Result<Keys, String> {
     let File { resources } = typed(document(yaml, CONFIGURATION, KIND)?)?;
     require(!resources.is_empty(), "resources: at least one entry is needed")?;
-    let rows = api::resource::builtin();
+    let rows = resources::resource::builtin();
     let entries = each("resources", resources, |entry| {
         require(!entry.resources.is_empty(), "resources: at least one is needed")?;
         require(!entry.providers.is_empty(), "providers: at least one is needed")?;

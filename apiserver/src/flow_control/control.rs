@@ -5,12 +5,12 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use api::Status;
-use api::resource::flowcontrol::GROUP;
 use axum::body::Body;
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Response};
 use http_body_util::BodyExt;
+use resources::Status;
+use resources::resource::flowcontrol::GROUP;
 
 use super::schema::{Schema, Schemas, uid_of};
 use super::seats::{Limits, Rejection, Seats, Ticket};

@@ -4,10 +4,10 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use api::Identity;
-use api::resource::fields::{items, number, text};
 use bytes::Bytes;
 use http::HeaderValue;
+use objects::Identity;
+use objects::fields::{items, number, text};
 use serde_json::Value;
 
 use crate::cache::{Entry, Indexed, ResourceCache};

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use api::resource::fields::{at, number};
+use objects::fields::{at, number};
 use serde_json::Value;
 use tokio::sync::oneshot;
 

@@ -1,6 +1,6 @@
 //! Upstream's suggested priority levels and FlowSchemas.
 
-use api::resource::flowcontrol::GROUP;
+use resources::resource::flowcontrol::GROUP;
 use serde_json::{Value, json};
 
 /// Name, shares, lendable percent, queues, hand size.

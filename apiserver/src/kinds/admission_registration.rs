@@ -1,9 +1,9 @@
 //! Hooks of webhook configurations and admission policies: their expressions must compile.
 
-use api::resource::fields::{at, items};
-use api::validation::FieldError;
 use cel::Environment;
 use cel::admission::Expressions;
+use objects::fields::{at, items};
+use objects::validation::FieldError;
 use serde_json::Value;
 
 use super::Hooks;

@@ -1,6 +1,6 @@
 //! APIServices: the condition `Available`, which those of this server have at once.
 
-use api::resource::fields::{has, items};
+use objects::fields::{has, items};
 use serde_json::{Value, json};
 
 use super::{Context, Hooks};

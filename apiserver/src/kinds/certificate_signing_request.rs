@@ -1,13 +1,13 @@
 //! Hooks of CertificateSigningRequests: sets the requesting user, dates the conditions, and
 //! checks the PKCS#10 request and the issued certificates.
 
-use api::Identity;
-use api::resource::fields::{at, ensure, items, items_mut, text};
-use api::validation::FieldError;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::x509::{self, Certificate, Request};
 use jiff::Timestamp;
+use objects::Identity;
+use objects::fields::{at, ensure, items, items_mut, text};
+use objects::validation::FieldError;
 use serde_json::{Value, json};
 
 use super::{Context, Hooks};

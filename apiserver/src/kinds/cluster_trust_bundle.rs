@@ -1,8 +1,8 @@
 //! Hooks of ClusterTrustBundles: the bundle is certificates, each once.
 
-use api::resource::fields::text;
-use api::validation::FieldError;
 use certs::x509::{self, Certificate};
+use objects::fields::text;
+use objects::validation::FieldError;
 use serde_json::Value;
 
 use super::Hooks;

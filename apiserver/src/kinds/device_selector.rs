@@ -1,8 +1,8 @@
 //! Hooks of the kinds that select devices: the expressions have to compile.
 
-use api::resource::fields::text;
-use api::validation::FieldError;
 use cel::{Environment, Field, Library, Schema, Type};
+use objects::fields::text;
+use objects::validation::FieldError;
 use serde_json::Value;
 
 use super::Hooks;

@@ -1,6 +1,6 @@
 //! Hooks of DeviceTaintRules: note when the taint was added.
 
-use api::resource::fields::{at, at_mut, text};
+use objects::fields::{at, at_mut, text};
 use serde_json::Value;
 
 use super::{Context, Hooks};

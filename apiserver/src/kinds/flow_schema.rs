@@ -1,8 +1,8 @@
 //! The condition `Dangling` of FlowSchemas.
 
-use api::resource::condition;
-use api::resource::fields::text;
 use jiff::Timestamp;
+use objects::condition;
+use objects::fields::text;
 use serde_json::{Value, json};
 
 use super::{Context, Hooks};

@@ -1,6 +1,6 @@
 //! Hooks of LimitRanges: one without a name gets a uid for a name, as upstream.
 
-use api::resource::fields::{ensure, text};
+use objects::fields::{ensure, text};
 use serde_json::Value;
 
 use super::{Context, Hooks};

@@ -18,12 +18,13 @@ mod pod_certificate_request;
 mod secret;
 pub mod service;
 
-use api::resource::certificate_signing_request as csr;
-use api::resource::{Resource, apiregistration, flowcontrol};
-use api::validation::FieldError;
-use api::{Identity, Status};
 use bytes::Bytes;
 use jiff::Timestamp;
+use objects::Identity;
+use objects::validation::FieldError;
+use resources::Status;
+use resources::resource::certificate_signing_request as csr;
+use resources::resource::{Resource, apiregistration, flowcontrol};
 use serde_json::Value;
 
 use crate::cache::ResourceCache;

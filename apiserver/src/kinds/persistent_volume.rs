@@ -1,6 +1,6 @@
 //! Hooks of PersistentVolumes: note when the phase changed.
 
-use api::resource::fields::{at, ensure, text};
+use objects::fields::{at, ensure, text};
 use serde_json::Value;
 
 use super::{Context, Hooks};

@@ -1,6 +1,6 @@
 //! Hooks of pods: one with scheduling gates says from the start why it waits.
 
-use api::resource::fields::{ensure, items};
+use objects::fields::{ensure, items};
 use serde_json::{Value, json};
 
 use super::{Context, Hooks};

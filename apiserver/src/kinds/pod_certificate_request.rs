@@ -1,10 +1,10 @@
 //! Hooks of PodCertificateRequests: the request is well signed by the key that it is about.
 
-use api::resource::fields::{has, text};
-use api::validation::{FieldError, FieldErrorReason};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::x509::Request;
+use objects::fields::{has, text};
+use objects::validation::{FieldError, FieldErrorReason};
 use serde_json::Value;
 
 use super::Hooks;

@@ -1,8 +1,8 @@
 //! Hooks of Secrets: a warning about a TLS certificate and key that a server could not use.
 
-use api::resource::fields::{entry, text};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use objects::fields::{entry, text};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{Error, InconsistentKeys};
 use serde_json::Value;

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, SystemTime};
 
-use api::Identity;
-use api::identity::CREDENTIAL_ID;
 use aws_lc_rs::digest::{SHA256, digest};
+use objects::Identity;
+use objects::identity::CREDENTIAL_ID;
 use rustls::pki_types::CertificateDer;
 use x509_parser::prelude::{FromDer, X509Certificate};
 

@@ -6,7 +6,6 @@
 use std::convert::Infallible;
 use std::net::IpAddr;
 
-use api::{Identity, Status};
 use axum::Router;
 use axum::body::Body;
 use http::header::{HOST, ORIGIN};
@@ -14,6 +13,8 @@ use http::uri::Authority;
 use http::{HeaderMap, HeaderName, Request, Response, Uri};
 use http_server::{Client, Limits, Security};
 use hyper::body::Incoming;
+use objects::Identity;
+use resources::Status;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;

@@ -5,13 +5,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use api::{Identity, Status};
 use axum::Router;
 use axum::body::Body;
 use certs::LiveServer;
 use http::{Request, Response};
 use http_server::{Client, Limits};
 use hyper::body::Incoming;
+use objects::Identity;
+use resources::Status;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;

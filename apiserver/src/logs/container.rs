@@ -1,7 +1,7 @@
 //! Selection of the container whose log is requested.
 
-use api::Status;
-use api::resource::fields::{items, text};
+use objects::fields::{items, text};
+use resources::Status;
 use serde_json::Value;
 
 /// As upstream: the named container if the pod has it, else the only one.

@@ -1,8 +1,8 @@
 //! The way to a node's kubelet.
 
-use api::Status;
-use api::resource::fields::{items, number, text};
 use certs::LiveClient;
+use objects::fields::{items, number, text};
+use resources::Status;
 use serde_json::Value;
 
 use crate::outbound::{Destination, Tls};

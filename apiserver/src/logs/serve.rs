@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use api::Status;
-use api::resource::fields::text;
-use api::status::Reason;
 use axum::body::Body;
 use futures::StreamExt;
 use futures::future::ready;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode};
 use http_body_util::{BodyExt, BodyStream, Limited};
+use objects::fields::text;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use resources::Status;
+use resources::status::Reason;
 
 use super::container::choose;
 use crate::connect::read;
@@ -85,7 +85,7 @@ pub async fn serve(call: &Call, pods: &Kind) -> Result<Response<Body>, Status> {
 fn check_options(query: &Query) -> Result<(), Status> {
     for (name, least) in [("tailLines", 0), ("sinceSeconds", 1), ("limitBytes", 1)] {
         if query.integer(name)?.is_some_and(|value| value < least) {
-            let error = api::validation::FieldError::invalid(
+            let error = objects::validation::FieldError::invalid(
                 name,
                 query.get(name).unwrap_or_default(),
                 if least == 0 {
@@ -98,7 +98,7 @@ fn check_options(query: &Query) -> Result<(), Status> {
         }
     }
     if query.has("sinceSeconds") && query.has("sinceTime") {
-        let error = api::validation::FieldError::forbidden(
+        let error = objects::validation::FieldError::forbidden(
             "sinceSeconds",
             "at most one of `sinceTime` or `sinceSeconds` may be specified",
         );

@@ -4,17 +4,15 @@ use std::sync::atomic::AtomicU64;
 use std::time::{Duration, SystemTime};
 
 use prometheus_client::encoding::EncodeLabelSet;
-use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry as Metricset;
 
-use super::process;
-use super::prometheus_text::from_open_metrics;
 use crate::config::CertificateEnds;
 use crate::registry::Registry;
+use base::process;
 
 /// Upstream's buckets for request durations, in seconds.
 const BUCKETS: [f64; 24] = [
@@ -204,9 +202,7 @@ impl Metrics {
         self.virtual_memory.set(now.virtual_bytes);
         self.open_fds.set(now.open_fds);
         self.threads.set(now.threads);
-        let mut text = String::new();
-        encode(&mut text, &self.set)?;
-        Ok(from_open_metrics(&text))
+        Ok(base::metrics::page(&self.set))
     }
 }
 

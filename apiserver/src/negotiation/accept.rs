@@ -1,6 +1,6 @@
 //! The Accept header: media type and form of a response.
 
-use api::Status;
+use resources::Status;
 
 /// Form of the objects in a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,8 +1,8 @@
 //! The Content-Type header: format of a request body.
 
-use api::Status;
-use api::decode::Format;
-use api::status::Details;
+use objects::decode::Format;
+use resources::Status;
+use resources::status::Details;
 
 const JSON: &str = "application/json";
 const YAML: &str = "application/yaml";

@@ -1,12 +1,12 @@
 //! Conversion of JSON responses to the accepted media type.
 
-use api::Status;
-use api::protobuf::{self, EncodeError};
 use axum::body::Body;
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderValue, Response};
 use http_body_util::BodyExt;
+use objects::protobuf::{self, EncodeError};
+use resources::Status;
 
 use super::{MediaType, yaml};
 

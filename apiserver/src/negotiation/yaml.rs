@@ -1,10 +1,10 @@
 //! Conversion of JSON responses to YAML, while they are sent.
 
-use api::yaml::Converter;
 use axum::BoxError;
 use axum::body::{Body, BodyDataStream};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
+use objects::yaml::Converter;
 
 pub fn body(json: Body) -> Body {
     let source = Some((json.into_data_stream(), Converter::default()));

@@ -1,8 +1,8 @@
 //! Resolution of a Service to one of its endpoints. Cluster IPs are not used: the apiserver's host need
 //! not run a service proxy.
 
-use api::resource::fields::{at, items, number, text};
 use bytes::Bytes;
+use objects::fields::{at, items, number, text};
 use rand::seq::IndexedRandom;
 use serde_json::Value;
 

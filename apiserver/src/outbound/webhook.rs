@@ -3,12 +3,12 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use api::resource::fields::{at, text, text_or};
 use axum::body::Body;
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::{Request, Uri};
 use hyper::client::conn::http1::SendRequest;
+use objects::fields::{at, text, text_or};
 use rustls::ClientConfig;
 use serde_json::Value;
 

@@ -1,11 +1,11 @@
 //! Server-side apply: reading a configuration, and merging it into the stored object or a new one.
 
-use api::Status;
-use api::apply::{self, Applied, ApplyError, Live, Writer};
-use api::decode::{DecodeError, Decoded, Duplicate, decode_first};
-use api::resource::fields::{at, text};
-use api::schema::TypeError;
-use api::status::Reason;
+use objects::decode::{DecodeError, Decoded, Duplicate, decode_first};
+use objects::fields::{at, text};
+use objects::schema::TypeError;
+use resources::Status;
+use resources::apply::{self, Applied, ApplyError, Live, Writer};
+use resources::status::Reason;
 use serde_json::{Map, Value};
 
 use super::core::Registry;

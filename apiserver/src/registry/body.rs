@@ -1,11 +1,11 @@
 //! Decoding of a request body into an object that matches its schema.
 
-use api::Status;
-use api::decode::{Decoded, Format, decode};
-use api::object::drop_nulls;
-use api::resource::Resource;
-use api::resource::fields::text;
-use api::validation::FieldError;
+use objects::decode::{Decoded, Format, decode};
+use objects::fields::text;
+use objects::object::drop_nulls;
+use objects::validation::FieldError;
+use resources::Status;
+use resources::resource::Resource;
 use serde_json::Value;
 
 use super::options::FieldValidation;
@@ -141,7 +141,7 @@ pub fn check_envelope(
     let is_retired = sent_kind == kind && is_retired(group, sent_group, sent_version, kind);
     if (sent_kind != kind || sent != expected)
         && !is_retired
-        && api::schema::lookup(sent_group, sent_version, sent_kind).is_none()
+        && objects::schema::lookup(sent_group, sent_version, sent_kind).is_none()
     {
         return refuse(&format!(": no kind \"{sent_kind}\" is registered for version \"{sent}\""));
     }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::Status;
 use bytes::Bytes;
+use resources::Status;
 use serde_json::Value;
 
 use super::{Kind, Registry};

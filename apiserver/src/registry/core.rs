@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Status;
-use api::resource::Resource;
 use arc_swap::ArcSwap;
+use resources::Status;
+use resources::resource::Resource;
 use store::Store;
 use tokio::sync::{Mutex, Notify};
 

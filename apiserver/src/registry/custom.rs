@@ -1,10 +1,10 @@
 //! Decoding of custom objects, which have a schema of their own.
 
-use api::Status;
-use api::custom_resource::CustomKind;
-use api::resource::Resource;
-use api::resource::fields::text;
-use api::validation::FieldError;
+use objects::fields::text;
+use objects::validation::FieldError;
+use resources::Status;
+use resources::custom_resource::CustomKind;
+use resources::resource::Resource;
 use serde_json::Value;
 
 use super::body::MAX_NAMED_FIELDS;

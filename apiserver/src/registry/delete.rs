@@ -1,8 +1,8 @@
 //! Execution of deletes: the optimistic loop around the plan in `deletion`.
 
-use api::Status;
-use api::status::{Details, ResourceName, Target};
 use futures::StreamExt;
+use resources::Status;
+use resources::status::{Details, ResourceName, Target};
 use serde_json::Value;
 
 use super::core::Registry;
@@ -142,7 +142,7 @@ impl Registry {
 }
 
 fn uid(object: &Value) -> String {
-    api::resource::fields::text(object, "metadata.uid").to_owned()
+    objects::fields::text(object, "metadata.uid").to_owned()
 }
 
 /// Details of the Success status of a finished delete.

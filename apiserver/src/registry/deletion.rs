@@ -7,10 +7,10 @@
 //!                 └─ else ──────────────────────────────────► Remove
 //! ```
 
-use api::resource::fields::{number, text};
-use api::resource::{Deletion, Resource};
-use api::status::{Status, Target};
 use jiff::{SignedDuration, Timestamp};
+use objects::fields::{number, text};
+use resources::resource::{Deletion, Resource};
+use resources::status::{Status, Target};
 use serde_json::{Value, json};
 
 use super::metadata::{self, finalizers, is_deleting, mark_deleting, metadata_mut};
@@ -177,7 +177,7 @@ fn default_propagation(row: &Resource) -> Propagation {
 
 #[cfg(test)]
 mod tests {
-    use api::resource::{Plain, Strategy};
+    use resources::resource::{Plain, Strategy};
 
     use super::*;
 
@@ -286,7 +286,7 @@ mod tests {
 
     #[test]
     fn preconditions_compare_uid_and_version() {
-        let resource = api::status::ResourceName { group: "", plural: "pods" };
+        let resource = resources::status::ResourceName { group: "", plural: "pods" };
         let target = Target { resource, name: "a" };
         let object = json!({"metadata": {"uid": "u"}});
         let check = |uid: Option<&str>, version: Option<&str>| {

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::Status;
 use jiff::{SignedDuration, Timestamp};
+use resources::Status;
 use store::Store;
 use tokio::sync::Mutex;
 

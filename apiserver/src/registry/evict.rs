@@ -1,10 +1,10 @@
 //! Execution of evictions. One transaction marks the pod and takes the disruption from its budget; the
 //! deletion follows.
 
-use api::Status;
-use api::resource::fields::{at, entry, text};
-use api::selector::LabelSelector;
-use api::status::{Reason, ResourceName, Target};
+use objects::fields::{at, entry, text};
+use objects::selector::LabelSelector;
+use resources::Status;
+use resources::status::{Reason, ResourceName, Target};
 use serde_json::Value;
 
 use super::core::Registry;

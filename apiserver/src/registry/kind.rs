@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
-use api::Status;
-use api::apply::Shape;
-use api::object::{decode, drop_nulls, encode_with};
-use api::resource::Resource;
-use api::schema::Schema;
-use api::status::Target;
 use bytes::Bytes;
+use objects::object::{decode, drop_nulls, encode_with};
+use objects::schema::Schema;
+use resources::Status;
+use resources::apply::Shape;
+use resources::resource::Resource;
+use resources::status::Target;
 use serde_json::{Map, Value};
 use store::KeyValue;
 
@@ -37,7 +37,7 @@ pub struct Kind {
 
 impl Kind {
     pub fn new(row: Arc<Resource>, cache: Arc<ResourceCache>) -> Self {
-        let schema = api::schema::lookup(&row.group, &row.version, &row.kind);
+        let schema = objects::schema::lookup(&row.group, &row.version, &row.kind);
         let schema = schema.filter(|_| row.custom.is_none());
         let hooks = hooks(&row);
         let converter = Converter::of(&row).map(Arc::new);
@@ -154,7 +154,7 @@ impl Kind {
 
     /// True if clients may ask for the objects in protobuf.
     pub fn has_protobuf(&self) -> bool {
-        api::protobuf::has_form(&self.row.group, &self.row.version, &self.row.kind)
+        objects::protobuf::has_form(&self.row.group, &self.row.version, &self.row.kind)
     }
 
     /// The same for a cached object.

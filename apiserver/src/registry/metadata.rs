@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use api::resource::fields::{at, items, number, text};
 use jiff::Timestamp;
+use objects::fields::{at, items, number, text};
 use serde_json::{Map, Value, json};
 
 use crate::clock::time_text;

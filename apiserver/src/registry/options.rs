@@ -2,9 +2,9 @@
 
 use std::num::IntErrorKind;
 
-use api::Status;
-use api::resource::fields::{at, items, text};
-use api::validation::FieldError;
+use objects::fields::{at, items, text};
+use objects::validation::FieldError;
+use resources::Status;
 use serde_json::Value;
 
 use super::deletion::{DeleteOptions, Preconditions, Propagation};

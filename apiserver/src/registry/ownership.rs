@@ -1,14 +1,14 @@
 //! Ownership of fields: the stage of a write between preparing and admission.
 //!
 //! It sees what the client wrote and the defaults, not what plug-ins and the server add. The decisions
-//! are in `api::apply`; here are the versions that are served, and the writer.
+//! are in `resources::apply`; here are the versions that are served, and the writer.
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use api::apply::{self, Part, Shape, Versions, Writer};
-use api::custom_resource::CustomKind;
-use api::schema::Schema;
+use objects::schema::Schema;
+use resources::apply::{self, Part, Shape, Versions, Writer};
+use resources::custom_resource::CustomKind;
 use serde_json::Value;
 
 use super::core::Registry;
@@ -80,13 +80,13 @@ pub(super) struct ScaleVersion(pub &'static Schema);
 
 impl ScaleVersion {
     pub fn get() -> Self {
-        Self(api::schema::lookup("autoscaling", "v1", "Scale").expect("the table has Scale"))
+        Self(objects::schema::lookup("autoscaling", "v1", "Scale").expect("the table has Scale"))
     }
 }
 
 impl Versions for ScaleVersion {
     fn shape(&self, api_version: &str) -> Result<Option<Shape<'_>>, String> {
-        Ok((api_version == SCALE).then(|| self.0.shape()))
+        Ok((api_version == SCALE).then(|| resources::apply::builtin_shape(self.0)))
     }
 
     fn view<'v>(&self, stored: &'v Value, _api_version: &str) -> Cow<'v, Value> {

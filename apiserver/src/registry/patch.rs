@@ -2,11 +2,12 @@
 
 use std::borrow::Cow;
 
-use api::decode::{DecodeError, Decoded, Format, decode};
-use api::patch::PatchError;
-use api::schema::Schema;
-use api::status::{Details, Reason};
-use api::{Status, golang};
+use objects::decode::{DecodeError, Decoded, Format, decode};
+use objects::golang;
+use objects::patch::PatchError;
+use objects::schema::Schema;
+use resources::Status;
+use resources::status::{Details, Reason};
 use serde_json::Value;
 
 use super::apply::check_name;
@@ -98,8 +99,8 @@ impl Patch {
     /// Applies the patch to an object that `schema` describes.
     pub fn apply(&self, schema: Option<&Schema>, target: &Value) -> Result<Value, Status> {
         match self.form {
-            Form::Json => api::patch::json(target, &self.body).map_err(refused),
-            Form::Merge => Ok(api::patch::merge(target, &self.body)),
+            Form::Json => objects::patch::json(target, &self.body).map_err(refused),
+            Form::Merge => Ok(objects::patch::merge(target, &self.body)),
             Form::Strategic => {
                 let Some(schema) = schema else {
                     return Err(Status::unsupported_media_type(&[
@@ -108,7 +109,7 @@ impl Patch {
                         "application/apply-patch+yaml",
                     ]));
                 };
-                api::patch::strategic(schema, target, &self.body).map_err(refused)
+                objects::patch::strategic(schema, target, &self.body).map_err(refused)
             }
         }
     }

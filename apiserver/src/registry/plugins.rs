@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use api::Status;
-use api::resource::fields::text;
 use bytes::Bytes;
 use futures::FutureExt;
+use objects::fields::text;
+use resources::Status;
 use serde_json::Value;
 
 use super::core::Registry;

@@ -5,13 +5,13 @@
 //! Order, as upstream: defaults → ownership → mutating admission → server-owned fields → strategy →
 //! validation → validating admission.
 
-use api::Status;
-use api::object::decode;
-use api::resource::Resource;
-use api::resource::fields::{items, restore, text};
-use api::status::Reason;
-use api::validation::{FieldError, metadata as checks, quote};
 use bytes::Bytes;
+use objects::fields::{items, restore, text};
+use objects::object::decode;
+use objects::validation::{FieldError, metadata as checks, quote};
+use resources::Status;
+use resources::resource::Resource;
+use resources::status::Reason;
 use serde_json::Value;
 
 use super::core::Registry;

@@ -3,9 +3,9 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use api::Status;
-use api::quota::{charge, is_charged_update};
-use api::resource::fields::text;
+use objects::fields::text;
+use objects::quota::{charge, is_charged_update};
+use resources::Status;
 use serde_json::Value;
 use tokio::sync::Mutex;
 

@@ -1,8 +1,8 @@
 //! Scope of a request: kind, object, identity and options.
 
-use api::Identity;
-use api::status::{Status, Target};
 use bytes::Bytes;
+use objects::Identity;
+use resources::status::{Status, Target};
 
 use super::Kind;
 use super::options::WriteOptions;

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
-use api::resource::Resource;
+use resources::resource::Resource;
 
 use super::Kind;
 use crate::aggregation::{Remote, Remotes};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::Status;
 use bytes::Bytes;
+use resources::Status;
 use store::{
     Compare, CompareResult, CompareTarget, DeleteRangeRequest, KeyRange, KeyValue, PutRequest,
     RangeRequest, RequestOp, ResponseOp, Store, Txn,
@@ -173,13 +173,13 @@ pub fn refused(error: store::Error) -> Status {
             Status::too_large_resource_version(0, current_revision)
         }
         E::RequestTooLarge => {
-            Status::new(413, api::status::Reason::RequestEntityTooLarge, error.to_string())
+            Status::new(413, resources::status::Reason::RequestEntityTooLarge, error.to_string())
         }
         E::NoLeader | E::LeaderChanged | E::TimedOut | E::TimedOutLeaderFailed => {
-            Status::new(504, api::status::Reason::Timeout, format!("Timeout: {error}"))
+            Status::new(504, resources::status::Reason::Timeout, format!("Timeout: {error}"))
                 .retry_after(1)
         }
-        E::NoSpace => Status::new(507, api::status::Reason::Unknown, error.to_string()),
+        E::NoSpace => Status::new(507, resources::status::Reason::Unknown, error.to_string()),
         E::Stopped | E::TooManyRequests => Status::unavailable(error.to_string()).retry_after(1),
         E::EmptyKey
         | E::KeyNotFound

@@ -4,12 +4,12 @@
 //! quota; another attempt decodes again. A tree is ten times the size of its text, and hundreds of waiting
 //! writes would push each other out of the CPU's cache.
 
-use api::Status;
-use api::apply::keep_times;
-use api::resource::fields::text;
-use api::status::Reason;
 use bytes::Bytes;
 use futures::FutureExt;
+use objects::fields::text;
+use resources::Status;
+use resources::apply::keep_times;
+use resources::status::Reason;
 use serde_json::Value;
 use store::KeyValue;
 

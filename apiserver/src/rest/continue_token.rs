@@ -1,10 +1,10 @@
 //! Continue tokens of lists, in upstream's form: base64url of
 //! `{"v":"meta.k8s.io/v1","rv":N,"start":"…"}`.
 
-use api::Status;
-use api::golang::{Alphabet, base64_fault};
 use base64::Engine;
 use base64::engine::general_purpose::{URL_SAFE, URL_SAFE_NO_PAD};
+use objects::golang::{Alphabet, base64_fault};
+use resources::Status;
 use serde::{Deserialize, Serialize};
 
 const VERSION: &str = "meta.k8s.io/v1";

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use api::resource::fields::text;
-use api::resource::{Resource, Verb};
-use api::{Identity, Status};
 use axum::body::Body;
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderMap, Method, Response};
 use http_server::Upgrade;
+use objects::Identity;
+use objects::fields::text;
+use resources::Status;
+use resources::resource::{Resource, Verb};
 
 use super::{handlers, list, watch, write};
 use crate::chain::ResourcePath;

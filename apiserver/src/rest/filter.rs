@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use api::Status;
-use api::resource::Resource;
-use api::selector::{FieldSelector, LabelSelector};
-use api::validation::names;
+use objects::selector::{FieldSelector, LabelSelector};
+use objects::validation::names;
+use resources::Status;
+use resources::resource::Resource;
 
 use crate::cache::{Entry, Interest, LabelBits};
 use crate::registry::{Kind, Query};
@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     fn row(plural: &str) -> Arc<Resource> {
-        api::resource::builtin().into_iter().find(|row| row.plural == plural).unwrap()
+        resources::resource::builtin().into_iter().find(|row| row.plural == plural).unwrap()
     }
 
     fn filter(plural: &str, namespace: &str, fields: &str) -> Filter {

@@ -1,10 +1,10 @@
 //! Handlers of GET and LIST.
 
-use api::Status;
-use api::object::{Spliced, splice_offset};
 use axum::body::Body;
 use bytes::Bytes;
 use http::Response;
+use objects::object::{Spliced, splice_offset};
+use resources::Status;
 use store::KeyValue;
 
 use super::dispatch::Call;

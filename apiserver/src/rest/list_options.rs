@@ -1,7 +1,7 @@
 //! Options of a LIST or WATCH: the revision that it reads at, by upstream's rules.
 
-use api::Status;
-use api::validation::FieldError;
+use objects::validation::FieldError;
+use resources::Status;
 
 use super::continue_token::ContinueToken;
 use crate::registry::Query;

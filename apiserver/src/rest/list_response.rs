@@ -5,9 +5,9 @@
 
 use std::sync::Arc;
 
-use api::resource::Resource;
 use axum::body::Body;
 use bytes::Bytes;
+use resources::resource::Resource;
 
 use super::read::Page;
 use crate::cache::Entry;

@@ -6,13 +6,13 @@
 
 use std::sync::Arc;
 
-use api::Status;
-use api::protobuf::{EncodeError, List};
-use api::resource::Resource;
 use axum::body::Body;
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderValue, Response};
+use objects::protobuf::{EncodeError, List};
+use resources::Status;
+use resources::resource::Resource;
 
 use super::list_response::{ItemForm, list_metadata};
 use super::read::Page;
@@ -91,15 +91,15 @@ impl Items {
 
 #[cfg(test)]
 mod tests {
-    use api::object::encode;
     use http_body_util::BodyExt;
+    use objects::object::encode;
     use serde_json::{Value, json};
     use store::KeyValue;
 
     use super::*;
 
     fn page(count: usize, bytes: usize) -> (Arc<Resource>, Page) {
-        let row = api::resource::builtin().into_iter().find(|row| row.plural == "configmaps");
+        let row = resources::resource::builtin().into_iter().find(|row| row.plural == "configmaps");
         let row = row.expect("in the table");
         let entry = |index: usize| {
             let object = json!({
@@ -124,7 +124,7 @@ mod tests {
         let length = response.headers()[CONTENT_LENGTH].to_str().expect("a number").to_owned();
         let body = response.into_body().collect().await.expect("no error").to_bytes();
         assert_eq!(body.len().to_string(), length);
-        api::protobuf::decode(&body).expect("readable")
+        objects::protobuf::decode(&body).expect("readable")
     }
 
     #[tokio::test]

@@ -4,8 +4,8 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Status;
 use bytes::Bytes;
+use resources::Status;
 use store::KeyRange;
 
 use super::continue_token::ContinueToken;
@@ -228,15 +228,15 @@ async fn past_page(
 
 #[cfg(test)]
 mod tests {
-    use api::object::encode;
+    use objects::object::encode;
     use serde_json::json;
     use store::KeyValue;
 
     use super::*;
     use crate::registry::Query;
 
-    fn snapshot(keys: &[&str]) -> (Arc<api::resource::Resource>, Snapshot) {
-        let rows = api::resource::builtin();
+    fn snapshot(keys: &[&str]) -> (Arc<resources::resource::Resource>, Snapshot) {
+        let rows = resources::resource::builtin();
         let row = rows.into_iter().find(|row| row.plural == "configmaps").unwrap();
         let objects = keys.iter().map(|key| {
             let (namespace, name) = key.split_once('/').unwrap();

@@ -1,10 +1,10 @@
 //! HTTP responses from objects and error Statuses.
 
-use api::Status;
 use axum::body::Body;
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, Response, StatusCode};
+use resources::Status;
 use serde_json::Value;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");

@@ -4,11 +4,11 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Status;
 use axum::body::Body;
 use futures::StreamExt;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Response};
+use resources::Status;
 use tokio::time::Instant;
 
 use super::dispatch::Call;

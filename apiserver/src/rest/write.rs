@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use api::Status;
 use axum::body::Body;
 use http::Response;
 use http::header::USER_AGENT;
+use resources::Status;
 use serde_json::Value;
 
 use super::dispatch::Call;
@@ -63,7 +63,7 @@ impl Call {
             return Ok(None);
         }
         let mut object = read(kind, body_format(self.content_type())?, &self.body)?.object;
-        api::object::drop_nulls(&mut object);
+        objects::object::drop_nulls(&mut object);
         Ok(Some(object))
     }
 

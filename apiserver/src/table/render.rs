@@ -6,8 +6,8 @@
 use std::io::Write;
 use std::str::FromStr;
 
-use api::object::decode;
-use api::resource::{Column, Resource};
+use objects::object::decode;
+use resources::resource::{Column, Resource};
 use serde_json::{Map, Value, json};
 
 use super::template::{RowTemplate, conditions_into};
@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     fn resource(plural: &str) -> Arc<Resource> {
-        api::resource::builtin()
+        resources::resource::builtin()
             .into_iter()
             .find(|resource| resource.plural == plural)
             .expect("in the table")
@@ -239,7 +239,7 @@ mod tests {
             object[member] = value;
             object["apiVersion"] = resource.api_version().into();
             object["kind"] = json!(resource.kind);
-            let value = api::object::encode(&object).into();
+            let value = objects::object::encode(&object).into();
             let stored = store::KeyValue { value, mod_revision: 7, ..Default::default() };
             let entry = Entry::read(&resource, &stored).unwrap();
             for now in [NOW, NOW + 1, NOW + 100_000] {
@@ -319,7 +319,7 @@ mod tests {
 
     #[test]
     fn every_resource_has_as_many_cells_as_columns() {
-        for resource in api::resource::builtin() {
+        for resource in resources::resource::builtin() {
             let mut out = Vec::new();
             Renderer::new(&resource, IncludeObject::None, "v1", NOW).one_into(
                 &mut out,

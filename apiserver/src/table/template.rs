@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
-use api::object::IndexedMetadata;
-use api::resource::Resource;
-use api::resource::age::{human_duration, unix_seconds};
+use objects::object::IndexedMetadata;
+use resources::resource::Resource;
+use resources::resource::age::{human_duration, unix_seconds};
 use serde_json::Value;
 
 use crate::cache::Entry;

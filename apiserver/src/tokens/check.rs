@@ -1,7 +1,7 @@
 //! Validation of a token's claims against the cluster's state.
 
-use api::resource::fields::text;
 use jiff::{SignedDuration, Timestamp};
+use objects::fields::text;
 use serde_json::Value;
 
 use super::{Claims, Reference};

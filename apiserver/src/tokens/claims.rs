@@ -1,8 +1,8 @@
 //! The content of a token.
 
-use api::Identity;
-use api::identity::CREDENTIAL_ID;
 use jiff::Timestamp;
+use objects::Identity;
+use objects::identity::CREDENTIAL_ID;
 use serde::{Deserialize, Serialize};
 
 use super::Issuer;

@@ -1,8 +1,8 @@
 //! Encoding of watch events, and those that are not changes: bookmarks and errors.
 
-use api::Status;
-use api::protobuf::watch_event;
 use bytes::Bytes;
+use objects::protobuf::watch_event;
+use resources::Status;
 use serde_json::{Value, json};
 
 use crate::negotiation::{MediaType, not_encodable};

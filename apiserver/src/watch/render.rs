@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::Status;
 use bytes::Bytes;
+use resources::Status;
 
 use super::event;
 use super::events::{bookmark, bookmark_metadata, error_event};

@@ -5,9 +5,9 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Status;
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
+use resources::Status;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

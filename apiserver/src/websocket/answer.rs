@@ -1,6 +1,5 @@
 //! Answers with code 101, and the task that then sends.
 
-use api::Status;
 use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -10,6 +9,7 @@ use http::header::{
     CONNECTION, InvalidHeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_PROTOCOL, UPGRADE,
 };
 use http::{HeaderValue, Response, StatusCode};
+use resources::Status;
 
 use super::connection::run;
 use super::frame::Opcode;

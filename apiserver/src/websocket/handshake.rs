@@ -1,7 +1,5 @@
 //! The opening handshake of RFC 6455, and Kubernetes' sub-protocols.
 
-use api::Status;
-use api::status::Reason;
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -9,6 +7,8 @@ use http::header::{
     CONNECTION, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
 };
 use http::{HeaderMap, HeaderName};
+use resources::Status;
+use resources::status::Reason;
 
 /// Appended to the client's key, by the RFC.
 const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";

@@ -1,7 +1,7 @@
 //! RBAC, the Node authorizer and impersonation.
 
-use api::Identity;
 use http::{HeaderName, Method};
+use objects::Identity;
 use serde_json::{Value, json};
 
 use crate::harness::{CONFIG_MAPS, PODS, World, pod};

@@ -1,12 +1,12 @@
 //! CertificateSigningRequests and bootstrap tokens.
 
-use api::Identity;
 use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::x509::{AlternativeNames, KeyAlgorithm, PrivateKey, Request, Subject};
 use http::Method;
 use http::header::AUTHORIZATION;
+use objects::Identity;
 use serde_json::{Value, json};
 
 use crate::harness::{World, names};

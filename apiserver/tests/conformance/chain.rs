@@ -1,9 +1,9 @@
 //! Authentication, authorization, negotiation, limits, and non-resource paths.
 
-use api::Identity;
 use axum::body::Body;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderName, Method};
+use objects::Identity;
 use serde_json::json;
 
 use crate::harness::{CONFIG_MAPS, World, pod};

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use api::resource::fields::items;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderName, Method};
+use objects::fields::items;
 use serde_json::{Value, json};
 
 use crate::harness::{Answer, World, names};

@@ -3,9 +3,9 @@
 //!
 //! A new kind needs its smallest valid object in `samples/`, a new subresource a change in `change`.
 
-use api::resource::{Resource, Verb, builtin};
 use http::Method;
 use http::header::CONTENT_TYPE;
+use resources::resource::{Resource, Verb, builtin};
 use serde_json::{Value, json};
 use store::{KeyRange, KeyValue, RangeRequest, Store};
 
@@ -213,7 +213,7 @@ fn attempts(
             vec![Attempt { dry_run_at, ..attempt(Method::POST, &object, json, body) }]
         }
         Verb::Update => {
-            let changed = api::patch::merge(stored, &change(row, subresource).0);
+            let changed = objects::patch::merge(stored, &change(row, subresource).0);
             vec![attempt(Method::PUT, &object, json, changed)]
         }
         Verb::Patch => {
@@ -279,7 +279,7 @@ async fn check(world: &World, attempt: &Attempt) {
     let mut answers = vec![send(world, attempt, "dryRun=All", &attempt.body).await];
     if let Some(path) = attempt.dry_run_at {
         let dry_run = path.iter().rev().fold(json!(["All"]), |inner, name| json!({ *name: inner }));
-        let body = api::patch::merge(&attempt.body, &dry_run);
+        let body = objects::patch::merge(&attempt.body, &dry_run);
         answers.push(send(world, attempt, "", &body).await);
     }
     for wrong in ["dryRun=Some", "dryRun=All&dryRun=x"] {

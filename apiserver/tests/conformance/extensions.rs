@@ -4,8 +4,6 @@ use std::convert::Infallible;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use api::Identity;
-use api::resource::fields::{items, text};
 use apiserver::{ApiServer, Config};
 use axum::body::{Body, to_bytes};
 use base64::Engine;
@@ -16,6 +14,8 @@ use http::request::Parts;
 use http::{HeaderName, Method, Request, Response};
 use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
+use objects::Identity;
+use objects::fields::{items, text};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Identity;
 use apiserver::{ApiServer, Config};
 use axum::Router;
 use axum::body::{Body, BodyDataStream};
@@ -12,6 +11,7 @@ use futures::StreamExt;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderMap, Method, Request};
 use http_body_util::BodyExt;
+use objects::Identity;
 use serde_json::{Value, json};
 use store::{Embedded, Store};
 use tower::ServiceExt;

@@ -1,12 +1,12 @@
 //! Answers in protobuf, as typed Go clients ask for them: the same data as in JSON.
 
-use api::protobuf::decode;
 use axum::body::{Body, BodyDataStream};
 use bytes::Bytes;
 use futures::StreamExt;
 use http::header::{ACCEPT, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
 use http::{Method, Response};
 use http_body_util::BodyExt;
+use objects::protobuf::decode;
 use serde_json::{Value, json};
 
 use crate::harness::{CONFIG_MAPS, PODS, TIMEOUT, World, pod, version};
@@ -28,7 +28,9 @@ async fn ask(world: &World, method: Method, uri: &str, body: &Value, code: u16) 
     let headers = [(ACCEPT, TYPED), (CONTENT_TYPE, PROTOBUF)];
     let body = match body {
         Value::Null => Vec::new(),
-        object => api::protobuf::encode(object.to_string().as_bytes()).expect("a built-in kind"),
+        object => {
+            objects::protobuf::encode(object.to_string().as_bytes()).expect("a built-in kind")
+        }
     };
     read(world.send(method, uri, &headers, body).await, code).await
 }
@@ -42,7 +44,7 @@ fn normal(mut object: Value) -> Value {
     let api_version = object["apiVersion"].as_str().unwrap_or("v1").to_owned();
     let (group, version) = api_version.split_once('/').unwrap_or(("", &api_version));
     let kind = object["kind"].as_str().expect("a kind");
-    let schema = api::schema::lookup(group, version, kind).expect("built in");
+    let schema = objects::schema::lookup(group, version, kind).expect("built in");
     schema.default(&mut object);
     object
 }

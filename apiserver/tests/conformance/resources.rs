@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::resource::{Plain, Resource, builtin};
+use resources::resource::{Plain, Resource, builtin};
 use serde_json::json;
 
 use crate::harness::World;

@@ -1,8 +1,8 @@
 //! Reviews, tokens of service accounts, and what has no effect yet.
 
-use api::Identity;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderName, Method};
+use objects::Identity;
 use serde_json::{Value, json};
 
 use crate::harness::{Answer, PODS, World, pod};

@@ -16,7 +16,7 @@ fn config_map(name: &str) -> Value {
 }
 
 fn protobuf(object: &Value) -> Vec<u8> {
-    api::protobuf::encode(object.to_string().as_bytes()).expect("a built-in kind")
+    objects::protobuf::encode(object.to_string().as_bytes()).expect("a built-in kind")
 }
 
 async fn put(store: &Embedded, key: &str, value: impl Into<bytes::Bytes>) {
@@ -85,8 +85,10 @@ async fn every_kind_is_read() {
     let folder = std::env::var_os("KUBERNETES_API_TESTDATA").map(std::path::PathBuf::from);
     let folder = folder.expect("KUBERNETES_API_TESTDATA names the folder");
     let store = Embedded::open(store::Config::default()).await.expect("a store in memory");
-    let mut rows = api::resource::builtin();
-    rows.retain(|row| row.conversion.is_none() && row.verbs.contains(&api::resource::Verb::Watch));
+    let mut rows = resources::resource::builtin();
+    rows.retain(|row| {
+        row.conversion.is_none() && row.verbs.contains(&resources::resource::Verb::Watch)
+    });
     for row in &rows {
         let group = if row.group.is_empty() { "core" } else { &*row.group };
         let file = folder.join(format!("{group}.{}.{}.pb", row.version, row.kind));

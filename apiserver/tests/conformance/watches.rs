@@ -206,7 +206,7 @@ async fn flood(world: &World, changes: usize) {
             "apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": name, "namespace": "default"},
         });
-        api::object::encode(&object)
+        objects::object::encode(&object)
     };
     for _ in 0..changes.div_ceil(100) {
         let puts = (0..100).map(|index| {

@@ -1,8 +1,8 @@
 //! Answers in YAML: the same data as in JSON, for everything but watches.
 
-use api::decode::{Format, decode};
 use http::Method;
 use http::header::{ACCEPT, CONTENT_TYPE};
+use objects::decode::{Format, decode};
 use serde_json::{Value, json};
 
 use crate::harness::{Answer, CONFIG_MAPS, World};

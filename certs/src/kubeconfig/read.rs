@@ -31,7 +31,7 @@ impl CurrentContext {
 pub fn decode_pem(name: &str, data: &str) -> Result<String, String> {
     let data: String = data.split_whitespace().collect();
     let bytes = STANDARD.decode(data).map_err(|error| format!("{name} is not base64: {error}"))?;
-    textfile::into_text(bytes).map_err(|error| format!("{name} is not PEM: {error}"))
+    base::textfile::into_text(bytes).map_err(|error| format!("{name} is not PEM: {error}"))
 }
 
 fn find(entries: Option<Vec<Entry>>, kind: &str, name: &str) -> Result<Entry, String> {

@@ -75,7 +75,7 @@ pub struct Revoked {
 impl Revoked {
     /// One list in DER, as etcd takes it, or in PEM.
     fn any_issuer(bytes: &[u8]) -> Result<Self, String> {
-        let text = textfile::decode(bytes).unwrap_or_default();
+        let text = base::textfile::decode(bytes).unwrap_or_default();
         let der =
             match CertificateRevocationListDer::from_pem_slice(normalized_pem(&text).as_bytes()) {
                 Ok(list) => list.to_vec(),
@@ -87,7 +87,7 @@ impl Revoked {
 
     fn by_issuer(bytes: &[u8]) -> Result<Self, String> {
         let mut by_issuer = HashMap::<_, Serials>::new();
-        let text = textfile::decode(bytes).map_err(|error| error.to_string())?;
+        let text = base::textfile::decode(bytes).map_err(|error| error.to_string())?;
         for list in CertificateRevocationListDer::pem_slice_iter(normalized_pem(&text).as_bytes()) {
             let der = list.map_err(|error| error.to_string())?;
             let list = parse(&der)?;

@@ -19,8 +19,8 @@ pub(crate) fn name_of(file: &str) -> &str {
 /// Reads a text file, or standard input for `-`.
 pub(crate) fn read(file: &str) -> anyhow::Result<String> {
     match file {
-        "-" => Ok(textfile::read_from(std::io::stdin().lock(), name_of(file))?),
-        _ => Ok(textfile::read(file.as_ref())?),
+        "-" => Ok(base::textfile::read_from(std::io::stdin().lock(), name_of(file))?),
+        _ => Ok(base::textfile::read(file.as_ref())?),
     }
 }
 
@@ -68,9 +68,9 @@ pub(crate) fn read_certificates(file: &str) -> anyhow::Result<Vec<Certificate>> 
         _ => fs::File::open(file).and_then(|mut file| file.read_to_end(&mut bytes)),
     };
     reading.with_context(|| format!("cannot read {name}"))?;
-    let certificates = match textfile::decode(&bytes) {
+    let certificates = match base::textfile::decode(&bytes) {
         Ok(text) => Certificate::all_from_pem(&text),
-        Err(textfile::NotText::Der) => {
+        Err(base::textfile::NotText::Der) => {
             Certificate::from_der(&bytes).map(|certificate| vec![certificate])
         }
         Err(reason) => bail!("{name} is not text: {reason}"),

@@ -98,7 +98,7 @@ pub fn remove(path: &Path) -> anyhow::Result<()> {
 }
 
 pub fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
-    serde_json::from_str(&textfile::read(path)?).with_context(cannot("parse", path))
+    serde_json::from_str(&base::textfile::read(path)?).with_context(cannot("parse", path))
 }
 
 pub fn sha256(bytes: &[u8]) -> String {

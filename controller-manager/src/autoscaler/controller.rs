@@ -4,9 +4,9 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::selector::LabelSelector;
 use client::ObjectKey;
 use client::light::Pod;
+use objects::selector::LabelSelector;
 use serde_json::{Value, json};
 
 use super::behavior::{Cause, History};
@@ -226,7 +226,7 @@ impl Round<'_> {
                 Ok((proposal, current)) => {
                     largest = largest.max(Some((proposal, metric.description())));
                     let change = json!({metric.field: {"target": null, "current": current}});
-                    statuses.push(api::patch::merge(entry, &change));
+                    statuses.push(objects::patch::merge(entry, &change));
                 }
                 Err(cause) => {
                     failures.push((

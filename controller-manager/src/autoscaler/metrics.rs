@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use api::selector::LabelSelector;
 use jiff::{SignedDuration, Timestamp};
 use kube::Client;
+use objects::selector::LabelSelector;
 use serde_json::Value;
 
 use super::object::milli;

@@ -1,9 +1,9 @@
 //! Light HorizontalPodAutoscaler.
 
-use api::quantity::Quantity;
 use client::light::light_metadata;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use objects::quantity::Quantity;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

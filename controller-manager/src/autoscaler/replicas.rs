@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use api::quantity::{Format, Quantity};
 use client::light::Pod;
 use jiff::Timestamp;
+use objects::quantity::{Format, Quantity};
 use serde_json::{Value, json};
 
 use super::metrics::{Metric, Reading, Sample};

@@ -9,8 +9,8 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use api::resource::certificate_signing_request::{APISERVER_CLIENT_KUBELET, KUBELET_SERVING};
 use client::light::Node;
+use objects::signing_request::{APISERVER_CLIENT_KUBELET, KUBELET_SERVING};
 
 use super::kubelet::{check_client, check_serving, node_of};
 use super::request::ParsedRequest;
@@ -76,7 +76,7 @@ fn is_api_host(host: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use k8s_openapi::api::core::v1::NodeAddress;
+    use client::light::NodeAddress;
 
     use super::super::fixtures::csr;
     use super::*;

@@ -1,10 +1,10 @@
 //! Controller that approves certificate requests as `approve` decides.
 
-use api::resource::certificate_signing_request::{APPROVED, KUBELET_SERVING};
 use client::light::Node;
 use client::{Delta, ObjectKey, WorkQueue};
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use kube::Client;
+use objects::signing_request::{APPROVED, KUBELET_SERVING};
 use serde_json::json;
 
 use super::CONTROLLER;

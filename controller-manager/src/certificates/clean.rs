@@ -1,9 +1,9 @@
 //! Expiry of certificate requests.
 
-use api::resource::certificate_signing_request::{APPROVED, DENIED, FAILED};
 use certs::x509::Certificate;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
+use objects::signing_request::{APPROVED, DENIED, FAILED};
 
 use super::request::{certificate, condition, conditions};
 

@@ -54,7 +54,7 @@ pub fn certificate(csr: &CertificateSigningRequest) -> Option<&[u8]> {
 
 /// True if the request is neither approved nor denied.
 pub fn is_open(csr: &CertificateSigningRequest) -> bool {
-    use api::resource::certificate_signing_request::{APPROVED, DENIED};
+    use objects::signing_request::{APPROVED, DENIED};
     certificate(csr).is_none()
         && [APPROVED, DENIED].iter().all(|kind| condition(csr, kind).is_none())
 }

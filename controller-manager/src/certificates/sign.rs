@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-use api::resource::certificate_signing_request::{
-    APISERVER_CLIENT, APISERVER_CLIENT_KUBELET, KUBELET_SERVING,
-};
 use certs::x509::{Template, Usage};
+use objects::signing_request::{APISERVER_CLIENT, APISERVER_CLIENT_KUBELET, KUBELET_SERVING};
 use time::OffsetDateTime;
 
 use super::kubelet::{check_client, check_serving};

@@ -1,12 +1,12 @@
 //! Controller that signs approved certificate requests.
 
-use api::resource::certificate_signing_request::{APPROVED, DENIED, FAILED};
 use client::{Delta, ObjectKey, WorkQueue};
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use kube::Client;
 use kube::api::Patch;
+use objects::signing_request::{APPROVED, DENIED, FAILED};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 

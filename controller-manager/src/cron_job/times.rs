@@ -2,10 +2,10 @@
 //!
 //! As upstream, a local time that daylight saving skips has no run, and one that it repeats has two.
 
-use api::schedule::{self, Schedule, Values};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use objects::schedule::{self, Schedule, Values};
 
 /// Limit of a search; leap days are at most eight years apart.
 const HORIZON: i64 = 8 * 366 * 24 * 3600;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::Taint;
+use client::light::Taint;
 use serde_json::{Value, json};
 
 use super::placement::{Fit, Placement};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use api::resource::fields::at;
-use api::selector::LabelSelector;
 use client::light::Pod;
 use client::{Delta, ObjectKey};
+use objects::fields::at;
+use objects::selector::LabelSelector;
 
 use super::plan::{allowing, needs_scale, plan};
 use super::scale;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use api::resource::condition;
-use api::resource::fields::{at, text};
 use client::light::Pod;
 use jiff::{SignedDuration, Timestamp};
+use objects::condition;
+use objects::fields::{at, text};
 use serde_json::{Value, json};
 
 use crate::objects::{Budget, Light};
@@ -71,7 +71,7 @@ pub fn allowing(
     let mut explanation = json!({"type": "DisruptionAllowed", "reason": reason, "message": message,
         "status": if allowed > 0 { "True" } else { "False" },
         "observedGeneration": status["observedGeneration"]});
-    api::object::drop_nulls(&mut explanation);
+    objects::object::drop_nulls(&mut explanation);
     let mut budget = json!({"status": status});
     condition::set(&mut budget, explanation, now);
     budget["status"].take()

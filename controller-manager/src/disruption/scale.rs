@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::resource::fields::number;
 use client::light::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::Resource;
 use kube::api::Request;
+use objects::fields::number;
 use serde_json::Value;
 
 use crate::dynamic::{Item, Kinds};
@@ -62,7 +62,7 @@ async fn read(
         },
     };
     // Nothing validates the name in an owner reference.
-    if !api::validation::names::dns1123_subdomain(&owner.name).is_empty() {
+    if !objects::validation::names::dns1123_subdomain(&owner.name).is_empty() {
         return Ok(None);
     }
     let request = Request::new(path).get_subresource("scale", &owner.name);

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use api::quantity::Quantity;
 use client::light::Node;
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointHints, ForNode, ForZone};
+use objects::quantity::Quantity;
 
 use crate::objects::{Light, Service};
 

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
-use api::quantity::Quantity;
+use objects::quantity::Quantity;
 use serde_json::{Value, json};
 
 use crate::kit::json::{items, text};

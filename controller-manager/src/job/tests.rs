@@ -26,14 +26,14 @@ impl World {
     fn new(spec: Value) -> Self {
         let defaults = json!({"parallelism": 1, "completions": 1, "backoffLimit": 6});
         let mut world =
-            Self { job: object("job", api::patch::merge(&defaults, &spec)), ..Self::default() };
+            Self { job: object("job", objects::patch::merge(&defaults, &spec)), ..Self::default() };
         world.pass(0);
         world
     }
 
     fn indexed(count: usize, spec: Value) -> Self {
         let mode = json!({"parallelism": count, "completions": count, "completionMode": "Indexed"});
-        Self::new(api::patch::merge(&mode, &spec))
+        Self::new(objects::patch::merge(&mode, &spec))
     }
 
     /// Every other round stops after the status, as a crash would.

@@ -1,8 +1,8 @@
 //! Conditions of a node whose heartbeats have stopped.
 
 use client::light::Node;
+use client::light::NodeCondition;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::NodeCondition;
 
 use crate::clock::stamp;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{Taint, Toleration};
+use client::light::{Taint, Toleration};
 
 use super::taints::NO_EXECUTE;
 

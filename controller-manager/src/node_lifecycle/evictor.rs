@@ -4,9 +4,9 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use client::light::Taint;
 use client::light::{Node, Pod};
 use client::{Delta, EventRecorder, EventType, ObjectKey, WorkQueue};
-use k8s_openapi::api::core::v1::Taint;
 use kube::Client;
 use kube::api::{DeleteParams, Patch};
 use serde_json::json;

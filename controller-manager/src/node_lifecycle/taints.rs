@@ -1,8 +1,8 @@
 //! Taints that follow from a node's conditions.
 
 use client::light::Node;
+use client::light::Taint;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Taint;
 
 use crate::clock::stamp;
 

@@ -1,8 +1,8 @@
 //! The check of one policy, once for each generation.
 
-use api::resource::fields::{items, text};
 use cel::Schema;
 use kube::api::ListParams;
+use objects::fields::{items, text};
 use serde_json::json;
 
 use super::plan::{MAX_KINDS, type_checking, versions};

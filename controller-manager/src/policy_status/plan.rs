@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use api::resource::fields::items;
 use cel::admission::{Expression, Expressions, Fault, Validation};
 use cel::{Environment, Schema};
+use objects::fields::items;
 use serde_json::{Value, json};
 
 /// Versions of one resource that are checked, and kinds in all, as upstream.

@@ -1,8 +1,8 @@
 //! Release of claims whose Pods are done.
 
-use api::validation::names::dns1123_subdomain;
 use client::light::Pod;
 use client::placement::devices::FINALIZER;
+use objects::validation::names::dns1123_subdomain;
 use serde_json::{Value, json};
 
 use super::objects::{ACCOUNT, Claim, POD_CLAIM_NAME, is_done, queue_claims};

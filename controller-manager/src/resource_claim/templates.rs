@@ -110,7 +110,7 @@ fn instance(template: &Template, pod: &Pod, name: &str) -> Value {
         "annotations": {POD_CLAIM_NAME: name},
         "ownerReferences": [owner::reference(pod)],
     });
-    api::patch::merge(&template.spec, &json!({"metadata": metadata}))
+    objects::patch::merge(&template.spec, &json!({"metadata": metadata}))
 }
 
 async fn reserve(api: &Session, pod: &Pod, claim: &Claim) -> Result<()> {

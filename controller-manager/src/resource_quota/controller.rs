@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use api::quantity::Quantity;
-use api::quota::{Amounts, counted_resource, depends_on_spec, in_scope, usage};
 use client::light::Pod;
 use client::{Cache, Delta, ObjectKey};
 use kube::Resource;
 use kube::api::ListParams;
+use objects::quantity::Quantity;
+use objects::quota::{Amounts, counted_resource, depends_on_spec, in_scope, usage};
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 
@@ -135,6 +135,6 @@ fn status(quota: &Quota, mut used: Map<String, Value>) -> Value {
     }
     let mut status =
         json!({"hard": quota.spec["hard"], "used": (!used.is_empty()).then_some(used)});
-    api::object::drop_nulls(&mut status);
+    objects::object::drop_nulls(&mut status);
     status
 }

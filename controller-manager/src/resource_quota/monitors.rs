@@ -3,13 +3,13 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use api::quota::counted_resource;
 use client::{Cache, ObjectKey};
 use futures::StreamExt;
 use kube::Client;
 use kube::discovery::verbs;
 use kube::runtime::WatchStreamExt;
 use kube::runtime::watcher::{self, Event, watcher};
+use objects::quota::counted_resource;
 use tokio::task::JoinSet;
 
 use crate::dynamic::{Kind, Kinds};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::resource::fields::items;
-use api::selector::LabelSelector;
+use objects::fields::items;
+use objects::selector::LabelSelector;
 use serde_json::Value;
 
 use crate::objects::{ClusterRole, Light};

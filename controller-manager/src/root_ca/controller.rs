@@ -66,7 +66,7 @@ async fn perform(
             .await
             .map(drop),
         Plan::Correct(data) => {
-            let corrected = api::patch::merge(&json!(existing), &json!({"data": data}));
+            let corrected = objects::patch::merge(&json!(existing), &json!({"data": data}));
             write::replace::<ConfigMap>(client, namespace, NAME, None, &corrected).await.map(drop)
         }
     };

@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use api::resource::condition;
-use api::resource::fields::{items, text};
 use ipnet::IpNet;
 use kube::api::ListParams;
+use objects::condition;
+use objects::fields::{items, text};
 use serde_json::json;
 
 use crate::context::Context;

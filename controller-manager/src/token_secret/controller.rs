@@ -2,13 +2,13 @@
 
 use std::sync::OnceLock;
 
-use api::Identity;
 use certs::LiveTokenKeys;
 use client::cache::Config as Selection;
 use client::{Cache, Delta, ObjectKey, WorkQueue};
 use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
 use kube::api::{DeleteParams, PostParams, Request};
 use kube::{Api, Client, Resource};
+use objects::Identity;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -91,7 +91,7 @@ impl Controller {
         let (client, namespace) = (&self.client, secret.namespace());
         let name = secret.annotation(ACCOUNT_NAME).unwrap_or_default();
         // The annotation is anybody's text, and becomes part of a URL.
-        let is_name = api::validation::names::dns1123_subdomain(name).is_empty();
+        let is_name = objects::validation::names::dns1123_subdomain(name).is_empty();
         // Not from the cache: an account and its Secret often come in one manifest.
         let account = if is_name { write::get(client, namespace, name).await? } else { None };
         let Some(account) = account.filter(|account| belongs_to(&secret, account)) else {

@@ -113,11 +113,11 @@ async fn a_request_that_violates_its_signers_rules_fails() {
 #[tokio::test]
 async fn a_kubelet_gets_both_of_its_certificates() {
     let cluster = cluster(&authority()).await;
-    let node = api::Identity::node("n");
+    let node = objects::Identity::node("n");
     let subject = ("system:node:n", &["system:nodes"][..]);
     let (signer, usages) =
         ("kubernetes.io/kube-apiserver-client-kubelet", ["digital signature", "client auth"]);
-    let joining = api::Identity::new("system:bootstrap:a", &["system:bootstrappers"]);
+    let joining = objects::Identity::new("system:bootstrap:a", &["system:bootstrappers"]);
     let client = request(subject.0, subject.1, &[]);
     cluster.create_as(joining, csr("joins", signer, &usages, &client)).await;
     cluster.until(REQUESTS, "joins", "a certificate", |csr| issued(csr).is_some()).await;

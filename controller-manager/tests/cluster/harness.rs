@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Identity;
 use client::light::Pod;
 use client::{Cache, ObjectKey, WorkQueue, run_workers};
 use controller_manager::{Config, Signing, Timings};
 use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, PostParams};
 use kube::{Api, Client, ResourceExt};
+use objects::Identity;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 

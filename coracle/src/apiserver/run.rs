@@ -115,8 +115,8 @@ async fn start(
 
 /// Envtest names the public half of the signing key by a certificate, which adds no key.
 fn is_certificate_of(certificate: &Path, key: &Path) -> Option<bool> {
-    let certificates = Certificate::all_from_pem(&textfile::read(certificate).ok()?).ok()?;
-    let key = PrivateKey::from_pem(&textfile::read(key).ok()?).ok()?;
+    let certificates = Certificate::all_from_pem(&base::textfile::read(certificate).ok()?).ok()?;
+    let key = PrivateKey::from_pem(&base::textfile::read(key).ok()?).ok()?;
     Some(matches!(&certificates[..], [only] if key.fits(only)))
 }
 

@@ -23,7 +23,7 @@ pub fn connector(kubeconfig: &Kubeconfig, program: &'static str) -> anyhow::Resu
     anonymous.credentials = Credentials::Nobody;
     let (issuer, bare) = (kubeconfig.client(program)?, anonymous.client(program)?);
     let clients: Mutex<HashMap<String, Client>> = Mutex::default();
-    Ok(Arc::new(move |identity: api::Identity| {
+    Ok(Arc::new(move |identity: objects::Identity| {
         let Some(name) = identity.user.strip_prefix("system:serviceaccount:kube-system:") else {
             return issuer.clone();
         };

@@ -128,7 +128,7 @@ impl Controllers {
             .map_err(|fault| Usage(format!("--controllers: {fault}")))?;
         config.cluster_cidr.send_replace(self.pod_range()?);
         let roots = match &self.root_ca_file {
-            Some(path) => textfile::read(path).context("--root-ca-file")?,
+            Some(path) => base::textfile::read(path).context("--root-ca-file")?,
             None => kubeconfig.authority_pem()?,
         };
         Certificate::all_from_pem(&roots).map_err(|error| anyhow!("--root-ca-file is {error}"))?;

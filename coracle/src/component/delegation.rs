@@ -5,12 +5,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context;
-use api::{Identity, Status};
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use client::https::Kubeconfig;
 use kube::Client;
 use kube::api::{PostParams, Request};
+use objects::Identity;
+use resources::Status;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 

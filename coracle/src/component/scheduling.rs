@@ -50,7 +50,10 @@ pub fn run(options: Options) -> anyhow::Result<()> {
 /// The file of `--config`, or the defaults.
 pub fn read_configuration(path: Option<&Path>) -> anyhow::Result<Configuration> {
     let Some(path) = path else { return Ok(Configuration::default()) };
-    let decoded = api::decode::decode(api::decode::Format::Yaml, textfile::read(path)?.as_bytes());
+    let decoded = objects::decode::decode(
+        objects::decode::Format::Yaml,
+        base::textfile::read(path)?.as_bytes(),
+    );
     let parsed = decoded
         .map_err(|error| error.to_string())
         .and_then(|decoded| Configuration::from_value(decoded.object));

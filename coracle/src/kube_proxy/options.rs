@@ -58,7 +58,7 @@ impl Options {
             ..Config::default()
         };
         if let Some(path) = &self.config {
-            let text = textfile::read(path).context("--config")?;
+            let text = base::textfile::read(path).context("--config")?;
             config = config.with_document(&text).with_context(|| path.display().to_string())?;
         }
         for (at, value) in &self.fields.0 {

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use api::resource::fields::text;
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use objects::fields::text;
 use serde_json::json;
 
 use super::cluster::Cluster;
@@ -52,7 +52,8 @@ pub fn upload(
 ) -> anyhow::Result<()> {
     let (cipher, mut data) = (cipher(key)?, json!({}));
     for (name, path) in files(config, pki).iter().filter(|(_, path)| path.exists()) {
-        let (nonce, mut content) = (rand::random::<[u8; 12]>(), textfile::read(path)?.into_bytes());
+        let (nonce, mut content) =
+            (rand::random::<[u8; 12]>(), base::textfile::read(path)?.into_bytes());
         cipher.seal_in_place_append_tag(Nonce::from(&nonce), Aad::empty(), &mut content)?;
         data[name] = STANDARD.encode([&nonce[..], &content].concat()).into();
     }
@@ -99,7 +100,7 @@ pub fn import(config: &Configuration, source: &Path, pki: &Path) -> anyhow::Resu
     for name in SHARED_FILES.into_iter().filter(is_wanted) {
         let (from, to) = (source.join(name), pki.join(name));
         if from.exists() && !to.exists() {
-            write(&to, textfile::read(&from)?.as_bytes())?;
+            write(&to, base::textfile::read(&from)?.as_bytes())?;
         }
     }
     Ok(())
@@ -114,7 +115,7 @@ pub fn require_shared(pki: &Path, authorities: &str) -> anyhow::Result<()> {
             pki.join(name).display()
         );
     }
-    let is_same = textfile::read(&pki.join("ca.crt"))?.contains(authorities.trim());
+    let is_same = base::textfile::read(&pki.join("ca.crt"))?.contains(authorities.trim());
     ensure!(is_same, "{} has the authority of another cluster; run `reset` first", pki.display());
     Ok(())
 }

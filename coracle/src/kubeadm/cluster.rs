@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
-use api::resource::fields::text;
 use axum::http::Request;
 use certs::ServerTrust;
 use client::https::Kubeconfig;
+use objects::fields::text;
 use serde_json::Value;
 use tokio::runtime::{Builder, Runtime};
 

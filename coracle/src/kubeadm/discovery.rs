@@ -4,13 +4,13 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
-use api::decode::{Format, decode};
-use api::resource::fields::{items, text};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use certs::ServerTrust;
 use certs::kubeconfig::decode_pem;
 use certs::x509::Certificate;
 use client::https::{Credentials, Kubeconfig};
+use objects::decode::{Format, decode};
+use objects::fields::{items, text};
 use serde_json::Value;
 
 use super::cluster::Cluster;
@@ -70,7 +70,9 @@ pub fn discover(config: &Configuration) -> anyhow::Result<Discovered> {
 }
 
 fn by_file(path: &Path) -> anyhow::Result<Discovered> {
-    let Ok(file) = Kubeconfig::read(path) else { return Discovered::parse(&textfile::read(path)?) };
+    let Ok(file) = Kubeconfig::read(path) else {
+        return Discovered::parse(&base::textfile::read(path)?);
+    };
     let token = if let Credentials::Token(token) = &file.credentials {
         token.clone()
     } else {

@@ -5,9 +5,9 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use api::resource::fields::{text, text_or};
 use certs::cluster::{LeafSpec, Settings};
 use certs::{ClusterPki, HostNames};
+use objects::fields::{text, text_or};
 
 use super::cluster::{Cluster, code};
 use super::config::{Configuration, texts};

@@ -1,7 +1,7 @@
 //! `init`: the first server of a cluster.
 
-use api::resource::fields::{flag, items, text};
 use client::https::Kubeconfig;
+use objects::fields::{flag, items, text};
 use serde_json::Value;
 
 use super::config::{Configuration, Role, texts};

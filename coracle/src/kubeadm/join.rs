@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use api::resource::fields::{flag, items, text};
 use certs::{Credentials, Kubeconfig, ServerTrust};
+use objects::fields::{flag, items, text};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, code};

@@ -1,9 +1,9 @@
 //! The objects that kubeadm keeps in a cluster, under its names.
 
 use anyhow::Context;
-use api::resource::fields::{items, text};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use objects::fields::{items, text};
 use serde_json::{Value, json};
 
 use super::config::{Configuration, texts, yaml};

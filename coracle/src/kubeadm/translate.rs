@@ -1,8 +1,8 @@
 //! From a configuration to the command line of `coracle server` or `coracle agent`.
 
 use anyhow::{Context, bail, ensure};
-use api::resource::fields::{flag, items, text};
 use clap::Parser;
+use objects::fields::{flag, items, text};
 use serde_json::Value;
 
 use super::config::{Configuration, texts};

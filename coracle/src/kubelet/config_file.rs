@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use api::decode::{Format, decode};
-use api::resource::fields::text;
+use objects::decode::{Format, decode};
+use objects::fields::text;
 use serde_json::Value;
 
 use super::settings::Setting;
@@ -13,7 +13,7 @@ const KIND: &str = "KubeletConfiguration";
 
 /// The arguments for all settings whose flags are not `given`.
 pub fn arguments(file: &Path, given: &[String]) -> Result<Vec<String>, String> {
-    let content = textfile::read(file).map_err(|error| error.to_string())?;
+    let content = base::textfile::read(file).map_err(|error| error.to_string())?;
     let object =
         decode(Format::Yaml, content.as_bytes()).map_err(|error| error.to_string())?.object;
     if (text(&object, "apiVersion"), text(&object, "kind")) != (API_VERSION, KIND) {

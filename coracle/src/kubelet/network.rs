@@ -110,7 +110,7 @@ pub async fn cluster_dns(
     let address = match timeout(REQUEST_TIMEOUT, dns_address(client, name, own)).await {
         Ok(Ok(address)) => address,
         Ok(Err(kube::Error::Api(status))) if matches!(status.code, 403 | 404) => String::new(),
-        Ok(Err(_)) | Err(_) => return textfile::read(&path).ok()?.parse().ok(),
+        Ok(Err(_)) | Err(_) => return base::textfile::read(&path).ok()?.parse().ok(),
     };
     if let Err(error) = certs::write_public(&path, address.as_bytes()) {
         tracing::warn!(%error, "the address of the cluster's DNS is not remembered");

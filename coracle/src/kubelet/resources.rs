@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use api::quantity::Quantity;
 use kubelet_lite::eviction::{self, Amount, Signal, Threshold};
 use kubelet_lite::node::machine::Capacity;
 use kubelet_lite::pod::types::CRITICAL_PRIORITY;
 use kubelet_lite::{KubeletConfig, shutdown};
+use objects::quantity::Quantity;
 
 use crate::exit::Usage;
 

@@ -76,7 +76,7 @@ fn load_sources(raw: Raw) -> Result<Raw, SourceError> {
     let Some(path) = raw.config_file(&environment) else {
         return Ok(raw.with_environment(&environment));
     };
-    let text = textfile::read(path.as_ref())
+    let text = base::textfile::read(path.as_ref())
         .map_err(|error| FileError::Unreadable(format!("{:#}", anyhow::Error::from(error))))?;
     raw.replaced_by_file(&path, &text, &environment)
 }

@@ -21,7 +21,7 @@ impl controller_manager::Authority for FilesAuthority {
     /// During a rollover `ca.crt` holds two certificates; the one that matches the key signs.
     fn current(&self) -> Result<Arc<Issuer>, String> {
         let read = |path: &Path| {
-            textfile::read(path).map_err(|error| format!("{:#}", anyhow::Error::from(error)))
+            base::textfile::read(path).map_err(|error| format!("{:#}", anyhow::Error::from(error)))
         };
         let unreadable = |path: &Path, error| format!("{} is {error}", path.display());
         let bundle = Certificate::all_from_pem(&read(&self.certificates)?)

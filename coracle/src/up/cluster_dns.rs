@@ -1,7 +1,7 @@
 //! DNS of `coracle up`: on the address of the pods' bridge, behind the Service `kube-dns`.
 
-use api::Identity;
 use kubelet_lite::ClusterDns;
+use objects::Identity;
 
 use super::control_plane::{ControlPlane, Group};
 use super::node::NodePlan;

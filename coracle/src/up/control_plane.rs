@@ -4,13 +4,13 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use anyhow::Context;
-use api::Identity;
 use apiserver::ApiServer;
 use certs::LiveTokenKeys;
 use certs::rotation::Expiry;
 use client::Connector;
 use ipnet::Ipv4Net;
 use kubelet_lite::RuntimeKind;
+use objects::Identity;
 use store::Embedded;
 use tokio::net::TcpListener;
 use tokio::sync::watch;

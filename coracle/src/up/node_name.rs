@@ -52,7 +52,7 @@ pub fn node_name_of(data_dir: &Path) -> String {
 fn kept(data_dir: &Path) -> anyhow::Result<Option<String>> {
     let path = data_dir.join(FILE);
     if path.exists() {
-        let name = textfile::read(&path)?.trim().to_owned();
+        let name = base::textfile::read(&path)?.trim().to_owned();
         ensure!(
             node_name(&name) == name,
             "{} does not hold the name of a node: write a lower-case DNS name into it, or remove it",
@@ -62,7 +62,7 @@ fn kept(data_dir: &Path) -> anyhow::Result<Option<String>> {
     }
     // Earlier releases kept no record, but issued this certificate for the node of their last start.
     let certified = || {
-        let pem = textfile::read(&data_dir.join("pki/kubelet-server.crt")).ok()?;
+        let pem = base::textfile::read(&data_dir.join("pki/kubelet-server.crt")).ok()?;
         certified_name(&Certificate::from_pem(&pem).ok()?)
     };
     Ok(store_path(data_dir).exists().then(certified).flatten())
@@ -76,7 +76,7 @@ pub fn certified_name(certificate: &Certificate) -> Option<String> {
 /// Records [`host_name`] for the next start.
 pub fn remember(data_dir: &Path) -> anyhow::Result<()> {
     let (path, name) = (data_dir.join(FILE), host_name());
-    if !textfile::read(&path).is_ok_and(|kept| kept.trim() == name) {
+    if !base::textfile::read(&path).is_ok_and(|kept| kept.trim() == name) {
         certs::write_public(&path, name.as_bytes())?;
     }
     Ok(())

@@ -3,11 +3,11 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 
-use api::Identity;
 use controller_manager::PodRanges;
 use kube::Client;
 use network::cidr::DEFAULT_CLUSTER_CIDR;
 use network::overlay::SubnetEnv;
+use objects::Identity;
 use pod_network::kubernetes::Cluster;
 use pod_network::{Role, bootstrap};
 use tokio_util::sync::CancellationToken;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use api::Identity;
 use k8s_openapi::api::core::v1::{Node, ServiceAccount};
 use kube::Api;
+use objects::Identity;
 
 use super::Options;
 use super::control_plane::ControlPlane;

@@ -4,9 +4,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use anyhow::Context;
-use api::Identity;
 use kubelet_lite::RuntimeKind;
 use network::node_netns;
+use objects::Identity;
 use proxy::config::ConfigMap;
 use proxy::{Embedding, Notices, ingress, load_balancer};
 use tokio::net::TcpListener;

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use api::resource::certificate_signing_request::{APISERVER_CLIENT_KUBELET, KUBELET_SERVING};
 use certs::x509::{AlternativeNames, Certificate, Subject};
+use objects::signing_request::{APISERVER_CLIENT_KUBELET, KUBELET_SERVING};
 
 #[derive(Clone, Debug)]
 pub struct CertificateSpec {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use api::quantity::Quantity;
 use network::HostPort;
 use network::cni::Attachment;
+use objects::quantity::Quantity;
 use serde_json::{Map, Value, json};
 
 use super::directory::NetworkRecord;

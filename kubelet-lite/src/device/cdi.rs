@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use api::decode::{Format, decode};
-use api::resource::fields::{at, items, text, text_or};
+use objects::decode::{Format, decode};
+use objects::fields::{at, items, text, text_or};
 use serde_json::Value;
 
 use crate::checkpoint::entries;
@@ -38,7 +38,7 @@ pub fn inject(directories: &[PathBuf], config: &mut ContainerConfig) -> Result<(
 
 fn read(file: &Path) -> Option<Value> {
     file.extension().filter(|extension| *extension == "json" || *extension == "yaml")?;
-    let content = textfile::read(file).map_err(|error| error.to_string());
+    let content = base::textfile::read(file).map_err(|error| error.to_string());
     let spec = content
         .and_then(|text| decode(Format::Yaml, text.as_bytes()).map_err(|error| error.to_string()));
     let spec =

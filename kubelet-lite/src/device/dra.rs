@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::resource::fields::{items, text};
+use objects::fields::{items, text};
 use prost::Message;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::resource::fields::{items, text};
+use objects::fields::{items, text};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

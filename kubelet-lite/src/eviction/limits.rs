@@ -1,6 +1,6 @@
 //! Limits of local storage: of emptyDirs, of containers, and their sum for the pod. Pure.
 
-use api::quantity::Quantity;
+use objects::quantity::Quantity;
 
 use super::disk::PodUsage;
 use super::rank::quantity;

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
-use api::quantity::Quantity;
+use objects::quantity::Quantity;
 
 use super::Signal;
 

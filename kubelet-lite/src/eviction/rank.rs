@@ -1,6 +1,6 @@
 //! The order in which pods are evicted. Pure.
 
-use api::quantity::{Format, Quantity};
+use objects::quantity::{Format, Quantity};
 
 use super::Signal;
 use super::tracker::Shortage;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::quantity::{Format, Quantity};
+use objects::quantity::{Format, Quantity};
 
 use super::types::{Container, Pod};
 use crate::runtime::Resources;

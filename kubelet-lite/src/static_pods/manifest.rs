@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::decode::{Format, decode};
-use api::resource::fields::{text, text_or};
+use objects::decode::{Format, decode};
+use objects::fields::{text, text_or};
 use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use serde::Deserialize;
 use serde_json::Value;
@@ -75,7 +75,7 @@ pub fn read(path: &Path, node: &str, known: &Manifests) -> Manifests {
     files.sort();
     let mut manifests = Manifests::new();
     for file in files.iter().filter(|file| file.is_file()) {
-        let content = textfile::read(file).map_err(|error| error.to_string());
+        let content = base::textfile::read(file).map_err(|error| error.to_string());
         let parsed = content.and_then(|content| parse(file, &content, node));
         let parsed = parsed.inspect_err(
             |error| tracing::warn!(file = %file.display(), error, "invalid static pod"),
@@ -114,8 +114,8 @@ const HASH: &str = "kubernetes.io/config.hash";
 
 /// Names, defaults and validates the pod as the API would.
 fn complete(object: &mut Value, node: &str) -> Result<(), String> {
-    let schema = api::schema::lookup("", "v1", "Pod").expect("the table has pods");
-    let row = api::resource::builtin()
+    let schema = objects::schema::lookup("", "v1", "Pod").expect("the table has pods");
+    let row = resources::resource::builtin()
         .into_iter()
         .find(|row| row.kind == "Pod")
         .expect("the table has pods");
@@ -131,11 +131,11 @@ fn complete(object: &mut Value, node: &str) -> Result<(), String> {
     });
     object["metadata"]["annotations"][HASH] = hash.into();
     object["metadata"]["annotations"]["kubernetes.io/config.source"] = "file".into();
-    api::object::drop_nulls(object);
+    objects::object::drop_nulls(object);
     schema.prune(object);
     schema.default(object);
     row.strategy.default(object);
-    let faults = api::validation::metadata::validate(object, true, row.name_check);
+    let faults = objects::validation::metadata::validate(object, true, row.name_check);
     faults
         .into_iter()
         .chain(row.validate(object))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::resource::fields::items;
+use objects::fields::items;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 

@@ -1,7 +1,7 @@
 //! The PersistentVolume behind a pod's claim.
 
-use api::resource::fields::{flag, items, text};
 use kube::Client;
+use objects::fields::{flag, items, text};
 use serde_json::Value;
 
 use super::spec::Volume;

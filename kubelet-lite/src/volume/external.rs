@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use api::resource::fields::text;
+use objects::fields::text;
 use serde::Deserialize;
 
 use super::csi::{self, Source, record};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use api::resource::fields::text;
 use kube::Client;
+use objects::fields::text;
 use serde_json::{Value, json};
 
 use super::pod_certificate::{self, Pending};

@@ -1,10 +1,10 @@
 //! The projected source `podCertificate`: a key that is made on the node, and a PodCertificateRequest.
 
-use api::resource::fields::{items, text};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::x509::{self, AlternativeNames, KeyAlgorithm, PrivateKey, Subject};
 use kube::Client;
+use objects::fields::{items, text};
 use serde_json::{Value, json};
 
 use super::issued::{Issue, account_path};

@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use api::quantity::Quantity;
+use objects::quantity::Quantity;
 
 use super::atomic::{self, Group};
 use super::payload::{Context, payload};

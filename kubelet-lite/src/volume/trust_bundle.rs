@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use api::resource::fields::{entry, items, text};
-use api::selector::LabelSelector;
 use certs::x509::{decode_pem, encode_pem};
 use kube::Client;
+use objects::fields::{entry, items, text};
+use objects::selector::LabelSelector;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 

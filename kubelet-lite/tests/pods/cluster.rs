@@ -5,13 +5,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Identity;
 use apiserver::ApiServer;
 use client::Connector;
 use kube::Client;
 use kubelet_lite::runtime::Runtime;
 use kubelet_lite::runtime::hollow::Hollow;
 use kubelet_lite::{Kubelet, KubeletConfig, NodeHandle};
+use objects::Identity;
 use serde_json::{Value, json};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;

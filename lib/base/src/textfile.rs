@@ -1,7 +1,7 @@
 //! Text files as people save them: UTF-8 with or without a byte-order mark, and UTF-16, which
 //! PowerShell's `>` writes.
 //!
-//! Every file that a user writes (JSON, YAML, PEM, kubeconfig, tokens) is read through this crate.
+//! Every file that a user writes (JSON, YAML, PEM, kubeconfig, tokens) is read through this module.
 //! Line ends stay as they are: the parsers of all these formats take CRLF.
 
 use std::borrow::Cow;

@@ -1,7 +1,7 @@
 //! Schemas of built-in kinds, by which the expressions of policies are checked. They refer to the
 //! table of schemas, and read as much of it as an expression names.
 
-use api::schema::{self as table, ListType, Type};
+use objects::schema::{self as table, ListType, Type};
 
 use crate::schema::{Field, MAX_REQUEST, Order, Schema};
 

@@ -6,11 +6,11 @@
 
 use std::sync::Arc;
 
-use api::Identity;
 use bytes::Bytes;
 use http::header::{HeaderValue, USER_AGENT};
 use http::{Request, Response};
 use kube::client::Body;
+use objects::Identity;
 use tower::{BoxError, Service, ServiceExt};
 
 /// User-Agent of a component. The server records its name as the manager of the fields that the

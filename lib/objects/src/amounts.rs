@@ -1,9 +1,11 @@
 //! Resource lists: maps from resource names to quantities (`resources.requests`,
 //! `status.capacity`).
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
-use super::fields::map;
+use crate::fields::{items, map, text};
 use crate::quantity::Quantity;
 use crate::validation::FieldError;
 
@@ -42,6 +44,53 @@ pub fn validate_quantity(value: &Value, path: &str) -> Option<FieldError> {
             Some(FieldError::invalid(path, text, "must be greater than or equal to 0"))
         }
         Ok(_) => None,
+    }
+}
+
+/// Amounts by resource.
+pub type Amounts = BTreeMap<String, Quantity>;
+
+/// The `limits` or `requests` of a pod: its own, else those of its containers together.
+pub fn pod_amounts(spec: &Value, kind: &str) -> Amounts {
+    let mut amounts = total(spec, kind);
+    for name in ["cpu", "memory"] {
+        if let Some(own) = amount(spec, &format!("resources.{kind}"), name) {
+            amounts.insert(name.to_owned(), own);
+        }
+    }
+    amounts
+}
+
+/// The peak demand of a pod's containers. Init containers run one after the other, beside those
+/// that keep running.
+pub fn total(spec: &Value, kind: &str) -> Amounts {
+    let amounts = |container: &Value| -> Amounts {
+        let amounts = map(container, &format!("resources.{kind}")).into_iter().flatten();
+        amounts.filter_map(|(name, value)| Some((name.clone(), quantity(value)?))).collect()
+    };
+    let mut total = Amounts::new();
+    for container in items(spec, "containers") {
+        combine(&mut total, amounts(container), |a, b| a + b);
+    }
+    let (mut running, mut starting) = (Amounts::new(), Amounts::new());
+    for container in items(spec, "initContainers") {
+        let mut own = amounts(container);
+        if text(container, "restartPolicy") == "Always" {
+            combine(&mut total, own.clone(), |a, b| a + b);
+            combine(&mut running, own, |a, b| a + b);
+            own = running.clone();
+        } else {
+            combine(&mut own, running.clone(), |a, b| a + b);
+        }
+        combine(&mut starting, own, Ord::max);
+    }
+    combine(&mut total, starting, Ord::max);
+    total
+}
+
+fn combine(into: &mut Amounts, from: Amounts, with: fn(Quantity, Quantity) -> Quantity) {
+    for (name, amount) in from {
+        into.entry(name).and_modify(|known| *known = with(*known, amount)).or_insert(amount);
     }
 }
 

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::super::fields::items;
-use super::super::resources::amount;
+use crate::amounts::amount;
+use crate::fields::items;
 
 /// `Guaranteed` if every container has CPU and memory limits and requests equal to them,
 /// `BestEffort` if none has any, else `Burstable`. Zero counts as unset.

@@ -30,7 +30,7 @@ impl Files {
                     format!("there is no file {path:?}: add a key to the ConfigMap and name it {MOUNT}KEY")
                 })
             }
-            Self::ConfigMap(_) | Self::Host => match textfile::read(Path::new(path)) {
+            Self::ConfigMap(_) | Self::Host => match base::textfile::read(Path::new(path)) {
                 // A host without a network may lack them; the cluster's names must resolve there too.
                 Err(error) if is_resolver_file && error.is_not_found() => Ok(String::new()),
                 read => read.map_err(|error| with_cause(&error)),

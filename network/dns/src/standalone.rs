@@ -13,7 +13,7 @@ use crate::server::{Environment, Reload, Server};
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
-    Read(#[from] textfile::Error),
+    Read(#[from] base::textfile::Error),
     #[error("{0}:{1}")]
     Corefile(PathBuf, Fault),
 }
@@ -57,7 +57,7 @@ impl Standalone {
     }
 
     fn load(&mut self) -> Result<(), Error> {
-        let text = expand_variables(&textfile::read(&self.path)?);
+        let text = expand_variables(&base::textfile::read(&self.path)?);
         if self.tried.as_ref() != Some(&text) {
             let loaded = self.server.load(self.tried.insert(text), &Files::Host);
             loaded.map_err(|fault| Error::Corefile(self.path.clone(), fault))?;

@@ -40,7 +40,7 @@ struct Keys<'a> {
 pub async fn run(config: Config, store: &dyn Store, prefix: &str, cancel: CancellationToken) {
     let (prefix, changed) =
         (&format!("{}/", prefix.trim_end_matches('/')), Arc::new(Notify::new()));
-    let previous = SubnetEnv::parse(&textfile::read(&config.subnet_file).unwrap_or_default());
+    let previous = SubnetEnv::parse(&base::textfile::read(&config.subnet_file).unwrap_or_default());
     let keys =
         Keys { store, prefix, conf: InForce(None), previous: previous.map(|env| env.subnet) };
     tokio::select! {

@@ -151,7 +151,7 @@ impl Nodes<'_> {
     ) -> Result<NetConf, Error> {
         let calico = self.calico.list().pop().filter(|map| config_maps::text(map).is_some());
         let text = match (&self.cluster.file, calico.or(self.flannel.list().pop()), &self.conf.0) {
-            (Some(path), ..) => textfile::read(path).map_err(|error| error.to_string()),
+            (Some(path), ..) => base::textfile::read(path).map_err(|error| error.to_string()),
             (None, None, Some(kept)) => return Ok(kept.clone()),
             (None, map, _) => map
                 .and_then(|map| config_maps::text(&map))

@@ -1,9 +1,9 @@
 //! PodDisruptionBudgets, as far as preemption reads them.
 
-use api::selector::LabelSelector;
 use client::light::light_metadata;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use objects::selector::LabelSelector;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 

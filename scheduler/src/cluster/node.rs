@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use api::quantity::Quantity;
 use client::light::Node;
 use client::placement::label;
+use objects::quantity::Quantity;
 
 use super::pod::PodInfo;
 use super::ports::HostPort;

@@ -1,7 +1,7 @@
 //! Pod affinity, pod anti-affinity and topology spread constraints of a pod.
 
 use client::light::Pod;
-use k8s_openapi::api::core::v1::{PodAffinityTerm, WeightedPodAffinityTerm};
+use client::light::{PodAffinityTerm, WeightedPodAffinityTerm};
 
 use super::labels::Labels;
 use super::peer_term::PeerTerm;

@@ -1,8 +1,8 @@
 //! One term of pod affinity or anti-affinity.
 
-use api::selector::{LabelSelector, LabelSelectorError, Operator, Requirement};
-use k8s_openapi::api::core::v1::PodAffinityTerm;
+use client::light::PodAffinityTerm;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1 as meta;
+use objects::selector::{LabelSelector, LabelSelectorError, Operator, Requirement};
 
 use super::labels::Labels;
 use super::pod::PodInfo;

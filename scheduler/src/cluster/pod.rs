@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use client::ObjectKey;
+use client::light::Toleration;
 use client::light::{ClaimVolume, DeviceClaim, Pod};
 use client::placement::NodeAffinity;
-use k8s_openapi::api::core::v1::Toleration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{OwnerReference, Time};
 
 use super::images::tagged;

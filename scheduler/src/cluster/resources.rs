@@ -1,7 +1,7 @@
 //! Resource amounts as integers, in the scheduler's units.
 
-use api::quantity::Quantity;
 use client::light::ResourceList;
+use objects::quantity::Quantity;
 
 /// Amounts by resource. `pods` is counted separately, because a pod always takes exactly one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! One topology spread constraint.
 
-use api::selector::{LabelSelector, Operator};
-use k8s_openapi::api::core::v1::TopologySpreadConstraint;
+use client::light::TopologySpreadConstraint;
+use objects::selector::{LabelSelector, Operator};
 use serde_json::Value;
 
 use super::labels::Labels;

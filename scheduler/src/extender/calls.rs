@@ -3,10 +3,10 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use api::resource::fields::{items, text};
 use futures::future::{BoxFuture, join_all};
 use kube::Client;
 use kube::api::{GetParams, Request};
+use objects::fields::{items, text};
 use serde_json::{Value, json};
 
 use super::advice::NAME;

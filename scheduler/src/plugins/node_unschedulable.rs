@@ -1,7 +1,7 @@
 //! The NodeUnschedulable plug-in.
 
+use client::light::Taint;
 use client::placement::tolerated;
-use k8s_openapi::api::core::v1::Taint;
 
 use crate::cluster::{NodeInfo, PodInfo};
 use crate::framework::{CycleState, Events, Filter, Plugin, Rejection};

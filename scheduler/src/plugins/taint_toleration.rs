@@ -1,7 +1,7 @@
 //! The TaintToleration plug-in.
 
+use client::light::{Taint, Toleration};
 use client::placement::tolerated;
-use k8s_openapi::api::core::v1::{Taint, Toleration};
 
 use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
 use crate::framework::{

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use api::resource::fields::{flag, items, text};
 use client::ObjectKey;
+use objects::fields::{flag, items, text};
 
 use super::Storage;
 use crate::cluster::{Cluster, NodeInfo, PodInfo};

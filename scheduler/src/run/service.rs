@@ -2,9 +2,9 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use api::Identity;
 use client::{Cache, Connector, Delta, EventRecorder};
 use kube::Resource;
+use objects::Identity;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;

@@ -3,9 +3,10 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use client::light::Affinity;
 use client::light::{Node, Pod};
 use client::{Cache, cache};
-use k8s_openapi::api::core::v1::{Affinity, Namespace};
+use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;

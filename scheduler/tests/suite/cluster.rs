@@ -4,11 +4,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::Identity;
 use apiserver::ApiServer;
 use k8s_openapi::api::core::v1::{Event, Namespace, Node, Pod, ServiceAccount};
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
 use kube::{Api, Client};
+use objects::Identity;
 use scheduler::extender::Extender;
 use scheduler::{Config, run};
 use serde_json::{Value, json};

@@ -65,9 +65,10 @@ async fn extenders_filter_score_and_bind() {
         json!({"bindVerb": "bind", "managedResources": [{"name": "x.io/y", "ignoredByScheduler": true}]}),
     ];
     let common = json!({"urlPrefix": url, "httpTimeout": "1m30s"});
-    let extenders = parse(extenders.iter().map(|own| api::patch::merge(own, &common)).collect())
-        .unwrap()
-        .extenders;
+    let extenders =
+        parse(extenders.iter().map(|own| objects::patch::merge(own, &common)).collect())
+            .unwrap()
+            .extenders;
     let cluster = Cluster::start_with(extenders).await;
     let mut small = node("c");
     small["status"]["allocatable"]["cpu"] = "200m".into();

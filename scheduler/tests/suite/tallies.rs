@@ -37,7 +37,8 @@ fn workloads() -> [Value; 5] {
     let term =
         |app: &str| json!({"topologyKey": "zone", "labelSelector": {"matchLabels": {"app": app}}});
     let spread = |mode: &str| {
-        let rule = api::patch::merge(&term("a"), &json!({"maxSkew": 1, "whenUnsatisfiable": mode}));
+        let rule =
+            objects::patch::merge(&term("a"), &json!({"maxSkew": 1, "whenUnsatisfiable": mode}));
         json!({"topologySpreadConstraints": [rule]})
     };
     let required = json!({"requiredDuringSchedulingIgnoredDuringExecution": [term("b")]});

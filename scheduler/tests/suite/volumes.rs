@@ -41,7 +41,7 @@ fn world(csi: Csi) -> World {
     storage.csi.provide(csi);
     let zoned = |name| labelled(node(name), json!({ZONE: name}));
     let mut world = World::new([zoned("a"), zoned("b"), node("bare")]);
-    let client = Fake::default().connector()(api::Identity::default());
+    let client = Fake::default().connector()(objects::Identity::default());
     let binding = Arc::new(VolumeBinding::new(client, storage.clone()));
     let (limits, zone) =
         (Arc::new(NodeVolumeLimits(storage.clone())), Arc::new(VolumeZone(storage)));

@@ -18,7 +18,7 @@ fn decoded(mut input: impl BufRead + 'static) -> io::Result<Box<dyn BufRead>> {
     }
     let mut bytes = Vec::new();
     input.read_to_end(&mut bytes)?;
-    let text = textfile::into_text(bytes).map_err(io::Error::other)?;
+    let text = base::textfile::into_text(bytes).map_err(io::Error::other)?;
     Ok(Box::new(Cursor::new(text)))
 }
 

@@ -4,29 +4,12 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-use super::types::{ListType, Presence, Schema, Type};
-use super::values::zero;
 use crate::apply::{Content, Identity, Keys, Scalar, Shape};
+use objects::schema::{ListType, Presence, Schema, Type, zero};
 
-impl Schema {
-    /// Shape of the definition's objects.
-    pub fn shape(&self) -> Shape<'_> {
-        Shape::Object { content: self, atomic: self.atomic }
-    }
-
-    /// The object as Go writes it before any field is set.
-    pub fn unset(&self) -> Value {
-        let always = self.fields.iter().filter(|field| field.presence == Presence::Always);
-        always
-            .map(|field| {
-                let value = match &field.kind {
-                    Type::Object(entry) => entry.schema().unset(),
-                    kind => zero(kind),
-                };
-                (field.name.to_owned(), value)
-            })
-            .collect()
-    }
+/// Shape of the objects of a built-in definition.
+pub fn builtin_shape(schema: &Schema) -> Shape<'_> {
+    Shape::Object { content: schema, atomic: schema.atomic }
 }
 
 impl Content for Schema {

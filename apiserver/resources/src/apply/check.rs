@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::MAX_DEPTH;
 use super::item::identify;
 use super::shape::{Content, Identity, Scalar, Shape, items};
-use crate::golang;
+use objects::golang;
 
 /// Maximum number of faults in one refusal.
 const MAX_FAULTS: usize = 100;

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::entry::{Entry, Operation};
-use crate::validation::quote;
+use objects::validation::quote;
 
 /// Fields that other managers own and that would change.
 #[derive(Clone, Debug, PartialEq, Eq)]

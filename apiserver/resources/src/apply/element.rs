@@ -9,7 +9,7 @@ use std::fmt;
 
 use serde_json::{Map, Number, Value};
 
-use crate::validation::quote;
+use objects::validation::quote;
 
 /// Ordered as upstream orders them.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

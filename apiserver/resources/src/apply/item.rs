@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::element::{Element, Literal};
 use super::shape::{Content, Identity, Keys, Shape, items};
-use crate::validation::quote;
+use objects::validation::quote;
 
 /// An item that nothing identifies, with upstream's text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -11,8 +11,8 @@ use super::compare::compare;
 use super::entry::Entry;
 use super::field_set::field_set;
 use super::shape::Shape;
-use crate::resource::fields::{entry, map, text};
-use crate::validation::metadata::ANNOTATIONS_MAX_BYTES;
+use objects::fields::{entry, map, text};
+use objects::validation::metadata::ANNOTATIONS_MAX_BYTES;
 
 const ANNOTATION: &str = "kubectl.kubernetes.io/last-applied-configuration";
 

@@ -15,6 +15,7 @@
 //! values for what is as large as the object itself.
 
 mod ancient;
+mod builtin;
 mod change;
 mod check;
 mod compare;
@@ -39,6 +40,7 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
+pub use builtin::builtin_shape;
 pub use configuration::{Applied, ApplyError, Live, apply};
 pub use conflict::Conflicts;
 pub use entry::{MalformedEntries, keep_times};

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::entry::{read, write};
 use super::set::Set;
 use super::writer::Versions;
-use crate::schema::definition;
+use objects::schema::definition;
 
 const ENTRY: &str = "apimachinery.pkg.apis.meta.v1.ManagedFieldsEntry";
 

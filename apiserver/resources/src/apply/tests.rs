@@ -12,7 +12,7 @@ use super::field_set::field_set;
 use super::merge::merge;
 use super::set::{Node, Set};
 use super::*;
-use crate::schema::{Schema, lookup};
+use objects::schema::{Schema, lookup};
 
 /// A kind with one version.
 struct Kind {
@@ -25,7 +25,7 @@ const DEPLOYMENT: (&str, &str, &str) = ("apps", "v1", "Deployment");
 
 impl Versions for Kind {
     fn shape(&self, api_version: &str) -> Result<Option<Shape<'_>>, String> {
-        Ok((api_version == self.api_version).then(|| self.schema.shape()))
+        Ok((api_version == self.api_version).then(|| builtin_shape(self.schema)))
     }
 
     fn view<'v>(&self, stored: &'v Value, _api_version: &str) -> Cow<'v, Value> {
@@ -202,7 +202,7 @@ fn items_of_lists_have_owners_of_their_own() {
 
 #[test]
 fn merged_lists_keep_the_order_of_the_configuration() {
-    let shape = lookup("apps", "v1", "Deployment").unwrap().shape();
+    let shape = builtin_shape(lookup("apps", "v1", "Deployment").unwrap());
     let list = |names: &str| {
         let items = names.chars().map(|name| json!({"name": name.to_string()}));
         containers(items.collect())

@@ -335,7 +335,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::object::encode;
+    use objects::object::encode;
 
     #[test]
     fn a_definition_is_read_from_its_text() {

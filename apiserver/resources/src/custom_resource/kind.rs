@@ -7,9 +7,9 @@ use serde_json::Value;
 use super::definition::{Definition, Names, Version};
 use super::schema::{Schema, fit_metadata};
 use super::strategy::CustomStrategy;
-use crate::resource::fields::text;
 use crate::resource::{Resource, Subresource, Verb};
-use crate::validation::names;
+use objects::fields::text;
+use objects::validation::names;
 
 /// In the order of upstream's discovery.
 const VERBS: [Verb; 8] = [

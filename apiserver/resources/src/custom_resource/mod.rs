@@ -8,7 +8,7 @@
 //!             └─ validation, duplicates in lists        before it is stored
 //! ```
 //!
-//! The schemas of built-in kinds are a table of static texts in [`schema`](crate::schema), with the
+//! The schemas of built-in kinds are a table of static texts in [`schema`](objects::schema), with the
 //! rules of Go's decoder; these have the rules of structural schemas, which differ in each point
 //! ([adr/0018](../../../docs/adr/0018-custom-schemas-are-a-tree-of-their-own.md)).
 

@@ -3,8 +3,8 @@
 use serde_json::{Map, Value};
 
 use super::definition::Scale;
-use crate::resource::fields::{at, ensure};
-use crate::validation::FieldError;
+use objects::fields::{at, ensure};
+use objects::validation::FieldError;
 
 /// The `/scale` view of an object.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

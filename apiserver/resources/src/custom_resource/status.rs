@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::definition::Names;
-use crate::resource::fields::{entry, flag, items, text};
+use objects::fields::{entry, flag, items, text};
 
 pub const API_APPROVED: &str = "api-approved.kubernetes.io";
 const PULL_REQUEST: &str = "https://github.com/kubernetes/enhancements/pull/1111";

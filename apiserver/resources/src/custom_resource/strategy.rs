@@ -7,9 +7,9 @@ use super::kind::CustomKind;
 use super::scale;
 use super::schema::duplicates;
 use crate::resource::Strategy;
-use crate::resource::fields::{items, number, text};
-use crate::validation::FieldError;
-use crate::validation::names::qualified_name;
+use objects::fields::{items, number, text};
+use objects::validation::FieldError;
+use objects::validation::names::qualified_name;
 
 /// Finalizers without a domain that are not warned of.
 const STANDARD_FINALIZERS: [&str; 3] = ["orphan", "foregroundDeletion", "kubernetes"];

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 
 use super::descriptions::describe;
 use super::enums::add_enums;
-use crate::schema::{Field, ListType, Presence, Schema, Type, definition, lookup};
+use objects::schema::{Field, ListType, Presence, Schema, Type, definition, lookup};
 
 const PREFIX: &str = "io.k8s.";
 const META: &str = "apimachinery.pkg.apis.meta.v1";

@@ -6,7 +6,7 @@ use super::components::Components;
 use super::description;
 use crate::custom_resource::CustomKind;
 use crate::resource::Resource;
-use crate::resource::fields::{flag, items};
+use objects::fields::{flag, items};
 
 /// A kind whose descriptions of `apiVersion`, `kind` and `metadata` fit all.
 const MODEL: &str = "api.core.v1.ConfigMap";

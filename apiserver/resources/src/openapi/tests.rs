@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::v3_document;
 use crate::resource::{Resource, builtin};
-use crate::schema::all;
+use objects::schema::all;
 
 fn document(group: &str, version: &str) -> Value {
     let table = builtin();
@@ -186,7 +186,7 @@ type Fields = Vec<(u32, Vec<u8>)>;
 
 /// Decodes a message of messages and strings with the reader of request bodies.
 fn fields(message: &[u8]) -> Fields {
-    crate::protobuf::fields(message)
+    objects::protobuf::fields(message)
         .map(|field| {
             let (number, wire) = field.expect("well formed");
             (number, wire.bytes().expect("only messages and strings").to_vec())

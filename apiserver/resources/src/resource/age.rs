@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::fields::text;
+use objects::fields::text;
 
 const MINUTE: i64 = 60;
 const HOUR: i64 = 60 * MINUTE;

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::cell::Cell;
 use super::rule::{Check, Rule};
 use super::{Column, Conversion, Resource, Strategy, Subresource, Verb};
-use crate::validation::names::{self, NameCheck};
+use objects::validation::names::{self, NameCheck};
 
 const ALL_VERBS: [Verb; 8] = [
     Verb::Create,

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::Column;
 use super::age::since;
-use super::fields::{at, text};
+use objects::fields::{at, text};
 
 /// Source of the cells of one column.
 #[derive(Clone, Debug)]

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::age::age;
-use super::fields::{at, flag, map, text};
 use super::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names};
+use objects::fields::{at, flag, map, text};
+use objects::validation::{FieldError, names};
 
 /// Maximum size of the data of one ConfigMap or Secret, as upstream.
 pub(super) const MAX_DATA_BYTES: usize = 1024 * 1024;
@@ -107,7 +107,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn counts_keys() {

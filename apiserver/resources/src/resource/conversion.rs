@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::validation::FieldError;
+use objects::validation::FieldError;
 
 /// Conversion to the storage version and back. Rows with a conversion have the storage
 /// prefix of the row whose version is stored.

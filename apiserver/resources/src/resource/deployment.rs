@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use super::age::age;
-use super::fields::{at, at_mut, ensure, has, number, restore, same_at, set_default, text};
 use super::labels::{NONE, container_cells, format_selector};
 use super::{Column, Resource, Strategy, pod_spec, workload};
-use crate::validation::FieldError;
+use objects::fields::{at, at_mut, ensure, has, number, restore, same_at, set_default, text};
+use objects::validation::FieldError;
 
 pub fn row() -> Resource {
     Resource::row("Deployment", "deployments", DeploymentStrategy)
@@ -252,7 +252,7 @@ fn validate_status(deployment: &Value) -> Vec<FieldError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn deployment() -> Value {
         let mut deployment = json!({

@@ -3,10 +3,10 @@
 use serde_json::Value;
 
 use super::age::age;
-use super::fields::{at, items, items_mut, number, set_default, text};
 use super::labels::NONE;
 use super::{Column, Resource, Strategy};
-use crate::validation::{FieldError, ip, names, values};
+use objects::fields::{at, items, items_mut, number, set_default, text};
+use objects::validation::{FieldError, ip, names, values};
 
 /// Number of addresses shown in the table.
 const SHOWN: usize = 3;
@@ -183,7 +183,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn cell() {

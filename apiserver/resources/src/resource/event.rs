@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::age::since;
-use super::fields::{at, has, number, text};
 use super::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, number, text};
+use objects::validation::{FieldError, names, values};
 
 /// Limits of events with an `eventTime`, as upstream.
 const MAX_LENGTH: usize = 128;
@@ -227,7 +227,7 @@ mod tests {
         assert_eq!(EventStrategy.validate(&event), []);
         event["action"] = "".into();
         event["reason"] = "x".repeat(129).into();
-        let errors = crate::validation::aggregate(&EventStrategy.validate(&event));
+        let errors = objects::validation::aggregate(&EventStrategy.validate(&event));
         let expected = "[action: Required value, reason: Invalid value: \"\": can have at most 128 \
                         characters]";
         assert_eq!(errors, expected);

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::fields::{at, items, map, text};
-use crate::selector::LabelSelector;
+use objects::fields::{at, items, map, text};
+use objects::selector::LabelSelector;
 
 pub(super) const NONE: &str = "<none>";
 

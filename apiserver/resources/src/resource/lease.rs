@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::age::age;
-use super::fields::{at, text};
 use super::{Column, Resource, Strategy};
-use crate::validation::FieldError;
+use objects::fields::{at, text};
+use objects::validation::FieldError;
 
 pub fn row() -> Resource {
     Resource::row("Lease", "leases", LeaseStrategy)
@@ -72,7 +72,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn cells_and_faults() {

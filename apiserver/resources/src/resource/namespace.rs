@@ -7,9 +7,9 @@
 use serde_json::{Value, json};
 
 use super::age::age;
-use super::fields::{ensure, entry, items, restore, text};
 use super::{Column, Resource, Strategy, Verb};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{ensure, entry, items, restore, text};
+use objects::validation::{FieldError, names, values};
 
 /// The finalizer that the namespace controller removes.
 pub const FINALIZER: &str = "kubernetes";
@@ -146,7 +146,7 @@ fn is_pod_security_version(version: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn a_new_namespace_is_active_and_held() {

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::age::age;
-use super::fields::{at, at_mut, flag, items, map, restore, text, text_or};
 use super::labels::NONE;
-use super::resources::{quantity, validate_quantity};
 use super::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names};
+use objects::amounts::{quantity, validate_quantity};
+use objects::fields::{at, at_mut, flag, items, map, restore, text, text_or};
+use objects::validation::{FieldError, names};
 
 const ROLE_PREFIX: &str = "node-role.kubernetes.io/";
 const ROLE_LABEL: &str = "kubernetes.io/role";
@@ -283,7 +283,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn cells() {

@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use super::age::age;
-use super::fields::{ensure, number, set_default, text};
 use super::labels::{container_cells, format_selector};
 use super::{Column, Resource, Strategy, pod_spec, workload};
-use crate::validation::FieldError;
+use objects::fields::{ensure, number, set_default, text};
+use objects::validation::FieldError;
 
 pub fn row() -> Resource {
     Resource::row("ReplicaSet", "replicasets", ReplicaSetStrategy)
@@ -128,7 +128,7 @@ impl Strategy for ReplicaSetStrategy {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn set(labels: Value) -> Value {
         json!({

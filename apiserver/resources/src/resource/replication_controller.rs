@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use super::fields::{at, ensure, map, number, set_default};
 use super::labels::format_labels;
 use super::{Resource, Strategy, pod_spec, replica_set, workload};
-use crate::selector::LabelSelector;
-use crate::validation::{FieldError, metadata, names};
+use objects::fields::{at, ensure, map, number, set_default};
+use objects::selector::LabelSelector;
+use objects::validation::{FieldError, metadata, names};
 
 pub fn row() -> Resource {
     Resource::row("ReplicationController", "replicationcontrollers", ControllerStrategy)

@@ -9,12 +9,12 @@ use serde_json::Value;
 
 use super::cell::Cell;
 use super::conversion::Conversion;
-use super::fields::at;
 use super::rule::Rule;
 use super::strategy::Strategy;
 use crate::custom_resource::CustomKind;
-use crate::validation::names::NameCheck;
-use crate::validation::{FieldError, metadata};
+use objects::fields::at;
+use objects::validation::names::NameCheck;
+use objects::validation::{FieldError, metadata};
 
 type Str = Cow<'static, str>;
 

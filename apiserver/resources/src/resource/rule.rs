@@ -8,9 +8,9 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-use super::fields::{at, same};
-use crate::validation::FieldError;
-use crate::validation::names::NameCheck;
+use objects::fields::{at, same};
+use objects::validation::FieldError;
+use objects::validation::names::NameCheck;
 
 #[derive(Clone, Debug)]
 pub struct Rule {
@@ -143,7 +143,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::names;
+    use objects::validation::names;
 
     #[test]
     fn rules_name_the_field_at_fault() {

@@ -4,8 +4,8 @@
 use serde_json::Value;
 
 use super::age::age;
-use super::fields::{number, text};
 use super::{Column, Resource, Strategy};
+use objects::fields::{number, text};
 
 pub fn scale() -> Resource {
     Resource::row("Scale", "scales", ScaleStrategy).in_group("autoscaling").columns(vec![

@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use super::age::age;
 use super::config_map::{MAX_DATA_BYTES, base64_bytes, validate_frozen};
-use super::fields::{ensure, entry, map, set_default, text};
 use super::{Column, Resource, Strategy};
-use crate::golang::json_fault;
-use crate::validation::{FieldError, names};
+use objects::fields::{ensure, entry, map, set_default, text};
+use objects::golang::json_fault;
+use objects::validation::{FieldError, names};
 
 const SERVICE_ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
 
@@ -136,7 +136,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn string_data_becomes_data() {

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::age::age;
 use super::authentication::GROUP as AUTHENTICATION;
-use super::fields::{items, items_mut, text};
 use super::{Column, Resource, Strategy, Verb};
+use objects::fields::{items, items_mut, text};
 
 pub fn row() -> Resource {
     Resource::row("ServiceAccount", "serviceaccounts", ServiceAccountStrategy)

@@ -10,10 +10,10 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use super::Resource;
-use super::fields::{at, text};
-use crate::object::{drop_nulls, encode_with, is_stored_form};
-use crate::protobuf;
-use crate::schema::{self, Schema};
+use objects::fields::{at, text};
+use objects::object::{drop_nulls, encode_with, is_stored_form};
+use objects::protobuf;
+use objects::schema::{self, Schema};
 
 /// Errors of reading a stored value.
 #[derive(Debug, thiserror::Error)]
@@ -111,8 +111,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::object::encode;
     use crate::resource::builtin;
+    use objects::object::encode;
 
     fn row(plural: &str) -> std::sync::Arc<Resource> {
         builtin().into_iter().find(|row| row.plural == plural).expect("in the table")

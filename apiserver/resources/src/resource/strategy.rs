@@ -7,7 +7,7 @@
 
 use serde_json::Value;
 
-use crate::validation::FieldError;
+use objects::validation::FieldError;
 
 /// Result of a delete request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -80,7 +80,8 @@ mod tests {
             );
             let is_new = prefixes.insert(resource.storage_prefix.clone());
             assert_eq!(is_new, resource.conversion.is_none(), "{name}");
-            let schema = crate::schema::lookup(&resource.group, &resource.version, &resource.kind);
+            let schema =
+                objects::schema::lookup(&resource.group, &resource.version, &resource.kind);
             assert!(schema.is_some(), "{name}");
             for rule in &resource.rules {
                 let field = rule.path.split(['.', '[']).next().unwrap_or_default();
@@ -153,7 +154,7 @@ mod tests {
             "taints": [{"key": "a", "effect": "NoSchedule"}], "podCIDRs": ["10.0.0.0/24"],
             "finalizers": ["kubernetes"], "leaseDurationSeconds": 1, "holderIdentity": "h",
             "signerName": "a.b/c", "usages": ["any"], "request": "MQ==", "expirationSeconds": 600});
-        crate::patch::merge_into(&mut spec, &more);
+        objects::patch::merge_into(&mut spec, &more);
         json!({
             "metadata": {"name": "a", "namespace": "b", "labels": {"a": "b"}, "finalizers": ["a/b"],
                 "creationTimestamp": "2026-01-01T00:00:00Z", "annotations": {"a": "b"},
@@ -238,8 +239,8 @@ mod tests {
                     strategy.row_conditions(&new);
                     let values = resource.selectable_values(&new).len();
                     prop_assert_eq!(values, resource.selectable_fields.len());
-                    crate::validation::metadata::validate(&new, true, resource.name_check);
-                    crate::validation::metadata::validate_update(&new, &old);
+                    objects::validation::metadata::validate(&new, true, resource.name_check);
+                    objects::validation::metadata::validate_update(&new, &old);
                 }
             }
         }

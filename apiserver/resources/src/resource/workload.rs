@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use super::fields::{at, items, map, number, same_at, text};
 use super::pod_spec;
-use crate::selector::LabelSelector;
-use crate::validation::{FieldError, names};
+use objects::fields::{at, items, map, number, same_at, text};
+use objects::selector::LabelSelector;
+use objects::validation::{FieldError, names};
 
 /// Refuses a negative number at `path`.
 pub(super) fn validate_not_negative(object: &Value, path: &str) -> Option<FieldError> {
@@ -65,7 +65,7 @@ pub(super) fn validate_selector(
         let nothing = LabelSelector::from_object(None).ok();
         return (nothing, vec![FieldError::required("spec.selector", "")]);
     };
-    let mut errors = crate::selector::validate_label_selector(selector, "spec.selector");
+    let mut errors = objects::selector::validate_label_selector(selector, "spec.selector");
     let is_empty = map(selector, "matchLabels").is_none_or(serde_json::Map::is_empty)
         && items(selector, "matchExpressions").is_empty();
     if is_empty {

@@ -3,7 +3,7 @@
 use super::types::{Cause, Details, Reason, Status};
 use crate::apply::Conflicts;
 use crate::resource::Resource;
-use crate::validation::{FieldError, aggregate};
+use objects::validation::{FieldError, aggregate};
 
 /// Group and plural of a resource, as named in messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

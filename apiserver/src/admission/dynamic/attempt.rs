@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::Status;
-use api::resource::fields::text;
+use objects::fields::text;
+use resources::Status;
 use serde_json::{Value, json};
 
 use super::matching::Matcher;
@@ -60,7 +60,7 @@ impl<'a> Write<'a> {
                 options["preconditions"] = json!({"uid": uid, "resourceVersion": version});
             }
         }
-        api::object::drop_nulls(&mut options);
+        objects::object::drop_nulls(&mut options);
         options
     }
 }
@@ -164,7 +164,7 @@ impl<'a> Attempt<'a> {
                 "extra": (!identity.extra.is_empty()).then_some(&identity.extra)},
             "dryRun": options.dry_run,
         });
-        api::object::drop_nulls(&mut request);
+        objects::object::drop_nulls(&mut request);
         request["options"] = self.write.options();
         request
     }

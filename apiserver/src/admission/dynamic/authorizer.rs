@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use api::Identity;
-use api::resource::fields::text;
 use cel::{Access, Decision, Value, Variables};
+use objects::Identity;
+use objects::fields::text;
 
 use crate::chain::{Attributes, Authorizer, Path, ResourcePath};
 

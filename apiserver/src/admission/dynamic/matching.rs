@@ -1,8 +1,8 @@
 //! Rules and selectors of a webhook, a policy or a binding.
 
-use api::resource::Resource;
-use api::resource::fields::{at, items, text};
-use api::selector::LabelSelector;
+use objects::fields::{at, items, text};
+use objects::selector::LabelSelector;
+use resources::resource::Resource;
 use serde_json::Value;
 
 use crate::admission::Operation;
@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn rules_choose_a_version() {
-        let mut rows = api::resource::builtin();
+        let mut rows = resources::resource::builtin();
         rows.retain(|row| row.plural == "horizontalpodautoscalers");
         rows.sort_by(|a, b| a.version.cmp(&b.version));
         let any = json!({"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"],
@@ -105,7 +105,7 @@ mod tests {
             (json!({"scope": "Cluster"}), "Exact", "", None),
             (json!({"resourceNames": ["b"]}), "Exact", "", None),
         ] {
-            let rule = api::patch::merge(&any, &change);
+            let rule = objects::patch::merge(&any, &change);
             let position = |list: &str| {
                 let matcher = Matcher::of_policy(&json!({list: [rule], "matchPolicy": policy}));
                 matcher.position(rows.iter().map(|row| &**row), Operation::Update, subresource, "a")

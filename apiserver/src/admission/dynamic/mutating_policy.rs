@@ -1,11 +1,11 @@
 //! MutatingAdmissionPolicy: patches that expressions compute.
 
-use api::Status;
-use api::apply::Shape;
-use api::patch::PatchError;
-use api::resource::fields::text;
-use api::status::Reason;
 use cel::admission::Mutation;
+use objects::fields::text;
+use objects::patch::PatchError;
+use resources::Status;
+use resources::apply::Shape;
+use resources::status::Reason;
 use serde_json::Value;
 
 use super::policy::{Binding, Policy};
@@ -70,7 +70,7 @@ impl<'a> Attempt<'a> {
                 None => version.shape(),
                 Some(_) => self
                     .foreign_schema()
-                    .map_or(Shape::Unknown { atomic: false }, |schema| schema.shape()),
+                    .map_or(Shape::Unknown { atomic: false }, resources::apply::builtin_shape),
             };
             let taken = match mutated(policy, mutation, &view, params, shape) {
                 Ok(object) => self.take(&view, object).await.map_err(|status| status.message),
@@ -106,11 +106,11 @@ fn mutated(
     match mutation {
         Mutation::ApplyConfiguration(_) => {
             let mut object = view.object.clone();
-            api::apply::mutate(shape, &mut object, &patch)
+            resources::apply::mutate(shape, &mut object, &patch)
                 .map_err(|error| format!("error applying patch: {error}"))?;
             Ok(object)
         }
-        Mutation::JsonPatch(_) => match api::patch::json(&view.object, &patch) {
+        Mutation::JsonPatch(_) => match objects::patch::json(&view.object, &patch) {
             // A test is how a patch says when it applies.
             Err(PatchError::TestFailed { .. }) => Ok(view.object.clone()),
             outcome => outcome.map_err(|error| format!("JSON Patch: {error}")),

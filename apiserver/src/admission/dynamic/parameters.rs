@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use api::Status;
-use api::resource::fields::{at, same_at, text, text_or};
-use api::selector::LabelSelector;
-use api::validation::FieldError;
 use cel::{Access, Authorizer as _};
+use objects::fields::{at, same_at, text, text_or};
+use objects::selector::LabelSelector;
+use objects::validation::FieldError;
+use resources::Status;
 use serde_json::Value;
 
 use super::authorizer::Checks;

@@ -1,8 +1,8 @@
 //! Admission policies and their bindings, mutating or validating.
 
-use api::resource::fields::{at, items, text};
 use cel::Environment;
 use cel::admission::Expressions;
+use objects::fields::{at, items, text};
 use serde_json::Value;
 
 use super::Attempt;

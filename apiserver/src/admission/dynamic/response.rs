@@ -1,10 +1,10 @@
 //! The AdmissionReview that a webhook answers with.
 
-use api::Status;
-use api::resource::fields::{at, flag, has, items, number, text};
-use api::status::{Details, Reason};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use objects::fields::{at, flag, has, items, number, text};
+use resources::Status;
+use resources::status::{Details, Reason};
 use serde_json::Value;
 
 use crate::admission::Phase;
@@ -80,7 +80,7 @@ impl Response {
 
 fn read_details(details: &Value) -> Details {
     let field = |name| text(details, name).to_owned();
-    let causes = items(details, "causes").iter().map(|cause| api::status::Cause {
+    let causes = items(details, "causes").iter().map(|cause| resources::status::Cause {
         reason: text(cause, "reason").to_owned().into(),
         message: text(cause, "message").to_owned(),
         field: text(cause, "field").to_owned(),
@@ -160,7 +160,7 @@ mod tests {
             (patch("{}"), Phase::Mutating, "a list of operations"),
             (patch("[]"), Phase::Validating, "may not return response.patch"),
         ] {
-            let response = api::patch::merge(&json!({"uid": "1", "allowed": true}), &change);
+            let response = objects::patch::merge(&json!({"uid": "1", "allowed": true}), &change);
             let review = json!({"apiVersion": V1, "kind": "AdmissionReview", "response": response});
             let read = Response::read(review.to_string().as_bytes(), V1, "1", phase);
             let outcome = match read.map(|response| response.verdict("w")) {

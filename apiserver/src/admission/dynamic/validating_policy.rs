@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::Status;
-use api::status::Reason;
 use cel::admission::{Evaluation, Validation};
+use resources::Status;
+use resources::status::Reason;
 use serde::Serialize;
 use serde_json::Value;
 

@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, OnceLock};
 
-use api::Status;
-use api::resource::fields::{ensure, restore};
-use api::schema::Schema;
 use cel::Variables;
+use objects::fields::{ensure, restore};
+use objects::schema::Schema;
+use resources::Status;
 use serde_json::Value;
 
 use super::Attempt;
@@ -111,7 +111,7 @@ impl<'a> Attempt<'a> {
 
     pub(super) fn foreign_schema(&self) -> Option<&'static Schema> {
         self.foreign_kind()
-            .and_then(|(group, version, kind)| api::schema::lookup(group, version, kind))
+            .and_then(|(group, version, kind)| objects::schema::lookup(group, version, kind))
     }
 
     /// Replaces the object by a patched view of it. Returns true if that changes it.

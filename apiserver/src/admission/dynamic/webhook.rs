@@ -3,12 +3,12 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use api::Status;
-use api::resource::fields::{items, map, text};
-use api::validation::names::qualified_name;
 use cel::Environment;
 use cel::admission::Expressions;
 use futures::future::join_all;
+use objects::fields::{items, map, text};
+use objects::validation::names::qualified_name;
+use resources::Status;
 use serde_json::{Value, json};
 
 use super::configuration::Compile;
@@ -151,7 +151,7 @@ impl<'a> Attempt<'a> {
                 "attempted to modify the object, which is not supported for this operation",
             ));
         }
-        let patched = api::patch::json(&view.object, &patch)
+        let patched = objects::patch::json(&view.object, &patch)
             .map_err(|error| fail(&format!("sent a patch that does not apply: {error}")))?;
         self.take(view, patched).await
     }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::Status;
-use api::resource::fields::{entry, has, text};
+use objects::fields::{entry, has, text};
+use resources::Status;
 use serde_json::Value;
 
 use super::{CLAIMS, CLASSES};

@@ -1,8 +1,8 @@
 //! Growth of bound claims: only where their class allows it.
 
-use api::Status;
-use api::resource::fields::{flag, text};
-use api::resource::resources::amount;
+use objects::amounts::amount;
+use objects::fields::{flag, text};
+use resources::Status;
 use serde_json::Value;
 
 use super::{CLAIMS, CLASSES};

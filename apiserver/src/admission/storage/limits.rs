@@ -1,8 +1,8 @@
 //! Limits of the size of claims, from the LimitRanges of their namespace.
 
-use api::Status;
-use api::resource::fields::{items, text};
-use api::resource::resources::amount;
+use objects::amounts::amount;
+use objects::fields::{items, text};
+use resources::Status;
 use serde_json::Value;
 
 use super::CLAIMS;

@@ -1,8 +1,8 @@
 //! Finalizers that keep claims, volumes and their attribute classes while they are in use. The
 //! controllers remove them.
 
-use api::Status;
-use api::resource::fields::{ensure, items};
+use objects::fields::{ensure, items};
+use resources::Status;
 
 use crate::admission::{Lister, Operation, Request};
 

@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::resource::fields::{items, text};
 use arc_swap::ArcSwapOption;
 use axum::BoxError;
 use axum::body::{Body, to_bytes};
 use certs::{ServerTrust, client_config_trusting};
 use http::header::{ACCEPT, HOST, USER_AGENT};
 use http::{Request, Uri};
+use objects::fields::{items, text};
 use rustls::ClientConfig;
 use serde_json::Value;
 use tokio::sync::Mutex;

@@ -1,9 +1,9 @@
 //! From the claims of a token with a good signature to a user.
 
-use api::Identity;
-use api::identity::CREDENTIAL_ID;
-use api::validation::names;
 use jiff::Timestamp;
+use objects::Identity;
+use objects::identity::CREDENTIAL_ID;
+use objects::validation::names;
 use serde_json::{Value, json};
 
 use super::configuration::{self, Extra, Jwt};

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use api::Identity;
 use jiff::Timestamp;
+use objects::Identity;
 use serde_json::Value;
 
 use super::configuration::{File, Jwt};

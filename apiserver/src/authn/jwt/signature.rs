@@ -1,11 +1,11 @@
 //! Verification of a token's signature with a JSON Web Key. Only asymmetric algorithms are known.
 
-use api::resource::fields::text;
 use aws_lc_rs::signature::{
     self, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
 };
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use objects::fields::text;
 use serde_json::Value;
 
 use crate::tokens::Jws;

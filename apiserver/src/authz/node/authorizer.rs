@@ -6,9 +6,9 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 
-use api::Identity;
-use api::resource::fields::text;
 use bytes::Bytes;
+use objects::Identity;
+use objects::fields::text;
 use serde_json::Value;
 
 use super::policy::{Condition, condition};

@@ -1,6 +1,6 @@
 //! The condition under which a node may make a request. Reasons are upstream's.
 
-use api::selector::FieldSelector;
+use objects::selector::FieldSelector;
 
 use crate::chain::ResourcePath;
 

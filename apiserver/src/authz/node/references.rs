@@ -1,6 +1,6 @@
 //! The objects that pods and persistent volumes refer to.
 
-use api::resource::fields::{at, entry, has, items, map, text};
+use objects::fields::{at, entry, has, items, map, text};
 use serde_json::Value;
 
 /// True if a pod needs this object of its namespace. A mirror pod needs none: a node could else

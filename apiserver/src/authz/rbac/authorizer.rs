@@ -1,6 +1,6 @@
 //! The RBAC authorizer.
 
-use api::Identity;
+use objects::Identity;
 
 use super::GROUP;
 use super::compiled::ResourceBits;

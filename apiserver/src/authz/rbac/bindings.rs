@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::Identity;
-use api::resource::fields::{items, text};
+use objects::Identity;
+use objects::fields::{items, text};
 use serde_json::Value;
 use smallvec::SmallVec;
 

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::Status;
-use api::resource::fields::{has, text};
+use objects::fields::{has, text};
+use resources::Status;
 use serde_json::Value;
 
 use super::coverage::{MAX_PERMISSIONS, count, uncovered};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::Identity;
 use bytes::Bytes;
+use objects::Identity;
 
 use super::bindings::Bindings;
 use super::compiled::CompiledRole;
@@ -61,7 +61,7 @@ impl Indexed for Policy {
 
 #[cfg(test)]
 mod tests {
-    use api::object::{IndexedMetadata, encode};
+    use objects::object::{IndexedMetadata, encode};
     use serde_json::{Value, json};
 
     use super::*;

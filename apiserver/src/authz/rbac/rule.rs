@@ -1,6 +1,6 @@
 //! A rule of a role, and the requests that it matches.
 
-use api::resource::fields::items;
+use objects::fields::items;
 use serde_json::Value;
 
 use crate::authz::Attributes;
@@ -137,7 +137,7 @@ impl Rule {
 
 #[cfg(test)]
 mod tests {
-    use api::Identity;
+    use objects::Identity;
 
     use super::*;
     use crate::authz::rbac::compiled::{CompiledRole, ResourceBits};

@@ -132,16 +132,16 @@ mod tests {
 
     #[test]
     fn the_objects_are_valid_and_as_the_write_path_stores_them() {
-        let rows = api::resource::builtin();
+        let rows = resources::resource::builtin();
         for object in all(DefaultRoles::All) {
             let stored = object.encode("2026-01-01T00:00:00Z", "1");
             assert!(object.is_intact(stored.as_bytes()));
             let mut value = serde_json::from_str(&stored).expect(&stored);
             let row = rows.iter().find(|row| row.kind == object.kind).unwrap();
-            api::schema::lookup(GROUP, "v1", object.kind).unwrap().default(&mut value);
+            objects::schema::lookup(GROUP, "v1", object.kind).unwrap().default(&mut value);
             row.strategy.default(&mut value);
             assert_eq!(row.validate(&value), [], "{stored}");
-            assert_eq!(String::from_utf8(api::object::encode(&value)).unwrap(), stored);
+            assert_eq!(String::from_utf8(objects::object::encode(&value)).unwrap(), stored);
         }
     }
 }

@@ -1,10 +1,10 @@
 //! Reconciliation of the default roles and bindings at a start, as upstream: what is missing is added,
 //! what administrators have added stays, and `autoupdate: "false"` protects an object.
 
-use api::Status;
-use api::resource::fields::{at, ensure, entry, items, map};
 use bytes::Bytes;
 use futures::future::try_join_all;
+use objects::fields::{at, ensure, entry, items, map};
+use resources::Status;
 use serde_json::Value;
 use store::{Compare, CompareResult, CompareTarget, KeyRange, PutRequest, RequestOp, Store, Txn};
 

@@ -5,13 +5,13 @@ use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
-use api::Status;
-use api::custom_resource::CustomKind;
-use api::object::{decode, encode_with};
-use api::resource::Resource;
-use api::resource::fields::text;
-use api::status::Reason;
 use bytes::Bytes;
+use objects::fields::text;
+use objects::object::{decode, encode_with};
+use resources::Status;
+use resources::custom_resource::CustomKind;
+use resources::resource::Resource;
+use resources::status::Reason;
 use serde_json::Value;
 use store::KeyValue;
 

@@ -1,8 +1,8 @@
 //! `ConversionReview`: the request to a webhook, and the check of its response.
 
-use api::resource::fields::{at, at_mut, items, text};
-use api::validation::metadata::{validate_annotations, validate_labels};
-use api::validation::{aggregate, quote};
+use objects::fields::{at, at_mut, items, text};
+use objects::validation::metadata::{validate_annotations, validate_labels};
+use objects::validation::{aggregate, quote};
 use serde_json::{Value, json};
 
 const KIND: &str = "ConversionReview";

@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use api::Status;
+use resources::Status;
 use serde_json::Value;
 
 use crate::registry::{Kind, Registry};

@@ -1,8 +1,8 @@
 //! Check of the rules in a definition that is being written.
 
-use api::resource::fields::at;
-use api::validation::FieldError;
 use cel::Environment;
+use objects::fields::at;
+use objects::validation::FieldError;
 use serde_json::Value;
 
 use super::cost::Costs;

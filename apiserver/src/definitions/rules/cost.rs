@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use api::validation::FieldError;
+use objects::validation::FieldError;
 
 const EXPRESSION_LIMIT: u64 = 10_000_000;
 const SCHEMA_LIMIT: u64 = 100_000_000;

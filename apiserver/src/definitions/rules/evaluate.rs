@@ -6,8 +6,8 @@
 use std::collections::HashMap;
 use std::fmt::{self, Write};
 
-use api::validation::{FieldError, FieldErrorReason as Reason, quote};
 use cel::{CALL_LIMIT, Error, OBJECT_LIMIT, Program, Variables};
+use objects::validation::{FieldError, FieldErrorReason as Reason, quote};
 use serde_json::Value;
 
 use super::rule::{OLD_SELF, Rule, SELF};

@@ -1,7 +1,7 @@
 //! One rule: its source and its programs.
 
-use api::validation::FieldError;
 use cel::{Environment, Error, Program, Type};
+use objects::validation::FieldError;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 

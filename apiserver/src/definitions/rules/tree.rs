@@ -1,7 +1,7 @@
 //! The compiled rules of a schema.
 
-use api::resource::fields::{items, map, text};
 use cel::Environment;
+use objects::fields::{items, map, text};
 use serde_json::Value;
 
 use super::rule::Rule;

@@ -1,7 +1,7 @@
 //! Entry from the write path.
 
-use api::resource::fields::{items, same_at};
-use api::validation::{FieldError, FieldErrorReason as Reason};
+use objects::fields::{items, same_at};
+use objects::validation::{FieldError, FieldErrorReason as Reason};
 use serde_json::Value;
 
 use super::check::check_schema;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api::resource::fields::{map, text, text_or};
+use objects::fields::{map, text, text_or};
 use prost::Message;
 use serde_json::Value;
 use tokio::time::Instant;

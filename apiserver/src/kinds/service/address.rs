@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use api::resource::fields::text;
+use objects::fields::text;
 use serde_json::{Value, json};
 
 use super::network::family;

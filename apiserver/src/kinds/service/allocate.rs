@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use api::resource::fields::{items, items_mut, number, text};
-use api::status::Status;
-use api::validation::FieldError;
 use bytes::Bytes;
 use ipnet::IpNet;
+use objects::fields::{items, items_mut, number, text};
+use objects::validation::FieldError;
+use resources::status::Status;
 use serde_json::{Value, json};
 
 use super::ServiceNetwork;

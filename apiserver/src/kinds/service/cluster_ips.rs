@@ -2,10 +2,10 @@
 
 use std::net::IpAddr;
 
-use api::Status;
-use api::resource::fields::{items, text};
-use api::validation::FieldError;
 use ipnet::IpNet;
+use objects::fields::{items, text};
+use objects::validation::FieldError;
+use resources::Status;
 use serde_json::Value;
 
 use super::allocate::InUse;

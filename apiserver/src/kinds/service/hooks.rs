@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 
-use api::Status;
-use api::object::encode;
-use api::resource::fields::{has, items, text};
-use api::resource::{condition, settle_families};
-use api::validation::FieldError;
 use bytes::Bytes;
 use ipnet::IpNet;
+use objects::fields::{has, items, text};
+use objects::object::encode;
+use objects::validation::FieldError;
+use resources::Status;
+use resources::resource::{condition, settle_families};
 use serde_json::Value;
 
 use super::address::{NETWORKING, ip_address};

@@ -1,10 +1,10 @@
 //! `pods/binding`: assignment of a pod to a node.
 
-use api::Status;
-use api::resource::fields::{items, items_mut, map, text};
-use api::status::{Reason, Target};
-use api::validation::{FieldError, aggregate};
 use jiff::Timestamp;
+use objects::fields::{items, items_mut, map, text};
+use objects::validation::{FieldError, aggregate};
+use resources::Status;
+use resources::status::{Reason, Target};
 use serde_json::{Value, json};
 
 use crate::clock::time_text;
@@ -33,7 +33,7 @@ pub fn binding_target(binding: &Value) -> Result<String, Status> {
 pub fn bind(pod: &mut Value, binding: &Value, now: Timestamp) -> Result<(), Status> {
     let node = binding_target(binding)?;
     let name = text(pod, "metadata.name").to_owned();
-    let resource = api::status::ResourceName { group: "", plural: "pods/binding" };
+    let resource = resources::status::ResourceName { group: "", plural: "pods/binding" };
     let refuse = |cause: &str| Err(Status::conflict(Target { resource, name: &name }, cause));
     for (field, what) in [("uid", "UID"), ("resourceVersion", "ResourceVersion")] {
         let wanted = binding["metadata"].get(field).and_then(Value::as_str).unwrap_or_default();

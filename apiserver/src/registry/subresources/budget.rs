@@ -1,10 +1,10 @@
 //! The decision of a PodDisruptionBudget about one eviction.
 
-use api::Status;
-use api::resource::condition;
-use api::resource::fields::{has, map, number, text};
-use api::status::{Reason, ResourceName, Target};
 use jiff::Timestamp;
+use objects::condition;
+use objects::fields::{has, map, number, text};
+use resources::Status;
+use resources::status::{Reason, ResourceName, Target};
 use serde_json::{Value, json};
 
 use crate::clock::time_text;

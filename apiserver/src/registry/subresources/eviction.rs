@@ -1,7 +1,7 @@
 //! `pods/eviction`: the delete that kubectl drain and the node controller use.
 
-use api::Status;
-use api::resource::fields::{at, text};
+use objects::fields::{at, text};
+use resources::Status;
 use serde_json::Value;
 
 use crate::registry::{DeleteOptions, Query, WriteOptions, delete_options};

@@ -1,10 +1,10 @@
 //! `/scale`: an autoscaling/v1 Scale of spec.replicas and status.replicas.
 
-use api::Status;
-use api::custom_resource::definition::Scale;
-use api::custom_resource::scale::Scaled;
-use api::resource::fields::{at, number, text};
-use api::validation::FieldError;
+use objects::fields::{at, number, text};
+use objects::validation::FieldError;
+use resources::Status;
+use resources::custom_resource::definition::Scale;
+use resources::custom_resource::scale::Scaled;
 use serde_json::{Map, Value, json};
 
 use crate::registry::Kind;
@@ -89,14 +89,14 @@ fn selector_text(object: &Value) -> String {
     let Some(selector) = at(object, "spec.selector") else { return String::new() };
     let plain = selector.as_object().is_some_and(|map| map.values().all(Value::is_string));
     let object = if plain { json!({ "matchLabels": selector }) } else { selector.clone() };
-    api::selector::LabelSelector::from_object(Some(&object))
+    objects::selector::LabelSelector::from_object(Some(&object))
         .map(|selector| selector.to_string())
         .unwrap_or_default()
 }
 
 /// The first field of a Scale that has the wrong type, as an error text.
 pub fn scale_fault(scale: &Value) -> Option<String> {
-    let schema = api::schema::lookup("autoscaling", "v1", "Scale")?;
+    let schema = objects::schema::lookup("autoscaling", "v1", "Scale")?;
     schema.check_types(scale).err().map(|error| error.to_string())
 }
 

@@ -1,11 +1,12 @@
 //! Questions about permissions: the three access reviews, and `selfsubjectrulesreviews`.
 
-use api::resource::Verb;
-use api::resource::authorization::{GROUP, validate_access_review};
-use api::resource::fields::{at, text};
-use api::{Identity, Status};
 use axum::body::Body;
 use http::Response;
+use objects::Identity;
+use objects::fields::{at, text};
+use resources::Status;
+use resources::resource::Verb;
+use resources::resource::authorization::{GROUP, validate_access_review};
 use serde_json::{Value, json};
 
 use super::body::{answered, match_namespace, question};

@@ -1,10 +1,10 @@
 //! Bindings of pods to nodes: `pods/binding`, and the older resource `bindings`.
 
-use api::Status;
-use api::resource::Verb;
-use api::resource::fields::text;
 use axum::body::Body;
 use http::Response;
+use objects::fields::text;
+use resources::Status;
+use resources::resource::Verb;
 
 use super::Route;
 use super::body::{admit, envelope};

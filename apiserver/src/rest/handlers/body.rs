@@ -1,9 +1,9 @@
 //! Bodies of another kind than the resource's own, and the stored object behind them.
 
-use api::Status;
-use api::resource::fields::text;
 use axum::body::Body;
 use http::Response;
+use objects::fields::text;
+use resources::Status;
 use serde_json::{Value, json};
 
 use crate::admission::Operation;
@@ -28,7 +28,8 @@ pub fn typed(
     warnings: &mut Vec<String>,
 ) -> Result<Value, Status> {
     let mut object = envelope(call, group, version, kind)?;
-    let schema = api::schema::lookup(group, version, kind).ok_or_else(Status::no_such_resource)?;
+    let schema =
+        objects::schema::lookup(group, version, kind).ok_or_else(Status::no_such_resource)?;
     let refuse = |fault: &str| {
         let message =
             format!("{kind} in version \"{version}\" cannot be handled as a {kind}: {fault}");
@@ -61,7 +62,7 @@ pub async fn admit(
     warnings: &mut Vec<String>,
 ) -> Result<(), Status> {
     if let Some(Err(fault)) =
-        api::schema::lookup(group, "v1", kind).map(|schema| schema.check_types(body))
+        objects::schema::lookup(group, "v1", kind).map(|schema| schema.check_types(body))
     {
         return Err(Status::bad_request(format!(
             "{kind} in version \"v1\" cannot be handled as a {kind}: {fault}"

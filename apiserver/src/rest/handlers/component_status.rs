@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
-use api::Status;
-use api::object::encode;
-use api::resource::Verb;
-use api::resource::age::unix_seconds;
-use api::resource::fields::{number, text};
 use axum::body::Body;
 use http::Response;
+use objects::fields::{number, text};
+use objects::object::encode;
+use resources::Status;
+use resources::resource::Verb;
+use resources::resource::age::unix_seconds;
 use serde_json::{Value, json};
 use store::KeyValue;
 

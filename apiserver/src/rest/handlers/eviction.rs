@@ -1,10 +1,10 @@
 //! `pods/eviction`.
 
-use api::Status;
-use api::resource::Verb;
-use api::resource::fields::text;
 use axum::body::Body;
 use http::Response;
+use objects::fields::text;
+use resources::Status;
+use resources::resource::Verb;
 use serde_json::json;
 
 use super::Route;

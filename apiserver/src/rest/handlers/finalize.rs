@@ -1,6 +1,6 @@
 //! `namespaces/finalize`.
 
-use api::resource::Verb;
+use resources::resource::Verb;
 
 use super::Route;
 use crate::registry::Endpoint;

@@ -1,11 +1,11 @@
 //! `selfsubjectreviews` and `tokenreviews`: who the client is, and whose a token is.
 
-use api::Status;
-use api::resource::Verb;
-use api::resource::authentication::GROUP;
-use api::resource::fields::{items, text};
 use axum::body::Body;
 use http::Response;
+use objects::fields::{items, text};
+use resources::Status;
+use resources::resource::Verb;
+use resources::resource::authentication::GROUP;
 use serde_json::json;
 
 use super::Route;

@@ -1,6 +1,6 @@
 //! `pods/log`.
 
-use api::resource::Verb;
+use resources::resource::Verb;
 
 use super::Route;
 use crate::logs;

@@ -19,11 +19,11 @@ mod token;
 
 use std::sync::Arc;
 
-use api::Status;
-use api::resource::Verb;
 use axum::body::Body;
 use futures::future::BoxFuture;
 use http::{Method, Response};
+use resources::Status;
+use resources::resource::Verb;
 
 use crate::registry::Kind;
 use crate::rest::Call;
@@ -118,7 +118,7 @@ mod tests {
     /// Discovery lists nothing that has no handler.
     #[test]
     fn every_listed_subresource_has_a_handler() {
-        for row in api::resource::builtin() {
+        for row in resources::resource::builtin() {
             let kind = Kind::new(row.clone(), Arc::new(ResourceCache::new(row.clone())));
             for subresource in &row.subresources {
                 for verb in &subresource.verbs {

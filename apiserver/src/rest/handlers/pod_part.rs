@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use api::Status;
-use api::resource::Verb;
 use axum::body::Body;
 use http::{Method, Response};
+use resources::Status;
+use resources::resource::Verb;
 
 use super::{Handler, Route};
 use crate::registry::{Endpoint, Kind};

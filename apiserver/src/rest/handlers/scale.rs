@@ -1,11 +1,11 @@
 //! `/scale`: reads and sets the replicas of a workload.
 
-use api::Status;
-use api::resource::fields::{ensure, text};
-use api::resource::{Verb, scale as scale_row};
-use api::validation::FieldError;
 use axum::body::Body;
 use http::Response;
+use objects::fields::{ensure, text};
+use objects::validation::FieldError;
+use resources::Status;
+use resources::resource::{Verb, scale as scale_row};
 use serde_json::json;
 
 use super::body::{current, envelope, with_version};
@@ -98,7 +98,7 @@ async fn patch_scale(
         return Ok(value_response(200, &kind.scale_of(&with_version(call, kind, &written).await?)));
     }
     let patch = Patch::read(patch_type, &call.body)?;
-    let schema = api::schema::lookup("autoscaling", "v1", "Scale");
+    let schema = objects::schema::lookup("autoscaling", "v1", "Scale");
     let written = call
         .state
         .registry

@@ -1,7 +1,7 @@
 //! Subresources that are the object itself, of which a write changes only a part: `/status` and
 //! `/approval`.
 
-use api::resource::Verb;
+use resources::resource::Verb;
 
 use super::{ANY, Route};
 use crate::registry::Endpoint;

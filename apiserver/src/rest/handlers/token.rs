@@ -1,14 +1,14 @@
 //! `serviceaccounts/token`: tokens for an account, bound to a pod, secret or node if asked.
 
-use api::Status;
-use api::resource::Verb;
-use api::resource::authentication::GROUP;
-use api::resource::fields::{at, items, number, text};
-use api::status::{ResourceName, Target};
-use api::validation::FieldError;
 use axum::body::Body;
 use http::Response;
 use jiff::SignedDuration;
+use objects::fields::{at, items, number, text};
+use objects::validation::FieldError;
+use resources::Status;
+use resources::resource::Verb;
+use resources::resource::authentication::GROUP;
+use resources::status::{ResourceName, Target};
 use serde_json::{Value, json};
 
 use super::Route;

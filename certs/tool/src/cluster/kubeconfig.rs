@@ -97,7 +97,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
 fn server_of(layout: &Layout) -> anyhow::Result<String> {
     let path = layout.kubeconfig(LeafSpec::admin().name);
     let needed = || format!("no server found in {}: use --server URL", path.display());
-    let text = textfile::read(&path).with_context(needed)?;
+    let text = base::textfile::read(&path).with_context(needed)?;
     let embedded = Embedded::parse(&text).map_err(anyhow::Error::msg).with_context(needed)?;
     Ok(embedded.server)
 }

@@ -85,7 +85,7 @@ fn target(call: &Call<'_>) -> anyhow::Result<Target> {
 }
 
 fn read(path: &Path) -> anyhow::Result<Certificate> {
-    let text = textfile::read(path)?;
+    let text = base::textfile::read(path)?;
     if text.contains("-----BEGIN CERTIFICATE-----") {
         return Certificate::from_pem(&text)
             .with_context(|| format!("{} holds no certificate", path.display()));

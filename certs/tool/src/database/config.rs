@@ -50,7 +50,7 @@ struct Fields {
 impl DatabaseConfig {
     /// Relative paths in the file are relative to the working directory, as in CFSSL.
     pub fn read(path: &Path) -> Result<Self, DatabaseError> {
-        let text = textfile::read(path).map_err(DatabaseError::ReadConfig)?;
+        let text = base::textfile::read(path).map_err(DatabaseError::ReadConfig)?;
         Self::parse(&text).map_err(|reason| DatabaseError::Config { path: path.to_owned(), reason })
     }
 

@@ -7,7 +7,7 @@ use super::Key;
 #[derive(Debug, thiserror::Error)]
 pub enum DatabaseError {
     #[error("-db-config")]
-    ReadConfig(#[source] textfile::Error),
+    ReadConfig(#[source] base::textfile::Error),
     #[error("{path} (-db-config): {reason}")]
     Config { path: PathBuf, reason: String },
     #[error("cannot {act} {path}: {source}")]

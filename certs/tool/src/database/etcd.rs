@@ -203,7 +203,7 @@ fn is_unavailable(status: &Status) -> bool {
 fn endpoints_of(config: &EtcdConfig) -> Result<Vec<Endpoint>, String> {
     let read = |path: &Path| {
         let text =
-            textfile::read(path).map_err(|error| format!("{:#}", anyhow::Error::from(error)));
+            base::textfile::read(path).map_err(|error| format!("{:#}", anyhow::Error::from(error)));
         Ok::<_, String>(certs::x509::normalized_pem(&text?).into_owned())
     };
     let mut tls = ClientTlsConfig::new().with_enabled_roots();

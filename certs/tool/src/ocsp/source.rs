@@ -45,7 +45,7 @@ impl Source {
         let failed = |reason: String| SourceError::Read { path: path.to_owned(), reason };
         // No size limit as for other text files: a large authority has many responses.
         let bytes = std::fs::read(path).map_err(|error| failed(error.to_string()))?;
-        let text = textfile::into_text(bytes).map_err(|error| failed(error.to_string()))?;
+        let text = base::textfile::into_text(bytes).map_err(|error| failed(error.to_string()))?;
         let mut prepared = HashMap::new();
         for (position, word) in text.split_whitespace().enumerate() {
             let read = STANDARD.decode(word).map_err(|error| error.to_string()).and_then(|der| {

@@ -45,7 +45,7 @@ impl AuthKey {
             Some(("env", name)) => {
                 std::env::var(name).map_err(|_| AuthKeyError::Environment(name.to_owned()))?
             }
-            Some(("file", path)) => textfile::read(path.as_ref())
+            Some(("file", path)) => base::textfile::read(path.as_ref())
                 .map_err(|error| AuthKeyError::File(format!("{:#}", anyhow::Error::from(error))))?,
             Some((prefix, _)) => return Err(AuthKeyError::Prefix(format!("{prefix}:"))),
         };

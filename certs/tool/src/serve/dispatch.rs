@@ -46,7 +46,7 @@ impl Call {
 
     /// The body as text. Clients post files, which may have a byte-order mark or be UTF-16.
     fn text(&self, what: &str) -> Result<Cow<'_, str>, Failure> {
-        textfile::decode(&self.body)
+        base::textfile::decode(&self.body)
             .map_err(|error| Failure::bad_request(format_args!("{what}: {error}")))
     }
 }

@@ -36,7 +36,7 @@ impl Manifest {
         let mut archive = tar::Archive::new(stream);
         let first = archive.entries()?.next().context("it is empty")??;
         ensure!(first.path()? == Path::new(MANIFEST), "it is not a backup of Coracle");
-        let manifest: Self = serde_json::from_str(&textfile::read_from(first, MANIFEST)?)?;
+        let manifest: Self = serde_json::from_str(&base::textfile::read_from(first, MANIFEST)?)?;
         let Self { format, release, .. } = &manifest;
         ensure!(*format == FORMAT, "it has format {format}; use coracle {release}, which made it");
         Ok(manifest)

@@ -27,7 +27,7 @@ pub fn default_path() -> anyhow::Result<PathBuf> {
 
 /// Adds the cluster and user of `admin` under `name`, as the current context.
 pub fn merge(path: &Path, admin: &Path, name: &str) -> anyhow::Result<()> {
-    let admin = parse(&textfile::read(admin)?)?;
+    let admin = parse(&base::textfile::read(admin)?)?;
     edit(path, &|config| add(config, &admin, name))
 }
 
@@ -104,7 +104,8 @@ fn edit(path: &Path, change: &dyn Fn(&mut Value)) -> anyhow::Result<()> {
 
 fn rewrite(path: &Path, change: &dyn Fn(&mut Value)) -> anyhow::Result<()> {
     let former = files::optional(path.metadata())?;
-    let mut config = parse(&if former.is_some() { textfile::read(path)? } else { String::new() })?;
+    let mut config =
+        parse(&if former.is_some() { base::textfile::read(path)? } else { String::new() })?;
     change(&mut config);
     let text = render(&config)?;
     files::replace(path, files::PRIVATE, &mut |file| {

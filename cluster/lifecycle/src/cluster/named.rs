@@ -135,7 +135,7 @@ impl Cluster {
 
 /// The export line and the notes that `up` prints once it is ready.
 fn announcement(log: &Path) -> Vec<String> {
-    let text = textfile::read(log).unwrap_or_default();
+    let text = base::textfile::read(log).unwrap_or_default();
     let lines = text.lines().skip_while(|line| !line.starts_with("export KUBECONFIG="));
     lines.take_while(|line| !line.is_empty()).map(str::to_owned).collect()
 }

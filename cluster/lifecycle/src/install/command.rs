@@ -65,7 +65,7 @@ impl Service {
     }
 
     fn is_ours(&self) -> bool {
-        textfile::read(&self.unit).is_ok_and(|text| text.starts_with(unit::MARK))
+        base::textfile::read(&self.unit).is_ok_and(|text| text.starts_with(unit::MARK))
     }
 
     fn write(&self, text: &str, token: Option<&str>) -> anyhow::Result<()> {

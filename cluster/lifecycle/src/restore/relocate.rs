@@ -83,7 +83,7 @@ pub async fn place_volumes(
             continue;
         };
         if let Some(moved) = moved(&volume, name, place) {
-            let value = api::object::encode(&moved).into();
+            let value = objects::object::encode(&moved).into();
             store.put(PutRequest { key: stored.key, value, ..Default::default() }).await?;
             placed.moved.push(name.clone());
         }

@@ -151,7 +151,7 @@ impl OidcOptions {
         let authority = self
             .oidc_ca_file
             .as_deref()
-            .map(textfile::read)
+            .map(base::textfile::read)
             .transpose()
             .context("--oidc-ca-file")?;
         let text = |flag: &Option<String>| flag.clone().unwrap_or_default();

@@ -52,7 +52,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
             println!("ok");
         }
         Command::Migrate { old_config, new_config } => {
-            let all = documents(&textfile::read(&old_config)?)
+            let all = documents(&base::textfile::read(&old_config)?)
                 .with_context(|| old_config.display().to_string())?;
             match new_config {
                 Some(file) => {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use api::resource::fields::{at, flag, has, items, number, text, text_or};
+use objects::fields::{at, flag, has, items, number, text, text_or};
 use serde_json::{Value, json};
 
 use super::values::{DEFAULT_PORT, host_and_port, url};
@@ -58,7 +58,7 @@ impl Configuration {
 
     /// Without a role, the file's kinds decide.
     pub fn read(file: &Path, role: Option<Role>) -> anyhow::Result<Self> {
-        Self::parse(&textfile::read(file)?, role).with_context(|| file.display().to_string())
+        Self::parse(&base::textfile::read(file)?, role).with_context(|| file.display().to_string())
     }
 
     pub fn parse(source: &str, role: Option<Role>) -> anyhow::Result<Self> {
@@ -80,7 +80,7 @@ impl Configuration {
                     continue;
                 }
             };
-            *target = api::patch::merge(target, document);
+            *target = objects::patch::merge(target, document);
         }
         Ok(config)
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{anyhow, bail, ensure};
-use api::resource::fields::text;
+use objects::fields::text;
 use serde_json::{Value, json};
 
 use super::migrate::COMPONENTS;
@@ -200,8 +200,10 @@ fn walk_document(document: &Value, visit: &mut Visit<'_>) -> anyhow::Result<()> 
             "the kind {kind} is not supported, only Init-, Join-, Cluster-, Kubelet- and KubeProxyConfiguration"
         ),
     };
-    let body =
-        api::patch::merge(document, &json!({"apiVersion": null, "kind": null, "metadata": null}));
+    let body = objects::patch::merge(
+        document,
+        &json!({"apiVersion": null, "kind": null, "metadata": null}),
+    );
     walk(kind, Object(fields), &body, visit)
 }
 

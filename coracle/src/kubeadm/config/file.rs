@@ -1,8 +1,8 @@
 //! Files of several YAML documents.
 
 use anyhow::{Context, bail, ensure};
-use api::decode::{Format, decode};
-use api::resource::fields::{items, text};
+use objects::decode::{Format, decode};
+use objects::fields::{items, text};
 use serde_json::{Value, json};
 
 use super::{fields, migrate};
@@ -42,12 +42,13 @@ fn parse(source: &str) -> anyhow::Result<Value> {
         bail!("{field} is given twice");
     }
     ensure!(!text(&decoded.object, "kind").is_empty(), "apiVersion and kind are needed");
-    api::object::drop_nulls(&mut decoded.object);
+    objects::object::drop_nulls(&mut decoded.object);
     Ok(decoded.object)
 }
 
 pub fn yaml(document: &Value) -> String {
-    let text = api::yaml::from_json(document.to_string().as_bytes()).expect("serde writes JSON");
+    let text =
+        objects::yaml::from_json(document.to_string().as_bytes()).expect("serde writes JSON");
     String::from_utf8_lossy(&text).into_owned()
 }
 
@@ -55,7 +56,7 @@ pub fn yaml(document: &Value) -> String {
 pub fn set(document: &mut Value, path: &str, value: Value) {
     if !value.is_null() {
         let patch = path.rsplit('.').fold(value, |inner, name| json!({name: inner}));
-        *document = api::patch::merge(document, &patch);
+        *document = objects::patch::merge(document, &patch);
     }
 }
 

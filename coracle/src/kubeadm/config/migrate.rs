@@ -1,7 +1,7 @@
 //! Conversion of earlier versions, back to the MasterConfiguration of old walk-throughs.
 
 use anyhow::{bail, ensure};
-use api::resource::fields::{at_mut, has, text};
+use objects::fields::{at_mut, has, text};
 use serde_json::{Value, json};
 
 use super::file::{VERSION, set, texts};
@@ -122,7 +122,7 @@ fn split_master(mut cluster: Value) -> Vec<Value> {
         let fields = take(&mut cluster, kind);
         fields
             .is_object()
-            .then(|| api::patch::merge(&fields, &json!({"apiVersion": version, "kind": kind})))
+            .then(|| objects::patch::merge(&fields, &json!({"apiVersion": version, "kind": kind})))
     });
     [init, cluster].into_iter().chain(components.into_iter().flatten()).collect()
 }

@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use api::validation::names;
+use objects::validation::names;
 
 use crate::token::Token;
 use crate::token::secret::{GROUP_PREFIX, USAGES};

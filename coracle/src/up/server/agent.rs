@@ -96,7 +96,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
 fn name(data_dir: &Path, given: Option<String>, has_joined: bool) -> anyhow::Result<String> {
     let path = data_dir.join(NAME_FILE);
     if has_joined {
-        let kept = textfile::read(&path)?.trim().to_owned();
+        let kept = base::textfile::read(&path)?.trim().to_owned();
         ensure!(
             given.is_none_or(|name| name == kept),
             "this node has joined as {kept}: leave out --node-name"
@@ -114,7 +114,7 @@ fn redirect(kubeconfig: &Path, server: &str) -> anyhow::Result<()> {
     if former != server {
         certs::write_private(
             kubeconfig,
-            textfile::read(kubeconfig)?.replace(&former, server).as_bytes(),
+            base::textfile::read(kubeconfig)?.replace(&former, server).as_bytes(),
         )?;
     }
     Ok(())
@@ -137,7 +137,7 @@ fn follow_move(kubeconfig: &Path, data_dir: &Path) -> anyhow::Result<()> {
             quoted.pop();
             quoted + "/"
         };
-        let text = textfile::read(kubeconfig)?.replace(&opening(former), &opening(&own));
+        let text = base::textfile::read(kubeconfig)?.replace(&opening(former), &opening(&own));
         certs::write_private(kubeconfig, text.as_bytes())?;
     }
     Ok(())

@@ -5,7 +5,6 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use api::Identity;
 use axum::body::{Body, to_bytes};
 use axum::http::header::AUTHORIZATION;
 use axum::http::{HeaderValue, Request, StatusCode};
@@ -14,6 +13,7 @@ use axum::{Json, Router};
 use certs::cluster::leaves::MASTERS;
 use client::https::SERVERS_HEADER;
 use k8s_openapi::api::core::v1::Secret;
+use objects::Identity;
 use serde_json::{Value, json};
 use tower::ServiceExt;
 
@@ -105,7 +105,7 @@ impl Routes {
             None => self.server_token().filter(|token| is_same(&token.id(), id)),
         };
         let token = token.ok_or_else(|| refused(401, "it does not know this token; a server's data directory has the files server-token and agent-token"))?;
-        let pem = textfile::read(&self.data_dir.join("pki/ca.crt"))?;
+        let pem = base::textfile::read(&self.data_dir.join("pki/ca.crt"))?;
         Ok(Authority { signature: token.sign(AUTHORITY, &pem), pem })
     }
 
@@ -127,6 +127,6 @@ impl Routes {
         let pki = self.data_dir.join("pki");
         let present = SHARED_FILES.into_iter().filter(|name| pki.join(name).exists());
         tracing::info!("sending the cluster's keys to a holder of the server token");
-        present.map(|name| Ok((name.to_owned(), textfile::read(&pki.join(name))?))).collect()
+        present.map(|name| Ok((name.to_owned(), base::textfile::read(&pki.join(name))?))).collect()
     }
 }

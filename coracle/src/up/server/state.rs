@@ -26,7 +26,7 @@ impl State {
         if !path.exists() {
             return Ok(Self::default());
         }
-        let state = serde_json::from_str(&textfile::read(&path)?);
+        let state = serde_json::from_str(&base::textfile::read(&path)?);
         state.with_context(|| {
             format!(
                 "{} is damaged; remove it, and start with the server's --node-name",

@@ -74,7 +74,7 @@ impl Token {
     }
 
     pub fn read(path: &Path) -> anyhow::Result<Self> {
-        Self::parse(&textfile::read(path)?)
+        Self::parse(&base::textfile::read(path)?)
             .map_err(|fault| anyhow::anyhow!("{}: {fault}", path.display()))
     }
 

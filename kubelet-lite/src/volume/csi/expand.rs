@@ -1,8 +1,8 @@
 //! The node's part of an expansion, which follows that of the driver's controller.
 
-use api::quantity::Quantity;
-use api::resource::fields::{items, text};
 use client::EventType::Normal;
+use objects::fields::{items, text};
+use objects::quantity::Quantity;
 use serde_json::{Value, json};
 
 use super::driver::is_final;

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::resource::fields::{flag, has, text, text_or};
 use client::EventType::Warning;
+use objects::fields::{flag, has, text, text_or};
 use serde_json::Value;
 
 use super::driver::{Capability, Driver, is_final};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use api::resource::fields::{entry, items, text};
 use client::backoff::{Backoff, Bounds};
+use objects::fields::{entry, items, text};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
@@ -70,7 +70,7 @@ async fn write_csi_node(shared: &Shared, node: &Value, drivers: Vec<Value>) -> R
     let name = &shared.config.node_name;
     let path = format!("{CSI_NODES}/{name}");
     let mut old = rest::object_or_null(&shared.client, &path).await?;
-    api::object::drop_nulls(&mut old);
+    objects::object::drop_nulls(&mut old);
     let owners = json!([{"apiVersion": "v1", "kind": "Node", "name": name, "uid": text(node, "metadata.uid")}]);
     let known = items(&old, "spec.drivers");
     if known == drivers && (old.is_null() || old["metadata"]["ownerReferences"] == owners) {

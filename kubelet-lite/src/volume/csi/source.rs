@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use api::resource::fields::{flag, items, text};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use kube::Client;
+use objects::fields::{flag, items, text};
 use serde_json::{Value, json};
 
 use super::driver::{Capability, Driver};

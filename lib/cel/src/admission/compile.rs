@@ -1,6 +1,6 @@
 //! Compilation of all expressions of one policy or webhook.
 
-use api::resource::fields::{has, items, text};
+use objects::fields::{has, items, text};
 use serde_json::Value as Json;
 
 use super::declarations::{schema_of, with_authorizer, with_request};

@@ -5,7 +5,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use api::validation::names;
+use objects::validation::names;
 
 use super::Function;
 use crate::failure::Failure;

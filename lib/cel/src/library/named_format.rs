@@ -1,6 +1,6 @@
 //! Formats of texts by name: `format.dns1123Label().validate('a-b')`.
 
-use api::validation::names;
+use objects::validation::names;
 
 use super::Function;
 use super::url::Url;

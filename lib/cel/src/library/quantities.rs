@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use api::quantity::{Format, Quantity};
+use objects::quantity::{Format, Quantity};
 
 use super::Function;
 use crate::failure::Failure;

@@ -13,8 +13,8 @@ use std::net::IpAddr;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use api::quantity::Quantity;
 use ipnet::IpNet;
+use objects::quantity::Quantity;
 
 use crate::failure::Failure;
 use crate::library::named_format::NamedFormat;

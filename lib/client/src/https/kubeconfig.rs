@@ -9,7 +9,7 @@ use certs::{Authorities, ClientConfigFiles, LiveClient, Pair, PairFiles, Protoco
 #[derive(Debug, thiserror::Error)]
 pub enum KubeconfigError {
     #[error(transparent)]
-    Read(#[from] textfile::Error),
+    Read(#[from] base::textfile::Error),
     #[error("kubeconfig {path}: {reason}")]
     Wrong { path: PathBuf, reason: String },
     #[error("the certificates of kubeconfig {path} cannot be used")]
@@ -58,7 +58,7 @@ impl std::fmt::Debug for Credentials {
 impl Kubeconfig {
     /// Reads the current context. Paths in the file are relative to it.
     pub fn read(path: &Path) -> Result<Self, KubeconfigError> {
-        let text = textfile::read(path)?;
+        let text = base::textfile::read(path)?;
         Self::parse(path, &text)
             .map_err(|reason| KubeconfigError::Wrong { path: path.to_owned(), reason })
     }
@@ -101,7 +101,7 @@ impl Kubeconfig {
     pub fn authority_pem(&self) -> Result<String, KubeconfigError> {
         match &self.authority {
             Authority::Inline(pem) => Ok(pem.clone()),
-            Authority::File(path) => Ok(textfile::read(path)?),
+            Authority::File(path) => Ok(base::textfile::read(path)?),
         }
     }
 
@@ -127,8 +127,8 @@ impl Kubeconfig {
                 Ok(certs::client_config(pem, None).map_err(refused)?.into())
             }
             (Authority::Inline(pem), Some(files)) => {
-                let certificate = textfile::read(&files.certificate)?;
-                let pair = Pair { certificate, key: textfile::read(&files.key)? };
+                let certificate = base::textfile::read(&files.certificate)?;
+                let pair = Pair { certificate, key: base::textfile::read(&files.key)? };
                 Ok(certs::client_config(pem, Some(&pair)).map_err(refused)?.into())
             }
         }
@@ -175,8 +175,8 @@ fn credentials(user: User, directory: &Path) -> Result<Credentials, String> {
         return Ok(Credentials::Token(token));
     }
     let Some(file) = user.token_file else { return Ok(Credentials::Nobody) };
-    let token =
-        textfile::read(&directory.join(file)).map_err(|error| with_cause("tokenFile", error))?;
+    let token = base::textfile::read(&directory.join(file))
+        .map_err(|error| with_cause("tokenFile", error))?;
     Ok(Credentials::Token(token.trim().to_owned()))
 }
 
@@ -195,12 +195,14 @@ impl Source {
     fn read(self, field: &str) -> Result<String, String> {
         match self {
             Self::Data(data) => decode_pem(field, &data),
-            Self::File(path) => textfile::read(&path).map_err(|error| with_cause(field, error)),
+            Self::File(path) => {
+                base::textfile::read(&path).map_err(|error| with_cause(field, error))
+            }
         }
     }
 }
 
-fn with_cause(field: &str, error: textfile::Error) -> String {
+fn with_cause(field: &str, error: base::textfile::Error) -> String {
     match std::error::Error::source(&error) {
         Some(source) => format!("{field}: {error}: {source}"),
         None => format!("{field}: {error}"),

@@ -97,7 +97,7 @@ fn pem(field: &str, data: Option<String>, file: Option<PathBuf>) -> Result<Optio
     match (data, file) {
         (Some(data), _) => decode_pem(&format!("{field}Data"), &data).map(Some),
         (None, Some(file)) => {
-            textfile::read(&file).map(Some).map_err(|error| format!("{field}File: {error}"))
+            base::textfile::read(&file).map(Some).map_err(|error| format!("{field}File: {error}"))
         }
         (None, None) => Ok(None),
     }

@@ -1,12 +1,13 @@
 //! The references of a pod to its ResourceClaims.
 
+use objects::view::view;
 use serde::{Deserialize, Serialize};
 
 use super::Pod;
 
 /// An item of `spec.resourceClaims` or of `status.resourceClaimStatuses`.
+#[view("core.v1.PodResourceClaim", "core.v1.PodResourceClaimStatus")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct DeviceClaim {
     pub name: Box<str>,
     pub resource_claim_name: Option<Box<str>>,

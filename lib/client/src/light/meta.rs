@@ -62,25 +62,3 @@ pub fn without_managed_fields<'de, D: Deserializer<'de>>(
         ..ObjectMeta::default()
     })
 }
-
-/// Reads `null` as the default. Go writes an empty slice as `null`, and a stored object keeps the
-/// form that the client sent.
-pub fn nullable<'de, D, T>(deserializer: D) -> Result<T, D::Error>
-where
-    D: Deserializer<'de>,
-    T: Deserialize<'de> + Default,
-{
-    Ok(Option::deserialize(deserializer)?.unwrap_or_default())
-}
-
-/// Reads a list without spare capacity: a growing list reserves room for four even if it has one
-/// item.
-pub(super) fn compact<'de, D, T>(deserializer: D) -> Result<Vec<T>, D::Error>
-where
-    D: Deserializer<'de>,
-    T: Deserialize<'de>,
-{
-    let mut list: Vec<T> = Option::deserialize(deserializer)?.unwrap_or_default();
-    list.shrink_to_fit();
-    Ok(list)
-}

@@ -9,17 +9,23 @@ mod device_claim;
 mod kind;
 mod meta;
 mod node;
+mod placement;
 mod pod;
 mod resources;
 mod storage;
 
 pub use device_claim::DeviceClaim;
 pub use meta::light as light_metadata;
-pub use meta::{nullable, without_managed_fields};
-pub use node::{DaemonEndpoint, DaemonEndpoints, Node, NodeImage, NodeSpec, NodeStatus};
+pub use meta::without_managed_fields;
+pub use node::{
+    DaemonEndpoint, DaemonEndpoints, Node, NodeAddress, NodeCondition, NodeImage, NodeSpec,
+    NodeStatus,
+};
+pub use objects::view::nullable;
+pub use placement::*;
 pub use pod::{
-    Container, ContainerPort, ContainerState, ContainerStatus, Pod, PodIp, PodSpec, PodStatus,
-    Terminated,
+    Container, ContainerPort, ContainerState, ContainerStatus, Pod, PodCondition, PodIp,
+    PodReadinessGate, PodSpec, PodStatus, Terminated,
 };
 pub use resources::{Requirements, ResourceList};
 pub use storage::{Claim, ClaimRef, ClaimSource, ClaimVolume, SELECTED_NODE, StorageClass, Volume};

@@ -1,79 +1,81 @@
 //! Light Node: without volumes and system details.
 
 use k8s_openapi::ClusterResourceScope;
-use k8s_openapi::api::core::v1::{NodeAddress, NodeCondition, Taint};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use objects::view::view;
 use serde::{Deserialize, Serialize};
 
 use super::meta;
+use super::placement::Taint;
 use super::resources::ResourceList;
 
+#[view("core.v1.Node")]
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Node {
     #[serde(deserialize_with = "meta::light")]
     pub metadata: ObjectMeta,
-    #[serde(default, deserialize_with = "meta::nullable")]
     pub spec: NodeSpec,
-    #[serde(default, deserialize_with = "meta::nullable")]
     pub status: NodeStatus,
 }
 
+#[view("core.v1.NodeSpec", omit_empty)]
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct NodeSpec {
-    #[serde(rename = "podCIDR", skip_serializing_if = "Option::is_none")]
     pub pod_cidr: Option<Box<str>>,
-    #[serde(
-        rename = "podCIDRs",
-        skip_serializing_if = "Vec::is_empty",
-        deserialize_with = "meta::compact"
-    )]
     pub pod_cidrs: Vec<Box<str>>,
-    #[serde(deserialize_with = "meta::nullable")]
     pub unschedulable: bool,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub taints: Vec<Taint>,
-    #[serde(rename = "providerID", skip_serializing_if = "Option::is_none")]
     pub provider_id: Option<Box<str>>,
 }
 
+#[view("core.v1.NodeStatus", omit_empty)]
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct NodeStatus {
-    #[serde(skip_serializing_if = "ResourceList::is_empty", deserialize_with = "meta::nullable")]
+    #[serde(skip_serializing_if = "ResourceList::is_empty")]
     pub capacity: ResourceList,
-    #[serde(skip_serializing_if = "ResourceList::is_empty", deserialize_with = "meta::nullable")]
+    #[serde(skip_serializing_if = "ResourceList::is_empty")]
     pub allocatable: ResourceList,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub conditions: Vec<NodeCondition>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub addresses: Vec<NodeAddress>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub daemon_endpoints: Option<DaemonEndpoints>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub images: Vec<NodeImage>,
 }
 
+#[view("core.v1.ContainerImage", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct NodeImage {
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub names: Vec<Box<str>>,
     pub size_bytes: i64,
 }
 
+#[view("core.v1.NodeDaemonEndpoints")]
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct DaemonEndpoints {
-    #[serde(deserialize_with = "meta::nullable")]
     pub kubelet_endpoint: DaemonEndpoint,
 }
 
+#[view("core.v1.DaemonEndpoint")]
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct DaemonEndpoint {
-    /// Upstream capitalises the JSON name of this field only.
-    #[serde(rename = "Port", default)]
     pub port: i32,
+}
+
+#[view("core.v1.NodeCondition", omit_empty)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+pub struct NodeCondition {
+    pub last_heartbeat_time: Option<Time>,
+    pub last_transition_time: Option<Time>,
+    pub message: Option<String>,
+    pub reason: Option<String>,
+    pub status: _,
+    pub type_: _,
+}
+
+#[view("core.v1.NodeAddress", omit_empty)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+pub struct NodeAddress {
+    pub address: _,
+    pub type_: _,
 }
 
 impl Node {

@@ -1,172 +1,143 @@
 //! Light Pod: scheduling, containers, status and addresses.
 
 use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::core::v1::{
-    Affinity, PodCondition, PodReadinessGate, PodSchedulingGate, Toleration,
-};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use objects::view::view;
 use serde::{Deserialize, Serialize};
 
 use super::device_claim::DeviceClaim;
 use super::meta;
+use super::placement::{Affinity, PodSchedulingGate, Toleration};
 use super::resources::{Requirements, ResourceList};
 use super::storage::{self, ClaimVolume};
 
+#[view("core.v1.Pod")]
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Pod {
     #[serde(deserialize_with = "meta::light")]
     pub metadata: ObjectMeta,
-    #[serde(default, deserialize_with = "meta::nullable")]
     pub spec: PodSpec,
-    #[serde(default, deserialize_with = "meta::nullable")]
     pub status: PodStatus,
 }
 
+#[view("core.v1.PodSpec", omit_empty)]
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct PodSpec {
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub node_name: Option<Box<str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub scheduler_name: Option<Box<str>>,
-    #[serde(deserialize_with = "meta::compact")]
     pub containers: Vec<Container>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub init_containers: Vec<Container>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub tolerations: Vec<Toleration>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub affinity: Option<Box<Affinity>>,
     /// Required value of each label. A ResourceList, because both are maps of strings in JSON.
-    #[serde(skip_serializing_if = "ResourceList::is_empty", deserialize_with = "meta::nullable")]
+    #[serde(skip_serializing_if = "ResourceList::is_empty")]
     pub node_selector: ResourceList,
     /// Unparsed, because only some components read it.
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub topology_spread_constraints: Vec<serde_json::Value>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub scheduling_gates: Vec<PodSchedulingGate>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub readiness_gates: Vec<PodReadinessGate>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub resource_claims: Vec<DeviceClaim>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub priority: Option<i32>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub preemption_policy: Option<Box<str>>,
-    #[serde(skip_serializing_if = "ResourceList::is_empty", deserialize_with = "meta::nullable")]
+    #[serde(skip_serializing_if = "ResourceList::is_empty")]
     pub overhead: ResourceList,
     /// Resources of the pod as a whole.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<Box<Requirements>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub restart_policy: Option<Box<str>>,
-    #[serde(skip_serializing_if = "is_false", deserialize_with = "meta::nullable")]
     pub host_network: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub hostname: Option<Box<str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub subdomain: Option<Box<str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub service_account_name: Option<Box<str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub termination_grace_period_seconds: Option<i64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub active_deadline_seconds: Option<i64>,
     /// Only the volumes that are backed by a claim.
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "storage::claim_volumes")]
+    #[serde(deserialize_with = "storage::claim_volumes")]
     pub volumes: Vec<ClaimVolume>,
 }
 
+#[view("core.v1.Container", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Container {
     pub name: Box<str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub image: Option<Box<str>>,
-    #[serde(deserialize_with = "meta::nullable")]
     pub resources: Requirements,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub ports: Vec<ContainerPort>,
     /// `Always` makes an init container a sidecar.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub restart_policy: Option<Box<str>>,
 }
 
+#[view("core.v1.ContainerPort", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ContainerPort {
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<Box<str>>,
     pub container_port: i32,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub host_port: Option<i32>,
-    #[serde(rename = "hostIP", skip_serializing_if = "Option::is_none")]
     pub host_ip: Option<Box<str>>,
     /// Absent means TCP.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub protocol: Option<Box<str>>,
 }
 
+#[view("core.v1.PodStatus", omit_empty)]
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct PodStatus {
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<Box<str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<Box<str>>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub conditions: Vec<PodCondition>,
-    #[serde(rename = "podIP", skip_serializing_if = "Option::is_none")]
     pub pod_ip: Option<Box<str>>,
-    #[serde(
-        rename = "podIPs",
-        skip_serializing_if = "Vec::is_empty",
-        deserialize_with = "meta::compact"
-    )]
     pub pod_ips: Vec<PodIp>,
-    #[serde(rename = "hostIP", skip_serializing_if = "Option::is_none")]
     pub host_ip: Option<Box<str>>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub container_statuses: Vec<ContainerStatus>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub init_container_statuses: Vec<ContainerStatus>,
-    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "meta::compact")]
     pub resource_claim_statuses: Vec<DeviceClaim>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub start_time: Option<Time>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub nominated_node_name: Option<Box<str>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 }
 
+#[view("core.v1.PodIP")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub struct PodIp {
     pub ip: Box<str>,
 }
 
+#[view("core.v1.ContainerStatus")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ContainerStatus {
     pub name: Box<str>,
-    #[serde(deserialize_with = "meta::nullable")]
     pub ready: bool,
     pub restart_count: i32,
-    #[serde(deserialize_with = "meta::nullable")]
     pub state: ContainerState,
 }
 
+#[view("core.v1.ContainerState")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ContainerState {
     pub terminated: Option<Box<Terminated>>,
 }
 
+#[view("core.v1.ContainerStateTerminated")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Terminated {
     pub exit_code: i32,
     pub finished_at: Option<Time>,
+}
+
+#[view("core.v1.PodCondition", omit_empty)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+pub struct PodCondition {
+    pub last_probe_time: Option<Time>,
+    pub last_transition_time: Option<Time>,
+    pub message: Option<String>,
+    pub observed_generation: Option<i64>,
+    pub reason: Option<String>,
+    pub status: _,
+    pub type_: _,
+}
+
+#[view("core.v1.PodReadinessGate", omit_empty)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+pub struct PodReadinessGate {
+    pub condition_type: _,
 }
 
 impl Pod {
@@ -191,7 +162,3 @@ impl Pod {
 }
 
 crate::light_resource!(Pod, "", "v1", "Pod", "pods", NamespaceResourceScope);
-
-fn is_false(value: &bool) -> bool {
-    !value
-}

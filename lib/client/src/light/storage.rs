@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::VolumeNodeAffinity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::{ClusterResourceScope, NamespaceResourceScope};
+use objects::view::{nullable, view};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use super::meta::{light, nullable};
-use super::{Node, Requirements, ResourceList};
+use super::meta::light;
+use super::{Node, Requirements, ResourceList, VolumeNodeAffinity};
 use crate::light_resource;
 use crate::placement::{Term, label};
 
@@ -19,8 +19,8 @@ pub const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 /// The predecessor of `storageClassName`, which still takes precedence.
 const BETA_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 
+#[view("core.v1.PersistentVolumeClaim")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(default)]
 pub struct Claim {
     #[serde(deserialize_with = "light")]
     pub metadata: ObjectMeta,
@@ -36,8 +36,8 @@ light_resource!(
     NamespaceResourceScope
 );
 
+#[view("core.v1.PersistentVolumeClaimSpec")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ClaimSpec {
     pub access_modes: Vec<String>,
     pub resources: Requirements,
@@ -50,8 +50,8 @@ pub struct ClaimSpec {
     pub data_source_ref: Option<Value>,
 }
 
+#[view("core.v1.PersistentVolumeClaimStatus", "core.v1.PersistentVolumeStatus")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct StorageStatus {
     pub phase: String,
     /// Of a claim: the class that its volume has now.
@@ -86,8 +86,8 @@ impl Claim {
     }
 }
 
+#[view("core.v1.PersistentVolume")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(default)]
 pub struct Volume {
     #[serde(deserialize_with = "light")]
     pub metadata: ObjectMeta,
@@ -96,8 +96,8 @@ pub struct Volume {
 }
 light_resource!(Volume, "", "v1", "PersistentVolume", "persistentvolumes", ClusterResourceScope);
 
+#[view("core.v1.PersistentVolumeSpec")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct VolumeSpec {
     pub access_modes: Vec<String>,
     pub capacity: ResourceList,
@@ -111,15 +111,15 @@ pub struct VolumeSpec {
     pub csi: Option<CsiSource>,
 }
 
+#[view("core.v1.CSIPersistentVolumeSource")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct CsiSource {
     pub driver: String,
     pub volume_handle: String,
 }
 
+#[view("core.v1.ObjectReference")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(default)]
 pub struct ClaimRef {
     pub namespace: String,
     pub name: String,
@@ -155,8 +155,8 @@ impl Volume {
     }
 }
 
+#[view("storage.v1.StorageClass")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct StorageClass {
     #[serde(deserialize_with = "light")]
     pub metadata: ObjectMeta,
@@ -201,16 +201,16 @@ impl StorageClass {
 }
 
 /// A volume of a pod that is backed by a claim.
+#[view("core.v1.Volume")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ClaimVolume {
     pub name: Box<str>,
     pub persistent_volume_claim: Option<ClaimSource>,
     pub ephemeral: Option<Present>,
 }
 
+#[view("core.v1.PersistentVolumeClaimVolumeSource")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ClaimSource {
     pub claim_name: Box<str>,
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use api::selector::{Operator, Requirement};
-use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
+use crate::light::{NodeSelectorRequirement, NodeSelectorTerm};
+use objects::selector::{Operator, Requirement};
 
 use crate::light::{Node, PodSpec};
 

@@ -1,6 +1,6 @@
 //! Taints of devices, and the protection of allocated ResourceClaims.
 
-use api::resource::fields::text;
+use objects::fields::text;
 use serde_json::Value;
 
 /// Finalizer of a claim that a scheduler has allocated.

@@ -1,6 +1,6 @@
 //! Taints against tolerations.
 
-use k8s_openapi::api::core::v1::{Taint, Toleration};
+use crate::light::{Taint, Toleration};
 
 /// True if any of the tolerations tolerates the taint. An empty effect matches every effect, and an
 /// empty key with `Exists` matches every key and value.

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::quantity::Quantity;
-use api::selector::LabelSelector;
+use objects::quantity::Quantity;
+use objects::selector::LabelSelector;
 
 use crate::light::{Claim, ResourceList, Volume};
 

@@ -3,9 +3,11 @@
 use std::fmt::Display;
 use std::hash::Hash;
 
+use base::task::catch_panic;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio_util::sync::CancellationToken;
+use tracing::Instrument;
 
 use super::work::WorkQueue;
 
@@ -13,7 +15,7 @@ use super::work::WorkQueue;
 /// drops pending reconciles at their next await, as a crash would: this is safe because reconcilers
 /// work from state.
 ///
-/// A key whose reconcile fails is retried with back-off; a success resets its back-off. To run a
+/// A key whose reconcile fails or panics is retried with back-off; a success resets its back-off. To run a
 /// key again later without a failure, the reconcile itself calls `add_after`. All workers run on
 /// the caller's task: a reconcile must not block.
 pub async fn run_workers<K, R, F, E>(
@@ -41,13 +43,46 @@ where
     E: Display,
 {
     while let Some(key) = queue.get().await {
-        match reconcile(key.clone()).await {
-            Ok(()) => queue.forget(&key),
-            Err(error) => {
+        let attempt = catch_panic(async { reconcile(key.clone()).await });
+        let failure = match attempt.instrument(tracing::info_span!("reconcile", %key)).await {
+            Ok(outcome) => outcome.err().map(|error| error.to_string()),
+            Err(panic) => Some(panic.to_string()),
+        };
+        match failure {
+            None => queue.forget(&key),
+            Some(error) => {
                 tracing::warn!(%key, %error, failures = queue.failures(&key), "reconcile failed");
                 queue.add_rate_limited(key.clone());
             }
         }
         queue.done(&key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+    use std::sync::Mutex;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_panic_costs_one_attempt_at_one_key() {
+        let (queue, cancel) =
+            (WorkQueue::new(crate::RateLimit::default()), CancellationToken::new());
+        queue.add("bad");
+        queue.add("good");
+        let attempts = Mutex::new(Vec::new());
+        let reconcile = async |key| {
+            attempts.lock().unwrap().push(key);
+            let count = attempts.lock().unwrap().len();
+            assert_ne!(count, 1, "the first attempt panics");
+            if count == 3 {
+                cancel.cancel();
+            }
+            Ok::<_, Infallible>(())
+        };
+        run_workers(queue, 1, cancel.clone(), &reconcile).await;
+        assert_eq!(*attempts.lock().unwrap(), ["bad", "good", "bad"]);
     }
 }

@@ -22,7 +22,7 @@ pub struct Seen {
     pub method: String,
     pub path: String,
     pub query: String,
-    pub identity: Option<api::Identity>,
+    pub identity: Option<objects::Identity>,
     pub body: Value,
 }
 
@@ -47,7 +47,7 @@ impl Script {
     pub fn client(&self) -> kube::Client {
         let script = self.clone();
         let service = tower::service_fn(move |request| script.clone().answer(request));
-        client::in_process(service, api::Identity::new("somebody", &["some"]))
+        client::in_process(service, objects::Identity::new("somebody", &["some"]))
     }
 
     fn answer(self, request: Request<Body>) -> BoxFuture<'static, Result<Answer, Infallible>> {

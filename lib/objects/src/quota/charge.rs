@@ -5,9 +5,9 @@ use serde_json::Value;
 
 use super::scope::{has_deadline, in_scope};
 use super::usage::{Amounts, VOLUME_CLAIMS, amounts, counted_resource, usage};
+use crate::amounts::amount;
+use crate::fields::{items, text};
 use crate::quantity::Quantity;
-use crate::resource::fields::{items, text};
-use crate::resource::resources::amount;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {

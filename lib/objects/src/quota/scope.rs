@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::usage::VOLUME_CLAIMS;
-use crate::resource::fields::{has, items, text};
-use crate::resource::pod::qos_class;
+use crate::fields::{has, items, text};
+use crate::qos::class as qos_class;
 
 const ATTRIBUTES_CLASSES: [&str; 3] = [
     "spec.volumeAttributesClassName",

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::Value;
 
+use crate::amounts::pod_amounts;
+use crate::amounts::{amount, quantity};
+use crate::fields::{at, ensure, entry, items, items_mut, map, number, text};
 use crate::quantity::{Format, Quantity};
-use crate::resource::fields::{at, ensure, entry, items, items_mut, map, number, text};
-use crate::resource::pod_amounts;
-use crate::resource::resources::{amount, quantity};
 
 pub(super) const VOLUME_CLAIMS: &str = "persistentvolumeclaims";
 const DEVICE_CLAIMS: &str = "resourceclaims.resource.k8s.io";

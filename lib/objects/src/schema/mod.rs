@@ -12,7 +12,6 @@
 mod check;
 mod default;
 mod gates;
-mod shape;
 mod table;
 mod types;
 mod unknown;
@@ -23,7 +22,7 @@ mod tests;
 
 pub use check::TypeError;
 pub use table::{all, definition, lookup};
-pub(crate) use types::Numbered;
+pub use types::Numbered;
 pub use types::{Default, Field, Kind, ListType, MergeStrategy, Numbers, Presence, Schema, Type};
 
-pub(crate) use values::{format_micros, format_seconds, is_zero, json_schema, time, zero};
+pub use values::{format_micros, format_seconds, is_zero, json_schema, time, zero};

@@ -87,3 +87,19 @@ pub(crate) fn format_micros(time: Timestamp) -> String {
     let seconds = format_seconds(time);
     format!("{}.{:06}Z", &seconds[..seconds.len() - 1], civil.subsec_nanosecond() / 1000)
 }
+
+impl super::Schema {
+    /// The object as Go writes it before any field is set.
+    pub fn unset(&self) -> Value {
+        let always = self.fields.iter().filter(|field| field.presence == Presence::Always);
+        always
+            .map(|field| {
+                let value = match &field.kind {
+                    Type::Object(entry) => entry.schema().unset(),
+                    kind => zero(kind),
+                };
+                (field.name.to_owned(), value)
+            })
+            .collect()
+    }
+}

@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use super::label::{LabelSelector, LabelSelectorError, Operator, Requirement};
-use crate::resource::fields::{items, map, text};
+use crate::fields::{items, map, text};
 use crate::validation::{FieldError, metadata, names};
 
 impl LabelSelector {

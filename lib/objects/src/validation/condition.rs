@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{FieldError, names};
-use crate::resource::fields::{number, text};
+use crate::fields::{number, text};
 
 const REASON_MAX_BYTES: usize = 1024;
 const MESSAGE_MAX_BYTES: usize = 32 * 1024;

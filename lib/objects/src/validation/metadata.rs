@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use super::names::{self, NameCheck};
 use super::{FieldError, FieldErrorReason};
-use crate::resource::fields::{flag, items, map, number, text};
+use crate::fields::{flag, items, map, number, text};
 
 /// Maximum sum of an object's annotation keys and values, as upstream.
 pub(crate) const ANNOTATIONS_MAX_BYTES: usize = 256 * 1024;

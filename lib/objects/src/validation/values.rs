@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::FieldError;
 use super::names::NameCheck;
-use crate::resource::fields::{at, items, map, number, same_at, text};
+use crate::fields::{at, items, map, number, same_at, text};
 
 /// Faults of a text that must have a form; unlike a rule of a row, an empty one is checked too.
 pub fn form(path: impl AsRef<str>, text: &str, check: NameCheck) -> Vec<FieldError> {

@@ -28,8 +28,10 @@ pub struct Local {
 
 impl Local {
     pub fn new(asn: u32, address: Ipv4Addr, password_file: Option<&Path>) -> Result<Self, String> {
-        let text =
-            password_file.map(textfile::read).transpose().map_err(|error| error.to_string())?;
+        let text = password_file
+            .map(base::textfile::read)
+            .transpose()
+            .map_err(|error| error.to_string())?;
         let password = text.map(|text| text.trim().as_bytes().to_vec());
         if password.as_ref().is_some_and(|password| !(1..=MAX_PASSWORD).contains(&password.len())) {
             return Err(format!("a password has 1 to {MAX_PASSWORD} bytes"));

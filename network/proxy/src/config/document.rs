@@ -28,7 +28,7 @@ const UNSUPPORTED: [(&str, &str); 13] = [
 #[derive(Debug, thiserror::Error)]
 pub enum Invalid {
     #[error("{0}")]
-    Syntax(api::decode::DecodeError),
+    Syntax(objects::decode::DecodeError),
     #[error("{0} must be {1}")]
     Head(&'static str, &'static str),
     #[error("{path}: invalid value {value:?}: {advice}")]
@@ -42,7 +42,7 @@ pub enum Invalid {
 impl Config {
     /// Sets the fields that a document has, in YAML or JSON.
     pub fn with_document(mut self, text: &str) -> Result<Self, Invalid> {
-        let decoded = api::decode::decode_first(text.as_bytes()).map_err(Invalid::Syntax)?;
+        let decoded = objects::decode::decode_first(text.as_bytes()).map_err(Invalid::Syntax)?;
         let document = decoded.0.object;
         if let Some((field, value)) = HEAD.iter().find(|(field, value)| document[field] != *value) {
             return Err(Invalid::Head(field, value));

@@ -3,9 +3,9 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use api::selector::LabelSelector;
 use client::Cache;
 use ipnet::IpNet;
+use objects::selector::LabelSelector;
 use serde_json::Value;
 
 use super::pod::Pod;

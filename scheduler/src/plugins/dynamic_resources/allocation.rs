@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::resource::fields::{flag, items, text};
 use kube::core::DynamicObject;
+use objects::fields::{flag, items, text};
 use serde_json::{Value, json};
 
 use super::request::applies;
@@ -64,7 +64,7 @@ fn configuration(claim: &DynamicObject, picks: &[&Pick<'_>]) -> Vec<Value> {
     }
     for config in items(&claim.data, "spec.devices.config") {
         if requests.is_empty() || requests.iter().any(|request| applies(config, &request.name)) {
-            all.push(api::patch::merge(config, &json!({"source": "FromClaim"})));
+            all.push(objects::patch::merge(config, &json!({"source": "FromClaim"})));
         }
     }
     all

@@ -1,7 +1,7 @@
 //! The share of a device's capacity that a request consumes.
 
-use api::quantity::Quantity;
-use api::resource::fields::{items, map};
+use objects::fields::{items, map};
+use objects::quantity::Quantity;
 use serde_json::Value;
 
 use super::inventory::Device;

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
-use api::quantity::Quantity;
-use api::resource::fields::{flag, items, map, number, text};
 use client::light::Node;
 use client::placement::Term;
 use client::placement::devices::taint_by_rule;
 use kube::core::DynamicObject;
+use objects::fields::{flag, items, map, number, text};
+use objects::quantity::Quantity;
 use serde_json::Value;
 
 use super::capacity::quantity;

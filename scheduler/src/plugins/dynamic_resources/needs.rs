@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use api::resource::fields::{at, items};
 use client::ObjectKey;
 use client::light::Node;
 use kube::core::DynamicObject;
+use objects::fields::{at, items};
 use serde_json::Value;
 
 use super::allocation::allocation;

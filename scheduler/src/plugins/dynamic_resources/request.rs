@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use api::resource::fields::{flag, items, text};
 use client::ObjectKey;
 use client::placement::devices::tolerates;
 use kube::core::DynamicObject;
+use objects::fields::{flag, items, text};
 use serde_json::Value;
 
 use super::inventory::Device;

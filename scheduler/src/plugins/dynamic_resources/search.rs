@@ -1,7 +1,7 @@
 //! The choice of devices on one node: a depth-first search whose only state is the stack of picks.
 
-use api::quantity::Quantity;
 use client::light::Node;
+use objects::quantity::Quantity;
 
 use super::capacity::{Share, shares};
 use super::inventory::{Device, DeviceId, Inventory};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use api::resource::fields::map;
 use cel::{Environment, Failure, Lookup, Map, Program, Schema, Variables};
+use objects::fields::map;
 use serde_json::Value;
 
 use super::capacity::quantity;

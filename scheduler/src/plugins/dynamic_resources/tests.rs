@@ -1,6 +1,6 @@
 //! Tests of the allocator: slices and claims go in, allocations come out.
 
-use api::resource::fields::{items, text};
+use objects::fields::{items, text};
 use serde_json::{Value, from_value, json};
 
 use super::inventory::Inventory;

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use api::quantity::Quantity;
-use api::resource::fields::{flag, has, items, map};
+use objects::fields::{flag, has, items, map};
+use objects::quantity::Quantity;
 use serde_json::Value;
 
 use super::capacity::quantity;

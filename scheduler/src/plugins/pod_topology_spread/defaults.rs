@@ -1,7 +1,7 @@
 //! Default constraints: a pod without any is spread among the pods of its Services and its controller.
 
-use api::resource::fields::map;
-use api::selector::LabelSelector;
+use objects::fields::map;
+use objects::selector::LabelSelector;
 use serde_json::{Value, json};
 
 use super::score::{HOSTNAME, MissingLabels, prepare};
@@ -82,7 +82,8 @@ fn siblings(pod: &PodInfo, owners: &Owners) -> Option<LabelSelector> {
         }
     }
     selectors.extend(pod.controller.as_deref().and_then(|owner| {
-        type Parse = fn(Option<&Value>) -> Result<LabelSelector, api::selector::LabelSelectorError>;
+        type Parse =
+            fn(Option<&Value>) -> Result<LabelSelector, objects::selector::LabelSelectorError>;
         let (cache, parse): (_, Parse) = match (&*owner.api_version, &*owner.kind) {
             ("v1", "ReplicationController") => {
                 (&owners.replication_controllers, LabelSelector::from_map)

@@ -1,10 +1,10 @@
 //! The nodes on which a CSI driver has room for a new volume.
 
-use api::quantity::Quantity;
-use api::resource::fields::flag;
-use api::selector::LabelSelector;
 use client::light::{Claim, Node, StorageClass};
 use client::placement::label;
+use objects::fields::flag;
+use objects::quantity::Quantity;
+use objects::selector::LabelSelector;
 
 use crate::cluster::Csi;
 

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use api::quantity::Quantity;
 use client::Cache;
 use client::light::{Claim, ClaimVolume, Node, StorageClass, Volume};
 use client::placement::best_volume;
+use objects::quantity::Quantity;
 
 use super::capacity::Room;
 use crate::cluster::{Csi, OnDemand, PodInfo};

@@ -1,5 +1,5 @@
 //! Merge of the sources into the schema table. The format is described at its reader,
-//! `apiserver/resources/src/schema/table.rs`.
+//! `lib/objects/src/schema/table.rs`.
 
 use std::fmt::Write;
 

@@ -1,4 +1,4 @@
-//! Generator of `apiserver/resources/src/schema/v1_37.txt`, the table of all built-in kinds and their fields.
+//! Generator of `lib/objects/src/schema/v1_37.txt`, the table of all built-in kinds and their fields.
 //!
 //! No single public source is complete, so three are joined by definition and field name:
 //!

@@ -15,7 +15,7 @@ pub struct Arguments {
     #[arg(long)]
     module_cache: Option<PathBuf>,
     /// The file to write
-    #[arg(long, default_value = "apiserver/resources/src/schema/v1_37.txt")]
+    #[arg(long, default_value = "lib/objects/src/schema/v1_37.txt")]
     out: PathBuf,
     /// Write nothing; fail if the file differs from what would be written
     #[arg(long)]

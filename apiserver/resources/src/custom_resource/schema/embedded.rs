@@ -4,9 +4,9 @@
 use serde_json::Value;
 
 use super::types::{Path, Schema, Step};
-use crate::schema;
-use crate::validation::names::{dns1035_label, path_segment};
-use crate::validation::{FieldError, metadata};
+use objects::schema;
+use objects::validation::names::{dns1035_label, path_segment};
+use objects::validation::{FieldError, metadata};
 
 const OBJECT_META: &str = "apimachinery.pkg.apis.meta.v1.ObjectMeta";
 

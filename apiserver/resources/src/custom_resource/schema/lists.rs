@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde_json::{Map, Value};
 
 use super::types::{ListType, Path, Schema, Step};
-use crate::validation::FieldError;
+use objects::validation::FieldError;
 
 /// An error for each element that is there a second time. Later ones are not repeated.
 pub fn duplicates(schema: &Schema, object: &Value) -> Vec<FieldError> {

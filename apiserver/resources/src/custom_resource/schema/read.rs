@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 use super::share::Shared;
 use super::types::{Additional, Limits, ListType, Pattern, Schema, Type};
 use crate::custom_resource::validation::format;
-use crate::resource::fields::{flag, items, map, text};
+use objects::fields::{flag, items, map, text};
 
 impl Schema {
     pub fn read(json: &Value) -> Arc<Schema> {

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::types::{Additional, ListType, Schema, Type};
 use crate::apply::{Content, Identity, Keys, Scalar, Shape};
-use crate::schema::definition;
+use objects::schema::definition;
 
 const METADATA: &str = "apimachinery.pkg.apis.meta.v1.ObjectMeta";
 
@@ -40,7 +40,9 @@ impl Content for Schema {
     fn field(&self, name: &str) -> Option<Shape<'_>> {
         match name {
             "apiVersion" | "kind" if self.is_resource() => Some(Shape::Scalar(Scalar::Text)),
-            "metadata" if self.is_resource() => definition(METADATA).map(|meta| meta.shape()),
+            "metadata" if self.is_resource() => {
+                definition(METADATA).map(crate::apply::builtin_shape)
+            }
             name => self.property(name).map(|property| property.shape()),
         }
     }

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use jiff::civil::Date;
 
 use crate::custom_resource::schema::Type;
-use crate::validation::names::dns1123_subdomain;
+use objects::validation::names::dns1123_subdomain;
 
 type Check = fn(&str) -> bool;
 

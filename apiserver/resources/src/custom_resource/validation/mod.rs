@@ -18,7 +18,7 @@ mod value;
 use serde_json::Value;
 
 use super::schema::{Path, Schema};
-use crate::validation::FieldError;
+use objects::validation::FieldError;
 use old::Old;
 use value::Validator;
 

@@ -35,7 +35,7 @@ impl Validator<'_> {
                 let path = self.path.as_str();
                 let text =
                     format!("factor MultipleOf declared for {path} must be positive: {factor}");
-                outcome.add(crate::validation::FieldError::invalid(self.field(), factor, text));
+                outcome.add(objects::validation::FieldError::invalid(self.field(), factor, text));
             } else if !is_multiple(number, factor) {
                 outcome
                     .add(self.invalid(shown(), format_args!("should be a multiple of {factor}")));

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::validation::{FieldError, FieldErrorReason};
+use objects::validation::{FieldError, FieldErrorReason};
 
 /// Errors reported of one object. Each new one is compared with those before it.
 const MAX_ERRORS: usize = 1000;

@@ -7,7 +7,7 @@ use super::number::is_integer;
 use super::old::Old;
 use super::result::{Outcome, type_error};
 use crate::custom_resource::schema::{Additional, Limits, Path, Schema, Step, Type};
-use crate::validation::FieldError;
+use objects::validation::FieldError;
 
 pub(super) struct Validator<'a> {
     /// Path of the validated value, in errors but not in their texts.

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::protobuf::Writer;
+use objects::protobuf::Writer;
 
 /// A message being written.
 #[derive(Default)]

@@ -5,8 +5,8 @@ use serde_json::Value;
 use super::conditions::{APPROVED, DENIED, FAILED, find};
 use crate::resource::Column;
 use crate::resource::age::{age, human_duration};
-use crate::resource::fields::{at, text};
 use crate::resource::labels::NONE;
+use objects::fields::{at, text};
 
 pub fn columns() -> Vec<Column> {
     vec![

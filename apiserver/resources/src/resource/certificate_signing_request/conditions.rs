@@ -3,12 +3,9 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{items, same, text};
-use crate::validation::FieldError;
-
-pub const APPROVED: &str = "Approved";
-pub const DENIED: &str = "Denied";
-pub const FAILED: &str = "Failed";
+use objects::fields::{items, same, text};
+use objects::signing_request::{APPROVED, DENIED, FAILED};
+use objects::validation::FieldError;
 
 const FIELD: &str = "status.conditions";
 
@@ -93,7 +90,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn with(conditions: &[(&str, &str)]) -> Value {
         let conditions: Vec<Value> = conditions

@@ -8,7 +8,8 @@ mod conditions;
 mod signer_name;
 mod strategy;
 
-pub use conditions::{APPROVED, DENIED, FAILED, find as condition};
+pub use conditions::find as condition;
+pub use objects::signing_request::*;
 pub use strategy::row;
 
 pub(super) use signer_name::validate as validate_signer_name;
@@ -16,12 +17,3 @@ pub(super) use signer_name::validate as validate_signer_name;
 /// Group and plural of the resource.
 pub const GROUP: &str = "certificates.k8s.io";
 pub const PLURAL: &str = "certificatesigningrequests";
-
-/// Signer of client certificates for anyone but administrators.
-pub const APISERVER_CLIENT: &str = "kubernetes.io/kube-apiserver-client";
-/// Signer of kubelets' client certificates.
-pub const APISERVER_CLIENT_KUBELET: &str = "kubernetes.io/kube-apiserver-client-kubelet";
-/// Signer of kubelets' serving certificates.
-pub const KUBELET_SERVING: &str = "kubernetes.io/kubelet-serving";
-/// Signer of the beta API that signed anything; not allowed in v1.
-pub const LEGACY_UNKNOWN: &str = "kubernetes.io/legacy-unknown";

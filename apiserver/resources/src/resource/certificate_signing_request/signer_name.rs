@@ -1,7 +1,7 @@
 //! Validation of `spec.signerName`: a domain, a slash, and a path in that domain.
 
 use super::LEGACY_UNKNOWN;
-use crate::validation::{FieldError, names};
+use objects::validation::{FieldError, names};
 
 const LABEL_MAX: usize = 63;
 /// A namespace, a dot, and a name in the namespace.
@@ -56,7 +56,7 @@ fn label_faults(field: &str, part: &str, check: names::NameCheck) -> Vec<FieldEr
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn a_domain_and_a_path() {

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{GROUP, cells, conditions, signer_name};
-use crate::resource::fields::{at, ensure, items, restore, text};
 use crate::resource::{Resource, Strategy, Verb};
-use crate::validation::FieldError;
+use objects::fields::{at, ensure, items, restore, text};
+use objects::validation::FieldError;
 
 /// Minimum of `spec.expirationSeconds`: with a shorter one, a client with a slow clock might never
 /// see the certificate valid.
@@ -145,7 +145,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn csr() -> Value {
         json!({

@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use super::age::age;
 use super::endpoints::shorten;
-use super::fields::{at, ensure, items, items_mut, number, same_at, set_default, text};
 use super::{Column, Resource, Strategy};
-use crate::validation::{FieldError, ip};
+use objects::fields::{at, ensure, items, items_mut, number, same_at, set_default, text};
+use objects::validation::{FieldError, ip};
 
 pub fn row() -> Resource {
     Resource::row("EndpointSlice", "endpointslices", EndpointSliceStrategy)

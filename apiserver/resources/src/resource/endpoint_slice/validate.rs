@@ -6,9 +6,9 @@ use std::net::IpAddr;
 use serde_json::Value;
 
 use crate::resource::endpoints::unusable;
-use crate::resource::fields::{at, items, same_at, text};
-use crate::validation::names::{self, NameCheck};
-use crate::validation::{FieldError, ip, values};
+use objects::fields::{at, items, same_at, text};
+use objects::validation::names::{self, NameCheck};
+use objects::validation::{FieldError, ip, values};
 
 /// Limits of a slice, as upstream.
 const MAX_ENDPOINTS: usize = 1000;
@@ -156,7 +156,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn faults_are_named() {

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::super::Column;
 use super::super::age::{age, since, unix_seconds};
-use super::super::fields::{at, flag, has, items, number, text, text_or};
 use super::super::labels::NONE;
+use objects::fields::{at, flag, has, items, number, text, text_or};
 
 pub(super) fn columns() -> Vec<Column> {
     vec![
@@ -234,7 +234,7 @@ mod tests {
             "metadata": {"name": "p", "creationTimestamp": "2026-01-01T00:00:00Z"},
             "spec": {"containers": [{"name": "a"}, {"name": "b"}]},
             "status": status});
-        crate::patch::merge_into(&mut pod, &extra);
+        objects::patch::merge_into(&mut pod, &extra);
         let cells = cells(&pod, NOW);
         cells[1..4]
             .iter()

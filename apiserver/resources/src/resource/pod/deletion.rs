@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::super::Deletion;
-use super::super::fields::{at, text};
+use objects::fields::{at, text};
 
 /// The client's grace period, else the pod's own; 0 for pods that are not bound to a node or have
 /// finished. As upstream, a negative period counts as one second.

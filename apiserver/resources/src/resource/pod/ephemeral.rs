@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, ensure, entry, items, same, text};
 use super::subresource::stored;
-use crate::validation::FieldError;
+use objects::fields::{at, ensure, entry, items, same, text};
+use objects::validation::FieldError;
 
 const LIST: &str = "spec.ephemeralContainers";
 const MIRROR: &str = "kubernetes.io/config.mirror";
@@ -49,7 +49,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn pod(containers: Value) -> Value {
         json!({"metadata": {"name": "p"}, "spec": {"nodeName": "n", "ephemeralContainers": containers}})

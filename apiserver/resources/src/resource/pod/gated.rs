@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value};
 
-use super::super::fields::{items, map, same};
-use crate::validation::FieldError;
+use objects::fields::{items, map, same};
+use objects::validation::FieldError;
 
 const SELECTOR: &str = "spec.nodeSelector";
 const TERMS: &str = "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.\
@@ -69,7 +69,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn pod(selector: Value, terms: Value) -> Value {
         json!({"spec": {"nodeSelector": selector, "affinity": {"nodeAffinity": {

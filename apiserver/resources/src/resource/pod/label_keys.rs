@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::super::fields::{at_mut, has, items, items_mut, map, set_default};
+use objects::fields::{at_mut, has, items, items_mut, map, set_default};
 
 const FIELDS: [(&str, &str); 2] = [("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn")];
 

@@ -2,11 +2,11 @@
 
 use serde_json::{Map, Value};
 
-use super::super::fields::{at_mut, ensure, has, items, map, restore, same, same_at, text};
 use super::ephemeral::is_static;
 use super::qos;
 use super::subresource::stored;
-use crate::validation::FieldError;
+use objects::fields::{at_mut, ensure, has, items, map, restore, same, same_at, text};
+use objects::validation::FieldError;
 
 const LISTS: [&str; 2] = ["containers", "initContainers"];
 const RESIZABLE: [&str; 2] = ["cpu", "memory"];
@@ -145,7 +145,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn pod() -> Value {
         json!({"metadata": {"name": "p"}, "status": {"qosClass": "Burstable"}, "spec": {

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::super::fields::{at, has, items, items_mut, number, restore, text};
-use crate::validation::{FieldError, ip, names, values};
+use objects::fields::{at, has, items, items_mut, number, restore, text};
+use objects::validation::{FieldError, ip, names, values};
 
 /// Conditions whose names have no domain.
 const CONDITIONS: [&str; 3] = ["PodScheduled", "Ready", "Initialized"];
@@ -177,7 +177,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn some_fields_stay() {
@@ -230,7 +230,7 @@ mod tests {
             ),
         ] {
             let mut pod = old.clone();
-            crate::patch::merge_into(&mut pod["status"], &status);
+            objects::patch::merge_into(&mut pod["status"], &status);
             assert_eq!(aggregate(&validate(&pod, &old)), wanted);
         }
     }

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::super::fields::{at_mut, ensure, flag, items, text};
 use super::super::{Deletion, Resource, Strategy, Verb, pod_spec};
 use super::{cells, deletion, label_keys, qos, status, subresource, update, validate};
-use crate::validation::{FieldError, names};
+use objects::fields::{at_mut, ensure, flag, items, text};
+use objects::validation::{FieldError, names};
 
 /// Verbs of a subresource that is the pod itself.
 const PART: [Verb; 3] = [Verb::Get, Verb::Patch, Verb::Update];
@@ -152,7 +152,7 @@ fn mirror_ip(pod: &mut Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn pod() -> Value {
         json!({"metadata": {"name": "p"}, "spec": {"containers": [

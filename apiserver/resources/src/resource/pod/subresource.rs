@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, ensure};
 use super::{ephemeral, resize};
-use crate::validation::FieldError;
+use objects::fields::{at, ensure};
+use objects::validation::FieldError;
 
 pub(super) fn prepare(subresource: &str, pod: &mut Value, old: &Value) {
     match subresource {

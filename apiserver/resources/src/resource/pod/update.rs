@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::super::fields::{at, items, map, same, text};
 use super::super::pod_spec::{APP_ARMOR, MIRROR};
 use super::gated;
-use crate::validation::FieldError;
+use objects::fields::{at, items, map, same, text};
+use objects::validation::FieldError;
 
 const DEADLINE: &str = "spec.activeDeadlineSeconds";
 
@@ -158,7 +158,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn pod() -> Value {
         json!({"spec": {

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, has, items, map, text};
 use super::super::pod_spec;
-use crate::validation::FieldError;
+use objects::fields::{at, has, items, map, text};
+use objects::validation::FieldError;
 
 /// Validates a new or a changed pod.
 pub(super) fn validate(pod: &Value) -> Vec<FieldError> {
@@ -61,7 +61,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn pods_have_more_rules_than_templates() {
@@ -85,7 +85,7 @@ mod tests {
         ] {
             let mut pod = json!({"metadata": {"name": "p"}, "spec": {
                 "containers": [{"name": "a", "image": "i"}]}});
-            crate::patch::merge_into(&mut pod["spec"], &extra);
+            objects::patch::merge_into(&mut pod["spec"], &extra);
             pod_spec::default_pod(&mut pod["spec"]);
             pod_spec::default_spec(&mut pod["spec"]);
             let mut errors = validate(&pod);

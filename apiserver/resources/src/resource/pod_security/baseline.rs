@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::profiles::{app_armor, seccomp};
 use super::subject::{Subject, named, plural, quote, uses, violation};
 use super::{Rule, Violation};
-use crate::resource::fields::{at, flag, has, items, number, text};
+use objects::fields::{at, flag, has, items, number, text};
 
 /// In upstream's order, that of their ids.
 pub(super) const RULES: &[Rule] = &[

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::Violation;
 use super::subject::{Subject, plural, quote, violation};
-use crate::resource::fields::{map, text};
 use crate::resource::pod_spec::{APP_ARMOR, SECCOMP, SECCOMP_POD};
+use objects::fields::{map, text};
 
 /// True for the types of profiles that confine, of AppArmor and of seccomp.
 pub(super) fn confines(kind: &Value) -> bool {

@@ -8,7 +8,7 @@ use super::baseline::{added_capabilities, masked_proc};
 use super::profiles::{confines, loose_seccomp};
 use super::subject::{Subject, named, uses, violation};
 use super::{Rule, Violation};
-use crate::resource::fields::{at, has, items, text};
+use objects::fields::{at, has, items, text};
 
 /// In upstream's order, that of their ids.
 pub(super) const RULES: &[Rule] = &[

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::Violation;
-use crate::resource::fields::{at, items, text};
+use objects::fields::{at, items, text};
 
 pub(super) struct Subject<'a> {
     pub pod: &'a Value,

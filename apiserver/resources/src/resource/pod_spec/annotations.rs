@@ -2,10 +2,10 @@
 
 use serde_json::{Map, Value};
 
-use super::super::fields::{at, map, text};
 use super::paths::every_container;
 use super::volumes::validate_descending;
-use crate::validation::FieldError;
+use objects::fields::{at, map, text};
+use objects::validation::FieldError;
 
 pub const MIRROR: &str = "kubernetes.io/config.mirror";
 pub const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
@@ -111,7 +111,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn values() {

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::super::fields::{has, items, text};
 use super::context::Context;
 use super::paths::indexed;
-use crate::validation::{FieldError, names, values};
+use objects::fields::{has, items, text};
+use objects::validation::{FieldError, names, values};
 
 const SOURCES: [&str; 2] = ["resourceClaimName", "resourceClaimTemplateName"];
 
@@ -94,7 +94,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn claims_have_one_source() {

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::super::fields::{at, has, items, same, text};
 use super::context::Context;
 use super::handlers::PROBES;
 use super::paths::indexed;
 use super::{claims, env, handlers, mounts, ports, requirements, restart, security};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, items, same, text};
+use objects::validation::{FieldError, names, values};
 
 const PULL_POLICIES: [&str; 3] = ["Always", "IfNotPresent", "Never"];
 
@@ -173,7 +173,7 @@ mod tests {
 
     use super::*;
     use crate::resource::pod_spec::default_spec;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(mut spec: Value) -> String {
         default_spec(&mut spec);
@@ -217,7 +217,7 @@ mod tests {
     fn containers_for_debugging_offer_nothing() {
         let debugger = |extra: Value| {
             let mut container = json!({"name": "d", "image": "i", "imagePullPolicy": "Always"});
-            crate::patch::merge_into(&mut container, &extra);
+            objects::patch::merge_into(&mut container, &extra);
             check(json!({"containers": [{"name": "a", "image": "i"}],
                 "ephemeralContainers": [container]}))
             .replace("s.ephemeralContainers[0]", "d")

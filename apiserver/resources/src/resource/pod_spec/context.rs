@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::super::fields::{at, items, text};
+use objects::fields::{at, items, text};
 
 pub(super) struct Context<'a> {
     pub spec: &'a Value,

@@ -3,10 +3,10 @@
 
 use serde_json::{Map, Value, json};
 
-use super::super::fields::{at_mut, flag, has, items_mut, map, number, set_default, text};
 use super::image::default_pull_policy;
 use super::paths::{CONTAINER_LISTS, POD_LISTS};
 use super::volume_defaults::default_volume;
+use objects::fields::{at_mut, flag, has, items_mut, map, number, set_default, text};
 
 /// Sets the defaults of the pod template at `path`.
 pub fn default_template(object: &mut Value, path: &str) {

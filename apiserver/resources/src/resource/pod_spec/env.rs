@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, has, items, text};
 use super::paths::{every_container, indexed};
 use super::references;
 use super::volumes::validate_no_steps_up;
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, items, text};
+use objects::validation::{FieldError, names, values};
 
 const SOURCES: [&str; 5] =
     ["fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef"];
@@ -157,7 +157,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn variables() {

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, has, map};
 use super::super::groups::core::validate_claim_spec;
-use crate::validation::{FieldError, metadata, names};
+use objects::fields::{at, has, map};
+use objects::validation::{FieldError, metadata, names};
 
 /// Fields of a claim's metadata that a template cannot set.
 const NOT_IN_TEMPLATES: [&str; 7] = [
@@ -56,7 +56,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn templates() {

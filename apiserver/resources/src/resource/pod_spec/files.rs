@@ -3,11 +3,11 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, items, text};
 use super::paths::indexed;
 use super::references;
 use super::volumes::{validate_descending, validate_user};
-use crate::validation::{FieldError, values};
+use objects::fields::{at, items, text};
+use objects::validation::{FieldError, values};
 
 /// Fields without a key that a file can hold.
 const FIELDS: [&str; 5] = [
@@ -95,7 +95,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn places() {

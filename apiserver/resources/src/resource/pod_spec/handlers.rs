@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, has, items, number, text};
 use super::context::Context;
 use super::signals;
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, items, number, text};
+use objects::validation::{FieldError, names, values};
 
 const OF_PROBES: [&str; 4] = ["exec", "httpGet", "tcpSocket", "grpc"];
 const OF_HOOKS: [&str; 4] = ["exec", "httpGet", "tcpSocket", "sleep"];
@@ -147,7 +147,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(container: Value) -> String {
         let spec = json!({"terminationGracePeriodSeconds": 30});

@@ -38,7 +38,6 @@ pub(super) use containers::validate_image;
 pub(super) use defaults::{default_pod, default_spec, default_template};
 pub(super) use network_volumes::validate as validate_network_volume;
 pub(super) use pod_resources::default_pod_requests;
-pub use pod_resources::pod_amounts;
 pub(super) use requirements::container_name as validate_resource_name;
 pub(super) use scheduling::{validate_node_terms, validate_tolerations};
 pub(super) use validate::{validate, validate_template};

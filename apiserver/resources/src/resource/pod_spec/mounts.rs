@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::super::fields::{at, flag, has, items, text};
 use super::context::Context;
 use super::paths::indexed;
 use super::volumes::{validate_descending, validate_no_steps_up};
-use crate::validation::{FieldError, values};
+use objects::fields::{at, flag, has, items, text};
+use objects::validation::{FieldError, values};
 
 const PROPAGATIONS: [&str; 3] = ["Bidirectional", "HostToContainer", "None"];
 const BIND_OPTIONS: [&str; 3] = ["noexec", "nodev", "nosuid"];
@@ -165,7 +165,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(container: Value) -> String {
         let volumes = [

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, flag, has, items, text};
 use super::paths::indexed;
-use crate::validation::{FieldError, ip, names, values};
+use objects::fields::{at, flag, has, items, text};
+use objects::validation::{FieldError, ip, names, values};
 
 const MAX_NAMESERVERS: usize = 3;
 const MAX_SEARCHES: usize = 32;
@@ -110,7 +110,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn resolvers() {

@@ -3,8 +3,8 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, flag, has, items, map, number, text};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, flag, has, items, map, number, text};
+use objects::validation::{FieldError, names, values};
 
 /// Texts and lists that a source must have, in upstream's order.
 const REQUIRED: [(&str, &[&str]); 16] = [
@@ -248,7 +248,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn sources() {

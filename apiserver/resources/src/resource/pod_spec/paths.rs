@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::super::fields::items;
+use objects::fields::items;
 
 /// Containers that a pod starts with.
 pub(super) const POD_LISTS: [&str; 2] = ["containers", "initContainers"];

@@ -1,18 +1,12 @@
 //! Resources of a pod as a whole: their defaults, and that those of its containers fit.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Map, Value};
 
-use super::super::fields::{at, has, items, map, set_default, text};
-use super::super::resources::{amount, quantity};
 use super::context::Context;
 use super::{claims, requirements};
-use crate::quantity::Quantity;
-use crate::validation::FieldError;
-
-/// Amounts by resource.
-pub type Amounts = BTreeMap<String, Quantity>;
+use objects::amounts::{amount, quantity, total};
+use objects::fields::{at, has, items, map, set_default, text};
+use objects::validation::FieldError;
 
 /// Sets the requests of a pod that has limits: what its containers request together, else the limit.
 pub fn default_pod_requests(spec: &mut Value) {
@@ -28,50 +22,6 @@ pub fn default_pod_requests(spec: &mut Value) {
         if let Some(Value::Object(requests)) = spec["resources"].get_mut("requests") {
             requests.entry(name).or_insert(amount);
         }
-    }
-}
-
-/// The `limits` or `requests` of a pod: its own, else those of its containers together.
-pub fn pod_amounts(spec: &Value, kind: &str) -> Amounts {
-    let mut amounts = total(spec, kind);
-    for name in ["cpu", "memory"] {
-        if let Some(own) = amount(spec, &format!("resources.{kind}"), name) {
-            amounts.insert(name.to_owned(), own);
-        }
-    }
-    amounts
-}
-
-/// The peak demand of a pod's containers. Init containers run one after the other, beside those
-/// that keep running.
-fn total(spec: &Value, kind: &str) -> Amounts {
-    let amounts = |container: &Value| -> Amounts {
-        let amounts = map(container, &format!("resources.{kind}")).into_iter().flatten();
-        amounts.filter_map(|(name, value)| Some((name.clone(), quantity(value)?))).collect()
-    };
-    let mut total = Amounts::new();
-    for container in items(spec, "containers") {
-        combine(&mut total, amounts(container), |a, b| a + b);
-    }
-    let (mut running, mut starting) = (Amounts::new(), Amounts::new());
-    for container in items(spec, "initContainers") {
-        let mut own = amounts(container);
-        if text(container, "restartPolicy") == "Always" {
-            combine(&mut total, own.clone(), |a, b| a + b);
-            combine(&mut running, own, |a, b| a + b);
-            own = running.clone();
-        } else {
-            combine(&mut own, running.clone(), |a, b| a + b);
-        }
-        combine(&mut starting, own, Ord::max);
-    }
-    combine(&mut total, starting, Ord::max);
-    total
-}
-
-fn combine(into: &mut Amounts, from: Amounts, with: fn(Quantity, Quantity) -> Quantity) {
-    for (name, amount) in from {
-        into.entry(name).and_modify(|known| *known = with(*known, amount)).or_insert(amount);
     }
 }
 
@@ -133,16 +83,18 @@ fn validate_limits(spec: &Value, resources: &Value, path: &str) -> Vec<FieldErro
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn requests_follow_containers_then_limits() {
         let requests = |containers: Value| {
             let mut spec = json!({"resources": {"limits": {"cpu": "2", "memory": "1Gi"}}});
-            crate::patch::merge_into(&mut spec, &containers);
+            objects::patch::merge_into(&mut spec, &containers);
             default_pod_requests(&mut spec);
             spec["resources"]["requests"].clone()
         };

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::super::fields::{flag, items, number, text};
 use super::paths::indexed;
-use crate::validation::{FieldError, names};
+use objects::fields::{flag, items, number, text};
+use objects::validation::{FieldError, names};
 
 const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
 
@@ -81,7 +81,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn ports() {

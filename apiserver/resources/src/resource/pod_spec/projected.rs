@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::super::certificate_signing_request::validate_signer_name;
-use super::super::fields::{at, has, items, map, number, text};
 use super::files::{validate_defaults, validate_fact, validate_keys, validate_place};
 use super::paths::indexed;
 use super::volumes::validate_user;
-use crate::selector::validate_label_selector;
-use crate::validation::{FieldError, metadata, names, values};
+use objects::fields::{at, has, items, map, number, text};
+use objects::selector::validate_label_selector;
+use objects::validation::{FieldError, metadata, names, values};
 
 const SOURCES: [&str; 6] = [
     "secret",
@@ -206,7 +206,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn sources() {

@@ -3,9 +3,9 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, text, text_or};
-use super::super::resources::quantity;
-use crate::validation::{FieldError, names, values};
+use objects::amounts::quantity;
+use objects::fields::{at, text, text_or};
+use objects::validation::{FieldError, names, values};
 
 /// Fields that a version 1 reference can name; not each is allowed in each place.
 const FIELDS: [&str; 14] = [
@@ -119,7 +119,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn fields() {

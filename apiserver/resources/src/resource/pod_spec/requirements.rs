@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use super::super::fields::map;
 use super::super::groups::core::resource_names;
-use super::super::resources::{amount, quantity, validate_quantity};
-use crate::quantity::Quantity;
-use crate::validation::{FieldError, names};
+use objects::amounts::{amount, quantity, validate_quantity};
+use objects::fields::map;
+use objects::quantity::Quantity;
+use objects::validation::{FieldError, names};
 
 /// Validates the name of a resource; the second argument is the path of its amount.
 pub(super) type NameRule = fn(&str, &str) -> Vec<FieldError>;
@@ -128,7 +128,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn containers() {

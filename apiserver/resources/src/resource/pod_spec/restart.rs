@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::super::fields::{at, has, items, text};
 use super::paths::indexed;
-use crate::validation::{FieldError, values};
+use objects::fields::{at, has, items, text};
+use objects::validation::{FieldError, values};
 
 const POLICIES: [&str; 3] = ["Always", "Never", "OnFailure"];
 const MAX_RULES: usize = 20;
@@ -93,7 +93,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn rules() {

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, has, items, number, text};
 use super::paths::indexed;
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, items, number, text};
+use objects::validation::{FieldError, names, values};
 
 const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
@@ -195,7 +195,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn tolerations() {

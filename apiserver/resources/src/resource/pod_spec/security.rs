@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, flag, has, items, text};
 use super::context::Context;
 use super::volumes::validate_descending;
 use super::{sysctls, windows};
-use crate::validation::{FieldError, values};
+use objects::fields::{at, flag, has, items, text};
+use objects::validation::{FieldError, values};
 
 const PROFILES: [&str; 3] = ["Localhost", "RuntimeDefault", "Unconfined"];
 /// The longest path that Linux takes.
@@ -157,7 +157,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn pods() {

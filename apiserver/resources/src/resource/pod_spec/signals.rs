@@ -1,6 +1,6 @@
 //! Signals that can stop a container.
 
-use crate::validation::FieldError;
+use objects::validation::FieldError;
 
 /// Sorted as text, as upstream lists them.
 const LINUX: [&str; 65] = [

@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, has, items, map, number, text};
 use super::paths::indexed;
 use super::scheduling::validate_weight;
-use crate::selector::validate_label_selector;
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, items, map, number, text};
+use objects::selector::validate_label_selector;
+use objects::validation::{FieldError, names, values};
 
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
@@ -150,7 +150,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn constraints() {

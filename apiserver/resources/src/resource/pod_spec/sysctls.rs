@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::super::fields::{flag, items, text};
-use crate::validation::FieldError;
+use objects::fields::{flag, items, text};
+use objects::validation::FieldError;
 
 const FORM: &str = r"^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$";
 const MAX_BYTES: usize = 253;
@@ -65,7 +65,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(names: &[&str], spec: Value) -> String {
         let sysctls: Vec<Value> = names.iter().map(|name| json!({ "name": name })).collect();

@@ -2,14 +2,14 @@
 
 use serde_json::{Value, json};
 
-use super::super::fields::{at, flag, has, items, map, text};
 use super::context::Context;
 use super::paths::{every_container, indexed};
 use super::{
     annotations, claims, containers, env, mounts, network, pod_resources, ports, requirements,
     scheduling, security, spread, volumes, windows,
 };
-use crate::validation::{FieldError, metadata, names, values};
+use objects::fields::{at, flag, has, items, map, text};
+use objects::validation::{FieldError, metadata, names, values};
 
 const RESTART_POLICIES: [&str; 3] = ["Always", "OnFailure", "Never"];
 const DNS_POLICIES: [&str; 4] = ["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"];
@@ -151,12 +151,12 @@ fn validate_own_users(context: &Context<'_>, path: &str) -> Vec<FieldError> {
 mod tests {
     use super::*;
     use crate::resource::pod_spec::default_spec;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     /// Errors for a valid spec changed by `extra`.
     fn check(extra: Value) -> String {
         let mut spec = json!({"containers": [{"name": "a", "image": "i:1"}]});
-        crate::patch::merge_into(&mut spec, &extra);
+        objects::patch::merge_into(&mut spec, &extra);
         default_spec(&mut spec);
         aggregate(&validate(&spec, "s", Some("web")))
     }

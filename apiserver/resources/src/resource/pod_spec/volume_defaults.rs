@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::super::fields::{has, items_mut, set_default, text};
 use super::defaults::default_text;
 use super::image::default_pull_policy;
+use objects::fields::{has, items_mut, set_default, text};
 
 const DEFAULT_MODE: i64 = 0o644;
 const TOKEN_SECONDS: i64 = 3600;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::super::fields::{at, has, items, text};
-use super::super::resources::quantity;
 use super::paths::indexed;
 use super::security::validate_id;
 use super::{containers, ephemeral, files, network_volumes, projected};
-use crate::validation::{FieldError, names, values};
+use objects::amounts::quantity;
+use objects::fields::{at, has, items, text};
+use objects::validation::{FieldError, names, values};
 
 /// Sources in upstream's order. The first one is used; what is wrong with more than one names the
 /// field in the second column, which upstream spells in its own way.
@@ -217,7 +217,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(volumes: Value) -> String {
         let spec = json!({ "volumes": volumes });

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at, flag, has, text};
 use super::paths::every_container;
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, flag, has, text};
+use objects::validation::{FieldError, names, values};
 
 const SYSTEMS: [&str; 2] = ["linux", "windows"];
 const SPEC_MAX_KIB: usize = 64;
@@ -184,7 +184,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn fields_fit_the_system() {

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use serde_json::{Value, json};
 
-use super::super::fields::{at, ensure, has, items, text};
 use super::traits::{is_headless, uses_cluster_ip};
-use crate::validation::{FieldError, ip};
+use objects::fields::{at, ensure, has, items, text};
+use objects::validation::{FieldError, ip};
 
 pub(super) const FAMILIES: [&str; 2] = ["IPv4", "IPv6"];
 const POLICIES: [&str; 3] = ["PreferDualStack", "RequireDualStack", "SingleStack"];
@@ -150,7 +150,7 @@ pub(super) fn stays(service: &Value, old: &Value) -> Vec<FieldError> {
 mod tests {
     use super::*;
     use crate::resource::settle_families;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     /// The Service as the strategy leaves it.
     fn created(mut spec: Value) -> Value {

@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use super::super::Column;
 use super::super::age::age;
-use super::super::fields::{items, number, text, text_or};
 use super::super::labels::{NONE, format_labels};
+use objects::fields::{items, number, text, text_or};
 
 pub(super) fn columns() -> Vec<Column> {
     vec![

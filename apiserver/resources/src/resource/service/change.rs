@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-use super::super::fields::{at, at_mut, items, items_mut, number, same_at, text};
 use super::addresses;
 use super::traits::{is_external, may_use_node_ports, needs_health_port, uses_cluster_ip};
-use crate::validation::FieldError;
+use objects::fields::{at, at_mut, items, items_mut, number, same_at, text};
+use objects::validation::FieldError;
 
 const HEALTH_PORT: &str = "spec.healthCheckNodePort";
 
@@ -138,7 +138,7 @@ mod tests {
 
     /// `change` merged into the spec of `old`, as a merge patch would, and prepared.
     fn changed(old: &Value, change: Value) -> Value {
-        let mut new = crate::patch::merge(old, &json!({ "spec": change }));
+        let mut new = objects::patch::merge(old, &json!({ "spec": change }));
         crate::resource::service::defaults::set(&mut new);
         prepare(&mut new, old);
         new["spec"].take()
@@ -197,7 +197,7 @@ mod tests {
         let old = balancer();
         let new = changed(&old, json!({"clusterIP": "10.0.0.2"}));
         assert_eq!(new["clusterIPs"], json!(["10.0.0.2"]));
-        let errors = crate::validation::aggregate(&validate(&json!({ "spec": new }), &old));
+        let errors = objects::validation::aggregate(&validate(&json!({ "spec": new }), &old));
         let expected = "spec.clusterIPs[0]: Invalid value: [\"10.0.0.2\"]: may not change once set";
         assert_eq!(errors, expected);
     }
@@ -208,7 +208,7 @@ mod tests {
         let mut new = old.clone();
         new["spec"]["loadBalancerClass"] = json!("example.com/x");
         new["spec"]["healthCheckNodePort"] = json!(30779);
-        let errors = crate::validation::aggregate(&validate(&new, &old));
+        let errors = objects::validation::aggregate(&validate(&new, &old));
         let expected =
             "spec.loadBalancerClass: Invalid value: \"example.com/x\": may not change once set";
         assert_eq!(errors, expected);

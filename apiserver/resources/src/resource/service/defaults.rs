@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at_mut, ensure, items_mut, number, set_default, text};
 use super::traits::is_external;
+use objects::fields::{at_mut, ensure, items_mut, number, set_default, text};
 
 const CLIENT_IP_TIMEOUT_SECONDS: i64 = 10_800;
 

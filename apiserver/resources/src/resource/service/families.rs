@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use super::super::fields::{at_mut, ensure, items, same_at, text};
 use super::addresses::{self, PLURAL, POLICY, family, validate_forms};
 use super::traits::{has_foreign_endpoints, uses_cluster_ip};
-use crate::validation::FieldError;
+use objects::fields::{at_mut, ensure, items, same_at, text};
+use objects::validation::FieldError;
 
 const FAMILIES: &str = "spec.ipFamilies";
 const SINGLE: &str = "SingleStack";
@@ -132,11 +132,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     /// The families, or the refusal, in a cluster that has IPv6 first.
     fn settled(old: Option<&Value>, change: Value) -> String {
-        let mut service = crate::patch::merge(old.unwrap_or(&json!({})), &json!({"spec": change}));
+        let mut service =
+            objects::patch::merge(old.unwrap_or(&json!({})), &json!({"spec": change}));
         addresses::align(&mut service, old);
         match &settle_families(&mut service, old, &["IPv6", "IPv4"])[..] {
             [] => service["spec"]["ipFamilies"].to_string().replace('"', ""),

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::super::fields::{at, items, number, text};
 use super::traits::may_use_node_ports;
-use crate::validation::{FieldError, names};
+use objects::fields::{at, items, number, text};
+use objects::validation::{FieldError, names};
 
 const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
 
@@ -116,7 +116,7 @@ pub(super) fn validate_unique(ports: &[Value]) -> Vec<FieldError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn ports_are_refused_in_upstreams_words() {

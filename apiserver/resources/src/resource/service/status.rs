@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use super::super::fields::{has, items, text};
-use crate::validation::{FieldError, ip, names};
+use objects::fields::{has, items, text};
+use objects::validation::{FieldError, ip, names};
 
 const INGRESS: &str = "status.loadBalancer.ingress";
 
@@ -54,7 +54,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn only_load_balancers_have_addresses() {

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::super::{Resource, Strategy};
 use super::{addresses, cells, change, defaults, ports, status, validate, warnings};
-use crate::validation::FieldError;
-use crate::validation::names;
+use objects::validation::FieldError;
+use objects::validation::names;
 
 pub fn row() -> Resource {
     Resource::row("Service", "services", ServiceStrategy)

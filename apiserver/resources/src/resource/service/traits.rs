@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::super::fields::{items, map, text};
+use objects::fields::{items, map, text};
 
 /// Every type but ExternalName has cluster IPs, of which `None` is one.
 pub(super) fn uses_cluster_ip(service: &Value) -> bool {

@@ -3,10 +3,10 @@
 use serde_json::Value;
 
 use super::super::endpoints::unusable;
-use super::super::fields::{at, entry, has, items, map, number, text};
 use super::ports;
 use super::traits::{is_external, is_headless, needs_health_port};
-use crate::validation::{FieldError, ip, metadata, names, values};
+use objects::fields::{at, entry, has, items, map, number, text};
+use objects::validation::{FieldError, ip, metadata, names, values};
 
 const TYPES: [&str; 4] = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
 const POLICIES: [&str; 2] = ["Cluster", "Local"];
@@ -192,8 +192,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::patch::merge;
-    use crate::validation::aggregate;
+    use objects::patch::merge;
+    use objects::validation::aggregate;
 
     /// The faults of a valid Service with `change` merged into its spec.
     fn check(change: Value) -> String {

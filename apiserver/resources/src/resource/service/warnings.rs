@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::super::fields::{entry, items, text};
+use objects::fields::{entry, items, text};
 
 const OLD_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
 const HINTS: &str = "service.kubernetes.io/topology-mode";

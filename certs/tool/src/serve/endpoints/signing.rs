@@ -38,7 +38,7 @@ pub(super) fn authsign(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let wrapped: AuthenticatedRequest =
             call.json("Unable to parse authenticated sign request")?;
-        let text = textfile::into_text(wrapped.request.clone())
+        let text = base::textfile::into_text(wrapped.request.clone())
             .map_err(|error| Failure::bad_request(format_args!("request: {error}")))?;
         let document = Document::parse("request", text)?;
         let profile = document.root().text_of("profile")?.unwrap_or_default();

@@ -156,7 +156,7 @@ fn endpoint(options: &Options) -> anyhow::Result<&str> {
 }
 
 fn connections(options: &Options) -> anyhow::Result<Connections> {
-    let authorities = options.s3_ca_file.as_deref().map(textfile::read).transpose()?;
+    let authorities = options.s3_ca_file.as_deref().map(base::textfile::read).transpose()?;
     let trust = authorities.as_deref().map_or(ServerTrust::System, ServerTrust::Pem);
     let mut tls = certs::client_config_trusting(trust, None).context("--s3-ca-file")?;
     tls.alpn_protocols.clear();

@@ -17,7 +17,7 @@ impl Credentials {
             return Self::gather(&|name| std::env::var(name).ok())
                 .context("a bucket needs --s3-credentials-file, or keys in the environment");
         };
-        Self::parse(&textfile::read(file)?, profile)
+        Self::parse(&base::textfile::read(file)?, profile)
             .with_context(|| format!("{}, profile {profile} (--s3-profile)", file.display()))
     }
 

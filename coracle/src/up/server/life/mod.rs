@@ -147,7 +147,7 @@ impl<'a> Server<'a> {
     fn write_token(&self, file: &str, token: &Token) -> anyhow::Result<()> {
         token.write(
             &self.data_dir.path().join(file),
-            &textfile::read(&self.data_dir.pki().join("ca.crt"))?,
+            &base::textfile::read(&self.data_dir.pki().join("ca.crt"))?,
         )
     }
 

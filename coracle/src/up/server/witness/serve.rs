@@ -50,7 +50,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let _lock = data_dir::claim(&directory)?;
     let path = directory.join(FILE);
     let ledger = match path.exists() {
-        true => serde_json::from_str(&textfile::read(&path)?).with_context(|| {
+        true => serde_json::from_str(&base::textfile::read(&path)?).with_context(|| {
             format!("{} is damaged; remove it, and never put back an older copy", path.display())
         })?,
         false => Ledger::default(),

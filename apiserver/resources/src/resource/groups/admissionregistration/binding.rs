@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{match_resources, row, rule};
-use crate::resource::fields::{at, has, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::selector::validate_label_selector;
-use crate::validation::{FieldError, names};
+use objects::fields::{at, has, text};
+use objects::selector::validate_label_selector;
+use objects::validation::{FieldError, names};
 
 const ACTIONS: [&str; 3] = ["Audit", "Deny", "Warn"];
 
@@ -124,7 +124,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(field: &str, value: Value) -> String {
         let mut binding = json!({"spec": {"policyName": "max", "validationActions": ["Deny"]}});

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::resource::fields::{items, text};
-use crate::validation::{FieldError, names};
+use objects::fields::{items, text};
+use objects::validation::{FieldError, names};
 
 const MAX_CONDITIONS: usize = 64;
 
@@ -98,7 +98,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn conditions_have_names_and_expressions() {

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::rule;
-use crate::resource::fields::{at, has, items, text};
-use crate::selector::validate_label_selector;
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, items, text};
+use objects::selector::validate_label_selector;
+use objects::validation::{FieldError, names, values};
 
 pub(super) const MATCH_POLICIES: [&str; 2] = ["Equivalent", "Exact"];
 
@@ -88,7 +88,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn constraints_name_resources() {

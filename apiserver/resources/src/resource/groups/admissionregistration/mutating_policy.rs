@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::validating_policy::{param_kind, validate_shared};
 use super::{expression, rule};
-use crate::resource::fields::{at, has, items, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::FieldError;
+use objects::fields::{at, has, items, text};
+use objects::validation::FieldError;
 
 /// Types of mutations, each with the field that describes it.
 const PATCHES: [(&str, &str); 2] =
@@ -87,7 +87,7 @@ fn validate_mutation(mutation: &Value, path: &str) -> Vec<FieldError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn a_mutation_is_what_its_type_says() {

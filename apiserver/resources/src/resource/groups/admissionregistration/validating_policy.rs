@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{expression, match_resources};
-use crate::resource::fields::{at, items, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names, validate_conditions, values};
+use objects::fields::{at, items, text};
+use objects::validation::{FieldError, names, validate_conditions, values};
 
 const MAX_ANNOTATIONS: usize = 20;
 const MAX_ANNOTATION_BYTES: usize = 5 * 1024;
@@ -122,7 +122,7 @@ fn validate_annotations(policy: &Value, annotations: &[Value]) -> Vec<FieldError
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn policy() -> Value {
         json!({"metadata": {"name": "max"}, "spec": {

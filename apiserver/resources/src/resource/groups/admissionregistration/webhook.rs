@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 
 use super::match_resources::MATCH_POLICIES;
 use super::{expression, rule, webhook_client};
-use crate::resource::fields::{at, items, text};
-use crate::selector::validate_label_selector;
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, items, text};
+use objects::selector::validate_label_selector;
+use objects::validation::{FieldError, names, values};
 
 /// Versions of AdmissionReview that an API server can send.
 const REVIEW_VERSIONS: [&str; 2] = ["v1", "v1beta1"];
@@ -86,7 +86,7 @@ fn validate_versions(webhook: &Value, path: &str) -> Vec<FieldError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(field: &str, value: Value) -> String {
         let mut webhook = json!({"name": "check.example.com", "sideEffects": "None",

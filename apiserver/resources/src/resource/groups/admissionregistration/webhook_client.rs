@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, has, number, text};
-use crate::validation::{FieldError, names};
+use objects::fields::{at, has, number, text};
+use objects::validation::{FieldError, names};
 
 const FORM: &str = "; desired format: https://host[/path]";
 
@@ -103,7 +103,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn urls() {

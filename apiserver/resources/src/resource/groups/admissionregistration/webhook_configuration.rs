@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{row, webhook};
-use crate::resource::fields::{items, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::FieldError;
+use objects::fields::{items, text};
+use objects::validation::FieldError;
 
 pub fn validating_row() -> Resource {
     let (kind, plural) = ("ValidatingWebhookConfiguration", "validatingwebhookconfigurations");
@@ -47,7 +47,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn webhooks_have_different_names() {

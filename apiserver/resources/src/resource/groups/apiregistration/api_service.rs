@@ -6,9 +6,9 @@
 use serde_json::{Value, json};
 
 use super::GROUP;
-use crate::resource::fields::{at, entry, flag, has, items, number, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names};
+use objects::fields::{at, entry, flag, has, items, number, text};
+use objects::validation::{FieldError, names};
 
 pub const PLURAL: &str = "apiservices";
 
@@ -184,7 +184,7 @@ fn validate_server(api: &Value) -> Vec<FieldError> {
 mod tests {
     use super::*;
     use crate::resource::builtin;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn api() -> Value {
         json!({"metadata": {"name": "v1.metrics.example.com"}, "spec": {

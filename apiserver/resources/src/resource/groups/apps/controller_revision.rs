@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, flag, items, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, values};
+use objects::fields::{at, flag, items, text};
+use objects::validation::{FieldError, values};
 
 pub fn row() -> Resource {
     Resource::row("ControllerRevision", "controllerrevisions", RevisionStrategy)

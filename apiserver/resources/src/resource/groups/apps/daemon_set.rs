@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 
 use crate::resource::deployment::{Share, share, validate_share};
-use crate::resource::fields::{at, ensure, entry, has, items, map, same_at, set_default, text};
 use crate::resource::labels::{container_cells, format_labels, format_selector};
 use crate::resource::{Column, Resource, Strategy, pod_spec, workload};
-use crate::selector::{LabelSelector, validate_label_selector};
-use crate::validation::{FieldError, values};
+use objects::fields::{at, ensure, entry, has, items, map, same_at, set_default, text};
+use objects::selector::{LabelSelector, validate_label_selector};
+use objects::validation::{FieldError, values};
 
 /// Counts changes of the template, as a field of the first version of the kind did.
 const TEMPLATE_GENERATION: &str = "deprecated.daemonset.template.generation";

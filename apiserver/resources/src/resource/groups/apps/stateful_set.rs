@@ -4,10 +4,10 @@ use serde_json::{Value, json};
 
 use super::stateful_set_cells::columns;
 use crate::resource::deployment::{Share, share, validate_share};
-use crate::resource::fields::{at, ensure, has, items, items_mut, number, set_default, text};
 use crate::resource::groups::core::validate_claim_spec;
 use crate::resource::{Resource, Strategy, pod_spec, workload};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, ensure, has, items, items_mut, number, set_default, text};
+use objects::validation::{FieldError, names, values};
 
 const STRATEGY: &str = "spec.updateStrategy";
 const POLICIES: [&str; 2] = ["Retain", "Delete"];

@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use crate::resource::Column;
-use crate::resource::fields::number;
 use crate::resource::labels::container_cells;
+use objects::fields::number;
 
 pub fn columns() -> Vec<Column> {
     vec![

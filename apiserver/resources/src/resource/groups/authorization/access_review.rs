@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::resource::fields::{at, has, items, text};
-use crate::validation::FieldError;
+use objects::fields::{at, has, items, text};
+use objects::validation::FieldError;
 
 const RESOURCE: &str = "spec.resourceAttributes";
 const PATH: &str = "spec.nonResourceAttributes";
@@ -105,7 +105,7 @@ fn validate_place(review: &Value) -> Option<FieldError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn a_review_asks_one_question_about_somebody() {

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::resource::fields::{at, ensure, has, items, number, set_default};
-use crate::resource::resources::quantity;
-use crate::validation::{FieldError, values};
+use objects::amounts::quantity;
+use objects::fields::{at, ensure, has, items, number, set_default};
+use objects::validation::{FieldError, values};
 
 const LONGEST_WINDOW_SECONDS: i64 = 3600;
 const LONGEST_PERIOD_SECONDS: i64 = 1800;

@@ -4,7 +4,7 @@
 use serde_json::{Map, Value, json};
 
 use super::old_metrics::{CURRENT, WANTED, from_old, to_old};
-use crate::resource::fields::{at, ensure, entry, text};
+use objects::fields::{at, ensure, entry, text};
 
 const METRICS: &str = "autoscaling.alpha.kubernetes.io/metrics";
 const CURRENT_METRICS: &str = "autoscaling.alpha.kubernetes.io/current-metrics";
@@ -85,7 +85,7 @@ fn non_empty(items: Vec<Value>) -> Option<Value> {
 }
 
 fn members<'a>(object: &'a mut Value, path: &str) -> Option<&'a mut Map<String, Value>> {
-    crate::resource::fields::at_mut(object, path)?.as_object_mut()
+    objects::fields::at_mut(object, path)?.as_object_mut()
 }
 
 fn take(object: &mut Value, path: &str, field: &str) -> Option<Value> {

@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::{behavior, conversion, metrics, targets};
 use crate::resource::conversion::{no_more_rules, same_error};
-use crate::resource::fields::{at, items, number, set_default, text};
 use crate::resource::{Column, Conversion, Resource, Strategy};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, items, number, set_default, text};
+use objects::validation::{FieldError, names, values};
 
 pub fn row() -> Resource {
     common("v2", AutoscalerStrategy)

@@ -3,11 +3,11 @@
 use serde_json::Value;
 
 use super::horizontal_pod_autoscaler::validate_reference;
-use crate::resource::fields::{at, has, items, number, text};
 use crate::resource::pod_spec::validate_resource_name;
-use crate::resource::resources::quantity;
-use crate::selector::validate_label_selector;
-use crate::validation::{FieldError, names, values};
+use objects::amounts::quantity;
+use objects::fields::{at, has, items, number, text};
+use objects::selector::validate_label_selector;
+use objects::validation::{FieldError, names, values};
 
 /// Types of metrics and the fields that describe them, in upstream's order.
 const TYPES: [(&str, &str); 5] = [

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::resource::fields::{at, ensure, has, text};
+use objects::fields::{at, ensure, has, text};
 
 /// Paths of fields in the second version, and their names in annotations, for each source.
 type Names = [(&'static str, &'static [(&'static str, &'static str)]); 5];

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, items, text};
+use objects::fields::{at, items, text};
 
 /// Metrics that are shown; the others are counted.
 const SHOWN: usize = 2;

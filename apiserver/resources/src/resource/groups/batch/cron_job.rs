@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 
 use super::job_spec;
-use crate::resource::fields::{at, flag, has, same_at, text};
 use crate::resource::labels::{container_cells, format_selector};
 use crate::resource::{Column, Resource, Strategy, pod_spec, workload};
-use crate::schedule;
-use crate::validation::FieldError;
+use objects::fields::{at, flag, has, same_at, text};
+use objects::schedule;
+use objects::validation::FieldError;
 
 /// The name of a job is that of its CronJob, a dash and the minute: ten more characters.
 const NAME_MAX: usize = 52;
@@ -168,14 +168,14 @@ fn validate_zone(zone: &str) -> Option<FieldError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn cron_job(extra: Value) -> Value {
         let mut cron_job = json!({"metadata": {"name": "report"}, "spec": {
             "schedule": "@hourly", "concurrencyPolicy": "Allow", "jobTemplate": {"spec": {
             "template": {"spec": {"restartPolicy": "Never", "dnsPolicy": "ClusterFirst",
             "containers": [{"name": "a", "image": "i:1", "terminationMessagePolicy": "File"}]}}}}}});
-        crate::patch::merge_into(&mut cron_job, &extra);
+        objects::patch::merge_into(&mut cron_job, &extra);
         CronJobStrategy.default(&mut cron_job);
         cron_job
     }

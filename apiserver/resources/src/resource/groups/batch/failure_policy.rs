@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, has, items, text};
-use crate::validation::{FieldError, names};
+use objects::fields::{at, has, items, text};
+use objects::validation::{FieldError, names};
 
 const MAX_RULES: usize = 20;
 const MAX_EXIT_CODES: usize = 255;
@@ -134,7 +134,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(rule: Value) -> String {
         let spec = json!({"podFailurePolicy": {"rules": [rule]},

@@ -4,11 +4,11 @@ use serde_json::{Map, Value, json};
 
 use super::{job_spec, job_status, job_update};
 use crate::resource::age::{age, human_duration, unix_seconds};
-use crate::resource::fields::{at, ensure, entry, flag, has, map, number, set_default, text};
 use crate::resource::labels::{container_cells, format_selector};
 use crate::resource::{Column, Resource, Strategy, pod_spec, workload};
-use crate::selector::{LabelSelector, validate_label_selector};
-use crate::validation::{FieldError, names};
+use objects::fields::{at, ensure, entry, flag, has, map, number, set_default, text};
+use objects::selector::{LabelSelector, validate_label_selector};
+use objects::validation::{FieldError, names};
 
 /// Labels of a Job's pods, with and without the prefix that older clients do not know.
 const UID_LABELS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/controller-uid"];
@@ -248,12 +248,12 @@ fn duration(job: &Value, now: i64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn job(extra: Value) -> Value {
         let mut job = json!({"metadata": {"name": "import", "uid": "u"}, "spec": {"template": {
             "spec": {"restartPolicy": "Never", "containers": [{"name": "a", "image": "i:1"}]}}}});
-        crate::patch::merge_into(&mut job, &extra);
+        objects::patch::merge_into(&mut job, &extra);
         JobStrategy.default(&mut job);
         JobStrategy.prepare_for_create(&mut job);
         JobStrategy.default(&mut job);

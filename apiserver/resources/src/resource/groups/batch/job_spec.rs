@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::{failure_policy, success_policy};
-use crate::resource::fields::{at, has, number, text};
 use crate::resource::{pod_spec, workload};
-use crate::validation::{FieldError, names};
+use objects::fields::{at, has, number, text};
+use objects::validation::{FieldError, names};
 
 /// Limits of indexed Jobs.
 const MAX_INDEXED_PARALLELISM: i64 = 100_000;
@@ -162,7 +162,7 @@ fn validate_template(spec: &Value, path: &str) -> Vec<FieldError> {
 
 /// Removes fields of features that are off, as upstream.
 pub(super) fn drop_disabled(object: &mut Value, path: &str) {
-    if let Some(Value::Object(spec)) = crate::resource::fields::at_mut(object, path) {
+    if let Some(Value::Object(spec)) = objects::fields::at_mut(object, path) {
         spec.remove("scheduling");
     }
 }
@@ -172,13 +172,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(extra: Value) -> String {
         let mut spec = json!({"template": {"spec": {"restartPolicy": "Never",
             "dnsPolicy": "ClusterFirst", "containers": [{"name": "a", "image": "i",
             "imagePullPolicy": "Always", "terminationMessagePolicy": "File"}]}}});
-        crate::patch::merge_into(&mut spec, &extra);
+        objects::patch::merge_into(&mut spec, &extra);
         aggregate(&validate(&json!({ "spec": spec }), "spec"))
     }
 

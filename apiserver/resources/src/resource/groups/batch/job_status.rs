@@ -9,9 +9,9 @@ use serde_json::Value;
 
 use super::indexes;
 use crate::resource::age::unix_seconds;
-use crate::resource::fields::{at, flag, has as has_field, items, number, same_at, text};
 use crate::resource::workload::validate_not_negative;
-use crate::validation::FieldError;
+use objects::fields::{at, flag, has as has_field, items, number, same_at, text};
+use objects::validation::FieldError;
 
 const CONDITIONS: &str = "status.conditions";
 
@@ -314,13 +314,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn job(conditions: &[&str], extra: Value) -> Value {
         let conditions: Vec<Value> =
             conditions.iter().map(|kind| json!({"type": kind, "status": "True"})).collect();
         let mut status = json!({"startTime": "2026-01-01T00:00:00Z", "conditions": conditions});
-        crate::patch::merge_into(&mut status, &extra);
+        objects::patch::merge_into(&mut status, &extra);
         json!({"spec": {"completions": 3}, "status": status})
     }
 

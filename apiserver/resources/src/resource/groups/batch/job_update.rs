@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::job_status;
-use crate::resource::fields::{at, flag, has, number, same, same_at, text};
 use crate::resource::immutable;
-use crate::validation::FieldError;
+use objects::fields::{at, flag, has, number, same, same_at, text};
+use objects::validation::FieldError;
 
 const IMMUTABLE: &str = "field is immutable";
 

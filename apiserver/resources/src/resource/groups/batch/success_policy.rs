@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::indexes;
-use crate::resource::fields::{at, has, items, number, text};
-use crate::validation::FieldError;
+use objects::fields::{at, has, items, number, text};
+use objects::validation::FieldError;
 
 const MAX_RULES: usize = 20;
 const INDEXES_MAX_BYTES: usize = 64 * 1024;
@@ -81,7 +81,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn rules_are_within_the_completions() {

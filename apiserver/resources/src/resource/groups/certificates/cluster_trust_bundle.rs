@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use crate::resource::certificate_signing_request::{GROUP, validate_signer_name};
-use crate::resource::fields::text;
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names, values};
+use objects::fields::text;
+use objects::validation::{FieldError, names, values};
 
 pub fn row() -> Resource {
     Resource::row("ClusterTrustBundle", "clustertrustbundles", BundleStrategy)

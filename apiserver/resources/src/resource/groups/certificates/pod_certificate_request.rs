@@ -5,10 +5,10 @@ use serde_json::{Value, json};
 
 use super::pod_certificate_status as status;
 use crate::resource::certificate_signing_request::{GROUP, validate_signer_name};
-use crate::resource::fields::{at, map, number, set_default, text};
 use crate::resource::labels::format_labels;
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, map, number, set_default, text};
+use objects::validation::{FieldError, names, values};
 
 const SHORTEST_SECONDS: i64 = 3600;
 /// 91 days; a day for the signers of Kubernetes.

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, has, items, text};
-use crate::validation::{FieldError, values};
+use objects::fields::{at, has, items, text};
+use objects::validation::{FieldError, values};
 
 const OUTCOMES: [&str; 3] = ["Issued", "Denied", "Failed"];
 /// Fields that come with a certificate, and only with one.

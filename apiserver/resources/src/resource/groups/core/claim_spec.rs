@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use crate::quantity::Quantity;
-use crate::resource::fields::{at, items, same_at, text};
-use crate::resource::resources::amount;
-use crate::selector::validate_label_selector;
-use crate::validation::{FieldError, names, values};
+use objects::amounts::amount;
+use objects::fields::{at, items, same_at, text};
+use objects::quantity::Quantity;
+use objects::selector::validate_label_selector;
+use objects::validation::{FieldError, names, values};
 
 pub const ACCESS_MODES: [&str; 4] =
     ["ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod"];

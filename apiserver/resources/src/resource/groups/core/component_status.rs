@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{items, text};
 use crate::resource::{Column, Plain, Resource, Verb};
+use objects::fields::{items, text};
 
 pub fn row() -> Resource {
     let column = |name, description| Column::new(name, "string", description);

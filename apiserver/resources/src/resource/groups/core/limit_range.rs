@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value};
 
 use super::resource_names;
-use crate::quantity::Quantity;
-use crate::resource::fields::{ensure, has, items, items_mut, map, text};
-use crate::resource::resources::amount;
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names, values};
+use objects::amounts::amount;
+use objects::fields::{ensure, has, items, items_mut, map, text};
+use objects::quantity::Quantity;
+use objects::validation::{FieldError, names, values};
 
 pub fn row() -> Resource {
     Resource::row("LimitRange", "limitranges", RangeStrategy)

@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 
 use super::volume_cells::{access_modes, class, phase, size, text_or_unset};
 use super::{claim_spec, volume_source};
-use crate::quantity::Quantity;
-use crate::resource::fields::{at, has, items, map, same_at, set_default, text};
 use crate::resource::pod_spec::validate_node_terms;
-use crate::resource::resources::quantity;
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names, values};
+use objects::amounts::quantity;
+use objects::fields::{at, has, items, map, same_at, set_default, text};
+use objects::quantity::Quantity;
+use objects::validation::{FieldError, names, values};
 
 pub fn row() -> Resource {
     let column = |name, description| Column::new(name, "string", description);

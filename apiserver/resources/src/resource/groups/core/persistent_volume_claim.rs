@@ -4,11 +4,11 @@ use serde_json::{Value, json};
 
 use super::claim_spec;
 use super::volume_cells::{access_modes, class, phase, size, text_or_unset};
-use crate::quantity::Quantity;
-use crate::resource::fields::{at, at_mut, text};
-use crate::resource::resources::amount;
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, values};
+use objects::amounts::amount;
+use objects::fields::{at, at_mut, text};
+use objects::quantity::Quantity;
+use objects::validation::{FieldError, values};
 
 const IMMUTABLE: &str = "spec is immutable after creation except resources.requests and \
                          volumeAttributesClassName for bound claims";
@@ -61,7 +61,7 @@ impl Strategy for ClaimStrategy {
     }
 
     fn validate_status_update(&self, claim: &Value, _old: &Value) -> Vec<FieldError> {
-        let mut errors = crate::resource::resources::validate_quantities(claim, "status.capacity");
+        let mut errors = objects::amounts::validate_quantities(claim, "status.capacity");
         if text(claim, "status.phase").is_empty() {
             errors.push(FieldError::required("status.phase", ""));
         }

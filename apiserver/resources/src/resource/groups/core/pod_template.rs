@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, ensure};
 use crate::resource::labels::{container_cells, format_labels};
 use crate::resource::{Column, Resource, Strategy, pod_spec};
-use crate::validation::FieldError;
+use objects::fields::{at, ensure};
+use objects::validation::FieldError;
 
 pub fn row() -> Resource {
     let column = |index: usize, name, description| {

@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::resource_names::is_standard_for_quota;
-use crate::resource::fields::{at, items, map, text};
-use crate::validation::FieldError;
+use objects::fields::{at, items, map, text};
+use objects::validation::FieldError;
 
 const SCOPES: [&str; 7] = [
     "BestEffort",

@@ -1,6 +1,6 @@
 //! Names of resources that limit ranges and quotas know.
 
-use crate::validation::{FieldError, names, values};
+use objects::validation::{FieldError, names, values};
 
 /// Resources that a quota counts in whole numbers.
 const COUNTED: [&str; 9] = [

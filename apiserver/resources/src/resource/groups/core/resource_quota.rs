@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use super::{quota_scopes, resource_names};
-use crate::resource::fields::{items, map};
-use crate::resource::resources::{amount, quantity, validate_quantity};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::FieldError;
+use objects::amounts::{amount, quantity, validate_quantity};
+use objects::fields::{items, map};
+use objects::validation::FieldError;
 
 pub fn row() -> Resource {
     Resource::row("ResourceQuota", "resourcequotas", QuotaStrategy)
@@ -64,7 +64,7 @@ impl Strategy for QuotaStrategy {
             scopes
         };
         if sorted(quota) != sorted(old) {
-            let shown = crate::resource::fields::at(quota, "spec.scopes").cloned();
+            let shown = objects::fields::at(quota, "spec.scopes").cloned();
             errors.push(FieldError::invalid(
                 "spec.scopes",
                 shown.unwrap_or_default(),

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, has, items, text};
-use crate::resource::resources::amount;
+use objects::amounts::amount;
+use objects::fields::{at, has, items, text};
 
 /// Access modes in their short forms: `RWO,ROX`.
 pub fn access_modes(object: &Value, path: &str) -> String {
@@ -33,7 +33,7 @@ pub fn size(object: &Value, path: &str) -> String {
 /// The class, from the older annotation if that is set.
 pub fn class(object: &Value) -> &str {
     const ANNOTATION: &str = "volume.beta.kubernetes.io/storage-class";
-    crate::resource::fields::entry(object, "metadata.annotations", ANNOTATION)
+    objects::fields::entry(object, "metadata.annotations", ANNOTATION)
         .unwrap_or_else(|| text(object, "spec.storageClassName"))
 }
 

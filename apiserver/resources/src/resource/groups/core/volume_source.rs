@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, has, text};
 use crate::resource::pod_spec::validate_network_volume;
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, text};
+use objects::validation::{FieldError, names, values};
 
 /// In upstream's order.
 const SOURCES: [&str; 22] = [

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{conversion, rules};
 use crate::resource::event::{EventStrategy, columns};
 use crate::resource::{Conversion, Resource, Strategy};
-use crate::validation::names;
+use objects::validation::names;
 
 /// As in the core group and in the same order, without `source`.
 const SELECTABLE: [&str; 10] = [

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, has, number, text};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, number, text};
+use objects::validation::{FieldError, names, values};
 
 const IMMUTABLE: [&str; 13] = [
     "involvedObject",

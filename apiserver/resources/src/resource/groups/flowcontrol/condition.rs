@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::resource::fields::{items, text};
-use crate::validation::FieldError;
+use objects::fields::{items, text};
+use objects::validation::FieldError;
 
 pub(super) fn validate_status(object: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();

@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::{GROUP, condition, flow_rules, mandatory};
 use crate::resource::age::age;
-use crate::resource::fields::{at, items, number, same, text, text_or};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names};
+use objects::fields::{at, items, number, same, text, text_or};
+use objects::validation::{FieldError, names};
 
 const HIGHEST_PRECEDENCE: i64 = 10_000;
 
@@ -100,7 +100,7 @@ fn validate_fixed(schema: &Value) -> Option<FieldError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn mandatory_schemas_are_valid_and_fixed() {

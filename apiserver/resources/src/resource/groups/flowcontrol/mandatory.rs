@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::GROUP;
-use crate::resource::fields::text;
+use objects::fields::text;
 
 pub(super) const LEVELS: &str = "prioritylevelconfigurations";
 pub(super) const SCHEMAS: &str = "flowschemas";

@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::{GROUP, condition, mandatory};
-use crate::resource::fields::{at, has, number, same, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::FieldError;
+use objects::fields::{at, has, number, same, text};
+use objects::validation::FieldError;
 
 const MAX_QUEUES: i64 = 10_000_000;
 /// Bits of the hash that deals requests to queues.
@@ -183,7 +183,7 @@ fn required_bits(queues: i64, hand: i64) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(name: &str, spec: Value) -> String {
         aggregate(&LevelStrategy.validate(&json!({"metadata": {"name": name}, "spec": spec})))

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{GROUP, ingress_rules};
-use crate::resource::fields::{entry, has, items, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, ip, names};
+use objects::fields::{entry, has, items, text};
+use objects::validation::{FieldError, ip, names};
 
 /// Set before there was `spec.ingressClassName`.
 const CLASS_ANNOTATION: &str = "kubernetes.io/ingress.class";
@@ -135,7 +135,7 @@ fn ports(ingress: &Value) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn cells() {

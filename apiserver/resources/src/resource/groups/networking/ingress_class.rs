@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::{GROUP, ingress_rules};
-use crate::resource::fields::{at, entry, has, text, text_or};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names};
+use objects::fields::{at, entry, has, text, text_or};
+use objects::validation::{FieldError, names};
 
 const CONTROLLER_MAX_BYTES: usize = 250;
 const DEFAULT_ANNOTATION: &str = "ingressclass.kubernetes.io/is-default-class";
@@ -105,7 +105,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn class(parameters: Value) -> Value {
         json!({"metadata": {"name": "nginx", "annotations": {DEFAULT_ANNOTATION: "true"}},

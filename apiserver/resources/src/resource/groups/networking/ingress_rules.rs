@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, has, items, number, text};
-use crate::validation::{FieldError, names};
+use objects::fields::{at, has, items, number, text};
+use objects::validation::{FieldError, names};
 
 pub(super) fn validate(ingress: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
@@ -33,7 +33,7 @@ pub(super) fn validate(ingress: &Value) -> Vec<FieldError> {
 
 /// Refuses an IP address where a host name belongs.
 pub(super) fn refuse_address(host: &str, path: &str) -> Option<FieldError> {
-    crate::validation::ip::looks_like_address(host)
+    objects::validation::ip::looks_like_address(host)
         .then(|| FieldError::invalid(path, host, "must be a DNS name, not an IP address"))
 }
 
@@ -180,7 +180,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(http: Value) -> String {
         aggregate(&validate(&json!({"spec": {"rules": [{"http": {"paths": [http]}}]}})))

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::GROUP;
-use crate::resource::fields::{at, same_at, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, ip, names};
+use objects::fields::{at, same_at, text};
+use objects::validation::{FieldError, ip, names};
 
 pub fn row() -> Resource {
     Resource::row("IPAddress", "ipaddresses", IpAddressStrategy)
@@ -68,7 +68,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn an_address_has_a_parent_for_life() {

@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 
 use super::GROUP;
-use crate::resource::fields::{at, ensure, has, items, text};
 use crate::resource::labels::format_selector;
 use crate::resource::{Column, Resource, Strategy};
-use crate::selector::validate_label_selector;
-use crate::validation::{FieldError, ip, names};
+use objects::fields::{at, ensure, has, items, text};
+use objects::selector::validate_label_selector;
+use objects::validation::{FieldError, ip, names};
 
 /// Lists of rules, with the name of the list of peers in each.
 const DIRECTIONS: [(&str, &str); 2] = [("ingress", "from"), ("egress", "to")];
@@ -216,7 +216,7 @@ fn validate_block(block: &Value, stored: &[&str], path: &str) -> Vec<FieldError>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn policy(rule: Value) -> Value {
         let mut policy = json!({"spec": {"podSelector": {}, "ingress": [rule]}});

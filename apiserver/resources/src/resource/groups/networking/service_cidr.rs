@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::GROUP;
-use crate::resource::fields::{at, items};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, ip};
+use objects::fields::{at, items};
+use objects::validation::{FieldError, ip};
 
 const CIDRS: &str = "spec.cidrs";
 const IMMUTABLE: &str = "field is immutable";
@@ -87,7 +87,7 @@ impl Strategy for ServiceCidrStrategy {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn range(cidrs: &[&str]) -> Value {
         json!({"spec": {"cidrs": cidrs}})

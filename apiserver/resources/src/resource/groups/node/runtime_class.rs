@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{items, map};
 use crate::resource::pod_spec::{validate_resource_name, validate_tolerations};
-use crate::resource::resources::validate_quantity;
 use crate::resource::{Check, Column, Resource, Strategy};
-use crate::validation::{FieldError, metadata, names};
+use objects::amounts::validate_quantity;
+use objects::fields::{items, map};
+use objects::validation::{FieldError, metadata, names};
 
 pub fn row() -> Resource {
     Resource::row("RuntimeClass", "runtimeclasses", RuntimeClassStrategy)

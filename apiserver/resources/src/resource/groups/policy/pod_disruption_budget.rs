@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 
-use crate::resource::fields::{at, has, items, text};
 use crate::resource::workload::validate_not_negative;
 use crate::resource::{Column, Resource, Strategy};
-use crate::selector::validate_label_selector;
-use crate::validation::{FieldError, names, validate_conditions};
+use objects::fields::{at, has, items, text};
+use objects::selector::validate_label_selector;
+use objects::validation::{FieldError, names, validate_conditions};
 
 pub fn row() -> Resource {
     Resource::row("PodDisruptionBudget", "poddisruptionbudgets", BudgetStrategy)
@@ -91,7 +91,7 @@ fn share_fault(share: &Value) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn shares() {

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::GROUP;
 use crate::resource::Column;
 use crate::resource::age::age;
-use crate::resource::fields::{items, same_at, text};
-use crate::validation::{FieldError, names};
+use objects::fields::{items, same_at, text};
+use objects::validation::{FieldError, names};
 
 pub(super) fn columns() -> Vec<Column> {
     vec![
@@ -116,7 +116,7 @@ pub(super) fn validate_same_role(binding: &Value, old: &Value) -> Option<FieldEr
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn binding(subject: Value) -> Value {
         json!({"metadata": {"name": "view"}, "subjects": [subject],

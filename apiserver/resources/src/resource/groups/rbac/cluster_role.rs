@@ -4,10 +4,10 @@ use serde_json::Value;
 
 use super::GROUP;
 use super::policy_rule::{Scope, validate_rules};
-use crate::resource::fields::{has, items};
 use crate::resource::{Column, Resource, Strategy};
-use crate::selector::validate_label_selector;
-use crate::validation::{FieldError, names};
+use objects::fields::{has, items};
+use objects::selector::validate_label_selector;
+use objects::validation::{FieldError, names};
 
 pub fn row() -> Resource {
     Resource::row("ClusterRole", "clusterroles", ClusterRoleStrategy)
@@ -53,7 +53,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn aggregation_needs_selectors() {

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{GROUP, binding};
 use crate::resource::{Resource, Strategy};
-use crate::validation::{FieldError, names};
+use objects::validation::{FieldError, names};
 
 pub fn row() -> Resource {
     Resource::row("ClusterRoleBinding", "clusterrolebindings", ClusterRoleBindingStrategy)

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, items};
-use crate::validation::FieldError;
+use objects::fields::{at, items};
+use objects::validation::FieldError;
 
 /// Scope of the rules of a role.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,7 +51,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     #[test]
     fn rules_grant_resources_or_urls() {

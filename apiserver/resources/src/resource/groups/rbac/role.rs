@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::GROUP;
 use super::policy_rule::{Scope, validate_rules};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names};
+use objects::validation::{FieldError, names};
 
 pub fn row() -> Resource {
     Resource::row("Role", "roles", RoleStrategy)

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::device_claim::{UNKNOWN_REQUEST, request_names};
-use crate::resource::fields::{at, has, items, text};
 use crate::resource::pod_spec::validate_node_terms;
-use crate::validation::{FieldError, values};
+use objects::fields::{at, has, items, text};
+use objects::validation::{FieldError, values};
 
 const MAX_CONSUMERS: usize = 256;
 

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{device_request, driver_config};
-use crate::resource::fields::{has, items, text};
-use crate::validation::{FieldError, names};
+use objects::fields::{has, items, text};
+use objects::validation::{FieldError, names};
 
 const MAX_REQUESTS: usize = 32;
 const MAX_CONSTRAINTS: usize = 32;

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::{GROUP, device_request, driver_config};
-use crate::resource::fields::at;
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names, values};
+use objects::fields::at;
+use objects::validation::{FieldError, names, values};
 
 pub fn row() -> Resource {
     Resource::row("DeviceClass", "deviceclasses", ClassStrategy)

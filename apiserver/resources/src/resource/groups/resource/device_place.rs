@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, flag, has, items};
 use crate::resource::pod_spec::validate_node_terms;
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, flag, has, items};
+use objects::validation::{FieldError, names, values};
 
 const PER_DEVICE: &str = "perDeviceNodeSelection";
 const PLACES: [&str; 4] = ["nodeName", "nodeSelector", "allNodes", PER_DEVICE];

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::devices::validate_tolerations;
-use crate::resource::fields::{at, has, items, number, text};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, items, number, text};
+use objects::validation::{FieldError, names, values};
 
 const MODES: [&str; 2] = ["All", "ExactCount"];
 const MAX_ALTERNATIVES: usize = 8;

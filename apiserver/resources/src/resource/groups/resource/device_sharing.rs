@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::quantity::Quantity;
-use crate::resource::fields::{at, flag, has, items, map, text};
-use crate::resource::resources::quantity;
-use crate::validation::{FieldError, names, values};
+use objects::amounts::quantity;
+use objects::fields::{at, flag, has, items, map, text};
+use objects::quantity::Quantity;
+use objects::validation::{FieldError, names, values};
 
 const MAX_SETS: usize = 8;
 const MAX_SETS_OF_DEVICE: usize = 2;

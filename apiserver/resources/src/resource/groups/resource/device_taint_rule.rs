@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::{GROUP, devices, driver_config};
 use crate::resource::age::since;
-use crate::resource::fields::{at, items, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names, validate_conditions, values};
+use objects::fields::{at, items, text};
+use objects::validation::{FieldError, names, validate_conditions, values};
 
 pub fn row() -> Resource {
     let column = |name, path, description| Column::new(name, "string", description).at(path);

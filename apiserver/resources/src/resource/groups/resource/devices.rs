@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, has, items, map, text};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, items, map, text};
+use objects::validation::{FieldError, names, values};
 
 const MAX_DEVICES: usize = 128;
 const MAX_ATTRIBUTES: usize = 32;

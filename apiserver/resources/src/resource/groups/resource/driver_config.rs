@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, items, text};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, items, text};
+use objects::validation::{FieldError, names, values};
 
 pub const MAX_CONFIGS: usize = 32;
 

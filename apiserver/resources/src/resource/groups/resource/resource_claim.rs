@@ -3,9 +3,9 @@
 use serde_json::{Value, json};
 
 use super::{GROUP, claim_status, device_claim};
-use crate::resource::fields::{at, same_at};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::FieldError;
+use objects::fields::{at, same_at};
+use objects::validation::FieldError;
 
 pub fn row() -> Resource {
     Resource::row("ResourceClaim", "resourceclaims", ClaimStrategy)

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::{GROUP, device_claim};
-use crate::resource::fields::{at, map};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, metadata, values};
+use objects::fields::{at, map};
+use objects::validation::{FieldError, metadata, values};
 
 pub fn row() -> Resource {
     Resource::row("ResourceClaimTemplate", "resourceclaimtemplates", TemplateStrategy)

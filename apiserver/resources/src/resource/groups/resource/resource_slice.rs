@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::{GROUP, device_place, device_sharing, devices, driver_config};
-use crate::resource::fields::{items, number, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{items, number, text};
+use objects::validation::{FieldError, names, values};
 
 pub fn row() -> Resource {
     let column = |name, path, description| Column::new(name, "string", description).at(path);

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::resource::fields::{ensure, flag, number, text};
 use crate::resource::{Column, Resource, Strategy, immutable};
-use crate::validation::FieldError;
+use objects::fields::{ensure, flag, number, text};
+use objects::validation::FieldError;
 
 pub const GROUP: &str = "scheduling.k8s.io";
 pub const PLURAL: &str = "priorityclasses";
@@ -115,7 +115,7 @@ fn system_class_fault(class: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn check(name: &str, value: i64) -> String {
         aggregate(&PriorityClassStrategy.validate(

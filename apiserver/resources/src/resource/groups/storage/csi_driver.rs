@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, ensure, has, items, number, same_at, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, values};
+use objects::fields::{at, ensure, has, items, number, same_at, text};
+use objects::validation::{FieldError, values};
 
 const MODES: [&str; 2] = ["Persistent", "Ephemeral"];
 const GROUP_POLICIES: [&str; 3] = ["File", "None", "ReadWriteOnceWithFSType"];

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::storage_class::validate_driver_name;
-use crate::resource::fields::{at, items, number, same_at, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names};
+use objects::fields::{at, items, number, same_at, text};
+use objects::validation::{FieldError, names};
 
 const MAX_NODE_ID_BYTES: usize = 256;
 

@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, text};
-use crate::resource::resources::validate_quantity;
 use crate::resource::{Column, Resource, Strategy};
-use crate::selector::validate_label_selector;
-use crate::validation::{FieldError, names, values};
+use objects::amounts::validate_quantity;
+use objects::fields::{at, text};
+use objects::selector::validate_label_selector;
+use objects::validation::{FieldError, names, values};
 
 pub fn row() -> Resource {
     Resource::row("CSIStorageCapacity", "csistoragecapacities", CapacityStrategy)

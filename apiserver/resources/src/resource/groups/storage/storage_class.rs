@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::topology;
-use crate::resource::fields::{items, map, text};
 use crate::resource::{Check, Column, Resource, Strategy};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{items, map, text};
+use objects::validation::{FieldError, names, values};
 
 /// Maximum number of parameters, and of bytes in their keys and values.
 const MAX_PARAMETERS: usize = 512;

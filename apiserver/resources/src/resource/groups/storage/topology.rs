@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::resource::fields::{items, text};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{items, text};
+use objects::validation::{FieldError, names, values};
 
 pub fn validate(terms: &[Value], path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();

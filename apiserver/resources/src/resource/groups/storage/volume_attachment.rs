@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::resource::fields::{at, has, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names, values};
+use objects::fields::{at, has, text};
+use objects::validation::{FieldError, names, values};
 
 const MAX_ATTACHER_BYTES: usize = 63;
 

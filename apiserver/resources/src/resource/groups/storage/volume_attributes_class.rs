@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::storage_class::{validate_lower_case, validate_parameters};
-use crate::resource::fields::{map, same_at, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::FieldError;
+use objects::fields::{map, same_at, text};
+use objects::validation::FieldError;
 
 pub fn row() -> Resource {
     Resource::row("VolumeAttributesClass", "volumeattributesclasses", ClassStrategy)

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::resource::fields::{at, items, same_at, text};
 use crate::resource::{Column, Resource, Strategy};
-use crate::validation::{FieldError, names, validate_conditions};
+use objects::fields::{at, items, same_at, text};
+use objects::validation::{FieldError, names, validate_conditions};
 
 pub fn row() -> Resource {
     Resource::row("StorageVersionMigration", "storageversionmigrations", MigrationStrategy)
@@ -116,7 +116,7 @@ fn validate_outcome(migration: &Value, old: &Value) -> Vec<FieldError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::aggregate;
+    use objects::validation::aggregate;
 
     fn migration(ended: &[&str]) -> Value {
         let conditions: Vec<Value> = ended

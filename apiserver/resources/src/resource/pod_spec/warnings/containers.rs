@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::super::super::fields::{at, has, items, same, text};
 use super::super::annotations::{APP_ARMOR, SECCOMP};
 use super::super::paths::{every_container, indexed};
 use super::{OLD_SECCOMP, Subject, fraction};
+use objects::fields::{at, has, items, same, text};
 
 pub(super) fn warnings(subject: &Subject<'_>) -> Vec<String> {
     let mut warnings = Vec::new();

@@ -11,11 +11,11 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::super::fields::{at, has, items, map, number, text};
-use super::super::resources;
 use super::annotations::SECCOMP_POD;
 use super::paths::indexed;
-use crate::validation::ip;
+use objects::amounts;
+use objects::fields::{at, has, items, map, number, text};
+use objects::validation::ip;
 
 const OLD_SECCOMP: &str = "non-functional in v1.27+; use the \"seccompProfile\" field instead";
 const NO_SELECTOR: &str = "a null labelSelector results in matching no pod";

@@ -3,10 +3,10 @@
 
 use serde_json::Value;
 
-use super::super::super::fields::{has, items, map, text};
 use super::super::paths::indexed;
 use super::NO_SELECTOR;
-use crate::validation::names;
+use objects::fields::{has, items, map, text};
+use objects::validation::names;
 
 const OLD_LABELS: [(&str, &str); 8] = [
     ("beta.kubernetes.io/arch", "deprecated since v1.14; use \"kubernetes.io/arch\" instead"),

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::super::super::fields::{at, has, items, text};
+use objects::fields::{at, has, items, text};
 
 /// Sources that a projected volume can have.
 const SOURCES: [&str; 6] = [

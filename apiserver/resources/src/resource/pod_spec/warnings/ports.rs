@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::super::super::fields::{items, number, text};
 use super::super::paths::{every_container, indexed};
+use objects::fields::{items, number, text};
 
 pub(super) fn warnings(spec: &Value, path: &str) -> Vec<String> {
     let ports: Vec<(String, &Value)> = every_container(spec, path)

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use super::super::super::fields::{at, has, items};
 use super::super::paths::indexed;
 use super::{fraction, paths};
+use objects::fields::{at, has, items};
 
 /// Types that are deprecated, with the name that upstream shows.
 const OLD_TYPES: [(&str, &str, &str); 7] = [

@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at, has, items, text};
-use crate::validation::FieldError;
-use crate::validation::names::{dns1035_label, port_number};
+use objects::fields::{at, has, items, text};
+use objects::validation::FieldError;
+use objects::validation::names::{dns1035_label, port_number};
 
 /// Versions of the review that a webhook gets.
 const REVIEWS: [&str; 2] = ["v1", "v1beta1"];
@@ -109,7 +109,7 @@ fn check_service(service: &Value) -> Vec<FieldError> {
         }
     }
     if has(service, "port") {
-        let port = crate::resource::fields::number(service, "port");
+        let port = objects::fields::number(service, "port");
         let faults = port_number(port).into_iter();
         errors.extend(faults.map(|fault| {
             let path = format!("{CLIENT}.service.port");

@@ -1,7 +1,7 @@
 //! Check of the default values in a schema: each fits its own part of it.
 
 use crate::custom_resource::Schema;
-use crate::validation::FieldError;
+use objects::validation::FieldError;
 
 pub(super) fn check(schema: &Schema, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();

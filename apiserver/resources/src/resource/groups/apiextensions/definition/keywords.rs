@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value};
 
-use crate::resource::fields::{at, flag, items, map, text};
-use crate::validation::FieldError;
+use objects::fields::{at, flag, items, map, text};
+use objects::validation::FieldError;
 
 const TYPES: [&str; 6] = ["array", "boolean", "integer", "number", "object", "string"];
 const TYPE_AND_METADATA: [&str; 3] = ["metadata", "kind", "apiVersion"];

@@ -19,8 +19,8 @@ mod v1beta1;
 use serde_json::Value;
 
 use crate::custom_resource::status::is_true;
-use crate::resource::fields::{flag, items, text};
 use crate::resource::{Column, Resource};
+use objects::fields::{flag, items, text};
 
 pub fn row() -> Resource {
     let wide = Column::wide;

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::custom_resource::Schema;
 use crate::custom_resource::schema::{Additional, Type};
-use crate::resource::fields::{at, items, text};
-use crate::validation::FieldError;
+use objects::fields::{at, items, text};
+use objects::validation::FieldError;
 
 const COLUMN_TYPES: [&str; 5] = ["boolean", "date", "integer", "number", "string"];
 const COLUMN_FORMATS: [&str; 8] =

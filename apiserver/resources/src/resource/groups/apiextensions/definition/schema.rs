@@ -6,8 +6,8 @@ use super::{defaults, keywords, structure};
 use crate::custom_resource::Schema;
 use crate::custom_resource::schema::Type;
 use crate::custom_resource::validation::format;
-use crate::resource::fields::{at, flag, items, map, text};
-use crate::validation::FieldError;
+use objects::fields::{at, flag, items, map, text};
+use objects::validation::FieldError;
 
 /// Keywords at the root that would be lost for `/status`, which has the schema of the status only.
 const NOT_BESIDE_STATUS: [&str; 10] = [

@@ -7,9 +7,9 @@
 use serde_json::{Value, json};
 
 use super::{conversion, paths, schema};
-use crate::resource::fields::{at, flag, has, items, same, text};
-use crate::validation::FieldError;
-use crate::validation::names::{dns1035_label, dns1123_subdomain};
+use objects::fields::{at, flag, has, items, same, text};
+use objects::validation::FieldError;
+use objects::validation::names::{dns1035_label, dns1123_subdomain};
 
 /// As upstream.
 const MAX_DEPRECATION_WARNING: usize = 256;

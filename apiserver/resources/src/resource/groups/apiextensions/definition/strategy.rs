@@ -6,8 +6,8 @@ use super::{schema, spec};
 use crate::custom_resource::definition::CLEANUP_FINALIZER;
 use crate::custom_resource::status::{API_APPROVED, Approval, Condition, set_condition};
 use crate::resource::Strategy;
-use crate::resource::fields::{entry, flag, items, set_default, text};
-use crate::validation::FieldError;
+use objects::fields::{entry, flag, items, set_default, text};
+use objects::validation::FieldError;
 
 pub struct DefinitionStrategy;
 

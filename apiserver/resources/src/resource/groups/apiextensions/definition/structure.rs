@@ -4,8 +4,8 @@
 use serde_json::{Map, Value, json};
 
 use crate::regular_expression;
-use crate::resource::fields::{at, flag, items, map, text};
-use crate::validation::FieldError;
+use objects::fields::{at, flag, items, map, text};
+use objects::validation::FieldError;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Level {

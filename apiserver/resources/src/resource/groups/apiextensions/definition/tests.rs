@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 
 use super::row;
-use crate::schema;
+use objects::schema;
 
 /// Errors of a definition whose only version has this schema for `spec.a`.
 fn schema_faults(property: Value) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::resource::fields::{at_mut, items_mut};
+use objects::fields::{at_mut, items_mut};
 
 /// Fields that are in the spec if all versions have the same, and their names in a version.
 const SHARED: [(&str, &str); 4] = [

@@ -1,0 +1,10 @@
+//! The basics that every crate shares: files, durations, time, tasks, metrics and errors as text.
+
+pub mod duration;
+pub mod error;
+pub mod file;
+pub mod metrics;
+pub mod process;
+pub mod task;
+pub mod textfile;
+pub mod time;
