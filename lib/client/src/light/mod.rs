@@ -5,6 +5,7 @@
 //! fields that a consumer does not use. All other fields are dropped while parsing, so a light
 //! object must never be written back with PUT: components patch. Serialize exists for tests.
 
+mod configuration;
 mod device_claim;
 mod kind;
 mod meta;
@@ -14,6 +15,7 @@ mod pod;
 mod resources;
 mod storage;
 
+pub use configuration::{ConfigMap, Namespace, Secret, ServiceAccount};
 pub use device_claim::DeviceClaim;
 pub use meta::light as light_metadata;
 pub use meta::without_managed_fields;
