@@ -7,7 +7,7 @@ use objects::amounts::quantity;
 use objects::fields::{ensure, items, items_mut, map, text};
 use objects::quantity::Quantity;
 use resources::Status;
-use resources::resource::pod_amounts;
+use objects::amounts::pod_amounts;
 use serde_json::Value;
 
 use super::{Lister, Operation, Request};

@@ -4,7 +4,7 @@ use objects::amounts::amount;
 use objects::fields::{entry, same_at, text};
 use objects::quantity::Quantity;
 use resources::Status;
-use resources::resource::pod_amounts;
+use objects::amounts::pod_amounts;
 
 use super::{Lister, Request};
 

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use futures::future::try_join_all;
-use objects::fields::{at, ensure, entry, items, map};
+use ::objects::fields::{at, ensure, entry, items, map};
 use resources::Status;
 use serde_json::Value;
 use store::{Compare, CompareResult, CompareTarget, KeyRange, PutRequest, RequestOp, Store, Txn};

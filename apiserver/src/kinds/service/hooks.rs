@@ -8,7 +8,8 @@ use objects::fields::{has, items, text};
 use objects::object::encode;
 use objects::validation::FieldError;
 use resources::Status;
-use resources::resource::{condition, settle_families};
+use resources::resource::{settle_families};
+use objects::condition;
 use serde_json::Value;
 
 use super::address::{NETWORKING, ip_address};

@@ -104,13 +104,13 @@ pub struct Requirements {
     #[serde(
         default,
         skip_serializing_if = "ResourceList::is_empty",
-        deserialize_with = "super::meta::nullable"
+        deserialize_with = "objects::view::nullable"
     )]
     pub requests: ResourceList,
     #[serde(
         default,
         skip_serializing_if = "ResourceList::is_empty",
-        deserialize_with = "super::meta::nullable"
+        deserialize_with = "objects::view::nullable"
     )]
     pub limits: ResourceList,
 }

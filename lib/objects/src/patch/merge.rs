@@ -10,7 +10,7 @@ pub fn merge(target: &Value, patch: &Value) -> Value {
 }
 
 /// The same in place.
-pub(crate) fn merge_into(target: &mut Value, patch: &Value) {
+pub fn merge_into(target: &mut Value, patch: &Value) {
     let Value::Object(patch) = patch else {
         *target = patch.clone();
         return;

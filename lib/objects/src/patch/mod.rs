@@ -14,6 +14,5 @@ mod tests;
 pub use error::PatchError;
 pub use json::json;
 pub use merge::merge;
-#[cfg(test)]
-pub(crate) use merge::merge_into;
+pub use merge::merge_into;
 pub use strategic::strategic;

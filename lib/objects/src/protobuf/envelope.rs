@@ -9,7 +9,7 @@ use super::wire::fields;
 use crate::schema::{self, Schema};
 
 /// Beginning of every object in this form.
-pub(crate) const MAGIC: &[u8] = b"k8s\0";
+pub const MAGIC: &[u8] = b"k8s\0";
 const CONTENT_TYPE: &str = "application/vnd.kubernetes.protobuf";
 
 /// `runtime.Unknown`.

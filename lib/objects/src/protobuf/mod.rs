@@ -18,9 +18,8 @@ mod writer;
 mod tests;
 
 pub use encode::{EncodeError, List, encode, has_form, watch_event};
-pub(crate) use envelope::MAGIC;
+pub use envelope::MAGIC;
 pub use envelope::decode;
 pub use error::DecodeError;
-#[cfg(test)]
-pub(crate) use wire::fields;
-pub(crate) use writer::Writer;
+pub use wire::fields;
+pub use writer::Writer;

@@ -5,11 +5,11 @@ const FIXED64: u32 = 1;
 const LENGTH: u32 = 2;
 
 #[derive(Default)]
-pub(crate) struct Writer(Vec<u8>);
+pub struct Writer(Vec<u8>);
 
 /// Start of a message that is still being written.
 #[must_use = "the message has no length until it is closed"]
-pub(crate) struct Open(usize);
+pub struct Open(usize);
 
 impl From<Vec<u8>> for Writer {
     /// Appends to `bytes`.
@@ -19,20 +19,20 @@ impl From<Vec<u8>> for Writer {
 }
 
 impl Writer {
-    pub(crate) fn with_capacity(capacity: usize) -> Self {
+    pub fn with_capacity(capacity: usize) -> Self {
         Writer(Vec::with_capacity(capacity))
     }
 
-    pub(crate) fn into_bytes(self) -> Vec<u8> {
+    pub fn into_bytes(self) -> Vec<u8> {
         self.0
     }
 
     /// Writes bytes as they are.
-    pub(crate) fn raw(&mut self, bytes: &[u8]) {
+    pub fn raw(&mut self, bytes: &[u8]) {
         self.0.extend_from_slice(bytes);
     }
 
-    pub(crate) fn varint(&mut self, mut value: u64) {
+    pub fn varint(&mut self, mut value: u64) {
         while value >= 0x80 {
             self.0.push(value as u8 | 0x80);
             value >>= 7;
@@ -45,37 +45,37 @@ impl Writer {
     }
 
     /// Writes an integer or a boolean.
-    pub(crate) fn number(&mut self, number: u32, value: u64) {
+    pub fn number(&mut self, number: u32, value: u64) {
         self.tag(number, VARINT);
         self.varint(value);
     }
 
-    pub(crate) fn double(&mut self, number: u32, value: f64) {
+    pub fn double(&mut self, number: u32, value: f64) {
         self.tag(number, FIXED64);
         self.raw(&value.to_bits().to_le_bytes());
     }
 
     /// Writes a string, bytes or a finished message.
-    pub(crate) fn bytes(&mut self, number: u32, bytes: &[u8]) {
+    pub fn bytes(&mut self, number: u32, bytes: &[u8]) {
         self.length(number, bytes.len());
         self.raw(bytes);
     }
 
     /// Begins a field of `length` bytes, which the caller writes.
-    pub(crate) fn length(&mut self, number: u32, length: usize) {
+    pub fn length(&mut self, number: u32, length: usize) {
         self.tag(number, LENGTH);
         self.varint(length as u64);
     }
 
     /// Begins the message in field `number`.
-    pub(crate) fn open(&mut self, number: u32) -> Open {
+    pub fn open(&mut self, number: u32) -> Open {
         self.tag(number, LENGTH);
         self.0.push(0); // The length, which most often takes one byte.
         Open(self.0.len())
     }
 
     /// Ends a message: writes its length, and moves the message if that takes more bytes.
-    pub(crate) fn close(&mut self, Open(start): Open) {
+    pub fn close(&mut self, Open(start): Open) {
         let mut length = self.0.len() - start;
         let more = varint_length(length) - 1;
         if more > 0 {

@@ -22,7 +22,7 @@ mod tests;
 
 pub use check::TypeError;
 pub use table::{all, definition, lookup};
-pub use types::Numbered;
+pub(crate) use types::Numbered;
 pub use types::{Default, Field, Kind, ListType, MergeStrategy, Numbers, Presence, Schema, Type};
 
 pub use values::{format_micros, format_seconds, is_zero, json_schema, time, zero};

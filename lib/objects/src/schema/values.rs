@@ -8,7 +8,7 @@ use super::table;
 use super::types::{Schema, Type};
 
 /// The JSON that Go writes for an unset value that is always written.
-pub(crate) fn zero(kind: &Type) -> Value {
+pub fn zero(kind: &Type) -> Value {
     match kind {
         Type::String => Value::from(""),
         Type::Bool => Value::from(false),
@@ -32,7 +32,7 @@ pub(crate) fn zero(kind: &Type) -> Value {
 
 /// True if Go omits the value from a field that omits zero values. A value of the wrong type is not
 /// zero.
-pub(crate) fn is_zero(kind: &Type, value: &Value) -> bool {
+pub fn is_zero(kind: &Type, value: &Value) -> bool {
     match (kind, value) {
         (_, Value::Null) => true,
         (Type::Bool, Value::Bool(value)) => !value,
@@ -47,13 +47,13 @@ pub(crate) fn is_zero(kind: &Type, value: &Value) -> bool {
 }
 
 /// The definition of the schemas in custom resource definitions.
-pub(crate) fn json_schema() -> &'static Schema {
+pub fn json_schema() -> &'static Schema {
     table::definition("apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps")
         .expect("the table holds the definition of custom resources")
 }
 
 /// Parses a `metav1.Time`: RFC 3339 with any offset and any fraction.
-pub(crate) fn time(text: &str) -> Option<Timestamp> {
+pub fn time(text: &str) -> Option<Timestamp> {
     // jiff also takes lower-case letters and a blank for the T, which Go refuses.
     let bytes = text.as_bytes();
     (bytes.get(10) == Some(&b'T') && !bytes.contains(&b'z')).then(|| text.parse().ok())?
@@ -68,7 +68,7 @@ pub(crate) fn is_formatted(text: &str) -> bool {
 }
 
 /// Formats a `metav1.Time`: whole seconds.
-pub(crate) fn format_seconds(time: Timestamp) -> String {
+pub fn format_seconds(time: Timestamp) -> String {
     let civil = Offset::UTC.to_datetime(time);
     format!(
         "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}Z",
@@ -82,7 +82,7 @@ pub(crate) fn format_seconds(time: Timestamp) -> String {
 }
 
 /// Formats a `metav1.MicroTime`: microseconds.
-pub(crate) fn format_micros(time: Timestamp) -> String {
+pub fn format_micros(time: Timestamp) -> String {
     let civil = Offset::UTC.to_datetime(time);
     let seconds = format_seconds(time);
     format!("{}.{:06}Z", &seconds[..seconds.len() - 1], civil.subsec_nanosecond() / 1000)
@@ -91,7 +91,7 @@ pub(crate) fn format_micros(time: Timestamp) -> String {
 impl super::Schema {
     /// The object as Go writes it before any field is set.
     pub fn unset(&self) -> Value {
-        let always = self.fields.iter().filter(|field| field.presence == Presence::Always);
+        let always = self.fields.iter().filter(|field| field.presence == super::Presence::Always);
         always
             .map(|field| {
                 let value = match &field.kind {

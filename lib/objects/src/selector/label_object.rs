@@ -81,7 +81,7 @@ fn node_operator(name: &str) -> Option<Operator> {
 }
 
 /// Validates a LabelSelector object in a spec.
-pub(crate) fn validate(selector: &Value, path: &str) -> Vec<FieldError> {
+pub fn validate(selector: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     if let Some(labels) = map(selector, "matchLabels") {
         errors.extend(metadata::validate_labels(labels, &format!("{path}.matchLabels")));

@@ -9,4 +9,4 @@ pub use field::{
     FieldRequirement, FieldSelector, FieldSelectorError, escape as escape_field_value,
 };
 pub use label::{LabelSelector, LabelSelectorError, Operator, Requirement};
-pub(crate) use label_object::validate as validate_label_selector;
+pub use label_object::validate as validate_label_selector;

@@ -7,7 +7,7 @@ use super::{FieldError, FieldErrorReason};
 use crate::fields::{flag, items, map, number, text};
 
 /// Maximum sum of an object's annotation keys and values, as upstream.
-pub(crate) const ANNOTATIONS_MAX_BYTES: usize = 256 * 1024;
+pub const ANNOTATIONS_MAX_BYTES: usize = 256 * 1024;
 const IMMUTABLE: &str = "field is immutable";
 
 /// Validates the metadata of a new object, after the server has set generated fields.

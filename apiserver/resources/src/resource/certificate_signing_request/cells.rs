@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-use super::conditions::{APPROVED, DENIED, FAILED, find};
+use objects::signing_request::{APPROVED, DENIED, FAILED};
+use super::conditions::find;
 use crate::resource::Column;
 use crate::resource::age::{age, human_duration};
 use crate::resource::labels::NONE;

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::ephemeral::is_static;
-use super::qos;
+use objects::qos;
 use super::subresource::stored;
 use objects::fields::{at_mut, ensure, has, items, map, restore, same, same_at, text};
 use objects::validation::FieldError;

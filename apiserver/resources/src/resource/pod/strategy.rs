@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use super::super::{Deletion, Resource, Strategy, Verb, pod_spec};
-use super::{cells, deletion, label_keys, qos, status, subresource, update, validate};
+use super::{cells, deletion, label_keys, status, subresource, update, validate};
+use objects::qos;
 use objects::fields::{at_mut, ensure, flag, items, text};
 use objects::validation::{FieldError, names};
 

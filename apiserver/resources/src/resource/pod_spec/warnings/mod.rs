@@ -133,7 +133,7 @@ fn repeated(spec: &Value, path: &str, list: &str, field: &str) -> Vec<String> {
 
 /// Warns about an amount that is no whole number of bytes. `path` is that of `holder`.
 fn fraction(holder: &Value, field: &str, resource: &str, path: &str) -> Option<String> {
-    let amount = resources::amount(holder, field, resource)?;
+    let amount = amounts::amount(holder, field, resource)?;
     (amount.milli_value() % 1000 != 0).then(|| {
         format!(
             "{path}.{field}[{resource}]: fractional byte value \"{amount}\" is invalid, must be an \
