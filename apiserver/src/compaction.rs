@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use store::{
+use store_contract::{
     Compare, CompareResult, CompareTarget, KeyRange, PutRequest, RangeRequest, RequestOp,
     ResponseOp, Store, Txn,
 };
@@ -52,7 +52,7 @@ pub async fn run(store: Arc<dyn Store>, interval: Duration, cancel: Cancellation
     }
 }
 
-async fn step(store: &dyn Store, round: Round) -> Result<Round, store::Error> {
+async fn step(store: &dyn Store, round: Round) -> Result<Round, store_contract::Error> {
     let key = Bytes::from_static(KEY);
     let read = RangeRequest { range: KeyRange::single(key.clone()), ..RangeRequest::default() };
     let put = PutRequest {
@@ -74,7 +74,7 @@ async fn step(store: &dyn Store, round: Round) -> Result<Round, store::Error> {
     if answer.succeeded {
         if round.revision > 0 {
             match store.compact(round.revision).await {
-                Ok(_) | Err(store::Error::Compacted { .. }) => {}
+                Ok(_) | Err(store_contract::Error::Compacted { .. }) => {}
                 Err(error) => return Err(error),
             }
         }

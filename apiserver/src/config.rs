@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use certs::{LiveClient, LiveTokenKeys};
 use resources::resource::Resource;
-use store::Store;
+use store_contract::Store;
 
 use crate::access::Access;
 use crate::admission::Plugins;

@@ -1,4 +1,4 @@
-//! The Kubernetes API over a [`store::Store`].
+//! The Kubernetes API over a [`store_contract::Store`].
 //!
 //! ```text
 //! TLS listener ─┐

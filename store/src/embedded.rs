@@ -26,7 +26,7 @@ use tokio_util::task::TaskTracker;
 use crate::auto_traits::Checked;
 use crate::config::Config;
 use crate::data_dir::DataDir;
-use crate::error::Error;
+use crate::Error;
 use crate::maintenance::Proposals;
 use crate::peer::{Forwarder, Links};
 use crate::published::Published;

@@ -4,11 +4,11 @@ use async_trait::async_trait;
 
 use crate::command::Command;
 use crate::embedded::Embedded;
-use crate::error::Error;
+use crate::Error;
 use crate::lease::min_ttl;
 use crate::mvcc::{check_delete, check_put, check_txn, is_read_only, read_only_txn, read_range};
 use crate::reply::Reply;
-use crate::store::{Store, Watcher};
+use crate::{Store, Watcher};
 use crate::types::*;
 
 /// The etcd version whose behaviour is served. kube-apiserver asks for progress from 3.6 on.

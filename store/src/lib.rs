@@ -10,12 +10,12 @@ mod bolt;
 mod clock;
 mod command;
 mod config;
-pub mod conformance;
+#[cfg(test)]
+mod conformance;
 mod data_dir;
 mod disk;
 mod embedded;
 mod embedded_store;
-mod error;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod histogram;
@@ -26,7 +26,6 @@ mod meters;
 mod mvcc;
 mod open_error;
 mod peer;
-mod prefixed;
 mod published;
 mod raft;
 pub mod remote;
@@ -36,12 +35,12 @@ pub mod server;
 pub mod simulation;
 pub mod snapshot;
 mod start;
-mod store;
-mod types;
 mod wal;
 mod watch;
 mod work;
 mod write_behind;
+
+use store_contract::types;
 
 pub use alarm::{Alarm, AlarmKind, Alarms};
 pub use clock::{Clock, Instant, TokioClock};
@@ -50,15 +49,12 @@ pub use data_dir::lock_exclusively;
 pub use disk::{Disk, DiskFile, OsDisk};
 pub use embedded::{Embedded, Leadership};
 pub use embedded_store::ETCD_VERSION;
-pub use error::Error;
 pub use maintenance::KvHash;
 pub use open_error::OpenError;
-pub use prefixed::Prefixed;
 pub use remote::Remote;
-pub use store::{Store, WATCH_CHANNEL_CAPACITY, WatchItems, Watcher};
-pub use types::*;
+pub use store_contract::types::*;
+pub use store_contract::{Error, Prefixed, Progress, Store, WATCH_CHANNEL_CAPACITY, WatchItems, Watcher};
 pub use wal::{WalError, WalProbe};
-pub use watch::Progress;
 
 #[cfg(test)]
 mod crash_test;
@@ -68,6 +64,8 @@ mod embedded_test;
 mod format_test;
 #[cfg(test)]
 mod fuzz_targets_test;
+#[cfg(test)]
+mod prefixed_test;
 #[cfg(test)]
 mod restart_test;
 #[cfg(test)]

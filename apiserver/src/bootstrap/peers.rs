@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use store::{KeyRange, PutRequest, RangeRequest, Store, WatchRequest};
+use store_contract::{KeyRange, PutRequest, RangeRequest, Store, WatchRequest};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -52,7 +52,7 @@ impl Peers {
     }
 
     /// Returns when this apiserver has another address. The key of the former one expires.
-    async fn follow(&self, lease: &mut Option<i64>) -> Result<(), store::Error> {
+    async fn follow(&self, lease: &mut Option<i64>) -> Result<(), store_contract::Error> {
         let own = *self.own.borrow();
         let range = KeyRange::prefix(PREFIX);
         let mut changes =
@@ -64,7 +64,7 @@ impl Peers {
         let list = RangeRequest { range, keys_only: true, ..RangeRequest::default() };
         while own == *self.own.borrow() {
             match tokio::time::timeout(RENEW_EVERY, changes.items.recv()).await {
-                Ok(None) => return Err(store::Error::Stopped),
+                Ok(None) => return Err(store_contract::Error::Stopped),
                 Ok(Some(_)) => {
                     let keys = self.store.range(list.clone()).await?.kvs;
                     let all = keys.iter().filter_map(|kv| address_of(&kv.key, own.port()));
@@ -73,7 +73,7 @@ impl Peers {
                 Err(_) => {}
             }
             if self.store.lease_keep_alive(id).await?.ttl <= 0 {
-                return Err(store::Error::LeaseNotFound);
+                return Err(store_contract::Error::LeaseNotFound);
             }
             self.reconcile().await;
         }

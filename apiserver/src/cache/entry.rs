@@ -8,7 +8,7 @@ use bytes::Bytes;
 use objects::object::{IndexedMetadata, IndexedMetadataError, Spliced, decode};
 use resources::resource::{Resource, UnreadableValue};
 use serde_json::Value;
-use store::KeyValue;
+use store_contract::KeyValue;
 
 use super::LabelBits;
 use crate::table::RowTemplate;

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use store::KeyValue;
+use store_contract::KeyValue;
 
 use super::Entry;
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use store::{EventType, KeyRange, KeyValue, RangeRequest, Store, WatchItem, WatchRequest, Watcher};
+use store_contract::{EventType, KeyRange, KeyValue, RangeRequest, Store, WatchItem, WatchRequest, Watcher};
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -32,9 +32,9 @@ pub type Caches = HashMap<Bytes, Arc<ResourceCache>>;
 #[derive(Debug, thiserror::Error)]
 pub enum ReflectorError {
     #[error("cannot load the registry: {0}")]
-    Load(store::Error),
+    Load(store_contract::Error),
     #[error("cannot watch the store: {0}")]
-    Watch(store::Error),
+    Watch(store_contract::Error),
     #[error("the apiserver is stopping")]
     Stopped,
 }
@@ -273,7 +273,7 @@ impl Reflector {
         }
     }
 
-    fn apply(&self, revision: i64, events: &[store::Event]) {
+    fn apply(&self, revision: i64, events: &[store_contract::Event]) {
         let caches = self.caches.load();
         // One revision rarely changes more than one or two resources.
         let mut touched: Vec<(Bytes, Vec<KeyChange>)> = Vec::new();

@@ -10,7 +10,7 @@ use imbl::OrdMap;
 use objects::object::{decode, encode_with};
 use resources::resource::Resource;
 use serde_json::Value;
-use store::KeyValue;
+use store_contract::KeyValue;
 
 use super::entry::EntryError;
 use super::pending::{Pending, PendingWrite};

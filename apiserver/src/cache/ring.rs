@@ -152,7 +152,7 @@ impl Ring {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use store::KeyValue;
+    use store_contract::KeyValue;
 
     use super::*;
     use crate::cache::Entry;

@@ -202,7 +202,7 @@ impl Drop for Subscription {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use store::KeyValue;
+    use store_contract::KeyValue;
 
     use super::*;
 

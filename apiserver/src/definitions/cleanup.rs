@@ -8,7 +8,7 @@ use resources::custom_resource::definition::CLEANUP_FINALIZER;
 use resources::custom_resource::status::{Condition, is_true, set_condition};
 use resources::custom_resource::{Definition, Names, stored_row};
 use serde_json::Value;
-use store::KeyRange;
+use store_contract::KeyRange;
 
 use super::write::{change, identity};
 use crate::cache::ResourceCache;

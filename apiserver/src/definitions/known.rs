@@ -201,7 +201,7 @@ fn outline(cached: &Entry) -> Result<Value, serde_json::Error> {
 mod tests {
     use objects::object::encode;
     use resources::resource::builtin;
-    use store::KeyValue;
+    use store_contract::KeyValue;
 
     use super::*;
 

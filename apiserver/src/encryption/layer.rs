@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use store::{
+use store_contract::{
     DeleteRangeRequest, DeleteRangeResponse, Error, Header, KeyValue, LeaseGranted, LeaseStatus,
     Member, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp, ResponseOp, Status,
     Store, Txn, TxnResponse, WATCH_CHANNEL_CAPACITY, WatchItem, WatchRequest, Watcher,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
-use store::{
+use store_contract::{
     Compare, CompareResult, CompareTarget, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp,
     Store, Txn,
 };
@@ -129,7 +129,7 @@ impl Encrypted {
 #[derive(Debug, thiserror::Error)]
 enum RewriteError {
     #[error(transparent)]
-    Store(#[from] store::Error),
+    Store(#[from] store_contract::Error),
     #[error(transparent)]
     Kms(#[from] kms::Error),
     #[error("no provider reads {0}; put its key back into the configuration")]

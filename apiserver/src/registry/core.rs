@@ -6,7 +6,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use resources::Status;
 use resources::resource::Resource;
-use store::Store;
+use store_contract::Store;
 use tokio::sync::{Mutex, Notify};
 
 use super::event_lease::EventLeases;

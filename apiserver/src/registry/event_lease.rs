@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use resources::Status;
-use store::Store;
+use store_contract::Store;
 use tokio::sync::Mutex;
 
 use super::storage::refused;

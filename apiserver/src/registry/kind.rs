@@ -11,7 +11,7 @@ use resources::apply::Shape;
 use resources::resource::Resource;
 use resources::status::Target;
 use serde_json::{Map, Value};
-use store::KeyValue;
+use store_contract::KeyValue;
 
 use super::metadata::metadata_mut;
 use super::ownership::take_sent;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use resources::Status;
-use store::{
+use store_contract::{
     Compare, CompareResult, CompareTarget, DeleteRangeRequest, KeyRange, KeyValue, PutRequest,
     RangeRequest, RequestOp, ResponseOp, Store, Txn,
 };
@@ -76,7 +76,7 @@ impl Storage {
         range: KeyRange,
         revision: i64,
         limit: i64,
-    ) -> Result<store::RangeResponse, store::Error> {
+    ) -> Result<store_contract::RangeResponse, store_contract::Error> {
         self.store.range(RangeRequest { range, revision, limit, ..RangeRequest::default() }).await
     }
 
@@ -95,7 +95,7 @@ impl Storage {
         self.store.current_revision()
     }
 
-    pub async fn commit(&self, commit: Commit) -> Result<Committed, store::Error> {
+    pub async fn commit(&self, commit: Commit) -> Result<Committed, store_contract::Error> {
         self.commit_with(commit, Vec::new()).await
     }
 
@@ -104,7 +104,7 @@ impl Storage {
         &self,
         commit: Commit,
         companions: Vec<Companion>,
-    ) -> Result<Committed, store::Error> {
+    ) -> Result<Committed, store_contract::Error> {
         let claims: Vec<Bytes> = commit.claims.iter().map(|(key, _)| key.clone()).collect();
         let answer = self.store.txn(transaction(commit, companions)).await?;
         if answer.succeeded {
@@ -163,8 +163,8 @@ fn delete(key: Bytes) -> RequestOp {
 }
 
 /// An error of the store as a Status.
-pub fn refused(error: store::Error) -> Status {
-    use store::Error as E;
+pub fn refused(error: store_contract::Error) -> Status {
+    use store_contract::Error as E;
     match error {
         E::Compacted { .. } => {
             Status::expired("The resourceVersion for the provided list or watch is too old.")

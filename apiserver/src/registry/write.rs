@@ -11,7 +11,7 @@ use resources::Status;
 use resources::apply::keep_times;
 use resources::status::Reason;
 use serde_json::Value;
-use store::KeyValue;
+use store_contract::KeyValue;
 
 use super::core::Registry;
 use super::generate_name::ATTEMPTS;
@@ -317,7 +317,7 @@ impl Registry {
     /// Commits; an Event whose shared lease has expired meanwhile gets another one.
     pub(super) async fn commit(&self, mut commit: Commit) -> Result<Committed, Status> {
         let first = self.storage.commit(commit.clone()).await;
-        let Err(store::Error::LeaseNotFound) = first else { return first.map_err(refused) };
+        let Err(store_contract::Error::LeaseNotFound) = first else { return first.map_err(refused) };
         self.event_leases.forget().await;
         if let Action::Put { lease, .. } = &mut commit.action {
             *lease = self.event_leases.current().await?;

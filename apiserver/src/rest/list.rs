@@ -5,7 +5,7 @@ use bytes::Bytes;
 use http::Response;
 use objects::object::{Spliced, splice_offset};
 use resources::Status;
-use store::KeyValue;
+use store_contract::KeyValue;
 
 use super::dispatch::Call;
 use super::filter::Filter;

@@ -94,7 +94,7 @@ mod tests {
     use http_body_util::BodyExt;
     use objects::object::encode;
     use serde_json::{Value, json};
-    use store::KeyValue;
+    use store_contract::KeyValue;
 
     use super::*;
 

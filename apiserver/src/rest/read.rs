@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use resources::Status;
-use store::KeyRange;
+use store_contract::KeyRange;
 
 use super::continue_token::ContinueToken;
 use super::filter::Filter;
@@ -105,7 +105,7 @@ async fn stored_page(
     }
     match past_page(registry, kind, filter, options, revision).await {
         Ok(page) => Ok(page),
-        Err(store::Error::Compacted { .. }) => Err(expired(&options.at)),
+        Err(store_contract::Error::Compacted { .. }) => Err(expired(&options.at)),
         Err(error) => Err(refused(error)),
     }
 }
@@ -195,7 +195,7 @@ async fn past_page(
     filter: &Filter,
     options: &ListOptions,
     revision: i64,
-) -> Result<Page, store::Error> {
+) -> Result<Page, store_contract::Error> {
     let mut selection = Selection::new(filter, options.limit);
     let Some((start, end)) = keys(filter, &options.at) else {
         return Ok(selection.page(revision, 0));
@@ -230,7 +230,7 @@ async fn past_page(
 mod tests {
     use objects::object::encode;
     use serde_json::json;
-    use store::KeyValue;
+    use store_contract::KeyValue;
 
     use super::*;
     use crate::registry::Query;

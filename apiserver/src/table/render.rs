@@ -240,7 +240,7 @@ mod tests {
             object["apiVersion"] = resource.api_version().into();
             object["kind"] = json!(resource.kind);
             let value = objects::object::encode(&object).into();
-            let stored = store::KeyValue { value, mod_revision: 7, ..Default::default() };
+            let stored = store_contract::KeyValue { value, mod_revision: 7, ..Default::default() };
             let entry = Entry::read(&resource, &stored).unwrap();
             for now in [NOW, NOW + 1, NOW + 100_000] {
                 let renderer = Renderer::new(&resource, IncludeObject::Metadata, "v1", now);
@@ -267,7 +267,7 @@ mod tests {
         ] {
             let value = format!(r#"{{"apiVersion":"v1","kind":"Pod","metadata":{{{metadata}}}}}"#);
             let stored =
-                store::KeyValue { value: value.into(), mod_revision: 7, ..Default::default() };
+                store_contract::KeyValue { value: value.into(), mod_revision: 7, ..Default::default() };
             let entry = Entry::read(&resource, &stored).unwrap();
             assert_eq!(entry.table_row.get().unwrap().is_some(), kept, "{metadata}");
             let mut row = Vec::new();

@@ -1,8 +1,9 @@
 //! The [`Store`] trait: the interface that the apiserver and the etcd services use.
 //!
-//! It has two implementations with equal behaviour: [`crate::Embedded`] (the member in this
-//! process) and [`crate::Remote`] (any etcd v3 endpoint). One list of conformance cases tests both.
+//! It has two implementations with equal behaviour: `store::Embedded` (the member in this
+//! process) and `store::Remote` (any etcd v3 endpoint). One list of conformance cases tests both.
 
+use std::any::Any;
 use std::ops::{Deref, DerefMut};
 
 use async_trait::async_trait;
@@ -10,7 +11,7 @@ use tokio::sync::mpsc;
 
 use crate::error::Error;
 use crate::types::*;
-use crate::watch::{Progress, Registration};
+use crate::progress::Progress;
 
 /// Capacity of a watcher's channel. When it is full the watcher counts as slow and is fed from
 /// history; it never delays a write.
@@ -33,12 +34,12 @@ impl Watcher {
         Self { created_revision, items, progress: None }
     }
 
-    /// A watch that can be asked for progress. `registration` ends with the items.
-    pub(crate) fn with_progress(
+    /// A watch that can be asked for progress. `registration` is dropped with the items.
+    pub fn with_progress(
         created_revision: i64,
         items: mpsc::Receiver<WatchItem>,
         progress: Progress,
-        registration: Option<Registration>,
+        registration: Option<Box<dyn Any + Send + Sync>>,
     ) -> Self {
         let items = WatchItems { receiver: items, _registration: registration };
         Self { created_revision, items, progress: Some(progress) }
@@ -55,7 +56,7 @@ impl Watcher {
 #[derive(Debug)]
 pub struct WatchItems {
     receiver: mpsc::Receiver<WatchItem>,
-    _registration: Option<Registration>,
+    _registration: Option<Box<dyn Any + Send + Sync>>,
 }
 
 impl Deref for WatchItems {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::refusal::Refusal;
+use super::Refusal;
 use super::state::{Auth, Permission, ROOT, Role, User};
 
 /// A replicated change. Passwords are hashed already.

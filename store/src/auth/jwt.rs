@@ -10,7 +10,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 
 use super::keys::{Keys, Method};
-use super::refusal::Refusal;
+use super::Refusal;
 use super::rights::Subject;
 
 /// Signs and verifies JWTs with one method.

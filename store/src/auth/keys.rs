@@ -15,7 +15,7 @@ use aws_lc_rs::signature::{
 use x509_parser::prelude::{FromDer, X509Certificate};
 use x509_parser::x509::SubjectPublicKeyInfo;
 
-use super::refusal::Refusal;
+use super::Refusal;
 
 /// Unusable keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -25,7 +25,6 @@ mod keys;
 mod password;
 mod permit;
 mod ranges;
-mod refusal;
 mod rights;
 #[cfg(test)]
 mod rights_test;
@@ -35,7 +34,7 @@ mod tokens;
 
 pub use change::Change;
 pub use jwt::Jwt;
-pub use refusal::Refusal;
+pub use store_contract::auth::Refusal;
 pub use spec::{DEFAULT_TOKEN_TTL, SpecError, TokenSpec};
 pub use state::{Auth, Permission, PermissionKind, ROOT, Role, User};
 

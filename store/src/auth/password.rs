@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::refusal::Refusal;
+use super::Refusal;
 
 /// Longest password in bytes: bcrypt ignores the rest.
 const MAX_PASSWORD: usize = 72;

@@ -8,7 +8,7 @@
 use std::future::Future;
 use std::sync::Arc;
 
-use super::refusal::Refusal;
+use super::Refusal;
 use super::rights::{Rights, Subject};
 use super::state::Auth;
 use crate::command::{Command, Envelope};

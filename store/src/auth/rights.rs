@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
-use super::refusal::Refusal;
+use super::Refusal;
 use super::state::{Auth, User};
 use crate::mvcc::State;
 use crate::types::{DeleteRangeRequest, KeyRange, PutRequest, RequestOp, Txn};

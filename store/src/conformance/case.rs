@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use crate::store::Store;
+use crate::Store;
 
 /// A running case.
 pub type Running = Pin<Box<dyn Future<Output = ()> + Send>>;

@@ -1,7 +1,7 @@
 //! Cases for compaction, one rule each.
 
 use super::*;
-use crate::error::Error;
+use crate::Error;
 
 /// Puts a at 2 and 3, deletes it at 4, puts it at 5; puts b at 6.
 async fn fill(store: &dyn Store) {

@@ -1,7 +1,7 @@
 //! Cases for compares in transactions.
 
 use super::*;
-use crate::error::Error;
+use crate::Error;
 use CompareResult::*;
 
 async fn holds(

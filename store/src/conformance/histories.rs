@@ -10,7 +10,7 @@ use self::model::Model;
 use self::requests::{Request, Requests};
 use super::case::Case;
 use super::*;
-use crate::error::Error;
+use crate::Error;
 
 /// Number of histories.
 const SEEDS: u64 = 60;

@@ -1,7 +1,7 @@
 //! Cases for put, range, delete and compact.
 
 use super::*;
-use crate::error::Error;
+use crate::Error;
 
 pub async fn an_empty_store_is_at_revision_one(store: &dyn Store) {
     let empty = get(store, prefix("")).await;

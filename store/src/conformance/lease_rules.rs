@@ -1,7 +1,7 @@
 //! Cases for leases, one rule each.
 
 use super::*;
-use crate::error::Error;
+use crate::Error;
 
 async fn grant(store: &dyn Store, id: i64, ttl: i64) -> LeaseGranted {
     store.lease_grant(id, ttl).await.expect("a lease is granted")

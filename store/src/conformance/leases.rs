@@ -1,7 +1,7 @@
 //! Cases for leases that do not wait for expiry.
 
 use super::*;
-use crate::error::Error;
+use crate::Error;
 
 async fn put_leased(store: &dyn Store, key: &'static str, lease: i64) {
     let request = PutRequest { key: key.into(), lease, ..PutRequest::default() };

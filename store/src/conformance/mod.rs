@@ -21,14 +21,13 @@ mod shorthand;
 mod streams;
 mod txns;
 mod watches;
-#[cfg(test)]
 pub(crate) mod wire;
 
-pub use case::{Case, Running};
+pub use case::Case;
 pub use list::cases;
 
 use bytes::Bytes;
 
 use self::shorthand::*;
-use crate::store::{Store, Watcher};
+use crate::{Store, Watcher};
 use crate::types::*;

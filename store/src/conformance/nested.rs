@@ -1,7 +1,7 @@
 //! Cases for operations inside transactions and for nested transactions.
 
 use super::*;
-use crate::error::Error;
+use crate::Error;
 
 async fn run(store: &dyn Store, success: Vec<RequestOp>) -> TxnResponse {
     let txn = Txn { success, ..Txn::default() };

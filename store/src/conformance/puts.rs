@@ -1,7 +1,7 @@
 //! Cases for puts, one rule each.
 
 use super::*;
-use crate::error::Error;
+use crate::Error;
 
 pub async fn prev_kv_is_returned_on_request_only(store: &dyn Store) {
     put(store, "a", "1").await;

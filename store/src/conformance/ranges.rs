@@ -1,7 +1,7 @@
 //! Cases for ranges, one rule each.
 
 use super::*;
-use crate::error::Error;
+use crate::Error;
 
 /// Puts a..e at revisions 2..6, then b again at 7. Values sort in the reverse order of keys.
 async fn fill(store: &dyn Store) {

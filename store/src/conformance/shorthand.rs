@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::store::{Store, Watcher};
+use crate::{Store, Watcher};
 use crate::types::*;
 
 pub(super) async fn put(store: &dyn Store, key: &str, value: &str) -> i64 {

@@ -1,7 +1,7 @@
 //! Cases for the events of watches, one rule each.
 
 use super::*;
-use crate::error::Error;
+use crate::Error;
 
 async fn watch(store: &dyn Store, range: KeyRange, start_revision: i64) -> Watcher {
     let request = WatchRequest { range, start_revision };

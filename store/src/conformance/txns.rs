@@ -1,7 +1,7 @@
 //! Cases for transactions.
 
 use super::*;
-use crate::error::Error;
+use crate::Error;
 
 fn compare(range: KeyRange, result: CompareResult, target: CompareTarget) -> Compare {
     Compare { range, result, target }

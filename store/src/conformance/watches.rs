@@ -1,7 +1,7 @@
 //! Cases for watches.
 
 use super::*;
-use crate::store::WATCH_CHANNEL_CAPACITY;
+use crate::WATCH_CHANNEL_CAPACITY;
 
 async fn watch(store: &dyn Store, range: KeyRange, start_revision: i64) -> Watcher {
     let request = WatchRequest { range, start_revision };

@@ -7,7 +7,7 @@ use store_proto::peer::question::Question;
 use tokio::time::Instant;
 
 use super::{Embedded, Leadership};
-use crate::error::Error;
+use crate::Error;
 use crate::membership::Refusal;
 use crate::peer::wire::expect_answer;
 

@@ -26,7 +26,7 @@ use tokio::time::Instant;
 
 use super::{Embedded, Leadership};
 use crate::command::{Command, Envelope};
-use crate::error::Error;
+use crate::Error;
 use crate::membership::Refusal;
 use crate::peer::Outcome;
 use crate::raft::types::{Answer, LeaderId, Proposal};

@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::{Embedded, Leadership};
-use crate::error::Error;
+use crate::Error;
 use crate::membership::Refusal;
 use crate::peer::wire::expect_answer;
 

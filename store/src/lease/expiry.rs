@@ -10,7 +10,7 @@ use tokio_util::task::TaskTracker;
 use super::lessor::Due;
 use crate::command::Command;
 use crate::embedded::Embedded;
-use crate::error::Error;
+use crate::Error;
 
 /// Starts the tasks. When it returns, a member that leads already tracks deadlines.
 pub(crate) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {

@@ -3,7 +3,7 @@
 use super::lessor::Renewal;
 use crate::command::{Command, LeaseCheckpoint};
 use crate::embedded::Embedded;
-use crate::error::Error;
+use crate::Error;
 
 impl Embedded {
     /// Renews a lease on this member, which must lead, and returns its TTL in seconds; 0 if the

@@ -3,7 +3,7 @@
 use crate::alarm::{Alarm, AlarmKind};
 use crate::command::Command;
 use crate::embedded::Embedded;
-use crate::error::Error;
+use crate::Error;
 use crate::reply::Reply;
 use crate::types::Header;
 

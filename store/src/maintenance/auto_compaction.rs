@@ -7,8 +7,8 @@ use tokio_util::task::TaskTracker;
 
 use super::compactor::Compactor;
 use crate::embedded::Embedded;
-use crate::error::Error;
-use crate::store::Store;
+use crate::Error;
+use crate::Store;
 
 /// Starts the task, unless auto-compaction is off.
 pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {

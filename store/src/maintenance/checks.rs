@@ -13,7 +13,7 @@ use super::consistency::{self, Answer, Fingerprint, Verdict};
 use super::hashes::KvHash;
 use crate::alarm::{Alarm, AlarmKind};
 use crate::embedded::Embedded;
-use crate::error::Error;
+use crate::Error;
 
 /// Source of the other members' hashes.
 #[async_trait]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::embedded::Embedded;
-use crate::error::Error;
+use crate::Error;
 
 /// Greatest number of snapshots requested: one that was under way when defragmentation began may be
 /// too old.

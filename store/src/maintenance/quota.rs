@@ -3,7 +3,7 @@
 
 use crate::alarm::{Alarm, AlarmKind, Alarms};
 use crate::command::Command;
-use crate::error::Error;
+use crate::Error;
 use crate::types::*;
 
 /// etcd's estimates of what a key and a lease cost beyond their bytes.

@@ -7,7 +7,7 @@ use super::quota;
 use crate::alarm::{Alarm, AlarmKind};
 use crate::command::Command;
 use crate::embedded::Embedded;
-use crate::error::Error;
+use crate::Error;
 
 impl Embedded {
     /// Bytes that the store uses, as in `Status.db_size` and for the quota.

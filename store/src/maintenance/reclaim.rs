@@ -18,7 +18,7 @@ use tokio_util::task::TaskTracker;
 use super::quota;
 use crate::command::Command;
 use crate::embedded::Embedded;
-use crate::error::Error;
+use crate::Error;
 
 /// Revisions freed in one step: a fraction of a millisecond.
 const SWEEP_STEP: usize = 512;

@@ -14,10 +14,10 @@ use store_proto::peer::change_members::Change;
 use store_proto::peer::question::Question;
 use tokio::time::Instant;
 
-use super::refusal::Refusal;
+use super::Refusal;
 use super::rules::{self, Limits, View};
 use crate::Embedded;
-use crate::error::Error;
+use crate::Error;
 use crate::raft::types::{MemberNode, Membership};
 
 /// Pause while Raft is busy with an earlier change.

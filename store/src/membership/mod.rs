@@ -12,12 +12,11 @@ mod bootstrap;
 mod change;
 mod force;
 pub(crate) mod ids;
-mod refusal;
 mod requests;
 mod rules;
 
 pub use ids::{cluster_id, member_id};
-pub use refusal::Refusal;
+pub use store_contract::membership::Refusal;
 
 pub(crate) use bootstrap::{Plan, bootstrap_members_again, plan};
 pub(crate) use force::keep_only;

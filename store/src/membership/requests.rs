@@ -8,9 +8,9 @@ use store_proto::peer::change_members::Change;
 use store_proto::peer::question::Question;
 use tokio::time::Instant;
 
-use super::refusal::Refusal;
+use super::Refusal;
 use super::{ids, rules};
-use crate::error::Error;
+use crate::Error;
 use crate::peer::wire::expect_answer;
 use crate::raft::types::MemberNode;
 use crate::{Embedded, Leadership, Member};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::refusal::Refusal;
+use super::Refusal;
 use crate::raft::types::{MemberNode, Membership};
 
 /// A learner is in sync when its log reaches this percentage of the leader's, as in etcd.

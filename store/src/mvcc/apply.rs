@@ -12,7 +12,7 @@ use super::compare;
 use super::machine::seal;
 use super::range::evaluate;
 use super::state::{Change, Changes, Lease, Side, State, value_before};
-use crate::error::Error;
+use crate::Error;
 use crate::types::*;
 
 pub(super) struct Batch<'a> {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use crate::error::Error;
+use crate::Error;
 use crate::types::*;
 
 pub fn check_range(request: &RangeRequest) -> Result<(), Error> {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::state::State;
-use crate::error::Error;
+use crate::Error;
 use crate::types::*;
 
 impl State {

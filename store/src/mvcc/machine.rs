@@ -7,7 +7,7 @@ use super::state::{Change, Changes, Lease, State};
 use crate::alarm::Alarm;
 use crate::auth;
 use crate::command::{Command, LeaseCheckpoint};
-use crate::error::Error;
+use crate::Error;
 use crate::maintenance::quota;
 use crate::reply::Reply;
 use crate::types::*;

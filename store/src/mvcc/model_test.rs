@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::alarm::{Alarm, AlarmKind};
 use crate::command::{Command, Envelope, LeaseCheckpoint};
-use crate::error::Error;
+use crate::Error;
 use crate::reply::Reply;
 use crate::types::*;
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::check::check_range;
 use super::compare::choose;
 use super::state::State;
-use crate::error::Error;
+use crate::Error;
 use crate::types::*;
 
 /// Answers `request` from `state`. `header` is the template of the response header.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::alarm::Alarms;
 use crate::auth::Auth;
-use crate::error::Error;
+use crate::Error;
 use crate::types::*;
 
 /// Above this many changes in one revision, lookups by key go through a sorted index.

@@ -16,7 +16,7 @@ use super::forward::Outcome;
 use super::identity::{CallerIdentity, LocalIdentity};
 use super::network::Responses;
 use super::{pieces, wire};
-use crate::error::Error;
+use crate::Error;
 use crate::raft::types::TypeConfig;
 use crate::{Embedded, Store};
 

@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard};
 
 use tokio::sync::oneshot;
 
-use crate::error::Error;
+use crate::Error;
 use crate::reply::Reply;
 
 /// Waiters by request id. Bounded by the requests in flight.

@@ -6,7 +6,7 @@ use store_proto::etcdserverpb as pb;
 use store_proto::mvccpb;
 
 use super::error::malformed;
-use crate::error::Error;
+use crate::Error;
 use crate::types::*;
 
 pub(super) fn range_request(request: RangeRequest) -> pb::RangeRequest {

@@ -5,7 +5,7 @@ use std::error::Error as _;
 use tonic::{Code, Status};
 
 use crate::auth::Refusal;
-use crate::error::Error;
+use crate::Error;
 use crate::membership;
 
 /// Every error with a text of its own.

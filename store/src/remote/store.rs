@@ -10,8 +10,8 @@ use tonic::Code;
 use super::connect::Remote;
 use super::convert;
 use super::error::{from_status, malformed};
-use crate::error::Error;
-use crate::store::{Store, Watcher};
+use crate::Error;
+use crate::{Store, Watcher};
 use crate::types::*;
 
 /// Attempts to read over a broken connection, and the pause after the first; later ones are longer.

@@ -17,10 +17,10 @@ use tonic::{Code, Status, Streaming};
 use super::connect::Remote;
 use super::convert;
 use super::error::{from_status, malformed};
-use crate::error::Error;
-use crate::store::{WATCH_CHANNEL_CAPACITY, Watcher};
+use crate::Error;
+use crate::{WATCH_CHANNEL_CAPACITY, Watcher};
 use crate::types::*;
-use crate::watch::Progress;
+use crate::Progress;
 
 /// Progress requests in flight. One response covers all requests before it.
 const PROGRESS_REQUESTS: usize = 1;
@@ -43,7 +43,10 @@ pub(super) async fn open(remote: &Remote, request: WatchRequest) -> Result<Watch
     let seen = remote.seen();
     seen.fetch_max(header.revision, Ordering::Relaxed);
     let (sender, items) = mpsc::channel(WATCH_CHANNEL_CAPACITY);
-    let progress = Progress::of_remote(progress);
+    let progress = Progress::new(move || {
+        // Full: a request is on its way. Closed: the watch has ended.
+        let _ = progress.try_send(());
+    });
     // The task holds a handle too, so that the request side stays open as long as the watch.
     let open = progress.clone();
     tokio::spawn(async move {

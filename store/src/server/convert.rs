@@ -4,7 +4,7 @@ use store_proto::etcdserverpb as pb;
 use store_proto::mvccpb;
 use tonic::Status;
 
-use crate::error::Error;
+use crate::Error;
 use crate::types::*;
 
 pub(super) fn key_range(key: bytes::Bytes, end: bytes::Bytes) -> Result<KeyRange, Status> {

@@ -12,7 +12,7 @@ use super::access::{Access, Caller};
 use super::http::cluster_version;
 use super::{convert, downgrade};
 use crate::command::Command;
-use crate::error::Error;
+use crate::Error;
 use crate::{Alarm, AlarmKind, Store as _};
 
 pub(super) struct MaintenanceService(pub Access);

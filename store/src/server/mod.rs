@@ -38,7 +38,6 @@ mod services_test;
 #[cfg(test)]
 mod shutdown_test;
 mod snapshot;
-mod status;
 #[cfg(test)]
 pub(crate) mod testing;
 mod unsent;

@@ -11,7 +11,7 @@ use store_proto::etcdserverpb as pb;
 use tonic::Status;
 
 use super::convert;
-use crate::error::Error;
+use crate::Error;
 use crate::mvcc::{State, read_range};
 use crate::types::*;
 

@@ -21,6 +21,20 @@ pub(crate) const FRAME_BYTES: usize = 64 << 10;
 /// revision's changes.
 pub(crate) const MAX_FRAME_BYTES: usize = 1 << 30;
 
+/// The first byte of an item.
+mod tag {
+    pub const META: u8 = 0;
+    pub const LEASE: u8 = 1;
+    pub const BASE: u8 = 2;
+    pub const CHANGES: u8 = 3;
+    pub const END: u8 = 4;
+    pub const CHECKPOINTED_LEASE: u8 = 5;
+}
+
+/// The first byte of an event among changes.
+const EVENT_PUT: u8 = 0;
+const EVENT_DELETE: u8 = 1;
+
 /// The metadata in the first item.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Meta {
@@ -91,14 +105,14 @@ pub(crate) enum Item {
 }
 
 pub(crate) fn put_meta(out: &mut Vec<u8>, meta: &Meta) {
-    out.put_u8(0);
+    out.put_u8(tag::META);
     let json = serde_json::to_vec(meta).expect("a snapshot's meta data is plain data");
     put_bytes(out, &json);
 }
 
 /// A lease without a checkpoint keeps the older encoding.
 pub(crate) fn put_lease(out: &mut Vec<u8>, id: i64, ttl: i64, remaining_ttl: i64) {
-    out.put_u8(if remaining_ttl == 0 { 1 } else { 5 });
+    out.put_u8(if remaining_ttl == 0 { tag::LEASE } else { tag::CHECKPOINTED_LEASE });
     out.put_i64_le(id);
     out.put_i64_le(ttl);
     if remaining_ttl != 0 {
@@ -107,25 +121,25 @@ pub(crate) fn put_lease(out: &mut Vec<u8>, id: i64, ttl: i64, remaining_ttl: i64
 }
 
 pub(crate) fn put_base(out: &mut Vec<u8>, kv: &KeyValue) {
-    out.put_u8(2);
+    out.put_u8(tag::BASE);
     put_kv(out, kv);
 }
 
 pub(crate) fn put_changes(out: &mut Vec<u8>, revision: i64, events: &[Event]) {
-    out.put_u8(3);
+    out.put_u8(tag::CHANGES);
     out.put_i64_le(revision);
     out.put_u32_le(u32::try_from(events.len()).expect("one revision changes fewer than 2^32 keys"));
     for event in events {
         out.put_u8(match event.event_type {
-            EventType::Put => 0,
-            EventType::Delete => 1,
+            EventType::Put => EVENT_PUT,
+            EventType::Delete => EVENT_DELETE,
         });
         put_kv(out, &event.kv);
     }
 }
 
 pub(crate) fn put_end(out: &mut Vec<u8>, items: u64) {
-    out.put_u8(4);
+    out.put_u8(tag::END);
     out.put_u64_le(items);
 }
 
@@ -148,28 +162,28 @@ const EVENT_BYTES: usize = 1 + 2 * 4 + 4 * 8;
 /// Reads the item at the start of `input`; `None` if there is no whole one.
 pub(crate) fn take_item(input: &mut &[u8]) -> Option<Item> {
     Some(match input.try_get_u8().ok()? {
-        0 => Item::Meta(serde_json::from_slice(take_slice(input)?).ok()?),
-        tag @ (1 | 5) => Item::Lease {
+        tag::META => Item::Meta(serde_json::from_slice(take_slice(input)?).ok()?),
+        lease @ (tag::LEASE | tag::CHECKPOINTED_LEASE) => Item::Lease {
             id: input.try_get_i64_le().ok()?,
             ttl: input.try_get_i64_le().ok()?,
-            remaining_ttl: if tag == 5 { input.try_get_i64_le().ok()? } else { 0 },
+            remaining_ttl: if lease == tag::CHECKPOINTED_LEASE { input.try_get_i64_le().ok()? } else { 0 },
         },
-        2 => Item::Base(take_kv(input)?),
-        3 => {
+        tag::BASE => Item::Base(take_kv(input)?),
+        tag::CHANGES => {
             let revision = input.try_get_i64_le().ok()?;
             let count = input.try_get_u32_le().ok()? as usize;
             let mut events = Vec::with_capacity(count.min(input.len() / EVENT_BYTES));
             for _ in 0..count {
                 let event_type = match input.try_get_u8().ok()? {
-                    0 => EventType::Put,
-                    1 => EventType::Delete,
+                    EVENT_PUT => EventType::Put,
+                    EVENT_DELETE => EventType::Delete,
                     _ => return None,
                 };
                 events.push((event_type, take_kv(input)?));
             }
             Item::Changes { revision, events }
         }
-        4 => Item::End(input.try_get_u64_le().ok()?),
+        tag::END => Item::End(input.try_get_u64_le().ok()?),
         _ => return None,
     })
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::decode::load;
 use super::error::SnapshotError;
 use super::etcd::DatabaseFile;
-use crate::error::Error;
+use crate::Error;
 
 /// The result of `hashkv`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

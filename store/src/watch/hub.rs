@@ -14,9 +14,8 @@ use tokio::sync::mpsc::error::TrySendError;
 
 use super::catch_up::CatchUp;
 use super::index::{Index, WatcherId};
-use super::progress::Progress;
 use crate::mvcc::{Changes, State};
-use crate::store::{WATCH_CHANNEL_CAPACITY, Watcher};
+use crate::{Progress, WATCH_CHANNEL_CAPACITY, Watcher};
 use crate::types::*;
 
 /// Hasher for watcher ids. This module assigns them, so nobody can choose colliding ones.
@@ -115,9 +114,14 @@ impl Hub {
             let entry = Entry { range, sender, first, synced, owes_progress: false };
             inner.watchers.insert(id, entry);
         }
-        let progress = Progress::of_hub(Weak::clone(&self.me), id);
+        let hub = Weak::clone(&self.me);
+        let progress = Progress::new(move || {
+            if let Some(hub) = hub.upgrade() {
+                hub.request_progress(id);
+            }
+        });
         let registration = Registration { hub: Weak::clone(&self.me), id };
-        Watcher::with_progress(current, items, progress, Some(registration))
+        Watcher::with_progress(current, items, progress, Some(Box::new(registration)))
     }
 
     fn spawn_catch_up(
@@ -255,7 +259,7 @@ impl Hub {
 
 /// A watcher's place in the hub, removed when this is dropped.
 #[derive(Debug)]
-pub struct Registration {
+struct Registration {
     hub: Weak<Hub>,
     id: WatcherId,
 }

@@ -7,10 +7,8 @@
 mod catch_up;
 mod hub;
 mod index;
-mod progress;
 
-pub use hub::{Hub, Registration};
-pub use progress::Progress;
+pub use hub::Hub;
 
 #[cfg(test)]
 mod hub_test;

@@ -6,7 +6,7 @@ use futures::future::try_join_all;
 use ::objects::fields::{at, ensure, entry, items, map};
 use resources::Status;
 use serde_json::Value;
-use store::{Compare, CompareResult, CompareTarget, KeyRange, PutRequest, RequestOp, Store, Txn};
+use store_contract::{Compare, CompareResult, CompareTarget, KeyRange, PutRequest, RequestOp, Store, Txn};
 
 use super::DefaultRoles;
 use super::objects::{self, AUTOUPDATE, Object};
@@ -46,7 +46,7 @@ pub async fn reconcile(
         let sent = writes.chunks(batch).map(|writes| store.txn(transaction(writes)));
         let is_done = match try_join_all(sent).await {
             Ok(answers) => answers.iter().all(|answer| answer.succeeded),
-            Err(store::Error::TooManyOps) => {
+            Err(store_contract::Error::TooManyOps) => {
                 batch = batch.div_ceil(2);
                 false
             }

@@ -13,7 +13,7 @@ use resources::custom_resource::CustomKind;
 use resources::resource::Resource;
 use resources::status::Reason;
 use serde_json::Value;
-use store::KeyValue;
+use store_contract::KeyValue;
 
 use super::review;
 use crate::cache::{Change, Entry};

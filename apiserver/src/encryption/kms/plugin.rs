@@ -27,7 +27,7 @@ pub struct Error {
     reason: String,
 }
 
-impl From<Error> for store::Error {
+impl From<Error> for store_contract::Error {
     fn from(error: Error) -> Self {
         const INTERNAL: i32 = 13;
         Self::Remote { code: INTERNAL, message: error.to_string() }

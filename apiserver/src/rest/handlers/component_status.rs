@@ -13,7 +13,7 @@ use resources::Status;
 use resources::resource::Verb;
 use resources::resource::age::unix_seconds;
 use serde_json::{Value, json};
-use store::KeyValue;
+use store_contract::KeyValue;
 
 use super::Route;
 use crate::cache::Entry;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use crate::error::Error;
+use crate::Error;
 use crate::types::*;
 
 type World = BTreeMap<Bytes, KeyValue>;

@@ -19,7 +19,7 @@ use tonic::{Code, Status};
 use super::identity;
 use crate::Embedded;
 use crate::auth::{Permit, Refusal, Rights, Subject, TokenSpec, token_index};
-use crate::error::Error;
+use crate::Error;
 use crate::mvcc::State;
 use crate::server::access::Caller;
 

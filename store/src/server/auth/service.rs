@@ -17,7 +17,7 @@ use crate::auth::{
     self, Change, Permission, PermissionKind, Permit, ROOT, Refusal, Rights, Subject, TokenSpec,
 };
 use crate::command::Command;
-use crate::error::Error;
+use crate::Error;
 use crate::reply::Reply;
 use crate::server::access::{Access, Caller};
 use crate::server::convert;

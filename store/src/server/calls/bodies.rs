@@ -16,7 +16,7 @@ use tonic::{Code, Status};
 use super::counts::CallCounts;
 use super::ending::Ending;
 use super::frames::Frames;
-use crate::error::Error;
+use crate::Error;
 use crate::server::gateway::too_large;
 
 /// A call in progress. Its end is counted once.

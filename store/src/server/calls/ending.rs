@@ -11,7 +11,7 @@ use store_proto::reflect::Method;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use super::leader_monitor::LeaderMonitor;
-use crate::error::Error;
+use crate::Error;
 
 /// Resolves with the error that a call has to end with.
 pub(super) type Ending = Pin<Box<dyn Future<Output = Error> + Send>>;

@@ -21,7 +21,7 @@ use super::ending::ending;
 use super::frames::Frames;
 use super::leader_monitor::LeaderMonitor;
 use crate::Embedded;
-use crate::error::Error;
+use crate::Error;
 
 /// Metadata by which a client requires a leader and reports its version.
 const REQUIRE_LEADER: &str = "hasleader";

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 use tonic::Status;
 
-use crate::error::Error;
+use crate::Error;
 use crate::server::access::{Access, Caller};
 use crate::types::*;
 

@@ -6,7 +6,7 @@ use tokio::sync::oneshot;
 
 use super::ClientId;
 use super::schedule::{Arrival, Limits, Schedule};
-use crate::error::Error;
+use crate::Error;
 
 /// The fair queue of a member, shared by all its services. Uncontended, entering and leaving take
 /// one lock each.

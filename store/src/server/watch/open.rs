@@ -6,7 +6,7 @@ use store_proto::etcdserverpb::watch_create_request::FilterType;
 
 use super::super::convert;
 use crate::types::{Event, EventType};
-use crate::watch::Progress;
+use crate::Progress;
 
 /// Event filters of a watch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -19,7 +19,7 @@ use tonic::{Code, Status, Streaming};
 
 use super::open::{EventFilter, OpenWatch};
 use crate::Store as _;
-use crate::error::Error;
+use crate::Error;
 use crate::server::access::{Access, Caller};
 use crate::server::auth::cancel_reason;
 use crate::server::convert;
