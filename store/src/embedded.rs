@@ -23,10 +23,10 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::Error;
 use crate::auto_traits::Checked;
 use crate::config::Config;
 use crate::data_dir::DataDir;
-use crate::Error;
 use crate::maintenance::Proposals;
 use crate::peer::{Forwarder, Links};
 use crate::published::Published;

@@ -2,14 +2,14 @@
 
 use async_trait::async_trait;
 
+use crate::Error;
 use crate::command::Command;
 use crate::embedded::Embedded;
-use crate::Error;
 use crate::lease::min_ttl;
 use crate::mvcc::{check_delete, check_put, check_txn, is_read_only, read_only_txn, read_range};
 use crate::reply::Reply;
-use crate::{Store, Watcher};
 use crate::types::*;
+use crate::{Store, Watcher};
 
 /// The etcd version whose behaviour is served. kube-apiserver asks for progress from 3.6 on.
 pub const ETCD_VERSION: &str = "3.6.0";

@@ -53,7 +53,9 @@ pub use maintenance::KvHash;
 pub use open_error::OpenError;
 pub use remote::Remote;
 pub use store_contract::types::*;
-pub use store_contract::{Error, Prefixed, Progress, Store, WATCH_CHANNEL_CAPACITY, WatchItems, Watcher};
+pub use store_contract::{
+    Error, Prefixed, Progress, Store, WATCH_CHANNEL_CAPACITY, WatchItems, Watcher,
+};
 pub use wal::{WalError, WalProbe};
 
 #[cfg(test)]

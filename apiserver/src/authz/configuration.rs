@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::duration;
 use serde::Deserialize;
-use store::maintenance::go_duration;
 
 use super::{AuthorizationWebhook, Decision, Mode};
 use crate::access::expression::Expression;
@@ -97,10 +97,11 @@ fn open(webhook: Webhook) -> Result<AuthorizationWebhook, String> {
     )?;
     let ttl = |field: &str, given: Option<String>, default: &str, caches: Option<bool>| {
         let text = if caches == Some(false) { "0" } else { given.as_deref().unwrap_or(default) };
-        go_duration(text).ok_or_else(|| format!("{field}: a duration such as 30s is expected"))
+        duration::parse(text).map_err(|_| format!("{field}: a duration such as 30s is expected"))
     };
-    let timeout =
-        go_duration(&webhook.timeout).filter(|time| !time.is_zero() && *time <= MAX_TIMEOUT);
+    let timeout = duration::parse(&webhook.timeout)
+        .ok()
+        .filter(|time| !time.is_zero() && *time <= MAX_TIMEOUT);
     let settings = ReviewSettings {
         kubeconfig: webhook.connection_info.kube_config_file,
         version,

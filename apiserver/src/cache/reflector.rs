@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use store_contract::{EventType, KeyRange, KeyValue, RangeRequest, Store, WatchItem, WatchRequest, Watcher};
+use store_contract::{
+    EventType, KeyRange, KeyValue, RangeRequest, Store, WatchItem, WatchRequest, Watcher,
+};
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 

@@ -126,7 +126,7 @@ fn shorten(object: &Value, mut next: Value, grace: Option<i64>) -> DeletePlan {
         return DeletePlan::Remove;
     }
     let end = parse_time(text(object, "metadata.deletionTimestamp"))
-        .and_then(|end| end.checked_sub(SignedDuration::from_secs(running - grace)).ok());
+        .map(|end| base::time::add_seconds(end, grace - running));
     let metadata = metadata_mut(&mut next);
     if let Some(end) = end {
         metadata.insert("deletionTimestamp".into(), json!(time_text(end)));

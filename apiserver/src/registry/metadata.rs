@@ -98,7 +98,7 @@ pub fn count_generation(object: &mut Value, old: &Value) {
 pub fn mark_deleting(object: &mut Value, now: Timestamp, grace_seconds: i64) {
     let first = !is_deleting(object);
     let generation = number(object, "metadata.generation");
-    let end = now.saturating_add(jiff::SignedDuration::from_secs(grace_seconds)).unwrap_or(now);
+    let end = base::time::add_seconds(now, grace_seconds);
     let metadata = metadata_mut(object);
     metadata.insert("deletionTimestamp".into(), json!(time_text(end)));
     metadata.insert("deletionGracePeriodSeconds".into(), json!(grace_seconds));

@@ -317,7 +317,9 @@ impl Registry {
     /// Commits; an Event whose shared lease has expired meanwhile gets another one.
     pub(super) async fn commit(&self, mut commit: Commit) -> Result<Committed, Status> {
         let first = self.storage.commit(commit.clone()).await;
-        let Err(store_contract::Error::LeaseNotFound) = first else { return first.map_err(refused) };
+        let Err(store_contract::Error::LeaseNotFound) = first else {
+            return first.map_err(refused);
+        };
         self.event_leases.forget().await;
         if let Action::Put { lease, .. } = &mut commit.action {
             *lease = self.event_leases.current().await?;

@@ -57,7 +57,7 @@ pub async fn watch(call: &Call, kind: &Arc<Kind>) -> Result<Response<Body>, Stat
         filter,
         marks_end: start.marks_end,
         bookmarks: call.query.flag("allowWatchBookmarks"),
-        deadline: Instant::now() + duration,
+        deadline: base::time::deadline(Instant::now(), duration),
         stopping: call.state.stopping.clone(),
     };
     let events = events(watch, beginning);
@@ -114,9 +114,9 @@ fn duration(call: &Call) -> Result<Duration, Status> {
         0 => {
             let least = call.state.min_request_timeout;
             let extra = call.state.registry.sources.below(least.as_secs());
-            Ok(least + Duration::from_secs(extra))
+            Ok(least.saturating_add(Duration::from_secs(extra)))
         }
         // A negative one has passed.
-        seconds => Ok(Duration::from_secs(u64::try_from(seconds).unwrap_or(0)).min(MAX_DURATION)),
+        seconds => Ok(base::time::seconds(seconds).min(MAX_DURATION)),
     }
 }

@@ -266,8 +266,11 @@ mod tests {
             (format!(r#"{own},"resourceVersion":"3""#), false),
         ] {
             let value = format!(r#"{{"apiVersion":"v1","kind":"Pod","metadata":{{{metadata}}}}}"#);
-            let stored =
-                store_contract::KeyValue { value: value.into(), mod_revision: 7, ..Default::default() };
+            let stored = store_contract::KeyValue {
+                value: value.into(),
+                mod_revision: 7,
+                ..Default::default()
+            };
             let entry = Entry::read(&resource, &stored).unwrap();
             assert_eq!(entry.table_row.get().unwrap().is_some(), kept, "{metadata}");
             let mut row = Vec::new();

@@ -137,9 +137,10 @@ fn parse_number(text: &str) -> Result<u64, String> {
 
 fn parse_descriptor(text: &str) -> Result<Schedule, String> {
     if let Some(duration) = text.strip_prefix("@every ") {
-        let seconds = parse_duration(duration)
-            .map_err(|fault| format!("failed to parse duration {duration}: time: {fault}"))?;
-        return Ok(Schedule::Every { seconds: (seconds as i64).max(1) });
+        let nanos = base::duration::parse_nanos(duration).map_err(|error| {
+            format!("failed to parse duration {duration}: time: {}", error.go_message())
+        })?;
+        return Ok(Schedule::Every { seconds: (nanos / 1_000_000_000).max(1) });
     }
     match text {
         "@yearly" | "@annually" => parse("0 0 1 1 *"),
@@ -149,39 +150,6 @@ fn parse_descriptor(text: &str) -> Result<Schedule, String> {
         "@hourly" => parse("0 * * * *"),
         _ => Err(format!("unrecognized descriptor: {text}")),
     }
-}
-
-/// Seconds of a duration of Go: `1h30m`, `1.5s`.
-fn parse_duration(text: &str) -> Result<f64, String> {
-    let mut seconds = 0.0;
-    let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
-    if rest == "0" {
-        return Ok(0.0);
-    }
-    if rest.is_empty() {
-        return Err(format!("invalid duration \"{text}\""));
-    }
-    while !rest.is_empty() {
-        let is_number = |letter: char| letter.is_ascii_digit() || letter == '.';
-        let unit = rest.trim_start_matches(is_number);
-        let number = &rest[..rest.len() - unit.len()];
-        let number: f64 = number.parse().map_err(|_| format!("invalid duration \"{text}\""))?;
-        rest = unit.trim_start_matches(|letter: char| !is_number(letter));
-        let unit = &unit[..unit.len() - rest.len()];
-        if unit.is_empty() {
-            return Err(format!("missing unit in duration \"{text}\""));
-        }
-        seconds += match unit {
-            "ns" => number / 1e9,
-            "us" | "µs" | "μs" => number / 1e6,
-            "ms" => number / 1e3,
-            "s" => number,
-            "m" => number * 60.0,
-            "h" => number * 3600.0,
-            _ => return Err(format!("unknown unit \"{unit}\" in duration \"{text}\"")),
-        };
-    }
-    Ok(if text.starts_with('-') { -seconds } else { seconds })
 }
 
 #[cfg(test)]

@@ -247,6 +247,4 @@ mod tests {
         assert_eq!(below.to_known(&"/registry/two/a".into()), Some("/registry/a".into()));
         assert_eq!(below.to_known(&"/registry/a".into()), None);
     }
-
-
 }

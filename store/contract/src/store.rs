@@ -10,8 +10,8 @@ use async_trait::async_trait;
 use tokio::sync::mpsc;
 
 use crate::error::Error;
-use crate::types::*;
 use crate::progress::Progress;
+use crate::types::*;
 
 /// Capacity of a watcher's channel. When it is full the watcher counts as slow and is fed from
 /// history; it never delays a write.

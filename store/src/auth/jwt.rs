@@ -9,8 +9,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 
-use super::keys::{Keys, Method};
 use super::Refusal;
+use super::keys::{Keys, Method};
 use super::rights::Subject;
 
 /// Signs and verifies JWTs with one method.

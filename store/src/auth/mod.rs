@@ -17,7 +17,6 @@
 
 mod base64;
 mod change;
-mod duration;
 mod jwt;
 #[cfg(test)]
 mod jwt_test;
@@ -34,9 +33,9 @@ mod tokens;
 
 pub use change::Change;
 pub use jwt::Jwt;
-pub use store_contract::auth::Refusal;
 pub use spec::{DEFAULT_TOKEN_TTL, SpecError, TokenSpec};
 pub use state::{Auth, Permission, PermissionKind, ROOT, Role, User};
+pub use store_contract::auth::Refusal;
 
 pub use password::DEFAULT_COST as DEFAULT_BCRYPT_COST;
 

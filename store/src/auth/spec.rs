@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::duration;
 use super::jwt::Jwt;
 use super::keys::{KeyError, Method};
 
@@ -81,7 +80,7 @@ fn jwt(options: &mut BTreeMap<String, String>) -> Result<Jwt, SpecError> {
     let mut take = |key: &str| options.remove(key).filter(|value| !value.is_empty());
     let ttl = match take(TTL) {
         None => DEFAULT_TOKEN_TTL,
-        Some(text) => duration::parse(&text).ok_or(SpecError::Ttl(text))?,
+        Some(text) => base::duration::parse(&text).map_err(|error| SpecError::Ttl(error.text))?,
     };
     let method = take(SIGN_METHOD).unwrap_or_default();
     let method = Method::named(&method).ok_or(SpecError::Method(method))?;

@@ -29,5 +29,5 @@ pub use list::cases;
 use bytes::Bytes;
 
 use self::shorthand::*;
-use crate::{Store, Watcher};
 use crate::types::*;
+use crate::{Store, Watcher};

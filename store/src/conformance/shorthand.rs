@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use crate::{Store, Watcher};
 use crate::types::*;
+use crate::{Store, Watcher};
 
 pub(super) async fn put(store: &dyn Store, key: &str, value: &str) -> i64 {
     let request = PutRequest {

@@ -25,8 +25,8 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::{Embedded, Leadership};
-use crate::command::{Command, Envelope};
 use crate::Error;
+use crate::command::{Command, Envelope};
 use crate::membership::Refusal;
 use crate::peer::Outcome;
 use crate::raft::types::{Answer, LeaderId, Proposal};

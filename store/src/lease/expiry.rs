@@ -8,9 +8,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::lessor::Due;
+use crate::Error;
 use crate::command::Command;
 use crate::embedded::Embedded;
-use crate::Error;
 
 /// Starts the tasks. When it returns, a member that leads already tracks deadlines.
 pub(crate) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {

@@ -1,9 +1,9 @@
 //! Lease renewal on the leader.
 
 use super::lessor::Renewal;
+use crate::Error;
 use crate::command::{Command, LeaseCheckpoint};
 use crate::embedded::Embedded;
-use crate::Error;
 
 impl Embedded {
     /// Renews a lease on this member, which must lead, and returns its TTL in seconds; 0 if the

@@ -1,9 +1,9 @@
 //! Listing, raising and disarming of alarms, for `Maintenance.Alarm`.
 
+use crate::Error;
 use crate::alarm::{Alarm, AlarmKind};
 use crate::command::Command;
 use crate::embedded::Embedded;
-use crate::Error;
 use crate::reply::Reply;
 use crate::types::Header;
 

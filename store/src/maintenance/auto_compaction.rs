@@ -6,9 +6,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::compactor::Compactor;
-use crate::embedded::Embedded;
 use crate::Error;
 use crate::Store;
+use crate::embedded::Embedded;
 
 /// Starts the task, unless auto-compaction is off.
 pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {

@@ -11,9 +11,9 @@ use tokio_util::task::TaskTracker;
 
 use super::consistency::{self, Answer, Fingerprint, Verdict};
 use super::hashes::KvHash;
+use crate::Error;
 use crate::alarm::{Alarm, AlarmKind};
 use crate::embedded::Embedded;
-use crate::Error;
 
 /// Source of the other members' hashes.
 #[async_trait]

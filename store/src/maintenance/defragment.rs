@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::embedded::Embedded;
 use crate::Error;
+use crate::embedded::Embedded;
 
 /// Greatest number of snapshots requested: one that was under way when defragmentation began may be
 /// too old.

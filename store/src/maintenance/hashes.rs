@@ -1,7 +1,7 @@
 //! Hashes of the stored data, for `Hash` and `HashKV`.
 
-use crate::embedded::Embedded;
 use crate::Error;
+use crate::embedded::Embedded;
 use crate::types::Header;
 
 /// The hash of the key space at a revision.

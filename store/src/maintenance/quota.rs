@@ -1,9 +1,9 @@
 //! Quota rules: the size of commands, when the quota is exceeded, and when the NOSPACE alarm
 //! clears. No clock, no store.
 
+use crate::Error;
 use crate::alarm::{Alarm, AlarmKind, Alarms};
 use crate::command::Command;
-use crate::Error;
 use crate::types::*;
 
 /// etcd's estimates of what a key and a lease cost beyond their bytes.

@@ -4,10 +4,10 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 
 use super::quota;
+use crate::Error;
 use crate::alarm::{Alarm, AlarmKind};
 use crate::command::Command;
 use crate::embedded::Embedded;
-use crate::Error;
 
 impl Embedded {
     /// Bytes that the store uses, as in `Status.db_size` and for the quota.

@@ -16,9 +16,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::quota;
+use crate::Error;
 use crate::command::Command;
 use crate::embedded::Embedded;
-use crate::Error;
 
 /// Revisions freed in one step: a fraction of a millisecond.
 const SWEEP_STEP: usize = 512;

@@ -42,52 +42,18 @@ impl AutoCompaction {
         }
         match (mode, count) {
             ("periodic" | "", Some(hours)) => {
-                let seconds = u64::try_from(hours).unwrap_or(0).saturating_mul(3600);
-                Ok(Self::Periodic(Duration::from_secs(seconds)))
+                Ok(Self::Periodic(base::time::seconds(hours.saturating_mul(3600))))
             }
-            ("periodic" | "", None) => match go_duration(retention) {
-                Some(Duration::ZERO) => Ok(Self::Off),
-                Some(period) => Ok(Self::Periodic(period)),
-                None => Err(RetentionError::NotADuration { retention: retention.into() }),
+            ("periodic" | "", None) => match base::duration::parse(retention) {
+                Ok(Duration::ZERO) => Ok(Self::Off),
+                Ok(period) => Ok(Self::Periodic(period)),
+                Err(_) => Err(RetentionError::NotADuration { retention: retention.into() }),
             },
             ("revision", Some(keep)) => Ok(Self::Revision(keep)),
             ("revision", None) => Err(RetentionError::NotANumber { retention: retention.into() }),
             (_, _) => Err(RetentionError::UnknownMode { mode: mode.into() }),
         }
     }
-}
-
-/// Parses a Go duration: a sequence of numbers with units. `None` for anything else, negative
-/// durations included.
-pub fn go_duration(text: &str) -> Option<Duration> {
-    if text == "0" {
-        return Some(Duration::ZERO);
-    }
-    let mut rest = text.strip_prefix('+').unwrap_or(text);
-    let mut nanos = 0.0_f64;
-    if rest.is_empty() {
-        return None;
-    }
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.').filter(|at| *at > 0)?;
-        let number: f64 = rest[..digits].parse().ok()?;
-        rest = &rest[digits..];
-        // Longer units first where one begins another.
-        const UNITS: [(&str, f64); 8] = [
-            ("ns", 1.0),
-            ("us", 1e3),
-            ("µs", 1e3),
-            ("μs", 1e3),
-            ("ms", 1e6),
-            ("s", 1e9),
-            ("m", 60e9),
-            ("h", 3600e9),
-        ];
-        let (unit, factor) = UNITS.iter().find(|(unit, _)| rest.starts_with(unit))?;
-        nanos += number * factor;
-        rest = &rest[unit.len()..];
-    }
-    Duration::try_from_secs_f64(nanos / 1e9).ok()
 }
 
 /// Lease checkpoints: the remaining TTLs of long leases are replicated periodically, so that a new
@@ -166,34 +132,6 @@ impl Default for Settings {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn durations_read_as_go_writes_them() {
-        let cases = [
-            ("1h", Some(3_600_000)),
-            ("1h30m", Some(5_400_000)),
-            ("1.5h", Some(5_400_000)),
-            ("10m", Some(600_000)),
-            ("5s", Some(5_000)),
-            ("250ms", Some(250)),
-            ("+1s", Some(1_000)),
-            ("0", Some(0)),
-            ("0s", Some(0)),
-            ("", None),
-            ("1", None),
-            ("h", None),
-            ("-1h", None),
-            ("1h 2m", None),
-            ("1x", None),
-            ("1..5h", None),
-        ];
-        for (text, millis) in cases {
-            assert_eq!(go_duration(text), millis.map(Duration::from_millis), "{text:?}");
-        }
-        assert_eq!(go_duration("100us"), Some(Duration::from_micros(100)));
-        assert_eq!(go_duration("100µs"), Some(Duration::from_micros(100)));
-        assert_eq!(go_duration("7ns"), Some(Duration::from_nanos(7)));
-    }
 
     #[test]
     fn mode_and_retention_read_as_in_etcd() {

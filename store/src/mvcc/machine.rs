@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use super::apply::Batch;
 use super::state::{Change, Changes, Lease, State};
+use crate::Error;
 use crate::alarm::Alarm;
 use crate::auth;
 use crate::command::{Command, LeaseCheckpoint};
-use crate::Error;
 use crate::maintenance::quota;
 use crate::reply::Reply;
 use crate::types::*;

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::*;
+use crate::Error;
 use crate::alarm::{Alarm, AlarmKind};
 use crate::command::{Command, Envelope, LeaseCheckpoint};
-use crate::Error;
 use crate::reply::Reply;
 use crate::types::*;
 

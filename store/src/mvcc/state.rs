@@ -7,9 +7,9 @@ use bytes::Bytes;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
+use crate::Error;
 use crate::alarm::Alarms;
 use crate::auth::Auth;
-use crate::Error;
 use crate::types::*;
 
 /// Above this many changes in one revision, lookups by key go through a sorted index.

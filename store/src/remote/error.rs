@@ -4,8 +4,8 @@ use std::error::Error as _;
 
 use tonic::{Code, Status};
 
-use crate::auth::Refusal;
 use crate::Error;
+use crate::auth::Refusal;
 use crate::membership;
 
 /// Every error with a text of its own.

@@ -11,8 +11,8 @@ use super::connect::Remote;
 use super::convert;
 use super::error::{from_status, malformed};
 use crate::Error;
-use crate::{Store, Watcher};
 use crate::types::*;
+use crate::{Store, Watcher};
 
 /// Attempts to read over a broken connection, and the pause after the first; later ones are longer.
 /// Together they last about as long as an election.

@@ -18,9 +18,9 @@ use super::connect::Remote;
 use super::convert;
 use super::error::{from_status, malformed};
 use crate::Error;
-use crate::{WATCH_CHANNEL_CAPACITY, Watcher};
-use crate::types::*;
 use crate::Progress;
+use crate::types::*;
+use crate::{WATCH_CHANNEL_CAPACITY, Watcher};
 
 /// Progress requests in flight. One response covers all requests before it.
 const PROGRESS_REQUESTS: usize = 1;

@@ -11,8 +11,8 @@ use tonic::{Request, Response, Status};
 use super::access::{Access, Caller};
 use super::http::cluster_version;
 use super::{convert, downgrade};
-use crate::command::Command;
 use crate::Error;
+use crate::command::Command;
 use crate::{Alarm, AlarmKind, Store as _};
 
 pub(super) struct MaintenanceService(pub Access);

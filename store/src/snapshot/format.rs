@@ -166,7 +166,11 @@ pub(crate) fn take_item(input: &mut &[u8]) -> Option<Item> {
         lease @ (tag::LEASE | tag::CHECKPOINTED_LEASE) => Item::Lease {
             id: input.try_get_i64_le().ok()?,
             ttl: input.try_get_i64_le().ok()?,
-            remaining_ttl: if lease == tag::CHECKPOINTED_LEASE { input.try_get_i64_le().ok()? } else { 0 },
+            remaining_ttl: if lease == tag::CHECKPOINTED_LEASE {
+                input.try_get_i64_le().ok()?
+            } else {
+                0
+            },
         },
         tag::BASE => Item::Base(take_kv(input)?),
         tag::CHANGES => {

@@ -15,8 +15,8 @@ use tokio::sync::mpsc::error::TrySendError;
 use super::catch_up::CatchUp;
 use super::index::{Index, WatcherId};
 use crate::mvcc::{Changes, State};
-use crate::{Progress, WATCH_CHANNEL_CAPACITY, Watcher};
 use crate::types::*;
+use crate::{Progress, WATCH_CHANNEL_CAPACITY, Watcher};
 
 /// Hasher for watcher ids. This module assigns them, so nobody can choose colliding ones.
 #[derive(Debug, Default)]

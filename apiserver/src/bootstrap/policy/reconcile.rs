@@ -6,7 +6,9 @@ use futures::future::try_join_all;
 use ::objects::fields::{at, ensure, entry, items, map};
 use resources::Status;
 use serde_json::Value;
-use store_contract::{Compare, CompareResult, CompareTarget, KeyRange, PutRequest, RequestOp, Store, Txn};
+use store_contract::{
+    Compare, CompareResult, CompareTarget, KeyRange, PutRequest, RequestOp, Store, Txn,
+};
 
 use super::DefaultRoles;
 use super::objects::{self, AUTOUPDATE, Object};

@@ -59,7 +59,8 @@ impl Kms {
             "kms.name: a text without a colon is needed",
         )?;
         require(endpoint.starts_with("unix:///"), "kms.endpoint: unix:///PATH is expected")?;
-        let timeout = store::maintenance::go_duration(text_or(fields, "timeout", "3s"))
+        let timeout = base::duration::parse(text_or(fields, "timeout", "3s"))
+            .ok()
             .filter(|timeout| !timeout.is_zero())
             .ok_or("kms.timeout: a duration such as 3s is expected")?;
         let (prefix, plugin) = (format!("{MARK}kms:v2:{name}:"), Plugin { endpoint, timeout });

@@ -2,7 +2,6 @@
 
 use axum::body::Body;
 use http::Response;
-use jiff::SignedDuration;
 use objects::fields::{at, items, number, text};
 use objects::validation::FieldError;
 use resources::Status;
@@ -64,7 +63,7 @@ async fn create_token(
         Claims::new(issuer, holder, audiences, Lifetime(seconds), now, registry.sources.uid());
     let token = sign(&call.state.token_keys.current(), &claims)
         .map_err(|error| Status::internal(format!("failed to generate token: {error}")))?;
-    let expiration = now.saturating_add(SignedDuration::from_secs(seconds)).unwrap_or(now);
+    let expiration = base::time::add_seconds(now, seconds);
     let spec = &request["spec"];
     let answer = json!({
         "kind": KIND,

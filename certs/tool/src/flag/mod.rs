@@ -2,10 +2,9 @@
 //! switches without a value, and arguments after the flags.
 
 pub(crate) mod catalog;
-mod duration;
 mod reader;
 
-pub(crate) use duration::parse as parse_duration;
+pub(crate) use reader::parse_duration;
 pub(crate) use reader::{Flags, Line, Order, read};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use time::Duration;
 
-use super::{Flag, Kind, parse_duration};
+use super::{Flag, Kind};
 
 /// Allowed positions of flags.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,6 +134,11 @@ fn switch(value: &str) -> Option<bool> {
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
         _ => None,
     }
+}
+
+/// Parses a duration in Go's notation, of either sign.
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, base::duration::Error> {
+    base::duration::parse_nanos(text).map(Duration::nanoseconds)
 }
 
 #[cfg(test)]

@@ -182,52 +182,9 @@ fn days(date: Date) -> i64 {
     i64::from(date.since(EPOCH).map(|span| span.get_days()).unwrap_or_default())
 }
 
-/// Go's durations: `1h30m`, `-1.5s`. `None` if the text is none or does not fit into 64 bits.
-pub(crate) fn duration(text: &str) -> Option<i64> {
-    let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
-    if unsigned == "0" {
-        return Some(0);
-    }
-    if unsigned.is_empty() {
-        return None;
-    }
-    let mut total: i128 = 0;
-    let mut rest = unsigned;
-    while !rest.is_empty() {
-        let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
-        let (number, after) = rest.split_at(end);
-        let next = after.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(after.len());
-        let (unit, after) = after.split_at(next);
-        let unit: i128 = match unit {
-            "ns" => 1,
-            "us" | "µs" | "μs" => 1_000,
-            "ms" => 1_000_000,
-            "s" => 1_000_000_000,
-            "m" => 60_000_000_000,
-            "h" => 3_600_000_000_000,
-            _ => return None,
-        };
-        total = total.checked_add(parts(number, unit)?)?;
-        rest = after;
-    }
-    i64::try_from(if text.starts_with('-') { -total } else { total }).ok()
-}
-
-/// A number with a fraction, in so many parts.
-fn parts(number: &str, unit: i128) -> Option<i128> {
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') {
-        return None;
-    }
-    let whole: i128 = if whole.is_empty() { 0 } else { whole.parse::<u64>().ok()?.into() };
-    let digits = &fraction[..fraction.len().min(18)];
-    let fraction: i128 = if digits.is_empty() { 0 } else { digits.parse().ok()? };
-    Some(whole * unit + fraction * unit / 10i128.pow(digits.len() as u32))
-}
-
 /// Durations as schemas take them: Go's, or numbers with units among other text: `1 day`, `PT5M`.
 pub(crate) fn loose_duration(text: &str) -> Option<i64> {
-    if let Some(nanos) = duration(text) {
+    if let Ok(nanos) = base::duration::parse_nanos(text) {
         return Some(nanos);
     }
     let mut total: Option<i64> = None;

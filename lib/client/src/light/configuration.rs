@@ -46,7 +46,14 @@ pub struct ServiceAccount {
     #[serde(deserialize_with = "super::light_metadata")]
     pub metadata: ObjectMeta,
 }
-light_resource!(ServiceAccount, "", "v1", "ServiceAccount", "serviceaccounts", NamespaceResourceScope);
+light_resource!(
+    ServiceAccount,
+    "",
+    "v1",
+    "ServiceAccount",
+    "serviceaccounts",
+    NamespaceResourceScope
+);
 
 #[view("core.v1.Namespace")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]

@@ -3,9 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use base::duration;
 use clap::{Args, ValueEnum};
-
-use crate::go::duration;
 
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
@@ -173,14 +172,14 @@ impl Global {
         let lines = [
             ("CACERT", path(&self.cacert)),
             ("CERT", path(&self.cert)),
-            ("COMMAND_TIMEOUT", duration::show(self.command_timeout)),
-            ("DIAL_TIMEOUT", duration::show(self.dial_timeout)),
+            ("COMMAND_TIMEOUT", duration::format(self.command_timeout)),
+            ("DIAL_TIMEOUT", duration::format(self.dial_timeout)),
             ("ENDPOINTS", format!("[{}]", self.endpoints.join(","))),
             ("HEX", self.hex.to_string()),
             ("INSECURE_SKIP_TLS_VERIFY", self.insecure_skip_tls_verify.to_string()),
             ("INSECURE_TRANSPORT", self.insecure_transport.to_string()),
-            ("KEEPALIVE_TIME", duration::show(self.keepalive_time)),
-            ("KEEPALIVE_TIMEOUT", duration::show(self.keepalive_timeout)),
+            ("KEEPALIVE_TIME", duration::format(self.keepalive_time)),
+            ("KEEPALIVE_TIMEOUT", duration::format(self.keepalive_timeout)),
             ("KEY", path(&self.key)),
             ("MAX_RECV_BYTES", self.max_recv_bytes.to_string()),
             ("MAX_REQUEST_BYTES", self.max_request_bytes.to_string()),

@@ -2,11 +2,11 @@
 
 use std::time::Instant;
 
+use base::duration;
 use store_proto::etcdserverpb as pb;
 
 use super::{Context, endpoint, within};
 use crate::failure::AlreadyReported;
-use crate::go::duration;
 use crate::output::line;
 
 pub async fn run(run: &Context, cluster: bool) -> anyhow::Result<()> {
@@ -18,7 +18,7 @@ pub async fn run(run: &Context, cluster: bool) -> anyhow::Result<()> {
             within(run.timeout, client.defragment(pb::DefragmentRequest {})).await
         };
         let outcome = answer.await;
-        let took = duration::show(start.elapsed());
+        let took = duration::format(start.elapsed());
         match outcome {
             Ok(_) => {
                 line(format_args!("Finished defragmenting etcd member[{endpoint}]. took {took}"))?

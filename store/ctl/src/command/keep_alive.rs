@@ -38,7 +38,7 @@ impl KeepAlive {
         loop {
             match self.try_renew().await {
                 Ok(answer) => {
-                    let ttl = Duration::from_secs(u64::try_from(answer.ttl).unwrap_or(0));
+                    let ttl = base::time::seconds(answer.ttl);
                     self.expires = Some(Instant::now() + ttl);
                     return Ok(answer);
                 }
@@ -94,7 +94,7 @@ fn is_expired_token(status: &Status) -> bool {
 
 /// Time between renewals: a third of the lease's, as clientv3 does.
 pub fn interval(ttl: i64) -> Duration {
-    Duration::from_secs_f64(ttl.max(1) as f64 / 3.0)
+    base::time::seconds(ttl.max(1)) / 3
 }
 
 /// A lease granted to this process and renewed in the background.

@@ -116,7 +116,7 @@ pub async fn within<T>(
         Ok(Err(status)) => Err(refusal(&status)),
         Err(_) => anyhow::bail!(
             "context deadline exceeded: no answer within {} (--command-timeout)",
-            crate::go::duration::show(timeout)
+            base::duration::format(timeout)
         ),
     }
 }

@@ -1,7 +1,6 @@
-//! Go's text formats, which etcdctl reads and prints: quoting, durations, `encoding/json`.
+//! Go's text formats, which etcdctl reads and prints: quoting and `encoding/json`.
 //!
 //! Scripts depend on them to the byte, and no Rust crate has exactly the same output.
 
-pub mod duration;
 pub mod json;
 pub mod quote;

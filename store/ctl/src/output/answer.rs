@@ -113,7 +113,7 @@ pub fn health(answers: &[Health]) -> Rows {
         vec![
             health.endpoint.clone(),
             health.error.is_empty().to_string(),
-            health.took.map(crate::go::duration::show).unwrap_or_default(),
+            health.took.map(base::duration::format).unwrap_or_default(),
             health.error.clone(),
         ]
     };

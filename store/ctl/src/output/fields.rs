@@ -2,11 +2,11 @@
 
 use std::fmt::Write;
 
+use base::duration;
 use store_proto::etcdserverpb as pb;
 use store_proto::mvccpb;
 
 use super::answer::{Answer, Health};
-use crate::go::duration;
 use crate::go::quote::quote;
 
 pub fn print(answer: &Answer<'_>, hex: bool) -> Option<String> {
@@ -202,7 +202,7 @@ impl Lines {
     fn health(&mut self, health: &Health) {
         self.line("Endpoint", quote(health.endpoint.as_bytes()));
         self.line("Health", health.error.is_empty());
-        self.line("Took", health.took.map(duration::show).unwrap_or_default());
+        self.line("Took", health.took.map(duration::format).unwrap_or_default());
         self.line("Error", &health.error);
         self.text.push('\n');
     }

@@ -4,13 +4,13 @@
 //! not, and answers about leases have their header's members among their own. Scripts know these
 //! differences, so they are kept.
 
+use base::duration;
 use store_proto::authpb::Permission;
 use store_proto::etcdserverpb as pb;
 use store_proto::mvccpb;
 
 use super::answer::{Answer, Hash, Health};
 use crate::SnapshotStatus;
-use crate::go::duration;
 use crate::go::json::{Json, Object, array, array_or_null};
 
 pub fn print(answer: &Answer<'_>, hex: bool) -> Option<String> {
@@ -228,7 +228,7 @@ fn health(health: &Health) -> Json {
     Object::new()
         .member("endpoint", health.endpoint.as_str())
         .member("health", health.error.is_empty())
-        .member("took", health.took.map(duration::show).unwrap_or_default().as_str())
+        .member("took", health.took.map(duration::format).unwrap_or_default().as_str())
         .unless_zero("error", health.error.as_str())
         .end()
 }

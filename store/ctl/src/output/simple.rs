@@ -184,7 +184,7 @@ fn lines(rows: Rows) -> String {
 
 fn healthy(answers: &[Health]) -> String {
     let line = |health: &Health| {
-        let took = health.took.map(go::duration::show).unwrap_or_default();
+        let took = health.took.map(base::duration::format).unwrap_or_default();
         format!("{} is healthy: successfully committed proposal: took = {took}\n", health.endpoint)
     };
     answers.iter().filter(|health| health.error.is_empty()).map(line).collect()

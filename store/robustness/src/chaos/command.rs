@@ -53,7 +53,7 @@ pub struct Arguments {
     pub seed: Option<u64>,
 
     /// Duration of the faults (90s, 10m, 2h). Each fault is injected at least once.
-    #[arg(long, default_value = "0s", value_parser = duration)]
+    #[arg(long, default_value = "0s", value_parser = base::duration::parse)]
     pub duration: Duration,
 
     /// Members of the cluster.
@@ -114,32 +114,4 @@ fn faults_and_examples() -> String {
     let line = |kind: Kind| format!("  {:<16} {}", kind.name(), kind.about());
     let faults: Vec<String> = Kind::ALL.into_iter().map(line).collect();
     format!("Faults:\n{}\n\n{EXAMPLES}", faults.join("\n"))
-}
-
-fn duration(text: &str) -> Result<Duration, String> {
-    let hint = || format!("{text:?} is no duration; write 90s, 10m or 2h");
-    let (number, unit) = text.split_at(text.len().saturating_sub(1));
-    let seconds = match unit {
-        "s" => 1,
-        "m" => 60,
-        "h" => 3600,
-        _ => return Err(hint()),
-    };
-    let number: u64 = number.parse().map_err(|_| hint())?;
-    number.checked_mul(seconds).map(Duration::from_secs).ok_or_else(hint)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn durations_have_units() {
-        for (text, seconds) in [("0s", Some(0)), ("90s", Some(90)), ("2h", Some(7200))] {
-            assert_eq!(duration(text).ok(), seconds.map(Duration::from_secs), "{text}");
-        }
-        for text in ["", "s", "10", "1d", "-1s", "99999999999999999h"] {
-            assert!(duration(text).is_err(), "{text}");
-        }
-    }
 }

@@ -18,8 +18,8 @@ use tonic::{Code, Status};
 
 use super::identity;
 use crate::Embedded;
-use crate::auth::{Permit, Refusal, Rights, Subject, TokenSpec, token_index};
 use crate::Error;
+use crate::auth::{Permit, Refusal, Rights, Subject, TokenSpec, token_index};
 use crate::mvcc::State;
 use crate::server::access::Caller;
 

@@ -13,11 +13,11 @@ use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
 
 use super::guard::{Freshness, Guard};
+use crate::Error;
 use crate::auth::{
     self, Change, Permission, PermissionKind, Permit, ROOT, Refusal, Rights, Subject, TokenSpec,
 };
 use crate::command::Command;
-use crate::Error;
 use crate::reply::Reply;
 use crate::server::access::{Access, Caller};
 use crate::server::convert;

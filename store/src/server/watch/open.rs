@@ -5,8 +5,8 @@ use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::watch_create_request::FilterType;
 
 use super::super::convert;
-use crate::types::{Event, EventType};
 use crate::Progress;
+use crate::types::{Event, EventType};
 
 /// Event filters of a watch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -18,8 +18,8 @@ use tokio::sync::mpsc;
 use tonic::{Code, Status, Streaming};
 
 use super::open::{EventFilter, OpenWatch};
-use crate::Store as _;
 use crate::Error;
+use crate::Store as _;
 use crate::server::access::{Access, Caller};
 use crate::server::auth::cancel_reason;
 use crate::server::convert;

@@ -137,7 +137,7 @@ fn is_date_time(text: &str) -> bool {
 fn is_duration(text: &str) -> bool {
     const UNITS: [&str; 11] = ["ns", "us", "µs", "ms", "s", "m", "h", "hr", "d", "w", "wk"];
     const LONG: [&str; 8] = ["nano", "micro", "milli", "sec", "min", "hour", "day", "week"];
-    if text.strip_prefix(['+', '-']).unwrap_or(text) == "0" {
+    if base::duration::parse_nanos(text).is_ok() {
         return true;
     }
     let mut rest = text;
