@@ -1,9 +1,9 @@
 //! Reading and atomic writing of PEM files. Keys have mode 0600 from their first byte.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{ErrorKind, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs;
 use std::path::{Path, PathBuf};
+
+use base::file::{self, Survives};
 
 use crate::error::Error;
 
@@ -51,11 +51,7 @@ pub(crate) fn read_optional(path: &Path) -> Result<Option<String>, Error> {
 
 /// As [`read_optional`], for files that need not be text.
 pub(crate) fn read_optional_bytes(path: &Path) -> Result<Option<Vec<u8>>, Error> {
-    match fs::read(path) {
-        Ok(bytes) => Ok(Some(bytes)),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(Error::Read { path: path.to_owned(), source }),
-    }
+    file::optional(fs::read(path)).map_err(|source| Error::Read { path: path.to_owned(), source })
 }
 
 /// Writes a pair. The key goes first, so that no certificate is ever without its key.
@@ -67,61 +63,37 @@ pub(crate) fn write_pair(directory: &Path, name: &str, pair: &Pair) -> Result<()
 
 /// Replaces `path` atomically with a file of mode 0600, synced to disk.
 pub fn write_private(path: &Path, contents: &[u8]) -> Result<(), Error> {
-    replace(path, contents, 0o600)
+    replace(path, contents, file::PRIVATE)
 }
 
 /// Replaces `path` atomically with a file of mode 0644, synced to disk.
 pub fn write_public(path: &Path, contents: &[u8]) -> Result<(), Error> {
-    replace(path, contents, 0o644)
+    replace(path, contents, file::PUBLIC)
 }
 
 /// Renames `from` to `to`, which replaces it atomically, and syncs the directory.
 pub(crate) fn move_into_place(from: &Path, to: &Path) -> Result<(), Error> {
-    let failed = |source| Error::Write { path: to.to_owned(), source };
-    #[cfg(test)]
-    crash::point().map_err(failed)?;
-    fs::rename(from, to).and_then(|()| sync_directory_of(to)).map_err(failed)
+    change(to, || file::rename(from, to, Survives::PowerLoss))
 }
 
 /// Removes a file, which need not be there.
 pub(crate) fn remove(path: &Path) -> Result<(), Error> {
-    #[cfg(test)]
-    crash::point().map_err(|source| Error::Write { path: path.to_owned(), source })?;
-    match fs::remove_file(path) {
-        Ok(()) => {}
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        Err(source) => return Err(Error::Write { path: path.to_owned(), source }),
-    }
-    sync_directory_of(path).map_err(|source| Error::Write { path: path.to_owned(), source })
-}
-
-fn sync_directory_of(path: &Path) -> std::io::Result<()> {
-    File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all()
+    change(path, || file::remove(path, Survives::PowerLoss))
 }
 
 fn replace(path: &Path, contents: &[u8], mode: u32) -> Result<(), Error> {
-    let failed = |source| Error::Write { path: path.to_owned(), source };
-    #[cfg(test)]
-    crash::point().map_err(failed)?;
-    let directory = path.parent().unwrap_or(Path::new("."));
-    fs::create_dir_all(directory).map_err(failed)?;
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let temporary = directory.join(format!(".{name}.{}", std::process::id()));
-    let written = write_whole(&temporary, contents, mode)
-        .and_then(|()| fs::rename(&temporary, path))
-        .and_then(|()| sync_directory_of(path));
-    written.map_err(|source| {
-        // Do not leave half a key behind, for example on a full disk.
-        let _ = fs::remove_file(&temporary);
-        failed(source)
+    change(path, || {
+        fs::create_dir_all(file::parent(path))?;
+        file::replace(path, contents, mode, Survives::PowerLoss)
     })
 }
 
-fn write_whole(path: &Path, contents: &[u8], mode: u32) -> std::io::Result<()> {
-    let mut options = OpenOptions::new();
-    let mut file = options.write(true).create(true).truncate(true).mode(mode).open(path)?;
-    file.write_all(contents)?;
-    file.sync_all()
+/// Every change of a file passes here, so that tests can crash before any of them.
+fn change(path: &Path, act: impl FnOnce() -> std::io::Result<()>) -> Result<(), Error> {
+    let failed = |source| Error::Write { path: path.to_owned(), source };
+    #[cfg(test)]
+    crash::point().map_err(failed)?;
+    act().map_err(failed)
 }
 
 /// Simulated crashes for tests: file changes of a thread fail from a given one on.

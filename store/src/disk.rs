@@ -11,6 +11,8 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::Arc;
 
+use base::file::sync_directory;
+
 /// Changes files and directories. Unless a method says that its effect is durable, a crash of the
 /// machine may undo it wholly or in part.
 pub trait Disk: fmt::Debug + Send + Sync + 'static {
@@ -51,7 +53,7 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
 
     /// Makes creations, renames and removals in `dir` durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        sync_dir(dir)
+        sync_directory(dir)
     }
 }
 
@@ -79,7 +81,7 @@ impl Disk for OsDisk {
         reserve(&file, length)?;
         file.sync_all()?;
         if let Some(dir) = path.parent() {
-            sync_dir(dir)?;
+            sync_directory(dir)?;
         }
         Ok(Box::new(file))
     }
@@ -113,16 +115,11 @@ fn reserve(file: &File, length: u64) -> io::Result<()> {
     }
 }
 
-/// Makes creations, renames and removals in `dir` durable.
-pub fn sync_dir(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
-}
-
 /// Syncs the directories above `dir`, any of which may just have been created, so that `dir` itself
 /// is durable. Unreadable ones are skipped: they were not created here.
 pub fn sync_above(dir: &Path) -> io::Result<()> {
     for above in dir.canonicalize()?.ancestors().skip(1) {
-        match sync_dir(above) {
+        match sync_directory(above) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => break,
             // A file system that does not sync directories.

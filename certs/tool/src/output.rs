@@ -1,6 +1,6 @@
 //! Output of commands: JSON on standard output, and files.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
@@ -127,8 +127,7 @@ fn place(temporary: &Path, path: &Path, existing: Existing) -> std::io::Result<(
         // Also for file systems without links.
         Err(_) => fs::rename(temporary, path)?,
     }
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-    File::open(directory.unwrap_or(Path::new(".")))?.sync_all()
+    base::file::sync_directory(base::file::parent(path))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Atomic file output.
 
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use super::encoding::Encoding;
 use super::progress::{OnProgress, Phase, Progress};
@@ -23,7 +23,7 @@ pub(super) fn write_file(
         .and_then(|()| disk.rename(&temporary, path))
         .and_then(|()| match failpoint!(SnapshotNameNotSynced) {
             true => Ok(()),
-            false => disk.sync_dir(&directory_of(path)),
+            false => disk.sync_dir(base::file::parent(path)),
         });
     if outcome.is_err() {
         // The first error is reported; the file may not exist.
@@ -68,12 +68,5 @@ impl Write for End {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
-    }
-}
-
-fn directory_of(path: &Path) -> PathBuf {
-    match path.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent.to_owned(),
-        _ => PathBuf::from("."),
     }
 }

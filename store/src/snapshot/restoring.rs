@@ -15,6 +15,7 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use base::file::{self, Survives};
 use rustix::fs::FlockOperation;
 
 use super::restore::{RestoreError, make_private};
@@ -91,16 +92,9 @@ impl Restoring {
         let restoring =
             Self { data_dir: data_dir.to_owned(), existed, finished: false, _lock: lock };
         for leftover in [restoring.snapshots(), data_dir::snapshots_in(data_dir)] {
-            match std::fs::remove_dir_all(&leftover) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    return Err(RestoreError::Io {
-                        action: "remove what a restore left in",
-                        path: leftover,
-                        source: error,
-                    });
-                }
-                Ok(()) | Err(_) => {}
-            }
+            file::optional(std::fs::remove_dir_all(&leftover)).map_err(|source| {
+                RestoreError::Io { action: "remove what a restore left in", path: leftover, source }
+            })?;
         }
         make_private(&restoring.snapshots()).map_err(failed)?;
         Ok(restoring)
@@ -134,15 +128,11 @@ impl Restoring {
     fn move_up(&self) -> io::Result<()> {
         let work_dir = self.work_dir();
         let (from, to) = (self.snapshots(), data_dir::snapshots_in(&self.data_dir));
-        sync_dir(&from)?;
-        std::fs::rename(from, to)?;
-        sync_dir(&self.data_dir)?;
-        std::fs::rename(data_dir::member_in(&work_dir), data_dir::member_in(&self.data_dir))?;
-        sync_dir(&self.data_dir)?;
-        match self.data_dir.parent().filter(|parent| !parent.as_os_str().is_empty()) {
-            Some(parent) if !self.existed => sync_dir(parent),
-            Some(_) | None => Ok(()),
-        }
+        file::sync_directory(&from)?;
+        file::rename(&from, &to, Survives::PowerLoss)?;
+        let (from, to) = (data_dir::member_in(&work_dir), data_dir::member_in(&self.data_dir));
+        file::rename(&from, &to, Survives::PowerLoss)?;
+        if self.existed { Ok(()) } else { file::sync_directory(file::parent(&self.data_dir)) }
     }
 }
 
@@ -159,8 +149,4 @@ impl Drop for Restoring {
             let _ = std::fs::remove_dir_all(&self.data_dir);
         }
     }
-}
-
-fn sync_dir(dir: &Path) -> io::Result<()> {
-    File::open(dir)?.sync_all()
 }

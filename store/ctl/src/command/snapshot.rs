@@ -7,6 +7,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use base::file::Survives;
 use indicatif::{ProgressBar, ProgressStyle};
 use sha2::{Digest, Sha256};
 use store_proto::etcdserverpb as pb;
@@ -208,13 +209,9 @@ impl PartialFile {
     }
 
     fn rename(&self, file: &Path) -> anyhow::Result<()> {
-        fs::rename(&self.path, file).with_context(|| {
+        base::file::rename(&self.path, file, Survives::PowerLoss).with_context(|| {
             format!("could not rename {} to {}", self.path.display(), file.display())
-        })?;
-        let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty());
-        File::open(directory.unwrap_or(Path::new(".")))
-            .and_then(|directory| directory.sync_all())
-            .with_context(|| format!("cannot sync the directory of {}", file.display()))
+        })
     }
 }
 

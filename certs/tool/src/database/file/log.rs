@@ -5,6 +5,8 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use base::file::Survives;
+
 use super::entry::Entry;
 use super::index::Index;
 use crate::database::DatabaseError;
@@ -151,9 +153,8 @@ impl Log {
         let temporary = PathBuf::from(name);
         let anew = self.write_to(&temporary);
         let (file, index) = anew.map_err(|source| self.failed("write anew", source))?;
-        std::fs::rename(&temporary, &self.path)
+        base::file::rename(&temporary, &self.path, Survives::PowerLoss)
             .map_err(|source| self.failed("write anew", source))?;
-        sync_directory(&self.path)?;
         self.position = file.metadata().map_err(|source| self.failed("read", source))?.len();
         (self.file, self.index) = (file, index);
         Ok(())
@@ -191,11 +192,8 @@ fn open_file(path: &Path) -> Result<File, DatabaseError> {
 
 /// Syncs the directory, so that a new file's name survives a crash.
 fn sync_directory(path: &Path) -> Result<(), DatabaseError> {
-    let directory = match path.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent,
-        _ => Path::new("."),
-    };
-    let synced = File::open(directory).and_then(|directory| directory.sync_all());
+    let directory = base::file::parent(path);
+    let synced = base::file::sync_directory(directory);
     synced.map_err(|source| DatabaseError::File { act: "sync", path: directory.into(), source })
 }
 
