@@ -74,14 +74,6 @@ impl Error {
             None => Ok(()),
         }
     }
-
-    /// The message and that of its source on one line, for logs.
-    pub(crate) fn with_source(&self) -> String {
-        match std::error::Error::source(self) {
-            Some(source) => format!("{self}: {source}"),
-            None => self.to_string(),
-        }
-    }
 }
 
 impl From<base::textfile::Error> for Error {

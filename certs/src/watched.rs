@@ -91,7 +91,7 @@ impl<T> Watched<T> {
                 tracing::error!(
                     "the changed certificates of {} cannot be used, the former ones stay in use: {}",
                     self.purpose,
-                    error.with_source()
+                    base::error::chain(&error)
                 );
             }
         }

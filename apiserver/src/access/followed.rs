@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use base::error::chain;
 use tokio::time::Instant;
 
 use super::file::{self, FileError};
@@ -42,7 +43,7 @@ impl<T> Followed<T> {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         if last.at.elapsed() >= CHECK_INTERVAL {
             last.at = Instant::now();
-            let text = base::textfile::read(&self.path).map_err(|error| error.to_string());
+            let text = base::textfile::read(&self.path).map_err(|error| chain(&error));
             if text != last.text {
                 last.text = text.clone();
                 let parsed = text.and_then(|text| (self.parse)(&text));

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use base::error::chain;
 use certs::kubeconfig::{CurrentContext, User, decode_pem};
 use certs::{Pair, ServerTrust, client_config_trusting};
 use objects::fields::items;
@@ -36,8 +37,8 @@ fn parse(text: &str, directory: &Path) -> Result<Webhook, String> {
         (None, Some(true)) => ServerTrust::Anyone,
         (None, _) => ServerTrust::System,
     };
-    let tls = client_config_trusting(trust, pair.as_ref()).map_err(|error| error.to_string())?;
-    Webhook::at_url(&url, Arc::new(tls), token).map_err(|error| error.to_string())
+    let tls = client_config_trusting(trust, pair.as_ref()).map_err(|error| chain(&error))?;
+    Webhook::at_url(&url, Arc::new(tls), token).map_err(|error| chain(&error))
 }
 
 pub fn credentials(user: User, directory: &Path) -> Result<Credentials, String> {
@@ -57,8 +58,7 @@ pub fn credentials(user: User, directory: &Path) -> Result<Credentials, String> 
     )?;
     let pair = certificate.zip(key).map(|(certificate, key)| Pair { certificate, key });
     // An unusable pair fails the start, not the first call.
-    client_config_trusting(ServerTrust::Anyone, pair.as_ref())
-        .map_err(|error| error.to_string())?;
+    client_config_trusting(ServerTrust::Anyone, pair.as_ref()).map_err(|error| chain(&error))?;
     let token = content(directory, "tokenFile", None, user.token_file)?.or(user.token);
     Ok(Credentials { pair, token: token.map(|token| token.trim().to_owned()) })
 }
@@ -72,7 +72,7 @@ fn content(
     match (data, file) {
         (Some(data), _) => decode_pem(field, &data).map(Some),
         (None, Some(file)) => {
-            base::textfile::read(&directory.join(file)).map(Some).map_err(|error| error.to_string())
+            base::textfile::read(&directory.join(file)).map(Some).map_err(|error| chain(&error))
         }
         (None, None) => Ok(None),
     }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use base::error::chain;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -55,7 +56,7 @@ impl Settings {
                     take(&inline.to_string()).map_err(|error| format!("configuration: {error}"))
                 }
                 (None, Some(path)) => file::read(&directory.join(path), take)
-                    .map_err(|error| format!("path: {error}")),
+                    .map_err(|error| format!("path: {}", chain(&error))),
                 (None, None) => Err("configuration: this or path is needed".to_owned()),
             }
         })?;
@@ -67,7 +68,7 @@ impl Settings {
             let file: WebhookFile =
                 typed(document(text, CONFIGURATION, "WebhookAdmissionConfiguration")?)?;
             WebhookUsers::read(&directory.join(file.kube_config_file))
-                .map_err(|error| error.to_string())
+                .map_err(|error| chain(&error))
         };
         match plugin {
             "PodSecurity" => self.pod_security = PodSecuritySettings::parse(text)?,

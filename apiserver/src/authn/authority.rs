@@ -44,7 +44,9 @@ impl AuthorityFile {
                 .map(|file: Followed<Trusted>| Self(Box::new(move || file.current())))
         };
         match authorities {
-            Authorities::Signers(path) => open(path, |pem| trusted(Bundle::parse(pem)?.signers())),
+            Authorities::Signers(path) => open(path, |pem| {
+                trusted(Bundle::parse(pem).map_err(|error| error.to_string())?.signers())
+            }),
             Authorities::All(path) => open(path, all),
         }
     }

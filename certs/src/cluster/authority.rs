@@ -219,7 +219,7 @@ impl ClusterAuthority {
     pub fn condition(&self, pair: &Pair, leaf: &Leaf, now: OffsetDateTime) -> Condition {
         let file = match Bundle::parse(&pair.certificate) {
             Ok(file) => file,
-            Err(reason) => return Condition::Unreadable(reason),
+            Err(error) => return Condition::Unreadable(error.to_string()),
         };
         match PrivateKey::from_pem(&pair.key) {
             Ok(key) => self.leaf_check(now).condition(&file, &key, leaf),

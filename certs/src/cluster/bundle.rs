@@ -15,22 +15,22 @@ use std::path::Path;
 
 use crate::error::Error;
 use crate::files::read_optional;
-use crate::x509::{Certificate, PrivateKey};
+use crate::x509::{self, Certificate, PrivateKey};
 
 /// One or more parsed certificates.
 #[derive(Clone, Debug)]
 pub struct Bundle(Vec<Certificate>);
 
 impl Bundle {
-    pub fn parse(pem: &str) -> Result<Self, String> {
+    pub fn parse(pem: &str) -> Result<Self, x509::Error> {
         let mut certificates = Vec::new();
-        for certificate in Certificate::all_from_pem(pem).map_err(|error| error.to_string())? {
+        for certificate in Certificate::all_from_pem(pem)? {
             if !certificates.contains(&certificate) {
                 certificates.push(certificate);
             }
         }
         if certificates.is_empty() {
-            return Err("it has no BEGIN CERTIFICATE".to_owned());
+            return Err(x509::Error::NotPem { expected: "a certificate (BEGIN CERTIFICATE)" });
         }
         Ok(Self(certificates))
     }
@@ -38,12 +38,16 @@ impl Bundle {
     /// `None` if the file does not exist.
     pub fn read(path: &Path) -> Result<Option<Self>, Error> {
         let Some(pem) = read_optional(path)? else { return Ok(None) };
-        let bundle = Self::parse(&pem).map_err(|reason| Error::Malformed {
+        Self::of_file(path, &pem).map(Some)
+    }
+
+    /// Parses the contents of `path`, which the error names.
+    pub(super) fn of_file(path: &Path, pem: &str) -> Result<Self, Error> {
+        Self::parse(pem).map_err(|error| Error::Malformed {
             path: path.to_owned(),
             expected: "certificate",
-            reason,
-        })?;
-        Ok(Some(bundle))
+            reason: error.to_string(),
+        })
     }
 
     pub fn certificates(&self) -> &[Certificate] {

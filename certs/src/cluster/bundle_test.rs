@@ -107,7 +107,7 @@ fn an_intermediate_without_its_root_is_trusted_itself() {
 
 #[test]
 fn a_file_without_a_certificate_is_refused() {
-    assert!(Bundle::parse("").is_err_and(|reason| reason.contains("BEGIN CERTIFICATE")));
+    assert!(matches!(Bundle::parse(""), Err(crate::x509::Error::NotPem { .. })));
     let root = root("root", P256);
     let torn = &root.certificate().to_pem()[..200];
     assert!(Bundle::parse(torn).is_err());

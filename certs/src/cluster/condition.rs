@@ -126,9 +126,8 @@ impl LeafCheck<'_> {
 }
 
 /// Validity of the first certificate in a PEM text.
-pub fn validity_of_pem(pem: &str) -> Result<Validity, String> {
-    let certificate = Certificate::from_pem(pem).map_err(|error| error.to_string())?;
-    Ok(Validity::of(&certificate))
+pub fn validity_of_pem(pem: &str) -> Result<Validity, crate::x509::Error> {
+    Ok(Validity::of(&Certificate::from_pem(pem)?))
 }
 
 /// The first requirement of `leaf` that the certificate does not meet.

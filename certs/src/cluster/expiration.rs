@@ -63,11 +63,11 @@ fn leaf(
     now: OffsetDateTime,
 ) -> Option<Expiration> {
     let (validity, condition) = match layout.find(spec) {
-        Err(error) => (None, Condition::Unreadable(error.with_source())),
+        Err(error) => (None, Condition::Unreadable(base::error::chain(&error))),
         Ok(found) => match found.certificate.as_deref().map(Bundle::parse) {
             None if spec.is_optional() => return None,
             None => (None, Condition::Missing),
-            Some(Err(reason)) => (None, Condition::Unreadable(reason)),
+            Some(Err(error)) => (None, Condition::Unreadable(error.to_string())),
             Some(Ok(file)) => {
                 let condition = check(&file, found.key.as_deref(), authority, now);
                 (Some(Validity::of(file.first())), condition)
@@ -107,7 +107,7 @@ fn authority(
     now: OffsetDateTime,
 ) -> Expiration {
     let (validity, condition) = match read {
-        Err(error) => (None, Condition::Unreadable(error.with_source())),
+        Err(error) => (None, Condition::Unreadable(base::error::chain(&error))),
         Ok(None) => (None, Condition::Missing),
         Ok(Some(authority)) => {
             let validity = authority.validity();

@@ -35,7 +35,7 @@ pub(super) fn examine(
     match read(path) {
         Ok(None) => (Condition::Missing, None),
         Ok(Some(embedded)) => (authority.condition(&embedded.pair, leaf, now), Some(embedded)),
-        Err(error) => (Condition::Unreadable(error.with_source()), None),
+        Err(error) => (Condition::Unreadable(base::error::chain(&error)), None),
     }
 }
 

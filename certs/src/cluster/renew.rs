@@ -57,8 +57,10 @@ pub fn renew(layout: &Layout, spec: &LeafSpec, options: &RenewalOptions) -> Resu
     let algorithm = algorithm.unwrap_or(settings.key_algorithm);
     let pair = authority.reissue(present.file.first(), algorithm)?;
     layout.put(spec, &authority, &pair)?;
-    let anew = Bundle::parse(&pair.certificate)
-        .map_err(|reason| Error::Sign { subject: spec.name.to_owned(), reason })?;
+    let anew = Bundle::parse(&pair.certificate).map_err(|error| Error::Sign {
+        subject: spec.name.to_owned(),
+        reason: error.to_string(),
+    })?;
     Ok(Renewal::Renewed(Validity::of(anew.first())))
 }
 
@@ -94,11 +96,7 @@ impl Present {
     fn read(layout: &Layout, spec: &LeafSpec) -> Result<Option<Self>, Error> {
         let found = layout.find(spec)?;
         let Some(certificate) = found.certificate else { return Ok(None) };
-        let file = Bundle::parse(&certificate).map_err(|reason| Error::Malformed {
-            path: layout.of(spec),
-            expected: "certificate",
-            reason,
-        })?;
+        let file = Bundle::of_file(&layout.of(spec), &certificate)?;
         let key = found.key.and_then(|key| PrivateKey::from_pem(&key).ok());
         Ok(Some(Self { file, key_algorithm: key.map(|key| key.algorithm()) }))
     }

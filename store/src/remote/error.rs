@@ -60,19 +60,12 @@ pub(crate) fn from_status(status: Status) -> Error {
 /// The message of an error with those of its sources: a transport error says nothing by itself, and
 /// has the refused connection or certificate somewhere below.
 pub(crate) fn causes(status: &Status) -> String {
-    let mut text = status.message().to_owned();
-    let mut source = status.source();
-    while let Some(error) = source {
-        let cause = error.to_string();
-        if !text.contains(&cause) {
-            if !text.is_empty() {
-                text.push_str(": ");
-            }
-            text.push_str(&cause);
-        }
-        source = error.source();
+    let message = status.message();
+    match status.source().map(base::error::chain) {
+        Some(causes) if causes.contains(message) => causes,
+        Some(causes) if !message.contains(&causes) => format!("{message}: {causes}"),
+        Some(_) | None => message.to_owned(),
     }
-    text
 }
 
 /// The error for a response without a field that every server sets.

@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
+use base::error::chain;
 use bytes::Bytes;
 use objects::fields::text;
 use objects::object::{decode, encode_with};
@@ -188,7 +189,7 @@ impl Converter {
             self.client.get_or_init(|| Webhook::from_client_config(&self.config["clientConfig"]));
         let client = client.as_ref().map_err(ToString::to_string)?;
         let answer = client.post(Some(registry), request.to_string().into(), TIMEOUT).await;
-        serde_json::from_slice(&answer.map_err(|error| error.to_string())?)
+        serde_json::from_slice(&answer.map_err(|error| chain(&error))?)
             .map_err(|error| format!("the response is no JSON: {error}"))
     }
 

@@ -222,7 +222,9 @@ fn endpoints_of(config: &EtcdConfig) -> Result<Vec<Endpoint>, String> {
         if !address.starts_with("https://") {
             return Ok(endpoint);
         }
-        endpoint.tls_config(tls.clone()).map_err(|error| format!("{address}: {error}"))
+        endpoint
+            .tls_config(tls.clone())
+            .map_err(|error| format!("{address}: {}", base::error::chain(&error)))
     };
     config.endpoints.iter().map(endpoint).collect()
 }

@@ -104,7 +104,7 @@ impl Scan {
             let protocol = Protocol::new(TlsVersion::Tls12, None, &[]);
             let protocol = protocol.map_err(|error| error.to_string())?;
             let files = ClientConfigFiles::open("a scan", None, trust, protocol);
-            Ok::<_, String>(files.map_err(|error| error.to_string())?.current())
+            Ok::<_, String>(files.map_err(|error| base::error::chain(&error))?.current())
         };
         let scan = Self {
             families: expression("family", families)?,
