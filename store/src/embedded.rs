@@ -27,6 +27,7 @@ use crate::Error;
 use crate::auto_traits::Checked;
 use crate::config::Config;
 use crate::data_dir::DataDir;
+use crate::histogram::Histogram;
 use crate::maintenance::Proposals;
 use crate::peer::{Forwarder, Links};
 use crate::published::Published;
@@ -34,7 +35,7 @@ use crate::raft::log::LogStore;
 use crate::raft::machine::StateMachine;
 use crate::raft::types::TypeConfig;
 use crate::snapshot::{self, SnapshotDir, SnapshotFormat, SnapshotReader};
-use crate::wal::{SyncTimes, Wal};
+use crate::wal::Wal;
 use crate::write_behind::BackgroundWriter;
 
 pub(crate) use contact::Contact;
@@ -171,7 +172,7 @@ impl Embedded {
     }
 
     /// Histogram of log sync times, `None` for a member in memory.
-    pub(crate) fn sync_times(&self) -> Option<SyncTimes> {
+    pub(crate) fn sync_times(&self) -> Option<Arc<Histogram>> {
         self.disk.as_ref().map(|disk| disk.wal.sync_times())
     }
 

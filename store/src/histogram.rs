@@ -38,16 +38,10 @@ impl Histogram {
         self.total_micros.fetch_add(micros, Ordering::Relaxed);
     }
 
-    /// Each upper bound in seconds with the number of durations up to it.
-    pub fn cumulative(&self) -> Vec<(f64, u64)> {
-        let mut sum = 0;
-        self.bounds()
-            .zip(&self.buckets)
-            .map(|(bound, count)| {
-                sum += count.load(Ordering::Relaxed);
-                (bound.as_secs_f64(), sum)
-            })
-            .collect()
+    /// Each upper bound in seconds with the number of durations between the previous bound and it.
+    pub fn buckets(&self) -> Vec<(f64, u64)> {
+        let bounds = self.bounds().map(|bound| bound.as_secs_f64()).chain([f64::INFINITY]);
+        bounds.zip(self.buckets.iter().map(|count| count.load(Ordering::Relaxed))).collect()
     }
 
     pub fn count(&self) -> u64 {
@@ -64,14 +58,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bucket_includes_its_bound_and_all_smaller_buckets() {
+    fn a_bucket_includes_its_bound() {
         let histogram = Histogram::default();
         for micros in [500, 1000, 1001, 5_000, 60_000_000] {
             histogram.record(Duration::from_micros(micros));
         }
-        let cumulative = histogram.cumulative();
-        assert_eq!(cumulative[..4], [(0.001, 2), (0.002, 3), (0.004, 3), (0.008, 4)]);
-        assert_eq!(cumulative.last(), Some(&(8.192, 4)));
+        let buckets = histogram.buckets();
+        assert_eq!(buckets[..4], [(0.001, 2), (0.002, 1), (0.004, 0), (0.008, 1)]);
+        assert_eq!(buckets[13..], [(8.192, 0), (f64::INFINITY, 1)]);
         assert_eq!((histogram.count(), histogram.total_seconds()), (5, 60.007501));
     }
 }

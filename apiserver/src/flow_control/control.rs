@@ -9,6 +9,11 @@ use axum::body::Body;
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Response};
 use http_body_util::BodyExt;
+use prometheus_client::metrics::TypedMetric;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::{Metric, Registry};
 use resources::Status;
 use resources::resource::flowcontrol::GROUP;
 
@@ -94,44 +99,48 @@ impl FlowControl {
 
     /// Upstream's main metrics, in Prometheus' text format.
     pub fn metrics(&self) -> String {
-        let [mut dispatched, mut rejected, mut nominal, mut executing, mut waiting] =
-            [const { Vec::new() }; 5];
+        let mut registry = Registry::with_prefix("apiserver_flowcontrol");
+        let [dispatched, rejected] = [
+            ("dispatched_requests", "Requests that got a seat"),
+            ("rejected_requests", "Requests that got no seat"),
+        ]
+        .map(|names| family::<Counter>(&mut registry, names));
+        let [nominal, executing, waiting] = [
+            ("nominal_limit_seats", "Seats of a priority level"),
+            ("current_executing_requests", "Requests with a seat"),
+            ("current_inqueue_requests", "Requests in queues"),
+        ]
+        .map(|names| family::<Gauge>(&mut registry, names));
         for schema in self.schemas.with(|schemas| schemas.0.clone()) {
-            let labels =
-                label("flow_schema", &schema.name) + "," + &label("priority_level", &schema.level);
+            let labels = vec![
+                ("flow_schema", schema.name.to_string()),
+                ("priority_level", schema.level.to_string()),
+            ];
+            dispatched.get_or_create(&labels).inc_by(schema.dispatched.load(Relaxed));
             for (reason, count) in
                 ["concurrency-limit", "queue-full", "time-out"].iter().zip(&schema.rejected)
             {
-                rejected
-                    .push((format!("{labels},{}", label("reason", reason)), count.load(Relaxed)));
+                let labels = [&labels[..], &[("reason", reason.to_string())]].concat();
+                rejected.get_or_create(&labels).inc_by(count.load(Relaxed));
             }
-            dispatched.push((labels, schema.dispatched.load(Relaxed)));
         }
         for (name, level) in &lock(&self.seats).levels {
-            let sample = |value: usize| (label("priority_level", name), value as u64);
-            nominal.push(sample(level.nominal));
-            executing.push(sample(level.executing));
-            waiting.push(sample(level.waiting()));
+            let labels = vec![("priority_level", name.to_string())];
+            nominal.get_or_create(&labels).set(level.nominal as i64);
+            executing.get_or_create(&labels).set(level.executing as i64);
+            waiting.get_or_create(&labels).set(level.waiting() as i64);
         }
-        family("dispatched_requests_total", "Requests that got a seat", &dispatched)
-            + &family("rejected_requests_total", "Requests that got no seat", &rejected)
-            + &family("nominal_limit_seats", "Seats of a priority level", &nominal)
-            + &family("current_executing_requests", "Requests with a seat", &executing)
-            + &family("current_inqueue_requests", "Requests in queues", &waiting)
+        base::metrics::page(&registry)
     }
 }
 
-fn label(name: &str, value: &str) -> String {
-    format!("{name}=\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
-}
-
-fn family(name: &str, help: &str, samples: &[(String, u64)]) -> String {
-    let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
-    let name = format!("apiserver_flowcontrol_{name}");
-    let head = format!("# HELP {name} {help}.\n# TYPE {name} {kind}\n");
-    samples
-        .iter()
-        .fold(head, |text, (labels, value)| text + &format!("{name}{{{labels}}} {value}\n"))
+fn family<M: Metric + TypedMetric + Default>(
+    registry: &mut Registry,
+    (name, help): (&str, &str),
+) -> Family<Vec<(&'static str, String)>, M> {
+    let family = Family::default();
+    registry.register(name, help, family.clone());
+    family
 }
 
 /// A classified request. Dropping it frees its seat or its place in a queue.

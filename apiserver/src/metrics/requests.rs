@@ -12,7 +12,6 @@ use prometheus_client::registry::Registry as Metricset;
 
 use crate::config::CertificateEnds;
 use crate::registry::Registry;
-use base::process;
 
 /// Upstream's buckets for request durations, in seconds.
 const BUCKETS: [f64; 24] = [
@@ -78,11 +77,6 @@ pub struct Metrics {
     client_certificates: Histogram,
     certificates: Family<CertificateLabels, Gauge<f64, AtomicU64>>,
     certificate_ends: Option<CertificateEnds>,
-    cpu: Counter<f64, AtomicU64>,
-    resident: Gauge,
-    virtual_memory: Gauge,
-    open_fds: Gauge,
-    threads: Gauge,
 }
 
 impl Metrics {
@@ -120,42 +114,8 @@ impl Metrics {
             "Seconds until a certificate of this cluster ends",
             certificates.clone(),
         );
-        let cpu = Counter::default();
-        set.register(
-            "process_cpu_seconds",
-            "Total user and system CPU time spent in seconds",
-            cpu.clone(),
-        );
-        let mut gauge = |name: &str, help: &str| {
-            let gauge = Gauge::default();
-            set.register(name, help, gauge.clone());
-            gauge
-        };
-        let resident = gauge("process_resident_memory_bytes", "Resident memory size in bytes");
-        let virtual_memory = gauge("process_virtual_memory_bytes", "Virtual memory size in bytes");
-        let open_fds = gauge("process_open_fds", "Number of open file descriptors");
-        let threads = gauge("process_threads", "Number of OS threads in the process");
-        let started: Gauge<f64, AtomicU64> = Gauge::default();
-        started.set(process::start_time().unwrap_or_default());
-        set.register(
-            "process_start_time_seconds",
-            "Start time of the process since unix epoch in seconds",
-            started,
-        );
-        Self {
-            set,
-            total,
-            durations,
-            objects,
-            client_certificates,
-            certificates,
-            certificate_ends,
-            cpu,
-            resident,
-            virtual_memory,
-            open_fds,
-            threads,
-        }
+        set.register_collector(Box::new(base::metrics::Process));
+        Self { set, total, durations, objects, client_certificates, certificates, certificate_ends }
     }
 
     /// Counts a finished request. Watches are not timed: they last as long as the client wants.
@@ -196,12 +156,6 @@ impl Metrics {
             self.objects.get_or_create(&ObjectLabels { resource }).set(kind.cache.len() as i64);
         }
         self.render_certificates(SystemTime::now());
-        let now = process::usage();
-        self.cpu.inc_by((now.cpu_seconds - self.cpu.get()).max(0.0));
-        self.resident.set(now.resident_bytes);
-        self.virtual_memory.set(now.virtual_bytes);
-        self.open_fds.set(now.open_fds);
-        self.threads.set(now.threads);
         Ok(base::metrics::page(&self.set))
     }
 }

@@ -3,7 +3,9 @@
 use openraft::async_runtime::watch::WatchReceiver;
 
 use crate::embedded::Embedded;
-use crate::wal::SyncTimes;
+use std::sync::Arc;
+
+use crate::histogram::Histogram;
 
 /// The measurements at one moment.
 #[derive(Debug)]
@@ -23,7 +25,7 @@ pub(crate) struct Measures {
     pub quota: Option<u64>,
     pub disk_stalls: u64,
     /// `None` for a member in memory.
-    pub syncs: Option<SyncTimes>,
+    pub syncs: Option<Arc<Histogram>>,
 }
 
 impl Embedded {

@@ -29,13 +29,11 @@ mod recovery;
 mod replay;
 mod segment;
 mod stall;
-mod sync_times;
 mod writer;
 
 pub use probe::WalProbe;
 pub use record::Record;
 pub use recovery::{WalError, recover};
-pub use sync_times::SyncTimes;
 pub use writer::{Done, FlushedCallback, Options, SEGMENT_BYTES, Wal};
 
 #[cfg(test)]

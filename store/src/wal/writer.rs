@@ -12,8 +12,8 @@ use super::mark::{Mark, SyncedPosition};
 use super::record::{self, Record};
 use super::segment;
 use super::stall::DiskWatch;
-use super::sync_times::SyncTimes;
 use crate::disk::{Disk, DiskFile};
+use crate::histogram::Histogram;
 use crate::raft::log::Log;
 use crate::raft::types::*;
 #[cfg(any(test, feature = "simulation"))]
@@ -110,7 +110,7 @@ pub(super) struct Position {
 pub struct Wal {
     jobs: mpsc::Sender<Message>,
     bytes: Arc<AtomicU64>,
-    sync_times: SyncTimes,
+    sync_times: Arc<Histogram>,
     disk_watch: DiskWatch,
     thread: Arc<std::sync::Mutex<Option<JoinHandle<()>>>>,
 }
@@ -126,7 +126,7 @@ impl Wal {
     ) -> io::Result<Self> {
         let (jobs, queue) = mpsc::channel(QUEUE);
         let bytes = Arc::new(AtomicU64::new(0));
-        let sync_times = SyncTimes::default();
+        let sync_times = Arc::new(Histogram::default());
         let disk_watch = DiskWatch::default();
         let writer = Writer {
             dir,
@@ -175,7 +175,7 @@ impl Wal {
     }
 
     /// Histogram of sync durations.
-    pub fn sync_times(&self) -> SyncTimes {
+    pub fn sync_times(&self) -> Arc<Histogram> {
         self.sync_times.clone()
     }
 
@@ -243,7 +243,7 @@ struct Writer {
     owes_checkpoint: bool,
     buffer: Vec<u8>,
     bytes: Arc<AtomicU64>,
-    sync_times: SyncTimes,
+    sync_times: Arc<Histogram>,
     disk_watch: DiskWatch,
     failure: Option<String>,
 }

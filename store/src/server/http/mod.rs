@@ -50,7 +50,7 @@ pub(super) fn health_router(store: Arc<Embedded>, meters: Meters) -> Router {
 
 async fn metrics_page(State((host, meters)): State<(Host, Meters)>) -> Response {
     let page = metrics::page(&host.store, &meters);
-    ([(CONTENT_TYPE, metrics::CONTENT_TYPE)], page).into_response()
+    ([(CONTENT_TYPE, base::metrics::CONTENT_TYPE)], page).into_response()
 }
 
 /// An error response as Go's `http.Error` writes it: plain text and a newline.

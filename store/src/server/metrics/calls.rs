@@ -2,6 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
+use prometheus_client::metrics::MetricType;
+
 use super::page::Page;
 use crate::server::calls::{CallCounts, MethodCounts};
 
@@ -12,13 +14,16 @@ pub(super) fn write(page: &mut Page, counts: &CallCounts) {
     let sent = counts.sent_bytes.load(Ordering::Relaxed);
     let name = "etcd_network_client_grpc_sent_bytes_total";
     page.counter(name, "Bytes sent to gRPC clients.", sent);
-    let name = "etcd_server_client_requests_total";
-    page.head(name, "counter", "Requests by type and client version.");
+    let family = page.family(
+        "etcd_server_client_requests_total",
+        MetricType::Counter,
+        "Requests by type and client version.",
+    );
     for (kind, version, count) in counts.versions() {
-        page.labelled(name, &[("client_api_version", &version), ("type", kind)], count);
+        family.number(&[("client_api_version", &version), ("type", kind)], count);
     }
-    let name = "grpc_server_handled_total";
-    page.head(name, "counter", "Calls that ended, by code.");
+    let family =
+        page.family("grpc_server_handled_total", MetricType::Counter, "Calls that ended, by code.");
     for ([service, method, kind], counts) in counts.methods() {
         for (code, count) in counts.handled() {
             let labels = [
@@ -27,22 +32,25 @@ pub(super) fn write(page: &mut Page, counts: &CallCounts) {
                 ("grpc_service", service),
                 ("grpc_type", kind),
             ];
-            page.labelled(name, &labels, count);
+            family.number(&labels, count);
         }
     }
-    let name = "grpc_server_handling_seconds";
-    page.head(name, "histogram", "Time to handle unary calls.");
+    let family = page.family(
+        "grpc_server_handling_seconds",
+        MetricType::Histogram,
+        "Time to handle unary calls.",
+    );
     for ([service, method, kind], counts) in counts.methods() {
         if counts.seconds.count() > 0 {
             let labels = [("grpc_method", method), ("grpc_service", service), ("grpc_type", kind)];
-            page.histogram(name, &labels, &counts.seconds);
+            family.histogram(&labels, &counts.seconds);
         }
     }
-    let mut by_method = |name: &str, help: &str, count: fn(&_) -> u64| {
-        page.head(name, "counter", help);
+    let mut by_method = |name, help, count: fn(&_) -> u64| {
+        let family = page.family(name, MetricType::Counter, help);
         for ([service, method, kind], counts) in counts.methods() {
             let labels = [("grpc_method", method), ("grpc_service", service), ("grpc_type", kind)];
-            page.labelled(name, &labels, count(counts));
+            family.number(&labels, count(counts));
         }
     };
     by_method("grpc_server_started_total", "Calls that began.", |counts: &MethodCounts| {

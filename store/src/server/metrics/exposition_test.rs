@@ -145,6 +145,9 @@ async fn the_page_is_valid() {
     assert!(versions.keys().any(|(_, labels)| labels["client_api_version"] == "3\\.\"6\""));
     let quota = &families["etcd_server_quota_backend_bytes"].samples;
     assert_eq!(quota.values().collect::<Vec<_>>(), [&2_147_483_648.0]);
+    for name in ["process_cpu_seconds_total", "process_max_fds", "etcd_server_health_success"] {
+        assert_eq!(families[name].samples.len(), 1, "{name}");
+    }
     served.stop().await;
 }
 

@@ -10,14 +10,13 @@ mod server;
 
 use std::sync::Arc;
 
+use prometheus_client::registry::Registry;
+
 use self::page::Page;
 use super::access::Access;
 use super::calls::CallCounts;
 use super::http::HealthCounts;
 use crate::Embedded;
-
-/// Content type of Prometheus' text format.
-pub(super) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Counters of the services. Clones share them.
 #[derive(Clone)]
@@ -33,5 +32,8 @@ pub(super) fn page(store: &Embedded, meters: &Meters) -> String {
     server::write(&mut page, store, meters);
     calls::write(&mut page, &meters.calls);
     process::write(&mut page);
-    page.finish()
+    let mut registry = Registry::default();
+    registry.register_collector(Box::new(page));
+    registry.register_collector(Box::new(base::metrics::Process));
+    base::metrics::page(&registry)
 }

@@ -1,94 +1,103 @@
-//! Writer of Prometheus' text format.
+//! The values of one scrape, as a collector of prometheus-client.
+//!
+//! The member counts in atomics of its own, which cost nothing between scrapes, and copies them here.
 
-use std::fmt::{Display, Write};
+use std::fmt;
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
+use prometheus_client::metrics::MetricType;
 
 use crate::histogram::Histogram;
 
-/// A page being written. Writing to a string cannot fail, so the results are dropped.
-#[derive(Default)]
-pub(super) struct Page(String);
+#[derive(Debug, Default)]
+pub(super) struct Page(Vec<Family>);
+
+/// The samples of one name.
+#[derive(Debug)]
+pub(super) struct Family {
+    name: &'static str,
+    help: &'static str,
+    kind: MetricType,
+    samples: Vec<(Vec<(&'static str, String)>, Sample)>,
+}
+
+#[derive(Debug)]
+enum Sample {
+    Number(i64),
+    Histogram { seconds: f64, buckets: Vec<(f64, u64)> },
+}
 
 impl Page {
-    pub(super) fn finish(self) -> String {
-        self.0
-    }
-
-    pub(super) fn head(&mut self, name: &str, kind: &str, help: &str) {
-        let _ = writeln!(self.0, "# HELP {name} {help}\n# TYPE {name} {kind}");
-    }
-
-    pub(super) fn value(&mut self, name: &str, value: impl Display) {
-        let _ = writeln!(self.0, "{name} {value}");
-    }
-
-    /// A sample with labels; their values are escaped.
-    pub(super) fn labelled(&mut self, name: &str, labels: &[(&str, &str)], value: impl Display) {
-        if labels.is_empty() {
-            return self.value(name, value);
-        }
-        let _ = write!(self.0, "{name}{{");
-        for (at, (label, text)) in labels.iter().enumerate() {
-            let comma = if at > 0 { "," } else { "" };
-            let _ = write!(self.0, "{comma}{label}=\"");
-            for character in text.chars() {
-                match character {
-                    '\\' => self.0.push_str("\\\\"),
-                    '"' => self.0.push_str("\\\""),
-                    '\n' => self.0.push_str("\\n"),
-                    other => self.0.push(other),
-                }
-            }
-            self.0.push('"');
-        }
-        let _ = writeln!(self.0, "}} {value}");
-    }
-
-    pub(super) fn gauge(&mut self, name: &str, help: &str, value: impl Display) {
-        self.head(name, "gauge", help);
-        self.value(name, value);
-    }
-
-    pub(super) fn counter(&mut self, name: &str, help: &str, value: impl Display) {
-        self.head(name, "counter", help);
-        self.value(name, value);
-    }
-
-    /// The samples of a histogram. [`Page::head`] comes first, once for all `labels`.
-    pub(super) fn histogram(&mut self, name: &str, labels: &[(&str, &str)], times: &Histogram) {
-        let cumulative = times.cumulative();
-        self.buckets(name, labels, cumulative, times.count(), times.total_seconds());
-    }
-
-    /// As [`Page::histogram`], of `count` values. `cumulative` has the upper bounds in seconds.
-    pub(super) fn buckets(
+    /// The name of a counter must end in `_total`.
+    pub fn family(
         &mut self,
-        name: &str,
-        labels: &[(&str, &str)],
-        cumulative: Vec<(f64, u64)>,
-        count: u64,
-        total_seconds: f64,
-    ) {
-        let bucket = format!("{name}_bucket");
-        for (bound, within) in cumulative {
-            let bound = bound.to_string();
-            self.labelled(&bucket, &[labels, &[("le", bound.as_str())]].concat(), within);
-        }
-        self.labelled(&bucket, &[labels, &[("le", "+Inf")]].concat(), count);
-        self.labelled(&format!("{name}_sum"), labels, total_seconds);
-        self.labelled(&format!("{name}_count"), labels, count);
+        name: &'static str,
+        kind: MetricType,
+        help: &'static str,
+    ) -> &mut Family {
+        let at = self.0.len();
+        self.0.push(Family { name, help, kind, samples: Vec::new() });
+        &mut self.0[at]
+    }
+
+    pub fn gauge(&mut self, name: &'static str, help: &'static str, value: impl TryInto<i64>) {
+        self.family(name, MetricType::Gauge, help).number(&[], value);
+    }
+
+    pub fn counter(&mut self, name: &'static str, help: &'static str, value: u64) {
+        self.family(name, MetricType::Counter, help).number(&[], value);
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+impl Family {
+    pub fn number(&mut self, labels: &[(&'static str, &str)], value: impl TryInto<i64>) {
+        self.add(labels, Sample::Number(value.try_into().unwrap_or(i64::MAX)));
+    }
 
-    #[test]
-    fn lines_are_those_of_the_text_format() {
-        let mut page = Page::default();
-        page.gauge("a", "An a.", 1);
-        page.labelled("b", &[("x", "1"), ("y", "\"\\\n")], 2.5);
-        let expected = "# HELP a An a.\n# TYPE a gauge\na 1\nb{x=\"1\",y=\"\\\"\\\\\\n\"} 2.5\n";
-        assert_eq!(page.finish(), expected);
+    pub fn histogram(&mut self, labels: &[(&'static str, &str)], times: &Histogram) {
+        self.add(
+            labels,
+            Sample::Histogram { seconds: times.total_seconds(), buckets: times.buckets() },
+        );
+    }
+
+    fn add(&mut self, labels: &[(&'static str, &str)], sample: Sample) {
+        let labels = labels.iter().map(|(name, value)| (*name, (*value).to_owned()));
+        self.samples.push((labels.collect(), sample));
+    }
+}
+
+impl Collector for Page {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        for Family { name, help, kind, samples } in &self.0 {
+            // The encoder appends the suffix.
+            let counter =
+                name.strip_suffix("_total").filter(|_| matches!(kind, MetricType::Counter));
+            let mut family =
+                encoder.encode_descriptor(counter.unwrap_or(name), help, None, *kind)?;
+            for (labels, sample) in samples {
+                match labels.is_empty() {
+                    true => sample.encode(*kind, &mut family)?,
+                    false => sample.encode(*kind, &mut family.encode_family(labels)?)?,
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Sample {
+    fn encode(&self, kind: MetricType, encoder: &mut MetricEncoder<'_>) -> fmt::Result {
+        match (self, kind) {
+            (Self::Number(count), MetricType::Counter) => {
+                encoder.encode_counter::<NoLabelSet, _, f64>(&count.unsigned_abs(), None)
+            }
+            (Self::Number(value), _) => encoder.encode_gauge(value),
+            (Self::Histogram { seconds, buckets }, _) => {
+                let count = buckets.iter().map(|(_, count)| count).sum();
+                encoder.encode_histogram::<NoLabelSet>(*seconds, count, buckets, None)
+            }
+        }
     }
 }

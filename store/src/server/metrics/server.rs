@@ -2,6 +2,8 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use prometheus_client::metrics::MetricType;
+
 use super::Meters;
 use super::page::Page;
 use crate::peer::Traffic;
@@ -40,27 +42,42 @@ pub(super) fn write(page: &mut Page, store: &Embedded, meters: &Meters) {
     page.gauge("etcd_debugging_auth_revision", "Changes of users and roles.", auth_revision);
     let waiting = meters.access.waiting();
     page.gauge("etcd_server_proposals_queued", "Writes that wait for their turn.", waiting);
-    page.head("etcd_server_version", "gauge", "The version whose behaviour is served.");
-    page.labelled("etcd_server_version", &[("server_version", ETCD_VERSION)], 1);
+    let family = page.family(
+        "etcd_server_version",
+        MetricType::Gauge,
+        "The version whose behaviour is served.",
+    );
+    family.number(&[("server_version", ETCD_VERSION)], 1);
     let cluster = cluster_version();
     let minor = cluster.strip_suffix(".0").unwrap_or(&cluster);
-    page.head("etcd_cluster_version", "gauge", "The version that the members agree on.");
-    page.labelled("etcd_cluster_version", &[("cluster_version", minor)], 1);
-    page.head("etcd_server_id", "gauge", "This member's id in hexadecimal.");
+    let family = page.family(
+        "etcd_cluster_version",
+        MetricType::Gauge,
+        "The version that the members agree on.",
+    );
+    family.number(&[("cluster_version", minor)], 1);
+    let family =
+        page.family("etcd_server_id", MetricType::Gauge, "This member's id in hexadecimal.");
     let id = format!("{:x}", store.published.identity.member_id);
-    page.labelled("etcd_server_id", &[("server_id", &id)], 1);
+    family.number(&[("server_id", &id)], 1);
     known_peers(page, store);
     storage(page, &measures);
     counters(page, store);
     if let Some(times) = &measures.syncs {
-        let name = "etcd_disk_wal_fsync_duration_seconds";
-        page.head(name, "histogram", "Duration of the write-ahead log's syncs.");
-        page.buckets(name, &[], times.cumulative(), times.count(), times.total_seconds());
+        let family = page.family(
+            "etcd_disk_wal_fsync_duration_seconds",
+            MetricType::Histogram,
+            "Duration of the write-ahead log's syncs.",
+        );
+        family.histogram(&[], times);
     }
     if let Some(mailbox) = store.published.mailbox.get() {
-        let name = "etcd_disk_backend_commit_duration_seconds";
-        page.head(name, "histogram", "Duration of flushes of the applied state to disk.");
-        page.histogram(name, &[], &mailbox.flushes);
+        let family = page.family(
+            "etcd_disk_backend_commit_duration_seconds",
+            MetricType::Histogram,
+            "Duration of flushes of the applied state to disk.",
+        );
+        family.histogram(&[], &mailbox.flushes);
     }
     peers(page, store);
     health(page, meters);
@@ -89,12 +106,12 @@ fn storage(page: &mut Page, measures: &crate::maintenance::Measures) {
 
 /// As in etcd, one sample for each known member, this one included.
 fn known_peers(page: &mut Page, store: &Embedded) {
-    let name = "etcd_network_known_peers";
-    page.head(name, "gauge", "Members known to this one.");
+    let family =
+        page.family("etcd_network_known_peers", MetricType::Gauge, "Members known to this one.");
     let local = format!("{:x}", store.published.identity.member_id);
     for member in store.known_members() {
         let remote = format!("{:x}", member.id);
-        page.labelled(name, &[("Local", &local), ("Remote", &remote)], 1);
+        family.number(&[("Local", &local), ("Remote", &remote)], 1);
     }
 }
 
@@ -117,16 +134,19 @@ fn peers(page: &mut Page, store: &Embedded) {
         }),
     ];
     for (name, label, help, count) in counts {
-        page.head(name, "counter", help);
+        let family = page.family(name, MetricType::Counter, help);
         for (member, traffic) in &traffic {
             let count = count(traffic).load(Ordering::Relaxed);
-            page.labelled(name, &[(label, &format!("{member:x}"))], count);
+            family.number(&[(label, &format!("{member:x}"))], count);
         }
     }
-    let name = "etcd_network_peer_round_trip_time_seconds";
-    page.head(name, "histogram", "Time from a heartbeat to its response.");
+    let family = page.family(
+        "etcd_network_peer_round_trip_time_seconds",
+        MetricType::Histogram,
+        "Time from a heartbeat to its response.",
+    );
     for (member, traffic) in traffic.iter().filter(|(_, of)| of.round_trips.count() > 0) {
-        page.histogram(name, &[("To", &format!("{member:x}"))], &traffic.round_trips);
+        family.histogram(&[("To", &format!("{member:x}"))], &traffic.round_trips);
     }
 }
 
@@ -165,26 +185,33 @@ fn counters(page: &mut Page, store: &Embedded) {
 fn health(page: &mut Page, meters: &Meters) {
     let counts = &meters.health;
     let succeeded = counts.succeeded.load(Ordering::Relaxed);
-    page.counter("etcd_server_health_success", "Successful /health checks.", succeeded);
+    // Counters in etcd. The library would rename a counter to `…_total`.
+    page.gauge("etcd_server_health_success", "Successful /health checks.", succeeded);
     let failed = counts.failed.load(Ordering::Relaxed);
-    page.counter("etcd_server_health_failures", "Failed /health checks.", failed);
-    let name = "etcd_server_healthcheck";
-    page.head(name, "gauge", "Last result of each check of /livez and /readyz.");
+    page.gauge("etcd_server_health_failures", "Failed /health checks.", failed);
+    let family = page.family(
+        "etcd_server_healthcheck",
+        MetricType::Gauge,
+        "Last result of each check of /livez and /readyz.",
+    );
     let each = || CHECKS.iter().zip(&counts.checks);
     for ((probe, check), (_, _, last)) in each() {
         let last = last.load(Ordering::Relaxed);
         if last >= 0 {
-            page.labelled(name, &[("name", check.name()), ("type", probe)], last);
+            family.number(&[("name", check.name()), ("type", probe)], last);
         }
     }
-    let name = "etcd_server_healthchecks_total";
-    page.head(name, "counter", "Checks of /livez and /readyz, by how they ended.");
+    let family = page.family(
+        "etcd_server_healthchecks_total",
+        MetricType::Counter,
+        "Checks of /livez and /readyz, by how they ended.",
+    );
     for ((probe, check), (good, bad, _)) in each() {
         for (status, count) in [("success", good), ("error", bad)] {
             let count = count.load(Ordering::Relaxed);
             if count > 0 {
                 let labels = [("name", check.name()), ("status", status), ("type", probe)];
-                page.labelled(name, &labels, count);
+                family.number(&labels, count);
             }
         }
     }
