@@ -1,14 +1,12 @@
 //! Tests of the commands for a cluster's PKI.
 
-mod common;
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use crate::common::{TestDir, our_cfssl, texts};
 use certs::Embedded;
 use certs::x509::{Certificate, KeyAlgorithm, Request};
-use common::{TestDir, our_cfssl, texts};
 use serde_json::Value;
 
 const INIT: &str = "init --cert-dir pki --node-name n1 --apiserver-advertise-address 192.0.2.7";

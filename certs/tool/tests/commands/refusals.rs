@@ -1,11 +1,9 @@
 //! Tests of error messages: they name file, position and field, and nothing is written.
 
-mod common;
-
 use std::os::unix::fs::PermissionsExt;
 
+use crate::common::{TestDir, our_cfssl, texts};
 use certs::x509::{AuthorityConstraint, KeyAlgorithm, PrivateKey, Subject, Template, self_sign};
-use common::{TestDir, our_cfssl, texts};
 use time::{Duration, OffsetDateTime};
 
 fn dir() -> TestDir {

@@ -1,14 +1,12 @@
 //! Interoperability of CA servers and clients: ours and the stock ones in every combination.
 
-mod common;
-
 use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 
 use certs::x509::{ExtendedKeyUsage, KeyAlgorithm};
 use serde_json::{Value, json};
 
-use common::{TestDir, texts};
+use crate::common::{TestDir, texts};
 
 const CONFIG: &str = r#"{
     "signing": {

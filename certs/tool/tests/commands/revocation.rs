@@ -1,14 +1,12 @@
 //! End-to-end tests of revocation, verified with openssl.
 
-mod common;
-
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::x509::{Certificate, ExtendedKeyUsage, KeyAlgorithm};
 use serde_json::json;
 use time::format_description::well_known::Rfc3339;
 
-use common::{Server, TestDir, texts};
+use crate::common::{Server, TestDir, texts};
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()

@@ -1,13 +1,11 @@
 //! Comparison with stock cfssl and openssl: the same inputs must make the same certificates.
 
-mod common;
-
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+use crate::common::{TestDir, our_cfssl, texts};
 use certs::x509::{Certificate, KeyAlgorithm, Request};
-use common::{TestDir, our_cfssl, texts};
 use serde_json::Value;
 
 const CONFIG: &str = r#"{"signing": {

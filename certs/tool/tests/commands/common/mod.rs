@@ -1,7 +1,5 @@
 //! Shared code of the program's tests: a directory with an authority, and running programs in it.
 
-#![allow(dead_code, reason = "not every test uses all of it")]
-
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
