@@ -9,7 +9,8 @@ use resources::Status;
 use resources::resource::Resource;
 
 use crate::cache::{Entry, Interest, LabelBits};
-use crate::registry::{Kind, Query};
+use crate::registry::Kind;
+use crate::request::Query;
 
 const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
@@ -41,7 +42,7 @@ impl Filter {
     }
 
     /// As upstream, a field selector can narrow a list of all namespaces to one.
-    pub(super) fn new(
+    pub fn new(
         row: &Arc<Resource>,
         stored: &Arc<Resource>,
         namespace: &str,

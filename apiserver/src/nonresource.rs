@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 
 use crate::discovery::Found;
 use crate::negotiation::{MediaType, encode_as};
-use crate::registry::Query;
-use crate::rest::json_response;
+use crate::request::Query;
+use crate::response::json_response;
 use crate::state::State;
 use crate::{health, openapi, tokens, version};
 
@@ -197,15 +197,6 @@ async fn discovery(state: &State, parts: &Parts, path: &str) -> Result<Response<
         response.headers_mut().insert(CONTENT_TYPE, content_type);
     }
     Ok(response)
-}
-
-/// The response of Go's mux to an unknown path.
-pub fn page_not_found() -> Response<Body> {
-    let mut response = Response::new(Body::from("404 page not found\n"));
-    *response.status_mut() = StatusCode::NOT_FOUND;
-    let plain = HeaderValue::from_static("text/plain; charset=utf-8");
-    response.headers_mut().insert(CONTENT_TYPE, plain);
-    response
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use resources::Status;
 use resources::resource::Resource;
 use serde_json::json;
 
-use crate::aggregation::Remotes;
+use crate::api_service::Remotes;
 use crate::negotiation::Accept;
 use crate::version::GIT_VERSION;
 

@@ -15,15 +15,11 @@ use objects::selector::LabelSelector;
 use resources::Status;
 use serde_json::{Value, json};
 
-use crate::aggregation::{Offer, Remote, Remotes};
-use crate::chain::{Path, ResourcePath};
-use crate::connect::{NODE_HEADER, read};
+use crate::api_service::own_metrics::{GROUP, VERSION};
+use crate::connect::NODE_HEADER;
 use crate::outbound::relay;
-use crate::registry::Query;
+use crate::request::{Path, Query, ResourcePath};
 use crate::state::State;
-
-const GROUP: &str = "metrics.k8s.io";
-const VERSION: &str = "v1beta1";
 
 /// Kubelets that are asked at a time, and the time after which one is left out.
 const AT_ONCE: usize = 32;
@@ -34,24 +30,6 @@ const MAX_SUMMARY_BYTES: usize = 16 << 20;
 pub fn serves(state: &State, path: &str) -> bool {
     path.split('/').take(4).eq(["", "apis", GROUP, VERSION])
         && state.registry.served().has_own_metrics
-}
-
-/// Adds this API for discovery, unless an APIService has taken it over.
-pub fn announce(remotes: &mut Remotes) {
-    let api = json!({"spec": {"group": GROUP, "version": VERSION, "insecureSkipTLSVerify": true,
-        "groupPriorityMinimum": 100, "versionPriority": 100}});
-    let mut own = Remote::read(&api, None);
-    own.offer = Some(Offer { discovery: discovery(), openapi_v3: None, openapi_v2: None });
-    remotes.entry(format!("{VERSION}.{GROUP}")).or_insert(own.into());
-}
-
-fn discovery() -> Value {
-    let resources = [("nodes", "NodeMetrics"), ("pods", "PodMetrics")].map(|(name, kind)| {
-        json!({"name": name, "singularName": "", "namespaced": name == "pods", "kind": kind,
-            "verbs": ["get", "list"]})
-    });
-    json!({"kind": "APIResourceList", "apiVersion": "v1",
-        "groupVersion": format!("{GROUP}/{VERSION}"), "resources": resources})
 }
 
 pub async fn serve(state: &State, method: Method, uri: Uri) -> Result<Response<Body>, Status> {
@@ -76,7 +54,7 @@ async fn measure(state: &State, path: &ResourcePath, query: &Query) -> Result<Va
     };
     let objects = match path.name.as_str() {
         "" => select(state, path, query)?,
-        name => vec![read(state, &path.plural, &path.namespace, name).await?],
+        name => vec![state.registry.read_core(&path.plural, &path.namespace, name).await?],
     };
     let nodes: BTreeSet<String> =
         objects.iter().map(|object| text(object, node_field).to_owned()).collect();
@@ -115,7 +93,8 @@ fn select(state: &State, path: &ResourcePath, query: &Query) -> Result<Vec<Value
 }
 
 async fn summary(state: &State, node: &str) -> Option<Value> {
-    let kubelet = state.kubelets.of(&read(state, "nodes", "", node).await.ok()?).ok()?;
+    let kubelet =
+        state.kubelets.of(&state.registry.read_core("nodes", "", node).await.ok()?).ok()?;
     let request = Request::get("/stats/summary?only_cpu_and_memory=true").header(NODE_HEADER, node);
     let response = relay(&kubelet, request.body(Body::empty()).ok()?, HeaderMap::new()).await;
     let body =

@@ -15,16 +15,16 @@ use crate::aggregation::Aggregator;
 use crate::authz::Authorizers;
 use crate::bootstrap::{self, BootstrapError, Existing, Peers};
 use crate::cache::ReflectorError;
-use crate::chain::{Gate, handle};
+use crate::chain::handle;
 use crate::config::Config;
 use crate::definitions::Definitions;
 use crate::encryption::{Encrypted, find_undecryptable};
 use crate::flow_control::FlowControl;
 use crate::kinds::service::ServiceNetwork;
-use crate::logs::KubeletClient;
+use crate::kubelet::KubeletClient;
 use crate::metrics::Metrics;
 use crate::registry::Registry;
-use crate::state::State;
+use crate::state::{Gate, State};
 use crate::{compaction, listener};
 
 #[derive(Debug, thiserror::Error)]

@@ -4,14 +4,19 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use certs::LiveTokenKeys;
+use resources::Status;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::chain::{Authorizer, Gate};
+use crate::audit::Audit;
+use crate::authn::{Authentication, Authenticator};
 use crate::encryption::Encryption;
-use crate::logs::KubeletClient;
+use crate::flow_control::FlowControl;
+use crate::kubelet::KubeletClient;
 use crate::metrics::Metrics;
+use crate::permission::{Authorizer, Decision, forbidden};
 use crate::registry::Registry;
+use crate::request::Attributes;
 
 pub struct State {
     pub registry: Arc<Registry>,
@@ -30,4 +35,42 @@ pub struct State {
     pub tasks: TaskTracker,
     /// Cancelled when the server stops: watches and followed logs end.
     pub stopping: CancellationToken,
+}
+
+pub struct Gate {
+    pub authentication: Arc<Authentication>,
+    pub audit: Option<Arc<Audit>>,
+    pub flow_control: Option<FlowControl>,
+}
+
+impl State {
+    pub fn authenticator(&self) -> Authenticator<'_> {
+        Authenticator {
+            settings: &self.gate.authentication,
+            registry: &self.registry,
+            token_keys: &self.token_keys,
+        }
+    }
+
+    /// Decides. A permission whose write this server has acknowledged counts at once.
+    pub async fn decide(&self, attributes: &Attributes<'_>) -> Decision {
+        let registry = &self.registry;
+        let seen = registry.reflector.revision();
+        let decision = self.authorizer.authorize(attributes).await;
+        if decision.is_allowed()
+            || seen >= registry.storage.known_revision()
+            || registry.catch_up().await.is_err()
+        {
+            return decision;
+        }
+        self.authorizer.authorize(attributes).await
+    }
+
+    /// 403 unless the request is allowed.
+    pub async fn require(&self, attributes: &Attributes<'_>) -> Result<(), Status> {
+        match self.decide(attributes).await {
+            Decision::Allow(_) => Ok(()),
+            refused => Err(forbidden(attributes, refused.reason())),
+        }
+    }
 }

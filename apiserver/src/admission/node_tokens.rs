@@ -4,7 +4,7 @@ use objects::fields::{at, items, text};
 use serde_json::Value;
 
 use super::{Lister, Request};
-use crate::chain::{Attributes, Path, ResourcePath};
+use crate::request::{Attributes, Path, ResourcePath};
 
 const VERB: &str = "request-serviceaccounts-token-audience";
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use resources::resource::pod_security::{Level, Policy};
 use serde::Deserialize;
 
-use crate::access::file::{document, require, typed};
+use crate::config_file::file::{document, require, typed};
 
 #[derive(Default)]
 pub struct PodSecuritySettings {

@@ -11,7 +11,8 @@ use resources::status::Target;
 use serde_json::Value;
 
 use super::Settings;
-use crate::chain::{Attributes, Authorizer, Path, ResourcePath};
+use crate::permission::Authorizer;
+use crate::request::{Attributes, Path, ResourcePath};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {

@@ -7,9 +7,9 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::pod_security_settings::PodSecuritySettings;
-use crate::access::FileError;
-use crate::access::file::{self, CONFIGURATION, document, each, require, typed};
-use crate::access::webhook_users::WebhookUsers;
+use crate::config_file::FileError;
+use crate::config_file::file::{self, CONFIGURATION, document, each, require, typed};
+use crate::webhook::users::WebhookUsers;
 
 #[derive(Default)]
 pub struct Settings {

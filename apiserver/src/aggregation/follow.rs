@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::probe::probe;
-use super::remote::{Remote, is_remote};
+use crate::api_service::{Remote, is_remote};
 use crate::bootstrap::report_availability;
 use crate::cache::{Interest, Subscription};
 use crate::registry::{Kind, Registry};

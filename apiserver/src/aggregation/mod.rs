@@ -12,8 +12,6 @@ mod follow;
 mod openapi;
 mod probe;
 mod proxy;
-mod remote;
 
 pub use follow::Aggregator;
 pub use proxy::{proxy, route};
-pub use remote::{Offer, Remote, Remotes, proxy_client};

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::openapi;
 use super::proxy::identity_headers;
-use super::remote::{Offer, Remote, Unavailable};
+use crate::api_service::{Offer, Remote, Unavailable};
 use crate::outbound::{Destination, Error, relay};
 use crate::registry::Registry;
 
@@ -24,7 +24,7 @@ pub async fn probe(registry: &Registry, remote: &Remote) -> Result<Offer, Unavai
     let path = format!("/{}", remote.path());
     let mut fault = String::new();
     for _ in 0..ATTEMPTS {
-        let to = remote.destination(registry)?;
+        let to = remote.destination(remote.service.resolve(registry))?;
         match get(&to, &path).await {
             Ok(discovery) => return Ok(with_openapi(&to, remote, discovery).await),
             Err(error) => {

@@ -10,7 +10,7 @@ use objects::Identity;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use resources::Status;
 
-use super::Remote;
+use crate::api_service::Remote;
 use crate::outbound::relay;
 use crate::registry::Registry;
 use crate::state::State;
@@ -47,7 +47,9 @@ pub async fn proxy(
     }
     let unreachable =
         |fault: String| Status::unavailable(format!("error trying to reach service: {fault}"));
-    let to = remote.destination(&state.registry).map_err(|fault| unreachable(fault.message))?;
+    let to = remote
+        .destination(remote.service.resolve(&state.registry))
+        .map_err(|fault| unreachable(fault.message))?;
     let headers = identity_headers(identity).map_err(|error| {
         Status::bad_request(format!("the user cannot be named to an aggregated API: {error}"))
     })?;

@@ -14,7 +14,6 @@ use rustls::client::Resumption;
 use serde_json::Value;
 
 use crate::outbound::{self, Destination, ServicePort, Tls, trusting_bundle};
-use crate::registry::Registry;
 
 /// By the name of the APIService, `v1beta1.metrics.k8s.io`.
 pub type Remotes = BTreeMap<String, Arc<Remote>>;
@@ -27,7 +26,7 @@ pub struct Remote {
     pub version_priority: i64,
     /// `None` while the API is not available.
     pub offer: Option<Offer>,
-    pub(super) service: ServicePort,
+    pub service: ServicePort,
     trust: Result<Arc<ClientConfig>, String>,
     /// The front-proxy certificate.
     client: Option<LiveClient>,
@@ -81,10 +80,12 @@ impl Remote {
         format!("apis/{}/{}", self.group, self.version)
     }
 
-    /// One of the servers, with the front-proxy certificate as it is now.
-    pub(super) fn destination(&self, registry: &Registry) -> Result<Destination, Unavailable> {
-        let (host, port) =
-            self.service.resolve(registry).map_err(|error| self.unresolved(&error))?;
+    /// The server that [`Remote::service`] was resolved to, with the front-proxy certificate as it is now.
+    pub fn destination(
+        &self,
+        resolved: Result<(String, u16), outbound::Error>,
+    ) -> Result<Destination, Unavailable> {
+        let (host, port) = resolved.map_err(|error| self.unresolved(&error))?;
         let mut config = Arc::unwrap_or_clone(self.trust.clone().map_err(Unavailable::failed)?);
         if let Some(client) = &self.client {
             config.client_auth_cert_resolver = client.current().client_auth_cert_resolver.clone();

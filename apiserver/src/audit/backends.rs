@@ -8,7 +8,8 @@ use tokio_util::sync::CancellationToken;
 use super::LogFile;
 use super::policy::Policy;
 use super::webhook::Batches;
-use crate::access::{FileError, file, kubeconfig};
+use crate::config_file::{FileError, file};
+use crate::webhook::kubeconfig;
 
 pub struct Audit {
     pub(super) policy: Policy,

@@ -2,9 +2,9 @@
 
 use serde::Deserialize;
 
-use crate::access::file::{document, each, require, typed};
-use crate::authz::rbac::path_matches;
-use crate::chain::{Attributes, Path, ResourcePath};
+use crate::config_file::file::{document, each, require, typed};
+use crate::permission::rule::path_matches;
+use crate::request::{Attributes, Path, ResourcePath};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub enum Level {

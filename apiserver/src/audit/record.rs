@@ -16,10 +16,9 @@ use serde_json::{Value, json};
 use super::Audit;
 use super::policy::{Extent, Level, Stage};
 use crate::authn::user_info;
-use crate::authz::Decision;
-use crate::chain::{Head, Path, ResourcePath};
 use crate::clock::SharedSources;
-use crate::listener::ClientAddress;
+use crate::permission::Decision;
+use crate::request::{ClientAddress, Head, Path, ResourcePath};
 
 /// Larger responses are left out.
 const MAX_RESPONSE_BYTES: usize = 3 << 20;

@@ -12,8 +12,8 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
 
-use crate::access::FileError;
-use crate::access::followed::Followed;
+use crate::config_file::FileError;
+use crate::config_file::followed::Followed;
 
 pub struct AuthorityFile(Box<dyn Fn() -> Arc<Trusted> + Send + Sync>);
 

@@ -21,7 +21,7 @@ mod webhook;
 pub use authority::AuthorityFile;
 pub use front_proxy::FrontProxy;
 pub use jwt::Providers;
-pub use request::{Holder, authenticate, authenticate_token};
+pub use request::{Authenticator, Holder, authenticate, authenticate_token};
 pub use settings::{Anonymous, Authentication};
 pub use token_file::TokenFile;
 pub use user::{read_user, user_info};

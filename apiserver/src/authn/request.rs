@@ -1,28 +1,37 @@
 //! The order in which credentials are tried.
 
+use certs::LiveTokenKeys;
 use http::HeaderMap;
 use objects::Identity;
 use resources::Status;
 
 use super::user::authenticated;
-use super::{bearer, bootstrap_token, service_account, token_secret};
-use crate::state::State;
+use super::{Authentication, bearer, bootstrap_token, service_account, token_secret};
+use crate::registry::Registry;
 
 const INVALID: &str = "invalid bearer token";
 
+/// Everything that credentials are checked against.
+#[derive(Clone, Copy)]
+pub struct Authenticator<'a> {
+    pub settings: &'a Authentication,
+    pub registry: &'a Registry,
+    pub token_keys: &'a LiveTokenKeys,
+}
+
 /// The identity of a request without a certificate. 401 for a token that is not valid.
 pub async fn authenticate(
-    state: &State,
+    with: Authenticator<'_>,
     headers: &HeaderMap,
     path: &str,
 ) -> Result<Identity, Status> {
     let Some(token) = bearer::token(headers) else {
-        if !state.gate.authentication.anonymous.includes(path) {
+        if !with.settings.anonymous.includes(path) {
             return Err(Status::unauthorized());
         }
         return Ok(Identity::new("system:anonymous", &["system:unauthenticated"]));
     };
-    match Box::pin(authenticate_token(state, &token, &[])).await {
+    match Box::pin(authenticate_token(with, &token, &[])).await {
         Ok(holder) => Ok(holder.identity),
         Err(refusal) => {
             tracing::debug!(refusal, "a token was refused");
@@ -42,14 +51,14 @@ pub struct Holder {
 /// Authenticates a token for one of these audiences; without any, for this API. The refusal is
 /// upstream's.
 pub async fn authenticate_token(
-    state: &State,
+    with: Authenticator<'_>,
     token: &str,
     audiences: &[String],
 ) -> Result<Holder, String> {
-    let settings = &state.gate.authentication;
+    let settings = with.settings;
     let this_api = &settings.issuer.audiences;
     let wanted = if audiences.is_empty() { this_api } else { audiences };
-    let mut found = locally(state, token, wanted).await;
+    let mut found = locally(with, token, wanted).await;
     if let (Ok(None) | Err(_), Some(webhook)) = (&found, &settings.webhook)
         && let Some(holder) = webhook.authenticate(token, wanted).await
     {
@@ -65,20 +74,24 @@ pub async fn authenticate_token(
     Ok(Holder { identity: authenticated(holder.identity), audiences })
 }
 
-async fn locally(state: &State, token: &str, wanted: &[String]) -> Result<Option<Holder>, String> {
-    let settings = &state.gate.authentication;
-    if let Some(holder) = service_account::authenticate(state, token, wanted).await? {
+async fn locally(
+    with: Authenticator<'_>,
+    token: &str,
+    wanted: &[String],
+) -> Result<Option<Holder>, String> {
+    let settings = with.settings;
+    if let Some(holder) = service_account::authenticate(with, token, wanted).await? {
         return Ok(Some(holder));
     }
     let mut identity = settings.token_file.as_ref().and_then(|file| file.authenticate(token));
     if identity.is_none() {
-        identity = token_secret::authenticate(state, token).await?;
+        identity = token_secret::authenticate(with, token).await?;
     }
     if identity.is_none() {
-        identity = bootstrap_token::authenticate(&state.registry, token).await;
+        identity = bootstrap_token::authenticate(with.registry, token).await;
     }
     if let (None, Some(providers)) = (&identity, &settings.providers) {
-        identity = providers.authenticate(token, state.registry.sources.now()).await?;
+        identity = providers.authenticate(token, with.registry.sources.now()).await?;
     }
     Ok(identity.map(|identity| Holder { identity, audiences: Vec::new() }))
 }

@@ -2,24 +2,23 @@
 
 use serde_json::Value;
 
+use super::Authenticator;
 use super::{Holder, token_secret};
-use crate::state::State;
 use crate::tokens::{self, Bound, Claims, TokenError};
 
 /// The holder of a token for one of the `wanted` audiences; `None` if it is a token of another kind.
 pub async fn authenticate(
-    state: &State,
+    with: Authenticator<'_>,
     token: &str,
     wanted: &[String],
 ) -> Result<Option<Holder>, String> {
-    let claims =
-        match tokens::read(&state.token_keys.current(), &state.gate.authentication.issuer, token) {
-            Ok(claims) => claims,
-            Err(TokenError::Foreign) => return Ok(None),
-            Err(error @ TokenError::Signature) => return Err(error.to_string()),
-        };
+    let claims = match tokens::read(&with.token_keys.current(), &with.settings.issuer, token) {
+        Ok(claims) => claims,
+        Err(TokenError::Foreign) => return Ok(None),
+        Err(error @ TokenError::Signature) => return Err(error.to_string()),
+    };
     let audiences = common(&claims, wanted)?;
-    let registry = &state.registry;
+    let registry = with.registry;
     // An account whose creation was acknowledged is in the caches, one whose deletion was is not.
     registry.catch_up().await.map_err(|status| status.message)?;
     let find = |kind: Bound, namespace: &str, name: &str| -> Option<Value> {

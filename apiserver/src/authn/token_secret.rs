@@ -11,9 +11,9 @@ use objects::Identity;
 use objects::fields::{entry, has, text};
 use serde_json::Value;
 
-use crate::bootstrap::modify_at;
+use super::Authenticator;
+use crate::registry::own_write::modify_at;
 use crate::registry::{Endpoint, Registry};
-use crate::state::State;
 use crate::tokens::{Claims, Jws, TokenError};
 
 /// Lifetime that our controller asks for: the longest that a TokenRequest may have.
@@ -25,14 +25,17 @@ const LABEL_TIMEOUT: Duration = Duration::from_secs(1);
 const INVALIDATED: &str = "service account token has been invalidated";
 
 /// The holder of a token that kube-controller-manager has signed; `None` for another kind of token.
-pub async fn authenticate(state: &State, token: &str) -> Result<Option<Identity>, String> {
+pub async fn authenticate(
+    with: Authenticator<'_>,
+    token: &str,
+) -> Result<Option<Identity>, String> {
     let jws =
         Jws::<Value>::parse(token).filter(|jws| jws.claims["iss"] == "kubernetes/serviceaccount");
     let Some(jws) = jws else { return Ok(None) };
-    if !jws.is_signed_by(&state.token_keys.current()) {
+    if !jws.is_signed_by(&with.token_keys.current()) {
         return Err(TokenError::Signature.to_string());
     }
-    let registry = &state.registry;
+    let registry = with.registry;
     registry.catch_up().await.map_err(|status| status.message)?;
     let claim = |name: &str| text(&jws.claims[format!("kubernetes.io/serviceaccount/{name}")], "");
     let (namespace, name, uid) =

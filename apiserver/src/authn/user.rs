@@ -4,7 +4,7 @@ use objects::Identity;
 use objects::fields::{map, text};
 use serde_json::{Value, json};
 
-use crate::authz::rbac::texts;
+use crate::permission::rule::texts;
 
 pub fn user_info(identity: &Identity) -> Value {
     let mut user = json!({"username": identity.user});

@@ -5,9 +5,10 @@ use resources::resource::authentication::GROUP;
 use serde_json::json;
 
 use super::{Holder, read_user};
-use crate::access::reviewer::Reviewer;
-use crate::access::{FileError, ReviewSettings};
-use crate::authz::rbac::texts;
+use crate::config_file::FileError;
+use crate::permission::rule::texts;
+use crate::webhook::ReviewSettings;
+use crate::webhook::reviewer::Reviewer;
 
 pub struct TokenWebhook(Reviewer);
 

@@ -7,10 +7,12 @@ use std::time::Duration;
 use base::duration;
 use serde::Deserialize;
 
-use super::{AuthorizationWebhook, Decision, Mode};
-use crate::access::expression::Expression;
-use crate::access::file::{self, CONFIGURATION, document, each, require, typed};
-use crate::access::{FileError, ReviewSettings};
+use super::{AuthorizationWebhook, Mode};
+use crate::config_file::FileError;
+use crate::config_file::expression::Expression;
+use crate::config_file::file::{self, CONFIGURATION, document, each, require, typed};
+use crate::permission::Decision;
+use crate::webhook::ReviewSettings;
 
 /// As upstream.
 const MAX_TIMEOUT: Duration = Duration::from_secs(30);

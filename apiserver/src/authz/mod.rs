@@ -1,8 +1,8 @@
 //! Authorization: a list of authorizers, of which the first with an opinion decides
 //! ([adr/0023](../../../docs/adr/0023-authorization-reads-the-caches.md)).
 
-mod authorizer;
 mod configuration;
+pub mod default_roles;
 mod modes;
 mod node;
 pub mod rbac;
@@ -11,7 +11,6 @@ pub mod selectors;
 pub mod testing;
 mod webhook;
 
-pub use authorizer::{Attributes, Authorizer, Decision, MASTERS, Rules, forbidden, refusal};
 pub use configuration::read_authorizers;
 pub use modes::{Authorizers, Mode};
 pub use webhook::AuthorizationWebhook;

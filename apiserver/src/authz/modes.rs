@@ -5,10 +5,13 @@ use std::sync::{Arc, OnceLock};
 use futures::future::BoxFuture;
 use objects::Identity;
 
+use super::AuthorizationWebhook;
 use super::node::NodeAuthorizer;
-use super::rbac::{Rbac, Rule};
-use super::{Attributes, AuthorizationWebhook, Authorizer, Decision, MASTERS, Rules};
+use super::rbac::Rbac;
+use crate::permission::rule::Rule;
+use crate::permission::{Authorizer, Decision, MASTERS, Rules};
 use crate::registry::Registry;
+use crate::request::Attributes;
 
 /// A value of `--authorization-mode`.
 #[derive(Clone)]

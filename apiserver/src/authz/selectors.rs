@@ -6,7 +6,7 @@ use objects::fields::{items, text};
 use objects::selector::{FieldSelector, LabelSelector, Operator, escape_field_value as escape};
 use serde_json::{Value, json};
 
-use super::rbac::texts;
+use crate::permission::rule::texts;
 
 /// The text of a `fieldSelector`; `None` if it is malformed.
 pub fn read_fields(selector: &Value) -> Option<String> {

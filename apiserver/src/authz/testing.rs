@@ -2,8 +2,9 @@
 
 use objects::Identity;
 
-use super::{Attributes, Authorizer, Decision, MASTERS, Rules};
-use crate::bootstrap::default_rules;
+use super::default_roles::default_rules;
+use crate::permission::{Authorizer, Decision, MASTERS, Rules};
+use crate::request::Attributes;
 
 /// Allows administrators everything, controllers what their default role says, and others nothing.
 pub struct FixedRoles;

@@ -8,11 +8,13 @@ use resources::resource::authorization::GROUP;
 use serde_json::{Value, json};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-use super::{Attributes, Authorizer, Decision, Rules, selectors};
-use crate::access::expression::Expression;
-use crate::access::reviewer::Reviewer;
-use crate::access::{FileError, ReviewSettings};
-use crate::chain::Path;
+use super::selectors;
+use crate::config_file::FileError;
+use crate::config_file::expression::Expression;
+use crate::permission::{Authorizer, Decision, Rules};
+use crate::request::{Attributes, Path};
+use crate::webhook::ReviewSettings;
+use crate::webhook::reviewer::Reviewer;
 
 pub struct AuthorizationWebhook {
     reviewer: Reviewer,

@@ -11,10 +11,11 @@ use resources::resource::apiregistration::{GROUP, api_service};
 use tokio_util::sync::CancellationToken;
 
 use super::BootstrapError;
-use super::write::{Existing, delete, ensure, set_conditions};
+use super::write::{Existing, ensure, set_conditions};
 use crate::cache::Interest;
 use crate::clock::time_text;
 use crate::kinds::api_service::{LOCAL, Verdict, conditions};
+use crate::registry::own_write::delete;
 use crate::registry::{Kind, Registry};
 
 /// Pause after a failed write.

@@ -6,7 +6,7 @@ mod authentication;
 mod flow_schemas;
 mod objects;
 mod peers;
-mod policy;
+mod roles;
 mod run;
 mod write;
 
@@ -15,8 +15,6 @@ pub use api_services::{keep as keep_api_services, report_availability};
 pub use authentication::publish as publish_authentication;
 pub use flow_schemas::keep as keep_flow_schemas;
 pub use peers::Peers;
-#[cfg(test)]
-pub use policy::parse_rule;
-pub use policy::{DefaultRoles, default_rules, reconcile as reconcile_roles};
+pub use roles::reconcile as reconcile_roles;
 pub use run::{BootstrapError, keep, run};
-pub use write::{Existing, modify_at};
+pub use write::Existing;

@@ -10,11 +10,12 @@ use store_contract::{
     Compare, CompareResult, CompareTarget, KeyRange, PutRequest, RequestOp, Store, Txn,
 };
 
-use super::DefaultRoles;
-use super::objects::{self, AUTOUPDATE, Object};
-use crate::authz::rbac::{GROUP, Rule, uncovered};
+use crate::authz::default_roles::DefaultRoles;
+use crate::authz::default_roles::objects::{self, AUTOUPDATE, Object};
 use crate::bootstrap::BootstrapError;
 use crate::clock::time_text;
+use crate::permission::coverage::uncovered;
+use crate::permission::rule::{GROUP, Rule};
 use crate::registry::{Registry, refused};
 
 /// Writes in one transaction: etcd's default limit. It shrinks for a store with a lower one.

@@ -6,9 +6,8 @@ use bytes::Bytes;
 use objects::object::Spliced;
 
 use super::Entry;
-use crate::encoding::object_into;
-use crate::negotiation::MediaType;
-use crate::watch::event;
+use super::encoding::object_into;
+use crate::negotiation::{MediaType, event};
 
 /// Type of a watch event. The same change may be an addition for one watcher (the object enters its
 /// selector) and a modification for another.

@@ -11,7 +11,7 @@ use serde_json::Value;
 use store_contract::KeyValue;
 
 use super::LabelBits;
-use crate::table::RowTemplate;
+use super::table_row::RowTemplate;
 
 /// Errors of reading a stored value into the cache.
 #[derive(Debug, thiserror::Error)]

@@ -14,6 +14,7 @@
 //! the memory, and an encoding per read.
 
 mod change;
+pub mod encoding;
 mod entry;
 mod index;
 mod label_bits;
@@ -21,6 +22,7 @@ mod pending;
 mod reflector;
 mod resource_cache;
 mod ring;
+pub mod table_row;
 mod watchers;
 
 pub use change::{Change, ChangeType, frame};

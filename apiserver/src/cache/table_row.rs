@@ -7,8 +7,8 @@ use resources::resource::Resource;
 use resources::resource::age::{human_duration, unix_seconds};
 use serde_json::Value;
 
+use super::encoding::partial_metadata_into;
 use crate::cache::Entry;
-use crate::encoding::partial_metadata_into;
 
 /// Size above which cells are encoded anew for each list.
 const MAX_BYTES: usize = 2048;
@@ -69,7 +69,7 @@ impl RowTemplate {
     }
 
     /// Writes the row of the entry that the template was made for.
-    pub(super) fn write(&self, out: &mut Vec<u8>, entry: &Entry, now: i64) {
+    pub(crate) fn write(&self, out: &mut Vec<u8>, entry: &Entry, now: i64) {
         out.extend_from_slice(&self.cells[..self.gap]);
         out.extend_from_slice(human_duration(now - self.created).as_bytes());
         out.extend_from_slice(&self.cells[self.gap..]);
@@ -80,7 +80,7 @@ impl RowTemplate {
 }
 
 /// Writes the member `conditions` of a row, if it has any.
-pub(super) fn conditions_into(out: &mut Vec<u8>, resource: &Resource, object: &Value) {
+pub(crate) fn conditions_into(out: &mut Vec<u8>, resource: &Resource, object: &Value) {
     let conditions = resource.strategy.row_conditions(object);
     if !conditions.is_empty() {
         out.extend_from_slice(b",\"conditions\":");

@@ -9,36 +9,12 @@ use objects::Identity;
 use resources::Status;
 
 use super::impersonation::acting;
-use super::{Attributes, Path, authorization};
 use crate::audit::{Audit, Record};
 use crate::authn::{Authentication, authenticate};
-use crate::authz::forbidden;
 use crate::flow_control::{Flow, FlowControl};
-use crate::listener::ClientAddress;
+use crate::permission::forbidden;
+use crate::request::{Attributes, ClientAddress, Head};
 use crate::state::State;
-
-pub struct Gate {
-    pub authentication: Arc<Authentication>,
-    pub audit: Option<Arc<Audit>>,
-    pub flow_control: Option<FlowControl>,
-}
-
-/// A request without its body.
-pub struct Head<'a> {
-    pub verb: &'a str,
-    /// The path as authorizers see it.
-    pub path: &'a Path,
-    pub uri: &'a Uri,
-    pub headers: &'a HeaderMap,
-    pub extensions: &'a Extensions,
-    pub is_long_running: bool,
-}
-
-impl Head<'_> {
-    pub fn by<'a>(&'a self, identity: &'a Identity) -> Attributes<'a> {
-        Attributes { identity, verb: self.verb, path: self.path, uri_path: self.uri.path() }
-    }
-}
 
 /// The state of one request between the gate and its response.
 pub struct Passage {
@@ -57,7 +33,7 @@ impl Passage {
         let known = head.extensions.get::<Identity>();
         let client = match known {
             Some(identity) => Ok(identity.clone()),
-            None => authenticate(state, head.headers, head.uri.path()).await,
+            None => authenticate(state.authenticator(), head.headers, head.uri.path()).await,
         };
         if let Some(audit) = &state.gate.audit {
             let id = self.audit_id.as_ref().and_then(|id| id.to_str().ok()).unwrap_or_default();
@@ -109,7 +85,7 @@ impl Passage {
         state: &State,
         attributes: &Attributes<'_>,
     ) -> Result<(), Status> {
-        let decision = authorization::decide(state, attributes).await;
+        let decision = state.decide(attributes).await;
         if let Some(record) = &mut self.record {
             record.decided(&decision);
         }

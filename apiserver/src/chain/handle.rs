@@ -12,19 +12,18 @@ use http::{HeaderName, HeaderValue, Method, Request, Response};
 use resources::Status;
 use tokio::time::Instant;
 
+use super::body;
 use super::deadline::deadline;
-use super::gate::{Head, Passage};
-use super::request_info::{Path, verb};
-use super::{authorization, body, warnings};
+use super::gate::Passage;
 use crate::admission::with_annotations;
+use crate::call::Call;
 use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
 use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
-use crate::nonresource;
-use crate::registry::Query;
-use crate::rest::{self, Call, status_response};
+use crate::request::{Head, Path, Query, verb};
+use crate::response::{status_response, warnings};
 use crate::state::State;
-use crate::{aggregation, connect, resource_metrics};
+use crate::{aggregation, connect, nonresource, resource_metrics, rest};
 
 const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
@@ -124,7 +123,7 @@ async fn answer(
         state.metrics.observe_client_certificate(end.left(SystemTime::now()));
     }
     let uri_path = request.uri().path().to_owned();
-    let target = authorization::target(path, verb, &query);
+    let target = crate::request::target(path, verb, &query);
     let head = Head {
         verb,
         path: &target,

@@ -10,9 +10,8 @@ use percent_encoding::percent_decode_str;
 use resources::Status;
 use resources::resource::authentication;
 
-use super::authorization::require;
-use super::{Attributes, Path, ResourcePath};
-use crate::authz::{MASTERS, forbidden};
+use crate::permission::{MASTERS, forbidden};
+use crate::request::{Attributes, Path, ResourcePath};
 use crate::state::State;
 
 const PREFIX: &str = "impersonate-";
@@ -43,7 +42,7 @@ async fn authorize(
     };
     for mode in modes(&wanted, request.identity) {
         let verb = &format!("impersonate-on:{mode}:{}", request.verb);
-        if require(state, &Attributes { verb, ..*request }).await.is_err() {
+        if state.require(&Attributes { verb, ..*request }).await.is_err() {
             continue;
         }
         let verb = format!("impersonate:{mode}");
@@ -70,7 +69,7 @@ async fn require_all(
         if let Some(what) = excluded {
             return Err(forbidden(&attributes, &format!("impersonating {what} is not allowed")));
         }
-        require(state, &attributes).await?;
+        state.require(&attributes).await?;
     }
     Ok(())
 }

@@ -5,8 +5,8 @@ use resources::Status;
 use serde_json::{Value, json};
 
 use crate::admission::Operation;
-use crate::chain::ResourcePath;
 use crate::registry::{Scope, Write, WriteOptions};
+use crate::request::ResourcePath;
 use crate::state::State;
 
 /// Returns the options as webhooks and policies have left them.

@@ -10,10 +10,9 @@ use resources::Status;
 use serde_json::{Value, json};
 
 use super::admission::admit;
-use super::serve::{read, relay};
-use crate::chain::{Attributes, Path, ResourcePath, authorization};
+use super::serve::relay;
 use crate::logs::{choose_container, kubelet_refusal};
-use crate::registry::Query;
+use crate::request::{Attributes, Path, Query, ResourcePath};
 use crate::state::State;
 
 /// The API's names of the streams, and the kubelet's.
@@ -34,7 +33,7 @@ pub async fn serve(
     }
     let options = options(&path.subresource, &Query::parse(request.uri().query()))?;
     let options = admit(state, path, identity, options, warnings).await?;
-    let pod = read(state, "pods", &path.namespace, &path.name).await?;
+    let pod = state.registry.read_core("pods", &path.namespace, &path.name).await?;
     let target = kubelet_target(path, &pod, &options)?;
     let node = match text(&pod, "spec.nodeName") {
         "" => {
@@ -43,7 +42,7 @@ pub async fn serve(
                 path.name
             )));
         }
-        node => read(state, "nodes", "", node).await?,
+        node => state.registry.read_core("nodes", "", node).await?,
     };
     if !request.headers().contains_key(UPGRADE) {
         return Err(Status::bad_request("Upgrade request required"));
@@ -63,7 +62,7 @@ pub async fn authorize_create(
 ) -> Result<(), Status> {
     let target = Path::Resource(path.clone());
     let attributes = Attributes { identity, verb: "create", path: &target, uri_path: "" };
-    authorization::require(state, &attributes).await
+    state.require(&attributes).await
 }
 
 /// The query as an object. The kubelet's request is made from it alone, so that admission sees what runs.

@@ -15,9 +15,9 @@ use resources::Status;
 use serde_json::Value;
 
 use super::links;
-use super::serve::{read, relay};
-use crate::chain::ResourcePath;
+use super::serve::relay;
 use crate::outbound::{Destination, ServicePort, Tls};
+use crate::request::ResourcePath;
 use crate::state::State;
 
 /// Names the node for a kubelet's server that has several.
@@ -48,7 +48,9 @@ pub async fn serve(
     let mut trusted = HeaderMap::new();
     trusted.extend(header("x-forwarded-uri", uri.path()));
     let destination = match path.plural.as_str() {
-        "pods" => of_pod(&read(state, "pods", &path.namespace, target.name).await?, &target)?,
+        "pods" => {
+            of_pod(&state.registry.read_core("pods", &path.namespace, target.name).await?, &target)?
+        }
         "services" => of_service(state, &path.namespace, &target).await?,
         _ => {
             trusted.extend(header(NODE_HEADER, target.name));
@@ -133,7 +135,7 @@ fn of_pod(pod: &Value, target: &Target<'_>) -> Result<Destination, Status> {
 }
 
 async fn of_node(state: &State, target: &Target<'_>) -> Result<Destination, Status> {
-    let kubelet = state.kubelets.of(&read(state, "nodes", "", target.name).await?)?;
+    let kubelet = state.kubelets.of(&state.registry.read_core("nodes", "", target.name).await?)?;
     match target.port_number()?.filter(|port| *port != i64::from(kubelet.port)) {
         Some(port) => target.at(&kubelet.host, port),
         None => Ok(kubelet),
@@ -146,7 +148,7 @@ async fn of_service(
     namespace: &str,
     target: &Target<'_>,
 ) -> Result<Destination, Status> {
-    let service = read(state, "services", namespace, target.name).await?;
+    let service = state.registry.read_core("services", namespace, target.name).await?;
     let port_name = port_name(&service, target)?;
     let reference =
         ServicePort { namespace: namespace.to_owned(), name: target.name.to_owned(), port: 0 };
@@ -162,7 +164,8 @@ async fn of_service(
     endpoints.shuffle(&mut rand::rng());
     for (endpoint, port) in endpoints {
         let address = endpoint["addresses"][0].as_str().unwrap_or_default();
-        let pod = read(state, "pods", namespace, text(endpoint, "targetRef.name")).await;
+        let pod =
+            state.registry.read_core("pods", namespace, text(endpoint, "targetRef.name")).await;
         if pod.is_ok_and(|pod| items(&pod, "status.podIPs").iter().any(|own| own["ip"] == address))
         {
             return target.at(address, port);

@@ -8,9 +8,10 @@ use serde_json::Value;
 
 use super::admission::admit_proxy;
 use super::{pod_streams, proxy};
-use crate::chain::{ResourcePath, add_warnings};
 use crate::outbound::{self, Destination};
 use crate::registry::parse;
+use crate::request::ResourcePath;
+use crate::response::warnings;
 use crate::state::State;
 use crate::websocket;
 
@@ -45,20 +46,8 @@ pub async fn serve(
         proxy::serve(state, path, request).await
     });
     let mut response = relayed.await?;
-    add_warnings(response.headers_mut(), &warnings);
+    warnings::add(response.headers_mut(), &warnings);
     Ok(response)
-}
-
-/// An object of the core group, from the store.
-pub async fn read(
-    state: &State,
-    plural: &str,
-    namespace: &str,
-    name: &str,
-) -> Result<Value, Status> {
-    let kind = state.registry.kind("", "v1", plural).ok_or_else(Status::no_such_resource)?;
-    let stored = state.registry.storage.get(&kind.key(namespace, name)).await?;
-    parse(&kind.row, &stored.ok_or_else(|| Status::not_found(kind.target(name)))?.value)
 }
 
 pub(super) async fn relay(

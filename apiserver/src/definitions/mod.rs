@@ -11,11 +11,8 @@
 //! same statuses, and whoever writes second writes nothing.
 
 mod cleanup;
-pub mod conversion;
 mod known;
-pub mod rules;
 mod run;
 mod write;
 
 pub use run::Definitions;
-pub use write::{GROUP, PLURAL};

@@ -13,7 +13,7 @@ use resources::resource::Resource;
 use serde_json::Value;
 
 use super::{Versions, aggregated, legacy, remote};
-use crate::aggregation::Remotes;
+use crate::api_service::Remotes;
 use crate::negotiation::{Accept, MediaType};
 
 /// Parameters of the aggregated documents' media types.

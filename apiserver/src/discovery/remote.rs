@@ -7,7 +7,7 @@ use resources::custom_resource::definition::priority;
 use resources::resource::apiregistration::{GROUP, api_service};
 use serde_json::{Value, json};
 
-use crate::aggregation::{Remote, Remotes};
+use crate::api_service::{Remote, Remotes};
 
 /// Priority of the group of APIServices, which has none itself: it stays first.
 const FIRST: i64 = i64::MAX;

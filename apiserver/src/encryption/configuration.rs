@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::cipher::Cipher;
 use super::keys::{Keys, MARK, Provider};
 use super::kms::Kms;
-use crate::access::file::{CONFIGURATION, document, each, require, typed};
+use crate::config_file::file::{CONFIGURATION, document, each, require, typed};
 
 const KIND: &str = "EncryptionConfiguration";
 

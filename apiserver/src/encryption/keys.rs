@@ -8,8 +8,8 @@ use bytes::Bytes;
 use super::cipher::Cipher;
 use super::configuration::parse;
 use super::kms::{Error, Kms};
-use crate::access::FileError;
-use crate::access::followed::Followed;
+use crate::config_file::FileError;
+use crate::config_file::followed::Followed;
 
 /// The start of every encrypted value.
 pub const MARK: &str = "k8s:enc:";

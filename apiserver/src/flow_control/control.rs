@@ -21,8 +21,8 @@ use super::schema::{Schema, Schemas, uid_of};
 use super::seats::{Limits, Rejection, Seats, Ticket};
 use super::turns::{Turn, Turns};
 use crate::cache::{Entry, Index, Indexed, ResourceCache};
-use crate::chain::Attributes;
 use crate::registry::Served;
+use crate::request::Attributes;
 
 /// Longest wait in a queue: a quarter of a request's time, as upstream.
 const MAX_WAIT: Duration = Duration::from_secs(15);

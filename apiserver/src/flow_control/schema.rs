@@ -11,7 +11,7 @@ use objects::fields::{items, number, text};
 use serde_json::Value;
 
 use crate::cache::{Entry, Indexed, ResourceCache};
-use crate::chain::{Attributes, Path, ResourcePath};
+use crate::request::{Attributes, Path, ResourcePath};
 
 pub struct Schema {
     pub name: Box<str>,

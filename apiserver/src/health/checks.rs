@@ -6,7 +6,7 @@ use axum::body::Body;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Response};
 
-use crate::registry::Query;
+use crate::request::Query;
 use crate::state::State;
 
 /// Time limit of the store's health check, as upstream.

@@ -1,7 +1,7 @@
 //! Rules of single kinds that take more than the object itself: the client's identity, the clock,
 //! cryptography, keys that objects claim for themselves.
 //!
-//! Plain rules are in the resource table of the `api` crate; a kind without a file here has no
+//! Plain rules are in the resource table of the `resources` crate; a kind without a file here has no
 //! others. The registry knows no kind by name: it calls the [`Hooks`] that [`hooks`] finds.
 
 mod admission_registration;
@@ -18,6 +18,8 @@ mod pod_certificate_request;
 mod secret;
 pub mod service;
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use jiff::Timestamp;
 use objects::Identity;
@@ -29,7 +31,6 @@ use serde_json::Value;
 
 use crate::cache::ResourceCache;
 use crate::clock::Sources;
-use crate::registry::Registry;
 use service::ServiceNetwork;
 
 pub use certificate_signing_request::parse as certificate_request;
@@ -42,7 +43,7 @@ pub fn hooks(row: &Resource) -> &'static dyn Hooks {
         ("", "pods") => &pod::PodHooks,
         ("", "secrets") => &secret::SecretHooks,
         ("", "services") => &service::ServiceHooks,
-        (crate::admission::dynamic::GROUP, _) => &admission_registration::ExpressionHooks,
+        ("admissionregistration.k8s.io", _) => &admission_registration::ExpressionHooks,
         (apiregistration::GROUP, _) => &api_service::ApiServiceHooks,
         (csr::GROUP, csr::PLURAL) => &certificate_signing_request::RequestHooks,
         (csr::GROUP, "clustertrustbundles") => &cluster_trust_bundle::BundleHooks,
@@ -111,7 +112,8 @@ pub trait Hooks: Send + Sync {
 
 /// The candidates of an allocation.
 pub struct Pool<'a> {
-    pub registry: &'a Registry,
+    /// Finds the cache of another resource by group and plural.
+    pub cache_of: &'a dyn Fn(&str, &str) -> Option<Arc<ResourceCache>>,
     pub row: &'a Resource,
     /// The other objects of the kind. The transaction decides; the cache only avoids choosing what
     /// is surely taken.

@@ -19,7 +19,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
-use crate::rest::status_response;
+use crate::response::status_response;
 
 /// Upstream's name for clients of its insecure port.
 const USER: &str = "system:unsecured";

@@ -20,11 +20,8 @@ use tower::ServiceExt;
 use super::identity::{ClientCertificateExpiry, expiry_of, identity_of};
 use super::proxies::accepting_proxies;
 use crate::authn::Authentication;
-use crate::rest::status_response;
-
-/// The client's address, in the extensions of a request that came over TLS.
-#[derive(Clone, Copy, Debug)]
-pub struct ClientAddress(pub IpAddr);
+use crate::request::ClientAddress;
+use crate::response::status_response;
 
 /// The other end of a connection.
 #[derive(Clone)]

@@ -14,10 +14,10 @@ use resources::Status;
 use resources::status::Reason;
 
 use super::container::choose;
-use crate::connect::read;
+use crate::call::Call;
 use crate::outbound::{self, Destination, relay};
-use crate::registry::{Kind, Query, parse};
-use crate::rest::Call;
+use crate::registry::{Kind, parse};
+use crate::request::Query;
 use crate::websocket;
 
 /// Time limit for the connection and the head of the response.
@@ -56,7 +56,8 @@ pub async fn serve(call: &Call, pods: &Kind) -> Result<Response<Body>, Status> {
         *response.status_mut() = StatusCode::NO_CONTENT;
         return Ok(response);
     }
-    let kubelet = call.state.kubelets.of(&read(&call.state, "nodes", "", node).await?)?;
+    let kubelet =
+        call.state.kubelets.of(&call.state.registry.read_core("nodes", "", node).await?)?;
     let path = log_path(namespace, name, &container, &call.query);
     let response = get(&kubelet, &path).await?;
     let (head, body) = response.into_parts();

@@ -21,7 +21,7 @@ pub async fn encode_as(media_type: MediaType, response: Response<Body>) -> Respo
         MediaType::Yaml => yaml::body(body),
         MediaType::Protobuf => match to_protobuf(body).await {
             Ok(bytes) => bytes.into(),
-            Err(status) => return crate::rest::status_response(&status),
+            Err(status) => return crate::response::status_response(&status),
         },
     };
     parts.headers.remove(CONTENT_LENGTH);

@@ -14,8 +14,8 @@ use serde_json::Value;
 
 use super::connection::trusting_bundle_as;
 use super::{Destination, Error, ServicePort, Tls, trusting_bundle};
-use crate::access::webhook_users::WebhookUsers;
 use crate::registry::Registry;
+use crate::webhook::users::WebhookUsers;
 
 /// Idle connections kept per webhook.
 const MAX_IDLE: usize = 32;

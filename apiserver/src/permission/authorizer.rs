@@ -6,21 +6,12 @@ use futures::future::BoxFuture;
 use objects::Identity;
 use resources::status::{ResourceName, Status, Target};
 
-use super::rbac::Rule;
-use crate::chain::Path;
+use super::rule::Rule;
+use crate::request::Attributes;
+use crate::request::Path;
 
 /// The group that may do everything, whatever the authorizers say.
 pub const MASTERS: &str = "system:masters";
-
-/// Attributes of the request to authorize.
-#[derive(Clone, Copy, Debug)]
-pub struct Attributes<'a> {
-    pub identity: &'a Identity,
-    pub verb: &'a str,
-    pub path: &'a Path,
-    /// The request's path, for non-resource requests.
-    pub uri_path: &'a str,
-}
 
 /// An answer with its reason, which may be empty.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! Comparison of permissions: the part of some rules that others do not include.
 
-use super::Rule;
+use super::rule::Rule;
 
 /// Single permissions that one comparison looks at. A rule stands for the product of its lists, so a
 /// small role can have billions; the largest default role has about 600.
@@ -58,7 +58,7 @@ fn reaches(held: &Rule, target: &Rule) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bootstrap::parse_rule;
+    use crate::authz::default_roles::parse_rule;
 
     fn rules(text: &str) -> Vec<Rule> {
         text.split_terminator("; ").map(parse_rule).collect()

@@ -3,8 +3,9 @@
 use objects::fields::items;
 use serde_json::Value;
 
-use crate::authz::Attributes;
-use crate::chain::Path;
+use crate::request::{Attributes, Path};
+
+pub const GROUP: &str = "rbac.authorization.k8s.io";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rule {
@@ -55,7 +56,7 @@ fn resource_matches(pattern: &[u8], plural: &str, subresource: &str) -> bool {
 }
 
 /// True if a rule, given as its [lists](Rule::lists), allows the request.
-pub(super) fn allows<'a>(
+pub(crate) fn allows<'a>(
     [verbs, groups, mut resources, names, mut paths]: [impl Iterator<Item = &'a [u8]>; 5],
     attributes: &Attributes<'_>,
 ) -> bool {
@@ -108,7 +109,7 @@ impl Rule {
     }
 
     /// Verbs, groups, resources, names and paths.
-    pub(super) fn lists(&self) -> [&[String]; 5] {
+    pub(crate) fn lists(&self) -> [&[String]; 5] {
         [&self.verbs, &self.groups, &self.resources, &self.names, &self.paths]
     }
 
@@ -116,20 +117,20 @@ impl Rule {
         allows(self.lists().map(bytes), attributes)
     }
 
-    pub(super) fn has_verb(&self, verb: &str) -> bool {
+    pub(crate) fn has_verb(&self, verb: &str) -> bool {
         includes(bytes(&self.verbs), verb)
     }
 
-    pub(super) fn has_path(&self, path: &str) -> bool {
+    pub(crate) fn has_path(&self, path: &str) -> bool {
         self.paths.iter().any(|pattern| path_matches(pattern, path))
     }
 
     /// `None` asks for all names.
-    pub(super) fn has_name(&self, name: Option<&String>) -> bool {
+    pub(crate) fn has_name(&self, name: Option<&String>) -> bool {
         includes_name(bytes(&self.names), name.map(String::as_str))
     }
 
-    pub(super) fn has_resource(&self, group: &str, plural: &str, subresource: &str) -> bool {
+    pub(crate) fn has_resource(&self, group: &str, plural: &str, subresource: &str) -> bool {
         includes(bytes(&self.groups), group)
             && bytes(&self.resources).any(|pattern| resource_matches(pattern, plural, subresource))
     }
@@ -140,8 +141,8 @@ mod tests {
     use objects::Identity;
 
     use super::*;
+    use crate::authz::default_roles::parse_rule;
     use crate::authz::rbac::compiled::{CompiledRole, ResourceBits};
-    use crate::bootstrap::parse_rule;
 
     #[test]
     fn rules_match_requests() {

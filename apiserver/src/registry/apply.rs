@@ -15,8 +15,9 @@ use super::ownership::{SCALE, ScaleVersion, ServedVersions, part};
 use super::prepare::{Edited, Endpoint, Stored, match_url};
 use super::scope::{Scope, Written};
 use super::write::{Created, MAX_ATTEMPTS};
-use crate::chain::{Attributes, Path, ResourcePath, refusal};
 use crate::clock::time_text;
+use crate::permission::refusal;
+use crate::request::{Attributes, Path, ResourcePath};
 
 /// The body of an apply, not yet applied.
 #[derive(Clone, Debug)]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use resources::Status;
 use resources::resource::Resource;
+use serde_json::Value;
 use store_contract::Store;
 use tokio::sync::{Mutex, Notify};
 
@@ -14,11 +15,11 @@ use super::plugins::Admission;
 use super::storage::Storage;
 use super::{Kind, Served};
 use crate::admission::Plugins;
-use crate::aggregation::Remote;
+use crate::api_service::Remote;
 use crate::cache::{Caches, Reflector, ReflectorError, ResourceCache};
-use crate::chain::Authorizer;
 use crate::clock::SharedSources;
 use crate::kinds::service::ServiceNetwork;
+use crate::permission::Authorizer;
 
 /// Maximum time that a write waits for the caches.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -134,6 +135,18 @@ impl Registry {
     /// A resource by group and plural, in its stored version.
     pub fn resource(&self, group: &str, plural: &str) -> Option<Arc<Kind>> {
         self.served.load().resource(group, plural).cloned()
+    }
+
+    /// An object of the core group, from the store.
+    pub async fn read_core(
+        &self,
+        plural: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Value, Status> {
+        let kind = self.kind("", "v1", plural).ok_or_else(Status::no_such_resource)?;
+        let stored = self.storage.get(&kind.key(namespace, name)).await?;
+        super::parse(&kind.row, &stored.ok_or_else(|| Status::not_found(kind.target(name)))?.value)
     }
 
     /// Waits until the caches have everything that this process has acknowledged, so that admission

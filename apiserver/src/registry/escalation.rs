@@ -7,11 +7,11 @@ use objects::fields::{has, text};
 use resources::Status;
 use serde_json::Value;
 
-use super::coverage::{MAX_PERMISSIONS, count, uncovered};
-use super::{GROUP, Rule};
-use crate::authz::{Attributes, Authorizer, MASTERS};
-use crate::chain::{Path, ResourcePath};
+use crate::permission::coverage::{MAX_PERMISSIONS, count, uncovered};
+use crate::permission::rule::{GROUP, Rule};
+use crate::permission::{Authorizer, MASTERS};
 use crate::registry::{Registry, Scope};
+use crate::request::{Attributes, Path, ResourcePath};
 
 /// Checks a new or changed object; those of other groups pass.
 pub fn check_grant(

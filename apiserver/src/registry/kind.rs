@@ -13,11 +13,11 @@ use resources::status::Target;
 use serde_json::{Map, Value};
 use store_contract::KeyValue;
 
+use super::conversion::Converter;
 use super::metadata::metadata_mut;
 use super::ownership::take_sent;
+use super::rules::Rules;
 use crate::cache::{Entry, ResourceCache};
-use crate::definitions::conversion::Converter;
-use crate::definitions::rules::Rules;
 use crate::kinds::{Hooks, hooks};
 
 pub struct Kind {

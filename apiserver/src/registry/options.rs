@@ -1,13 +1,12 @@
 //! Options of a request, from its query and, for deletes, its body.
 
-use std::num::IntErrorKind;
-
 use objects::fields::{at, items, text};
 use objects::validation::FieldError;
 use resources::Status;
 use serde_json::Value;
 
 use super::deletion::{DeleteOptions, Preconditions, Propagation};
+use crate::request::Query;
 
 /// As upstream.
 pub const MAX_FIELD_MANAGER_BYTES: usize = 128;
@@ -29,71 +28,6 @@ pub struct WriteOptions {
     pub field_manager: String,
     /// True if an apply takes over fields that others own.
     pub force: bool,
-}
-
-/// The decoded query parameters of a request, in order.
-#[derive(Clone, Debug, Default)]
-pub struct Query(Vec<(String, String)>);
-
-impl Query {
-    pub fn parse(query: Option<&str>) -> Self {
-        let decode = |text: &str| {
-            let spaced = text.replace('+', " ");
-            percent_encoding::percent_decode_str(&spaced).decode_utf8_lossy().into_owned()
-        };
-        let pairs = query
-            .unwrap_or_default()
-            .split('&')
-            .filter(|pair| !pair.is_empty())
-            .map(|pair| {
-                let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-                (decode(key), decode(value))
-            })
-            .collect();
-        Self(pairs)
-    }
-
-    /// The first value; an empty one counts as absent, as in upstream's conversion.
-    pub fn get(&self, name: &str) -> Option<&str> {
-        self.0
-            .iter()
-            .find(|(key, _)| key == name)
-            .map(|(_, v)| v.as_str())
-            .filter(|v| !v.is_empty())
-    }
-
-    pub fn has(&self, name: &str) -> bool {
-        self.0.iter().any(|(key, _)| key == name)
-    }
-
-    /// Absent is false; present and empty, `true` or `1` is true.
-    pub fn flag(&self, name: &str) -> bool {
-        let is_false = |value: &str| value == "0" || value.eq_ignore_ascii_case("false");
-        self.has(name) && !self.get(name).is_some_and(is_false)
-    }
-
-    pub fn integer(&self, name: &str) -> Result<Option<i64>, Status> {
-        self.get(name)
-            .map(|value| {
-                value.parse().map_err(|error: std::num::ParseIntError| {
-                    let fault = match error.kind() {
-                        IntErrorKind::PosOverflow | IntErrorKind::NegOverflow => {
-                            "value out of range"
-                        }
-                        _ => "invalid syntax",
-                    };
-                    // Upstream does not name the parameter.
-                    Status::bad_request(format!(
-                        "strconv.ParseInt: parsing {value:?}: {fault} ({name})"
-                    ))
-                })
-            })
-            .transpose()
-    }
-
-    pub fn all(&self, name: &str) -> impl Iterator<Item = &str> {
-        self.0.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
-    }
 }
 
 impl WriteOptions {

@@ -11,6 +11,7 @@ use resources::apply::{self, Part, Shape, Versions, Writer};
 use resources::custom_resource::CustomKind;
 use serde_json::Value;
 
+use super::conversion::Views;
 use super::core::Registry;
 use super::metadata::metadata_mut;
 use super::prepare::{Endpoint, Stored};
@@ -18,7 +19,6 @@ use super::scope::Scope;
 use super::write::MAX_ATTEMPTS;
 use super::{Kind, Served};
 use crate::clock::time_text;
-use crate::definitions::conversion::Views;
 
 pub(super) const SCALE: &str = "autoscaling/v1";
 

@@ -16,8 +16,8 @@ pub use crate::admission::Operation;
 pub use crate::admission::dynamic::Write;
 use crate::admission::dynamic::{Attempt, Configuration, GROUP, Reinvocation, check_access};
 use crate::admission::{Lister, Phase, Plugins, Request, Settings};
-use crate::authz::MASTERS;
 use crate::cache::Entry;
+use crate::permission::MASTERS;
 
 pub(super) struct Admission {
     plugins: Plugins,

@@ -15,6 +15,7 @@ use resources::status::Reason;
 use serde_json::Value;
 
 use super::core::Registry;
+use super::escalation::check_grant;
 use super::generate_name::generate;
 use super::metadata::{
     carry_over, count_generation, deletion_is_due, drop_repeated_owners, keep_all_but_status,
@@ -22,9 +23,8 @@ use super::metadata::{
 };
 use super::ownership::take_sent;
 use super::plugins::{Operation, Write};
+use super::rules;
 use super::scope::Scope;
-use crate::authz::rbac::check_grant;
-use crate::definitions::rules;
 use crate::kinds::Context;
 
 /// The endpoint of an update, which decides what it may change.

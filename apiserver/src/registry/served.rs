@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use resources::resource::Resource;
 
 use super::Kind;
-use crate::aggregation::{Remote, Remotes};
+use crate::api_service::{Remote, Remotes};
 use crate::cache::{Caches, ResourceCache};
 use crate::{discovery, openapi};
 
@@ -117,7 +117,7 @@ impl Served {
         self.discovery.get_or_init(|| {
             let mut remotes = self.remotes.clone();
             if self.has_own_metrics {
-                crate::resource_metrics::announce(&mut remotes);
+                crate::api_service::own_metrics::announce(&mut remotes);
             }
             discovery::Documents::with_remotes(&self.rows, &remotes, &self.address)
         })

@@ -357,7 +357,7 @@ impl Registry {
         new: Option<&mut Value>,
     ) -> Result<Allocation, Status> {
         let pool = Pool {
-            registry: self,
+            cache_of: &|group, plural| Some(self.resource(group, plural)?.cache.clone()),
             row: &scope.kind.row,
             cache: &scope.kind.cache,
             taken,

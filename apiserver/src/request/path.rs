@@ -4,7 +4,7 @@
 use http::Method;
 use percent_encoding::percent_decode_str;
 
-use crate::registry::Query;
+use super::Query;
 
 /// A path under `/api/v1` or `/apis/{group}/{version}` that names a resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -31,3 +31,12 @@ pub fn status_response(status: &Status) -> Response<Body> {
     }
     response
 }
+
+/// The response of Go's mux to an unknown path.
+pub fn page_not_found() -> Response<Body> {
+    let mut response = Response::new(Body::from("404 page not found\n"));
+    *response.status_mut() = StatusCode::NOT_FOUND;
+    let plain = HeaderValue::from_static("text/plain; charset=utf-8");
+    response.headers_mut().insert(CONTENT_TYPE, plain);
+    response
+}

@@ -13,51 +13,12 @@ use resources::Status;
 use resources::resource::{Resource, Verb};
 
 use super::{handlers, list, watch, write};
-use crate::chain::ResourcePath;
+use crate::call::Call;
 use crate::negotiation::{Accept, MediaType, encode_as};
-use crate::nonresource::page_not_found;
-use crate::registry::{Kind, Query};
+use crate::registry::Kind;
+use crate::request::{Query, ResourcePath};
+use crate::response::page_not_found;
 use crate::state::State;
-
-/// A request to a resource, authorized and with its body read.
-pub struct Call {
-    pub state: Arc<State>,
-    pub method: Method,
-    pub path: ResourcePath,
-    pub query: Query,
-    pub headers: HeaderMap,
-    pub body: Bytes,
-    pub identity: Identity,
-    /// Takes the connection over, if the client asks for that.
-    pub upgrade: Option<Upgrade>,
-}
-
-impl Call {
-    pub fn header(&self, name: http::HeaderName) -> Option<&str> {
-        self.headers.get(name).and_then(|value| value.to_str().ok())
-    }
-
-    /// The accepted media types, of those that the requested objects have.
-    pub fn accept(&self) -> Accept<'_> {
-        let accept = Accept::parse(self.header(ACCEPT));
-        let path = &self.path;
-        let kind = self.state.registry.kind(&path.group, &path.version, &path.plural);
-        // A Scale is of a built-in kind, whatever it scales.
-        if path.subresource == "scale" || kind.is_none_or(|kind| kind.has_protobuf()) {
-            accept
-        } else {
-            accept.without_protobuf()
-        }
-    }
-
-    pub fn content_type(&self) -> Option<&str> {
-        self.header(CONTENT_TYPE)
-    }
-
-    pub fn watches(&self) -> bool {
-        self.path.is_watched(&self.query) && matches!(self.method, Method::GET)
-    }
-}
 
 /// Serves the request; adds texts for `Warning` headers to `warnings`. As upstream, the media type is
 /// chosen first, so that a response that nobody accepts is refused before anything is written.

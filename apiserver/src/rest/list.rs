@@ -7,18 +7,18 @@ use objects::object::{Spliced, splice_offset};
 use resources::Status;
 use store_contract::KeyValue;
 
-use super::dispatch::Call;
-use super::filter::Filter;
 use super::list_options::{ListOptions, parse_version};
-use super::list_response::{ItemForm, list_body};
+use super::list_response::{ItemForm, list_body, list_metadata};
 use super::protobuf_list::protobuf_list;
 use super::read::{Page, read_page, wait_for};
-use super::respond::json_response;
 use crate::cache::Entry;
-use crate::encoding::{metadata_into, object_into};
+use crate::cache::encoding::{metadata_into, object_into};
+use crate::call::Call;
+use crate::filter::Filter;
 use crate::negotiation::{Form, MediaType};
 use crate::registry::{Kind, Written};
-use crate::table_form;
+use crate::response::json_response;
+use crate::table;
 
 /// GET of one object: from the store as of now, or with a resourceVersion from the cache.
 pub async fn get(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
@@ -91,7 +91,7 @@ fn entry_response(
         Form::Table { version } => {
             let options = table_options(call)?;
             let revision = entry.mod_revision;
-            table_form::object_into(&mut out, &kind.row, entry, revision, version, true, &options);
+            table::object_into(&mut out, &kind.row, entry, revision, version, true, &options);
         }
     }
     Ok(json_response(code, Bytes::from(out)))
@@ -103,9 +103,9 @@ fn plain(code: u16, spliced: &Spliced) -> Response<Body> {
     json_response(code, Bytes::from(out))
 }
 
-pub(super) fn table_options(call: &Call) -> Result<table_form::Options, Status> {
+pub(super) fn table_options(call: &Call) -> Result<table::Options, Status> {
     let sources = call.state.registry.sources.clone();
-    table_form::Options::parse(call.query.get("includeObject"), sources)
+    table::Options::parse(call.query.get("includeObject"), sources)
 }
 
 pub async fn list(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
@@ -132,12 +132,25 @@ pub async fn page_response(
         Form::Metadata { version } if media_type == MediaType::Protobuf => {
             return protobuf_list(&kind.row, page, ItemForm::Metadata { version }).await;
         }
-        Form::Objects if kind.row.custom.is_some() => list_body(&kind.row, page, ItemForm::Whole),
-        Form::Objects => list_body(&kind.row, page, ItemForm::Object),
-        Form::Metadata { version } => list_body(&kind.row, page, ItemForm::Metadata { version }),
-        Form::Table { version } => {
-            table_form::list_body(&kind.row, page, version, table_options(call)?)
+        Form::Objects if kind.row.custom.is_some() => {
+            list_body(&kind.row, &list_metadata(&page), page.entries, ItemForm::Whole)
         }
+        Form::Objects => {
+            list_body(&kind.row, &list_metadata(&page), page.entries, ItemForm::Object)
+        }
+        Form::Metadata { version } => list_body(
+            &kind.row,
+            &list_metadata(&page),
+            page.entries,
+            ItemForm::Metadata { version },
+        ),
+        Form::Table { version } => table::list_body(
+            &kind.row,
+            &list_metadata(&page),
+            page.entries,
+            version,
+            table_options(call)?,
+        ),
     };
     Ok(json_response(200, body))
 }

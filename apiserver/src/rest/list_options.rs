@@ -4,7 +4,7 @@ use objects::validation::FieldError;
 use resources::Status;
 
 use super::continue_token::ContinueToken;
-use crate::registry::Query;
+use crate::request::Query;
 
 const MATCH: &str = "resourceVersionMatch";
 const INITIAL: &str = "sendInitialEvents";

@@ -11,7 +11,7 @@ use resources::resource::Resource;
 
 use super::read::Page;
 use crate::cache::Entry;
-use crate::encoding::{item_into, metadata_into, object_into};
+use crate::cache::encoding::{item_into, metadata_into, object_into};
 
 /// Size at which a chunk is sent.
 const CHUNK_BYTES: usize = 64 << 10;

@@ -17,7 +17,7 @@ use resources::resource::Resource;
 use super::list_response::{ItemForm, list_metadata};
 use super::read::Page;
 use crate::cache::Entry;
-use crate::encoding::{metadata_into, object_into};
+use crate::cache::encoding::{metadata_into, object_into};
 use crate::negotiation::{MediaType, not_encodable};
 
 /// Size at which a chunk is sent.

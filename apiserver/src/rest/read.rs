@@ -9,9 +9,9 @@ use resources::Status;
 use store_contract::KeyRange;
 
 use super::continue_token::ContinueToken;
-use super::filter::Filter;
 use super::list_options::{ListOptions, ReadAt};
 use crate::cache::{Entry, Snapshot};
+use crate::filter::Filter;
 use crate::registry::{Kind, Registry, refused};
 
 /// Maximum time that a read waits for the cache to reach a revision, as upstream.
@@ -233,7 +233,7 @@ mod tests {
     use store_contract::KeyValue;
 
     use super::*;
-    use crate::registry::Query;
+    use crate::request::Query;
 
     fn snapshot(keys: &[&str]) -> (Arc<resources::resource::Resource>, Snapshot) {
         let rows = resources::resource::builtin();

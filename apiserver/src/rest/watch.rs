@@ -11,14 +11,14 @@ use http::{HeaderValue, Response};
 use resources::Status;
 use tokio::time::Instant;
 
-use super::dispatch::Call;
-use super::filter::Filter;
 use super::list::table_options;
 use super::list_options::{ListOptions, ReadAt, WatchStart};
 use super::read::{page, wait_for, wait_for_latest};
-use super::respond::json_response;
+use crate::call::Call;
+use crate::filter::Filter;
 use crate::negotiation::{MediaType, accepts_gzip, compress_events, mark_compressed};
 use crate::registry::Kind;
+use crate::response::json_response;
 use crate::watch::{Beginning, Renderer, WatchStream, batches, events};
 use crate::websocket;
 

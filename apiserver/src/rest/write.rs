@@ -8,17 +8,17 @@ use http::header::USER_AGENT;
 use resources::Status;
 use serde_json::Value;
 
-use super::dispatch::Call;
-use super::filter::Filter;
 use super::list::{page_response, written_response};
 use super::list_options::ListOptions;
 use super::read::read_page;
-use super::respond::value_response;
+use crate::call::Call;
+use crate::filter::Filter;
 use crate::negotiation::{PatchType, body_format};
 use crate::registry::{
     Configuration, DeleteOptions, Deleted, Endpoint, Kind, MAX_FIELD_MANAGER_BYTES, Scope,
     WriteOptions, delete_options, details, read, read_object,
 };
+use crate::response::value_response;
 
 impl Call {
     pub fn scope<'a>(&'a self, kind: &'a Kind, options: &'a WriteOptions) -> Scope<'a> {

@@ -12,7 +12,6 @@ use serde_json::{Value, json};
 
 use crate::cache::Entry;
 use crate::clock::SharedSources;
-use crate::rest::{Page, list_metadata};
 use crate::table::{IncludeObject, Renderer};
 
 /// Size at which a chunk of a table is sent.
@@ -79,15 +78,21 @@ pub fn bookmark_into(
 }
 
 /// The table of a list, encoded while it is sent.
-pub fn list_body(row: &Arc<Resource>, page: Page, version: &'static str, options: Options) -> Body {
+pub fn list_body(
+    row: &Arc<Resource>,
+    metadata: &str,
+    entries: Vec<Arc<Entry>>,
+    version: &'static str,
+    options: Options,
+) -> Body {
     let mut out = Vec::new();
-    options.renderer(row, version).begin_into(&mut out, &list_metadata(&page));
+    options.renderer(row, version).begin_into(&mut out, metadata);
     let mut chunks = Chunks {
         row: row.clone(),
         options,
         version,
         out,
-        entries: page.entries.into_iter(),
+        entries: entries.into_iter(),
         first: true,
         done: false,
     };

@@ -1,7 +1,8 @@
 //! Table form of objects, which kubectl prints.
 
+mod form;
 mod render;
-mod template;
 
+pub use crate::cache::table_row::RowTemplate;
+pub(crate) use form::{Options, bookmark_into, list_body, object_into, value};
 pub use render::{IncludeObject, Renderer, UnknownIncludeObject};
-pub use template::RowTemplate;

@@ -10,8 +10,8 @@ use objects::object::decode;
 use resources::resource::{Column, Resource};
 use serde_json::{Map, Value, json};
 
-use super::template::{RowTemplate, conditions_into};
 use crate::cache::Entry;
+use crate::cache::table_row::{RowTemplate, conditions_into};
 
 /// Part of the object that each row includes, by `?includeObject=`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

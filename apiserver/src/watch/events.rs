@@ -1,28 +1,10 @@
-//! Encoding of watch events, and those that are not changes: bookmarks and errors.
+//! Watch events that are not changes: bookmarks and errors.
 
 use bytes::Bytes;
-use objects::protobuf::watch_event;
 use resources::Status;
 use serde_json::{Value, json};
 
-use crate::negotiation::{MediaType, not_encodable};
-
-/// One event with an object in JSON: a line of JSON, or a protobuf frame.
-pub fn event(media_type: MediaType, event_type: &str, object: &[u8]) -> Bytes {
-    if media_type != MediaType::Protobuf {
-        let parts = [b"{\"type\":\"", event_type.as_bytes(), b"\",\"object\":", object, b"}\n"];
-        return parts.concat().into();
-    }
-    match watch_event(event_type, object) {
-        Ok(frame) => frame.into(),
-        // The client ends the watch with this error, which it would get from a list too.
-        Err(error) => {
-            tracing::error!(%error, "an object of a watch cannot be encoded");
-            let status = not_encodable(error).to_json().to_string();
-            watch_event("ERROR", status.as_bytes()).unwrap_or_default().into()
-        }
-    }
-}
+use crate::negotiation::{MediaType, event};
 
 /// A bookmark: an object of the watched kind with only a resourceVersion. `ends_initial` marks the
 /// end of the initial objects.

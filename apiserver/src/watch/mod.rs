@@ -11,6 +11,5 @@ mod render;
 mod stream;
 
 pub use batch::batches;
-pub use events::event;
 pub use render::Renderer;
 pub use stream::{Beginning, WatchStream, events};

@@ -5,19 +5,18 @@ use std::sync::Arc;
 use bytes::Bytes;
 use resources::Status;
 
-use super::event;
 use super::events::{bookmark, bookmark_metadata, error_event};
+use crate::cache::encoding::metadata_into;
 use crate::cache::{Change, ChangeType, Entry, frame};
-use crate::encoding::metadata_into;
-use crate::negotiation::{Form, MediaType};
+use crate::negotiation::{Form, MediaType, event};
 use crate::registry::Kind;
-use crate::table_form;
+use crate::table;
 
 pub struct Renderer {
     kind: Arc<Kind>,
     form: Form,
     media_type: MediaType,
-    options: table_form::Options,
+    options: table::Options,
     /// A Table's columns are sent with its first event only.
     columns_sent: bool,
 }
@@ -26,7 +25,7 @@ impl Renderer {
     pub fn new(
         kind: Arc<Kind>,
         (form, media_type): (Form, MediaType),
-        options: table_form::Options,
+        options: table::Options,
     ) -> Self {
         Self { kind, form, media_type, options, columns_sent: false }
     }
@@ -56,7 +55,7 @@ impl Renderer {
             Form::Metadata { version } => metadata_into(&mut object, entry, version, revision),
             Form::Table { version } => {
                 let columns = !std::mem::replace(&mut self.columns_sent, true);
-                table_form::object_into(
+                table::object_into(
                     &mut object,
                     &self.kind.row,
                     entry,
@@ -91,7 +90,7 @@ impl Renderer {
         let columns = !std::mem::replace(&mut self.columns_sent, true);
         let metadata = bookmark_metadata(revision, ends_initial).to_string();
         let mut table = Vec::new();
-        table_form::bookmark_into(
+        table::bookmark_into(
             &mut table,
             &self.kind.row,
             &metadata,

@@ -13,9 +13,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::render::Renderer;
 use crate::cache::{Change, Cursor, Entry, Lagged, Reflector, ResourceCache, Subscription};
-use crate::definitions::conversion::Converter;
+use crate::filter::Filter;
 use crate::registry::Registry;
-use crate::rest::Filter;
+use crate::registry::conversion::Converter;
 
 /// Interval of bookmarks, as upstream: about a minute.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);

@@ -9,7 +9,7 @@ use certs::{Pair, ServerTrust, client_config_trusting};
 use objects::fields::items;
 use serde_json::json;
 
-use super::file::{self, FileError, require};
+use crate::config_file::file::{self, FileError, require};
 use crate::outbound::{Credentials, Webhook};
 
 pub fn webhook(path: &Path) -> Result<Webhook, FileError> {

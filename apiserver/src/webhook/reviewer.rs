@@ -10,7 +10,8 @@ use objects::fields::flag;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::{FileError, kubeconfig};
+use super::kubeconfig;
+use crate::config_file::FileError;
 use crate::outbound::Webhook;
 
 /// Cached answers, as upstream. A full cache is emptied.

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use objects::fields::{items, text};
 
-use super::file::{self, FileError, each, require};
 use super::kubeconfig::credentials;
+use crate::config_file::file::{self, FileError, each, require};
 use crate::outbound::Credentials;
 
 #[derive(Default)]

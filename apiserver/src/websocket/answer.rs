@@ -14,7 +14,7 @@ use resources::Status;
 use super::connection::run;
 use super::frame::Opcode;
 use super::handshake::{Encoding, Handshake};
-use crate::rest::Call;
+use crate::call::Call;
 
 /// Sends each event as a message: as text, or binary if it is protobuf.
 pub fn answer_events(

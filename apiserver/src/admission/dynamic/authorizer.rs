@@ -6,7 +6,8 @@ use cel::{Access, Decision, Value, Variables};
 use objects::Identity;
 use objects::fields::text;
 
-use crate::chain::{Attributes, Authorizer, Path, ResourcePath};
+use crate::permission::Authorizer;
+use crate::request::{Attributes, Path, ResourcePath};
 
 pub struct Checks<'a> {
     pub authorizer: &'a dyn Authorizer,

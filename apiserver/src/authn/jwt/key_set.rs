@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout};
 
 use super::configuration::Issuer;
 use super::signature::verifies;
-use crate::access::file::require;
+use crate::config_file::file::require;
 use crate::outbound::{Destination, Tls};
 use crate::tokens::Jws;
 

@@ -7,8 +7,8 @@ use objects::validation::names;
 use serde_json::{Value, json};
 
 use super::configuration::{self, Extra, Jwt};
-use crate::access::expression::Expression;
-use crate::access::file::{each, require};
+use crate::config_file::expression::Expression;
+use crate::config_file::file::{each, require};
 
 /// Seconds that a provider's clock may be ahead.
 const LEEWAY_SECONDS: f64 = 60.0;
@@ -195,7 +195,7 @@ impl Rule {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::access::file::typed;
+    use crate::config_file::file::typed;
 
     fn mapping(mappings: Value) -> Result<Mapping, String> {
         Mapping::new(typed(json!({

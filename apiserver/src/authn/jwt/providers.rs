@@ -11,9 +11,9 @@ use super::configuration::{File, Jwt};
 use super::key_set::KeySet;
 use super::mapping::Mapping;
 use super::signature::ALGORITHMS;
-use crate::access::file::{CONFIGURATION, FileError, document, each, require, typed};
-use crate::access::followed::Followed;
 use crate::authn::Anonymous;
+use crate::config_file::file::{CONFIGURATION, FileError, document, each, require, typed};
+use crate::config_file::followed::Followed;
 use crate::tokens::Jws;
 
 const KIND: &str = "AuthenticationConfiguration";

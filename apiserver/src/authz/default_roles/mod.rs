@@ -4,12 +4,10 @@
 //! their stored form is written directly, in a few transactions, and a test holds it to what the
 //! write path would store.
 
-mod objects;
-mod reconcile;
+pub mod objects;
 mod table;
 
 pub use objects::default_rules;
 #[cfg(test)]
 pub use objects::parse_rule;
-pub use reconcile::reconcile;
 pub use table::DefaultRoles;

@@ -2,7 +2,7 @@
 //! needs escaping.
 
 use super::table::{self, DefaultRoles, Role};
-use crate::authz::rbac::{GROUP, Rule};
+use crate::permission::rule::{GROUP, Rule};
 
 pub const AUTOUPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";
 

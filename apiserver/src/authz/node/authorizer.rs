@@ -13,12 +13,12 @@ use serde_json::Value;
 
 use super::policy::{Condition, condition};
 use super::references::{pod_uses, volume_uses};
-use crate::authz::rbac::Rule;
-use crate::authz::{Attributes, Authorizer, Decision, Rules};
-use crate::bootstrap::default_rules;
+use crate::authz::default_roles::default_rules;
 use crate::cache::{Entry, Index, Indexed, ResourceCache};
-use crate::chain::{Path, ResourcePath};
+use crate::permission::rule::Rule;
+use crate::permission::{Authorizer, Decision, Rules};
 use crate::registry::Served;
+use crate::request::{Attributes, Path, ResourcePath};
 
 const CLAIMS: &str = "persistentvolumeclaims";
 

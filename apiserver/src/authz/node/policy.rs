@@ -2,7 +2,7 @@
 
 use objects::selector::FieldSelector;
 
-use crate::chain::ResourcePath;
+use crate::request::ResourcePath;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum Condition {

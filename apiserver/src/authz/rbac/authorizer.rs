@@ -2,13 +2,13 @@
 
 use objects::Identity;
 
-use super::GROUP;
 use super::compiled::ResourceBits;
 use super::policy::Policy;
-use crate::authz::{Attributes, Authorizer, Decision, Rules};
 use crate::cache::Index;
-use crate::chain::Path;
+use crate::permission::rule::GROUP;
+use crate::permission::{Authorizer, Decision, Rules};
 use crate::registry::Served;
+use crate::request::{Attributes, Path};
 
 pub struct Rbac(Index<Policy>);
 

@@ -3,10 +3,8 @@
 
 use smallvec::SmallVec;
 
-use super::Rule;
-use super::rule::allows;
-use crate::authz::Attributes;
-use crate::chain::Path;
+use crate::permission::rule::{Rule, allows};
+use crate::request::{Attributes, Path};
 
 /// A length of one byte that says that four more have the length.
 const LONG: u8 = u8::MAX;

@@ -6,8 +6,8 @@ use std::sync::{Arc, OnceLock};
 use slab::Slab;
 
 use super::compiled::CompiledRole;
-use super::{GROUP, Rule};
 use crate::cache::Entry;
+use crate::permission::rule::{GROUP, Rule};
 
 /// The number of a role that exists or is bound.
 #[derive(Clone, Copy)]

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::envelope::{Envelope, Secret};
 use super::plugin::{Error, Plugin};
-use crate::access::file::require;
+use crate::config_file::file::require;
 use crate::encryption::keys::MARK;
 
 /// Time for which writes go on after the plug-in last confirmed its key, as upstream.

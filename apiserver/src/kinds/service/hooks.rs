@@ -90,8 +90,8 @@ fn in_use(pool: &Pool<'_>) -> InUse {
     }
     // The index of Services has only their first address.
     let is_dual = pool.network.ranges.iter().count() > 1;
-    if is_dual && let Some(addresses) = pool.registry.resource(NETWORKING, "ipaddresses") {
-        let addresses = addresses.cache.snapshot(0).objects;
+    if is_dual && let Some(addresses) = (pool.cache_of)(NETWORKING, "ipaddresses") {
+        let addresses = addresses.snapshot(0).objects;
         addresses.values().for_each(|entry| in_use.note_address(&entry.indexed.name));
     }
     in_use
@@ -100,8 +100,8 @@ fn in_use(pool: &Pool<'_>) -> InUse {
 /// The configured ranges, then those of the ServiceCIDRs that are not on their way out.
 fn open_ranges(pool: &Pool<'_>) -> Vec<IpNet> {
     let mut ranges: Vec<IpNet> = pool.network.ranges.iter().collect();
-    let entries = pool.registry.resource(NETWORKING, "servicecidrs").map(|kind| kind.cached_in(""));
-    for object in entries.into_iter().flatten().filter_map(|entry| entry.object()) {
+    let cidrs = (pool.cache_of)(NETWORKING, "servicecidrs").map(|cache| cache.snapshot(0).objects);
+    for object in cidrs.iter().flat_map(|cidrs| cidrs.values()).filter_map(|entry| entry.object()) {
         let is_ready = condition::find(&object, "Ready")["status"] != "False";
         if is_ready && !has(&object, "metadata.deletionTimestamp") {
             let cidrs = items(&object, "spec.cidrs").iter().filter_map(Value::as_str);

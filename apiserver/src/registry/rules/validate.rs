@@ -6,7 +6,6 @@ use serde_json::Value;
 
 use super::check::check_schema;
 use super::evaluate::{Evaluation, NO_PATH};
-use crate::definitions::{GROUP, PLURAL};
 use crate::registry::Kind;
 
 /// Adds the errors of rules, for a definition or a custom object. `errors` has those of all other
@@ -18,7 +17,7 @@ pub fn validate(
     errors: &mut Vec<FieldError>,
     warnings: &mut Vec<String>,
 ) {
-    if kind.is(GROUP, PLURAL) {
+    if kind.is("apiextensions.k8s.io", "customresourcedefinitions") {
         return validate_definition(object, old, errors);
     }
     let Some(rules) = kind.rules() else { return };

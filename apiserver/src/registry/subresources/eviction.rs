@@ -4,7 +4,8 @@ use objects::fields::{at, text};
 use resources::Status;
 use serde_json::Value;
 
-use crate::registry::{DeleteOptions, Query, WriteOptions, delete_options};
+use crate::registry::{DeleteOptions, WriteOptions, delete_options};
+use crate::request::Query;
 
 /// Delete options of an Eviction. A dry run is requested in the Eviction or in the query, which else
 /// has the options of a create.

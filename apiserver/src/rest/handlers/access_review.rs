@@ -12,11 +12,13 @@ use serde_json::{Value, json};
 use super::body::{answered, match_namespace, question};
 use super::{Handler, Route};
 use crate::authn::read_user;
-use crate::authz::rbac::{Rule, joined};
-use crate::authz::{Decision, Rules, selectors};
-use crate::chain::{Attributes, Path, ResourcePath, authorization};
+use crate::authz::rbac::joined;
+use crate::authz::selectors;
+use crate::call::Call;
+use crate::permission::rule::Rule;
+use crate::permission::{Decision, Rules};
 use crate::registry::Kind;
-use crate::rest::Call;
+use crate::request::{Attributes, Path, ResourcePath};
 
 pub const ROUTES: &[Route] = &[
     Route::new((GROUP, "localsubjectaccessreviews"), "", Verb::Create, REVIEW),
@@ -82,7 +84,7 @@ async fn status(call: &Call, identity: &Identity, spec: &Value) -> Value {
     };
     let (verb, uri_path) = (text(attributes, "verb"), text(attributes, "path"));
     let attributes = Attributes { identity, verb, path: &path, uri_path };
-    let decision = authorization::decide(&call.state, &attributes).await;
+    let decision = call.state.decide(&attributes).await;
     let mut status = json!({"allowed": decision.is_allowed()});
     if matches!(decision, Decision::Deny(_)) {
         status["denied"] = true.into();

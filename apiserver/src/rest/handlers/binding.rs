@@ -8,10 +8,10 @@ use resources::resource::Verb;
 
 use super::Route;
 use super::body::{admit, envelope};
+use crate::call::Call;
 use crate::registry::subresources::bind;
 use crate::registry::{Endpoint, Kind, Scope, WriteOptions};
-use crate::rest::Call;
-use crate::rest::respond::value_response;
+use crate::response::value_response;
 
 pub const ROUTES: &[Route] = &[
     Route::new(("", "pods"), "binding", Verb::Create, |call, kind, warnings| {

@@ -7,9 +7,9 @@ use resources::Status;
 use serde_json::{Value, json};
 
 use crate::admission::Operation;
+use crate::call::Call;
 use crate::registry::{FieldValidation, Kind, Scope, Write, WriteOptions, Written, check_envelope};
-use crate::rest::Call;
-use crate::rest::respond::value_response;
+use crate::response::value_response;
 
 /// The body as an object of another group (Scale, Binding, Eviction).
 pub fn envelope(call: &Call, group: &str, version: &str, kind: &str) -> Result<Value, Status> {

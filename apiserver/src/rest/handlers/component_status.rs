@@ -17,8 +17,8 @@ use store_contract::KeyValue;
 
 use super::Route;
 use crate::cache::Entry;
+use crate::call::Call;
 use crate::registry::Kind;
-use crate::rest::Call;
 use crate::rest::list::{object_response, page_response};
 use crate::rest::read::Page;
 use crate::state::State;

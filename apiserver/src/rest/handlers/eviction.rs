@@ -9,10 +9,10 @@ use serde_json::json;
 
 use super::Route;
 use super::body::admit;
+use crate::call::Call;
 use crate::registry::subresources::eviction_options;
 use crate::registry::{Kind, WriteOptions, check_envelope};
-use crate::rest::Call;
-use crate::rest::respond::value_response;
+use crate::response::value_response;
 
 pub const ROUTES: &[Route] =
     &[Route::new(("", "pods"), "eviction", Verb::Create, |call, kind, warnings| {

@@ -11,8 +11,8 @@ use serde_json::json;
 use super::Route;
 use super::body::{answered, question};
 use crate::authn::{authenticate_token, user_info};
+use crate::call::Call;
 use crate::registry::Kind;
-use crate::rest::Call;
 
 pub const ROUTES: &[Route] = &[
     Route::new((GROUP, "selfsubjectreviews"), "", Verb::Create, |call, kind, warnings| {
@@ -46,7 +46,7 @@ async fn review_token(
         .iter()
         .map(|audience| text(audience, "").to_owned())
         .collect();
-    let status = match authenticate_token(&call.state, token, &audiences).await {
+    let status = match authenticate_token(call.state.authenticator(), token, &audiences).await {
         Ok(holder) => json!({"authenticated": true, "user": user_info(&holder.identity),
             "audiences": holder.audiences}),
         Err(error) => json!({"user": {}, "error": error}),

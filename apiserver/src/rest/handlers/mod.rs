@@ -25,8 +25,8 @@ use http::{Method, Response};
 use resources::Status;
 use resources::resource::Verb;
 
+use crate::call::Call;
 use crate::registry::Kind;
-use crate::rest::Call;
 
 const TABLE: [&[Route]; 11] = [
     access_review::ROUTES,

@@ -8,8 +8,8 @@ use resources::Status;
 use resources::resource::Verb;
 
 use super::{Handler, Route};
+use crate::call::Call;
 use crate::registry::{Endpoint, Kind};
-use crate::rest::Call;
 use crate::rest::list::get;
 use crate::rest::write::{patch_at, update_at};
 

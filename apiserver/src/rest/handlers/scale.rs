@@ -10,13 +10,13 @@ use serde_json::json;
 
 use super::body::{current, envelope, with_version};
 use super::{ANY, Route};
+use crate::call::Call;
 use crate::negotiation::{Form, PatchType};
 use crate::registry::subresources::scale_fault;
 use crate::registry::{Configuration, Endpoint, Kind, Patch, WriteOptions};
-use crate::rest::Call;
+use crate::response::{json_response, value_response};
 use crate::rest::list::table_options;
-use crate::rest::respond::{json_response, value_response};
-use crate::table_form;
+use crate::table;
 
 pub const ROUTES: &[Route] = &[
     Route::new(ANY, "scale", Verb::Get, |call, kind, _| Box::pin(get_scale(call, kind))),
@@ -47,7 +47,7 @@ async fn get_scale(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
             value_response(200, &envelope)
         }
         Form::Table { version } => {
-            let table = table_form::value(&scale_row(), &scale, version, &table_options(call)?);
+            let table = table::value(&scale_row(), &scale, version, &table_options(call)?);
             json_response(200, table)
         }
     })

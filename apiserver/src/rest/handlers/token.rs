@@ -12,10 +12,10 @@ use serde_json::{Value, json};
 
 use super::Route;
 use super::body::{admit, current, match_namespace, typed};
+use crate::call::Call;
 use crate::clock::time_text;
 use crate::registry::{Kind, Registry, WriteOptions, parse};
-use crate::rest::Call;
-use crate::rest::respond::value_response;
+use crate::response::value_response;
 use crate::tokens::{Claims, Holder, Lifetime, Reference, sign};
 
 const KIND: &str = "TokenRequest";

@@ -1,15 +1,45 @@
-//! Authorization of a request in the chain.
+//! The attributes of a request that authorization, audit and flow control decide on.
 
 use std::borrow::Cow;
+use std::net::IpAddr;
 
+use http::{Extensions, HeaderMap, Uri};
+use objects::Identity;
 use objects::selector::FieldSelector;
 use objects::validation::names;
-use resources::Status;
 
-use super::{Attributes, Path, ResourcePath};
-use crate::authz::Decision;
-use crate::registry::Query;
-use crate::state::State;
+use super::{Path, Query, ResourcePath};
+
+/// Attributes of the request to authorize.
+#[derive(Clone, Copy, Debug)]
+pub struct Attributes<'a> {
+    pub identity: &'a Identity,
+    pub verb: &'a str,
+    pub path: &'a Path,
+    /// The request's path, for non-resource requests.
+    pub uri_path: &'a str,
+}
+
+/// A request without its body.
+pub struct Head<'a> {
+    pub verb: &'a str,
+    /// The path as authorizers see it.
+    pub path: &'a Path,
+    pub uri: &'a Uri,
+    pub headers: &'a HeaderMap,
+    pub extensions: &'a Extensions,
+    pub is_long_running: bool,
+}
+
+impl Head<'_> {
+    pub fn by<'a>(&'a self, identity: &'a Identity) -> Attributes<'a> {
+        Attributes { identity, verb: self.verb, path: self.path, uri_path: self.uri.path() }
+    }
+}
+
+/// The client's address, in the extensions of a request that came over TLS.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientAddress(pub IpAddr);
 
 /// The path as authorizers see it: with the selectors of a request for many objects, and with the name
 /// if a list or watch selects one.
@@ -42,27 +72,5 @@ fn select(resource: &mut ResourcePath, verb: &str, query: &Query) {
         && names::path_segment(name).is_empty()
     {
         resource.name = name.to_owned();
-    }
-}
-
-/// Decides. A permission whose write this server has acknowledged counts at once.
-pub async fn decide(state: &State, attributes: &Attributes<'_>) -> Decision {
-    let registry = &state.registry;
-    let seen = registry.reflector.revision();
-    let decision = state.authorizer.authorize(attributes).await;
-    if decision.is_allowed()
-        || seen >= registry.storage.known_revision()
-        || registry.catch_up().await.is_err()
-    {
-        return decision;
-    }
-    state.authorizer.authorize(attributes).await
-}
-
-/// 403 unless the request is allowed.
-pub async fn require(state: &State, attributes: &Attributes<'_>) -> Result<(), Status> {
-    match decide(state, attributes).await {
-        Decision::Allow(_) => Ok(()),
-        refused => Err(crate::authz::forbidden(attributes, refused.reason())),
     }
 }

@@ -1,0 +1,7 @@
+//! The [`Authorizer`] trait and RBAC's rules, which admission and the registry need. `authz` has the authorizers.
+
+mod authorizer;
+pub mod coverage;
+pub mod rule;
+
+pub use authorizer::{Authorizer, Decision, MASTERS, Rules, forbidden, refusal};
