@@ -7,6 +7,7 @@ use axum::body::Body;
 use http::{Extensions, HeaderMap, HeaderValue, Response, Uri};
 use objects::Identity;
 use resources::Status;
+use tracing::Span;
 
 use super::impersonation::acting;
 use crate::audit::{Audit, Record};
@@ -18,14 +19,15 @@ use crate::state::State;
 
 /// The state of one request between the gate and its response.
 pub struct Passage {
+    span: Span,
     audit_id: Option<HeaderValue>,
     record: Option<Box<Record>>,
     flow: Option<Flow>,
 }
 
 impl Passage {
-    pub fn new(audit_id: Option<HeaderValue>) -> Self {
-        Self { audit_id, record: None, flow: None }
+    pub fn new(audit_id: Option<HeaderValue>, span: Span) -> Self {
+        Self { span, audit_id, record: None, flow: None }
     }
 
     /// Returns the user that the request is served as.
@@ -48,6 +50,7 @@ impl Passage {
         let is_component =
             known.is_some() && other.is_none() && head.extensions.get::<ClientAddress>().is_none();
         let identity = other.unwrap_or(client);
+        self.span.record("user", &*identity.user);
         // Components in this process are bounded by their workers.
         if !is_component {
             self.queue(state, head, &identity).await?;

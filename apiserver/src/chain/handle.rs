@@ -11,6 +11,8 @@ use http::header::ACCEPT;
 use http::{HeaderName, HeaderValue, Method, Request, Response};
 use resources::Status;
 use tokio::time::Instant;
+use tracing::field::Empty;
+use tracing::{Instrument, Span};
 
 use super::body;
 use super::deadline::deadline;
@@ -29,11 +31,25 @@ const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
 /// Answers any request. Never fails: every error becomes a response.
 pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body> {
-    let begun = Instant::now();
     let path = Path::parse(request.uri().path());
     let query = Query::parse(request.uri().query());
     let watches = matches!(&path, Path::Resource(path) if path.is_watched(&query));
     let verb = verb(request.method(), &path, watches);
+    // Of level `info`, because a warning shows only enabled spans. The fields are borrowed; the query is left
+    // out, since it may hold secrets.
+    let span = tracing::info_span!(target: "apiserver::request", "request", verb, path = request.uri().path(), user = Empty);
+    respond(state, request, path, query, verb, span.clone()).instrument(span).await
+}
+
+async fn respond(
+    state: Arc<State>,
+    request: Request<Body>,
+    path: Path,
+    query: Query,
+    verb: &str,
+    span: Span,
+) -> Response<Body> {
+    let begun = Instant::now();
     let audit_id = request
         .headers()
         .get(&AUDIT_ID)
@@ -43,13 +59,13 @@ pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body>
     let pretty = wants_pretty(query.get("pretty"), request.headers());
     let gzip = accepts_gzip(request.headers());
     let labels = labels(&state, verb, &path);
-    let mut passage = Passage::new(audit_id.clone());
+    let mut passage = Passage::new(audit_id.clone(), span);
     let answer = AssertUnwindSafe(answer(&state, request, &path, query, verb, &mut passage));
     let (response, annotations) =
         with_annotations(state.gate.audit.is_some(), pin!(answer.catch_unwind())).await;
     passage.annotate(&annotations);
     let response = response.unwrap_or_else(|_| {
-        tracing::error!(?path, verb, "a handler panicked");
+        tracing::error!("a handler panicked");
         status_response(&Status::internal("this request caused apiserver to panic"))
     });
     let mut response = passage.leave(response);
