@@ -3,6 +3,8 @@
 
 pub mod apply;
 pub mod custom_resource;
+#[cfg(test)]
+mod field_paths;
 pub mod json_path;
 pub mod openapi;
 pub mod regular_expression;

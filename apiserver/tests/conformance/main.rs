@@ -15,6 +15,7 @@ mod extensions;
 mod jobs;
 mod listener;
 mod lists;
+mod logging;
 mod metrics;
 mod protobuf;
 mod resources;
