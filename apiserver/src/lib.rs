@@ -9,6 +9,19 @@
 //! [`ApiServer::router`] is the whole API as a tower service: the listener puts it behind TLS, the
 //! cluster's own components call it without a socket, with their `objects::Identity` as a request
 //! extension.
+//!
+//! Imports run downwards through these floors:
+//!
+//! | floor | modules |
+//! |---|---|
+//! | composition | `server`, `config`, `access`, `chain`, `listener` |
+//! | handlers and background work | `rest`, `nonresource`, `connect`, `logs`, `aggregation`, `bootstrap`, `definitions` |
+//! | their shared state | `call`, `state`, `watch`, `filter`, `authn`, `authz`, `audit`, `flow_control`, `encryption` |
+//! | objects | `registry`, `admission`, `kinds`, `discovery`, `api_service`, `table`, `cache` |
+//! | types | `permission`, `negotiation`, `config_file`, `response`, `request` |
+//!
+//! Calls to other servers are the exception: a write calls webhooks (`admission::dynamic`, `outbound`), which need
+//! the registry to convert objects and to resolve Services.
 
 pub mod access;
 pub mod admission;
