@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use objects::amounts::pod_amounts;
 use objects::amounts::quantity;
 use objects::fields::{ensure, items, items_mut, map, text};
 use objects::quantity::Quantity;
 use resources::Status;
-use objects::amounts::pod_amounts;
 use serde_json::Value;
 
 use super::{Lister, Operation, Request};

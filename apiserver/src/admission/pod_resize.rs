@@ -1,10 +1,10 @@
 //! PodResizeValidator: no resize beyond what the pod's node could ever give.
 
 use objects::amounts::amount;
+use objects::amounts::pod_amounts;
 use objects::fields::{entry, same_at, text};
 use objects::quantity::Quantity;
 use resources::Status;
-use objects::amounts::pod_amounts;
 
 use super::{Lister, Request};
 

@@ -3,4 +3,4 @@
 pub mod own_metrics;
 mod remote;
 
-pub use remote::{Offer, Remote, Remotes, Unavailable, proxy_client};
+pub use remote::{Offer, Remote, Remotes, Unavailable, is_remote, proxy_client};

@@ -2,8 +2,7 @@
 
 use serde_json::Value;
 
-use super::Authenticator;
-use super::{Holder, token_secret};
+use super::{Authenticator, Holder, token_secret};
 use crate::tokens::{self, Bound, Claims, TokenError};
 
 /// The holder of a token for one of the `wanted` audiences; `None` if it is a token of another kind.

@@ -1,9 +1,9 @@
 //! Reconciliation of the default roles and bindings at a start, as upstream: what is missing is added,
 //! what administrators have added stays, and `autoupdate: "false"` protects an object.
 
+use ::objects::fields::{at, ensure, entry, items, map};
 use bytes::Bytes;
 use futures::future::try_join_all;
-use ::objects::fields::{at, ensure, entry, items, map};
 use resources::Status;
 use serde_json::Value;
 use store_contract::{

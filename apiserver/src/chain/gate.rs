@@ -1,18 +1,17 @@
 //! The steps of the chain that decide whether a request is served, and as whom.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use axum::body::Body;
-use http::{Extensions, HeaderMap, HeaderValue, Response, Uri};
+use http::{HeaderMap, HeaderValue, Response};
 use objects::Identity;
 use resources::Status;
 use tracing::Span;
 
 use super::impersonation::acting;
-use crate::audit::{Audit, Record};
-use crate::authn::{Authentication, authenticate};
-use crate::flow_control::{Flow, FlowControl};
+use crate::audit::Record;
+use crate::authn::authenticate;
+use crate::flow_control::Flow;
 use crate::permission::forbidden;
 use crate::request::{Attributes, ClientAddress, Head};
 use crate::state::State;

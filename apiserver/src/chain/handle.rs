@@ -22,7 +22,7 @@ use crate::call::Call;
 use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
 use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
-use crate::request::{Head, Path, Query, verb};
+use crate::request::{self, Head, Path, Query, verb};
 use crate::response::{status_response, warnings};
 use crate::state::State;
 use crate::{aggregation, connect, nonresource, resource_metrics, rest};
@@ -37,7 +37,10 @@ pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body>
     let verb = verb(request.method(), &path, watches);
     // Of level `info`, because a warning shows only enabled spans. The fields are borrowed; the query is left
     // out, since it may hold secrets.
-    let span = tracing::info_span!(target: "apiserver::request", "request", verb, path = request.uri().path(), user = Empty);
+    let span = tracing::info_span!(
+        target: "apiserver::request",
+        "request", verb, path = request.uri().path(), user = Empty
+    );
     respond(state, request, path, query, verb, span.clone()).instrument(span).await
 }
 
@@ -139,7 +142,7 @@ async fn answer(
         state.metrics.observe_client_certificate(end.left(SystemTime::now()));
     }
     let uri_path = request.uri().path().to_owned();
-    let target = crate::request::target(path, verb, &query);
+    let target = request::target(path, verb, &query);
     let head = Head {
         verb,
         path: &target,

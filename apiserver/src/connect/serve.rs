@@ -4,12 +4,10 @@ use axum::body::Body;
 use http::{HeaderMap, Request, Response};
 use objects::Identity;
 use resources::Status;
-use serde_json::Value;
 
 use super::admission::admit_proxy;
 use super::{pod_streams, proxy};
 use crate::outbound::{self, Destination};
-use crate::registry::parse;
 use crate::request::ResourcePath;
 use crate::response::warnings;
 use crate::state::State;

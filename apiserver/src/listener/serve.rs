@@ -1,7 +1,6 @@
 //! Serving the API over TLS: who asks is in the client's certificate, or in a front proxy's headers.
 
 use std::convert::Infallible;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::SystemTime;
 

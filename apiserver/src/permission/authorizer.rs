@@ -7,8 +7,7 @@ use objects::Identity;
 use resources::status::{ResourceName, Status, Target};
 
 use super::rule::Rule;
-use crate::request::Attributes;
-use crate::request::Path;
+use crate::request::{Attributes, Path};
 
 /// The group that may do everything, whatever the authorizers say.
 pub const MASTERS: &str = "system:masters";

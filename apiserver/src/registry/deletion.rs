@@ -7,7 +7,7 @@
 //!                 └─ else ──────────────────────────────────► Remove
 //! ```
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use objects::fields::{number, text};
 use resources::resource::{Deletion, Resource};
 use resources::status::{Status, Target};

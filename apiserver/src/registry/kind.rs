@@ -60,7 +60,9 @@ impl Kind {
     pub fn shape(&self) -> Shape<'_> {
         match &self.row.custom {
             Some(custom) => custom.definition.shape(custom.version),
-            None => self.schema.map_or(Shape::Unknown { atomic: false }, resources::apply::builtin_shape),
+            None => self
+                .schema
+                .map_or(Shape::Unknown { atomic: false }, resources::apply::builtin_shape),
         }
     }
 

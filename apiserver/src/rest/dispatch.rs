@@ -3,22 +3,17 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use bytes::Bytes;
-use http::header::{ACCEPT, CONTENT_TYPE};
-use http::{HeaderMap, Method, Response};
-use http_server::Upgrade;
-use objects::Identity;
+use http::{Method, Response};
 use objects::fields::text;
 use resources::Status;
 use resources::resource::{Resource, Verb};
 
 use super::{handlers, list, watch, write};
 use crate::call::Call;
-use crate::negotiation::{Accept, MediaType, encode_as};
+use crate::negotiation::{MediaType, encode_as};
 use crate::registry::Kind;
-use crate::request::{Query, ResourcePath};
+use crate::request::ResourcePath;
 use crate::response::page_not_found;
-use crate::state::State;
 
 /// Serves the request; adds texts for `Warning` headers to `warnings`. As upstream, the media type is
 /// chosen first, so that a response that nobody accepts is refused before anything is written.

@@ -1,10 +1,10 @@
 //! Measurements of a member, for `/metrics` and `Status`.
 
+use std::sync::Arc;
+
 use openraft::async_runtime::watch::WatchReceiver;
 
 use crate::embedded::Embedded;
-use std::sync::Arc;
-
 use crate::histogram::Histogram;
 
 /// The measurements at one moment.

@@ -44,7 +44,7 @@ pub fn in_calls(source: &str) -> Vec<String> {
         LazyLock::new(|| pattern(r"use (?:objects|crate)::fields::([^;]*);"));
     let imported: Vec<&str> = IMPORT
         .captures_iter(source)
-        .flat_map(|import| import.extract::<1>().1[0].split(|letter| !is_in_name(letter)))
+        .flat_map(|import| import.extract::<1>().1[0].split(['{', ',', '}']).map(str::trim))
         .collect();
     let paths = source.match_indices('(').filter_map(|(open, _)| {
         let before = source[..open].trim_end_matches(is_in_name);

@@ -21,6 +21,8 @@ const COMPONENTS: [&str; 7] = [
     "scheduler",
 ];
 
+const JSON_SCHEMA: &str = "apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
+
 /// True if `path` is a chain of fields from `schema`. It does not lead through lists, as the accessors do not.
 fn leads_from(schema: &Schema, path: &str) -> bool {
     let (name, rest) = path.split_once('.').unwrap_or((path, ""));
@@ -32,6 +34,9 @@ fn leads_into(kind: &Type, path: &str) -> bool {
         _ if path.is_empty() => true,
         Type::Object(entry) => leads_from(entry.schema(), path),
         Type::Map(values) => leads_into(values, path.split_once('.').map_or("", |(_, rest)| rest)),
+        Type::SchemaOrArray | Type::SchemaOrBool => {
+            leads_from(schema::definition(JSON_SCHEMA).unwrap(), path)
+        }
         Type::RawExtension | Type::Json => true,
         _ => false,
     }
@@ -83,7 +88,7 @@ fn paths_in_the_sources_are_fields() {
             count += paths.len();
             for path in unknown(paths) {
                 let covers = |(place, excepted): &&(&str, &str)| {
-                    file.starts_with(place) && ["*", &path].contains(excepted)
+                    file.contains(place) && ["*", &path].contains(excepted)
                 };
                 match exceptions.iter().find(covers) {
                     Some(exception) => drop(unused.remove(exception)),

@@ -4,12 +4,12 @@ use std::net::IpAddr;
 
 use bytes::Bytes;
 use ipnet::IpNet;
+use objects::condition;
 use objects::fields::{has, items, text};
 use objects::object::encode;
 use objects::validation::FieldError;
 use resources::Status;
-use resources::resource::{settle_families};
-use objects::condition;
+use resources::resource::settle_families;
 use serde_json::Value;
 
 use super::address::{NETWORKING, ip_address};

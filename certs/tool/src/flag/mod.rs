@@ -4,8 +4,7 @@
 pub(crate) mod catalog;
 mod reader;
 
-pub(crate) use reader::parse_duration;
-pub(crate) use reader::{Flags, Line, Order, read};
+pub(crate) use reader::{Flags, Line, Order, parse_duration, read};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {

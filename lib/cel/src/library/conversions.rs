@@ -147,9 +147,9 @@ fn to_double<'a>(args: &[Value<'a>]) -> Outcome<'a> {
 fn to_duration<'a>(args: &[Value<'a>]) -> Outcome<'a> {
     match args {
         [Value::Duration(nanos)] => Ok(Value::Duration(*nanos)),
-        [Value::String(text)] => match base::duration::parse_nanos(text).ok() {
-            Some(nanos) => Ok(Value::Duration(nanos)),
-            None => unreadable("google.protobuf.Duration"),
+        [Value::String(text)] => match base::duration::parse_nanos(text) {
+            Ok(nanos) => Ok(Value::Duration(nanos)),
+            Err(_) => unreadable("google.protobuf.Duration"),
         },
         _ => Err(Failure::NoOverload),
     }

@@ -7,7 +7,7 @@ use store_proto::mvccpb;
 
 use super::answer::{self, Answer, Health, Rows};
 use crate::command::request::prefix_end;
-use crate::{go, text};
+use crate::text;
 
 pub fn print(answer: &Answer<'_>, hex: bool) -> Vec<u8> {
     match answer {

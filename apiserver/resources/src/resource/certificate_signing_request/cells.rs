@@ -2,12 +2,12 @@
 
 use serde_json::Value;
 
-use objects::signing_request::{APPROVED, DENIED, FAILED};
 use super::conditions::find;
 use crate::resource::Column;
 use crate::resource::age::{age, human_duration};
 use crate::resource::labels::NONE;
 use objects::fields::{at, text};
+use objects::signing_request::{APPROVED, DENIED, FAILED};
 
 pub fn columns() -> Vec<Column> {
     vec![

@@ -3,9 +3,9 @@
 use serde_json::{Map, Value};
 
 use super::ephemeral::is_static;
-use objects::qos;
 use super::subresource::stored;
 use objects::fields::{at_mut, ensure, has, items, map, restore, same, same_at, text};
+use objects::qos;
 use objects::validation::FieldError;
 
 const LISTS: [&str; 2] = ["containers", "initContainers"];

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::super::{Deletion, Resource, Strategy, Verb, pod_spec};
 use super::{cells, deletion, label_keys, status, subresource, update, validate};
-use objects::qos;
 use objects::fields::{at_mut, ensure, flag, items, text};
+use objects::qos;
 use objects::validation::{FieldError, names};
 
 /// Verbs of a subresource that is the pod itself.
