@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::discovery::Found;
 use crate::negotiation::{MediaType, encode_as};
 use crate::request::Query;
-use crate::response::json_response;
+use crate::response::{json_response, page_not_found};
 use crate::state::State;
 use crate::{health, openapi, tokens, version};
 

@@ -15,7 +15,7 @@ use objects::selector::LabelSelector;
 use resources::Status;
 use serde_json::{Value, json};
 
-use crate::api_service::own_metrics::{GROUP, VERSION};
+use crate::api_service::own_metrics::{GROUP, VERSION, discovery};
 use crate::connect::NODE_HEADER;
 use crate::outbound::relay;
 use crate::request::{Path, Query, ResourcePath};

@@ -16,7 +16,7 @@ pub fn announce(remotes: &mut Remotes) {
     remotes.entry(format!("{VERSION}.{GROUP}")).or_insert(own.into());
 }
 
-fn discovery() -> Value {
+pub fn discovery() -> Value {
     let resources = [("nodes", "NodeMetrics"), ("pods", "PodMetrics")].map(|(name, kind)| {
         json!({"name": name, "singularName": "", "namespaced": name == "pods", "kind": kind,
             "verbs": ["get", "list"]})

@@ -87,6 +87,11 @@ pub fn forbidden(attributes: &Attributes<'_>, reason: &str) -> Status {
     )
 }
 
+/// Several errors as one text, in upstream's form.
+pub fn joined(errors: &[String]) -> String {
+    if errors.len() > 1 { format!("[{}]", errors.join(", ")) } else { errors.concat() }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,4 +4,4 @@ mod authorizer;
 pub mod coverage;
 pub mod rule;
 
-pub use authorizer::{Authorizer, Decision, MASTERS, Rules, forbidden, refusal};
+pub use authorizer::{Authorizer, Decision, MASTERS, Rules, forbidden, joined, refusal};

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::permission::coverage::{MAX_PERMISSIONS, count, uncovered};
 use crate::permission::rule::{GROUP, Rule};
-use crate::permission::{Authorizer, MASTERS};
+use crate::permission::{Authorizer, MASTERS, joined};
 use crate::registry::{Registry, Scope};
 use crate::request::{Attributes, Path, ResourcePath};
 
@@ -107,7 +107,7 @@ impl Grantor<'_> {
             describe(missing)
         );
         if !held.errors.is_empty() {
-            cause += &format!("; resolution errors: [{}]", super::joined(&held.errors));
+            cause += &format!("; resolution errors: [{}]", joined(&held.errors));
         }
         Err(self.forbid(&cause))
     }

@@ -132,18 +132,9 @@ pub async fn page_response(
         Form::Metadata { version } if media_type == MediaType::Protobuf => {
             return protobuf_list(&kind.row, page, ItemForm::Metadata { version }).await;
         }
-        Form::Objects if kind.row.custom.is_some() => {
-            list_body(&kind.row, &list_metadata(&page), page.entries, ItemForm::Whole)
-        }
-        Form::Objects => {
-            list_body(&kind.row, &list_metadata(&page), page.entries, ItemForm::Object)
-        }
-        Form::Metadata { version } => list_body(
-            &kind.row,
-            &list_metadata(&page),
-            page.entries,
-            ItemForm::Metadata { version },
-        ),
+        Form::Objects if kind.row.custom.is_some() => list_body(&kind.row, page, ItemForm::Whole),
+        Form::Objects => list_body(&kind.row, page, ItemForm::Object),
+        Form::Metadata { version } => list_body(&kind.row, page, ItemForm::Metadata { version }),
         Form::Table { version } => table::list_body(
             &kind.row,
             &list_metadata(&page),

@@ -107,7 +107,7 @@ fn authority(
     now: OffsetDateTime,
 ) -> Expiration {
     let (validity, condition) = match read {
-        Err(error) => (None, Condition::Unreadable(base::error::chain(&error))),
+        Err(error) => (None, Condition::Unreadable(base::error::chain(error))),
         Ok(None) => (None, Condition::Missing),
         Ok(Some(authority)) => {
             let validity = authority.validity();

@@ -6,7 +6,7 @@ use super::compiled::ResourceBits;
 use super::policy::Policy;
 use crate::cache::Index;
 use crate::permission::rule::GROUP;
-use crate::permission::{Authorizer, Decision, Rules};
+use crate::permission::{Authorizer, Decision, Rules, joined};
 use crate::registry::Served;
 use crate::request::{Attributes, Path};
 
@@ -18,11 +18,6 @@ impl Rbac {
             .map(|plural| served.resource(GROUP, plural).map(|kind| kind.cache.clone()));
         Some(Self(Index::over(caches.into_iter().collect::<Option<_>>()?)))
     }
-}
-
-/// Several errors as one text, in upstream's form.
-pub fn joined(errors: &[String]) -> String {
-    if errors.len() > 1 { format!("[{}]", errors.join(", ")) } else { errors.concat() }
 }
 
 impl Authorizer for Rbac {

@@ -6,4 +6,4 @@ mod compiled;
 mod policy;
 mod roles;
 
-pub use authorizer::{Rbac, joined};
+pub use authorizer::Rbac;

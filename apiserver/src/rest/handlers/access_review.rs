@@ -12,11 +12,10 @@ use serde_json::{Value, json};
 use super::body::{answered, match_namespace, question};
 use super::{Handler, Route};
 use crate::authn::read_user;
-use crate::authz::rbac::joined;
 use crate::authz::selectors;
 use crate::call::Call;
 use crate::permission::rule::Rule;
-use crate::permission::{Decision, Rules};
+use crate::permission::{Decision, Rules, joined};
 use crate::registry::Kind;
 use crate::request::{Attributes, Path, ResourcePath};
 

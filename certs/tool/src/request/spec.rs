@@ -177,7 +177,7 @@ pub(crate) fn read_duration(node: &Node<'_>, name: &str) -> Result<Option<Durati
     if text.is_empty() {
         return Ok(None);
     }
-    let duration = parse_duration(text).map_err(|error| field.error(error))?;
+    let duration = parse_duration(text).map_err(|error| field.error(error.to_string()))?;
     Ok((!duration.is_zero()).then_some(duration))
 }
 

@@ -2,7 +2,7 @@
 
 use super::Function;
 use crate::failure::Failure;
-use crate::value::{Outcome, Text, Timestamp, Value, shown_double, time};
+use crate::value::{Outcome, Text, Timestamp, Value, shown_double};
 
 pub const FUNCTIONS: &[Function] = &[
     Function { name: "type", signatures: &["type (A) type(A)"], call: type_of },
