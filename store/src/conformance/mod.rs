@@ -23,7 +23,6 @@ mod txns;
 mod watches;
 pub(crate) mod wire;
 
-pub use case::Case;
 pub use list::cases;
 
 use bytes::Bytes;

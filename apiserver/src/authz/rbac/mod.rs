@@ -2,7 +2,7 @@
 
 mod authorizer;
 mod bindings;
-mod compiled;
+pub mod compiled;
 mod policy;
 mod roles;
 

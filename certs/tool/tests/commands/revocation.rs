@@ -141,7 +141,7 @@ fn issued_certificates_survive_sigkill() {
             let (body, answered) = (body.clone(), answered.clone());
             std::thread::spawn(move || {
                 while let Some((200, answer)) =
-                    common::try_ask(address, "POST", "/api/v1/cfssl/sign", body.as_bytes())
+                    crate::common::try_ask(address, "POST", "/api/v1/cfssl/sign", body.as_bytes())
                 {
                     answered.send(answer).expect("somebody listens");
                 }
