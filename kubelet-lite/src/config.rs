@@ -1,7 +1,7 @@
 //! Kubelet configuration.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -30,6 +30,8 @@ pub struct KubeletConfig {
     pub node_ip: IpAddr,
     /// The host's changing state. Its address takes the place of `node_ip`.
     pub host: Option<tokio::sync::watch::Receiver<HostState>>,
+    /// Finds the routable IPv6 address of the interface that has the given one, for a dual-stack node.
+    pub ipv6_beside: fn(IpAddr) -> Option<Ipv6Addr>,
     /// Port of `KubeletServer`, published as `daemonEndpoints.kubeletEndpoint.Port`.
     pub kubelet_port: u16,
     /// `spec.podCIDR` of the node; empty leaves it to the controller that allocates ranges.
@@ -83,7 +85,7 @@ impl KubeletConfig {
     pub(crate) fn node_ips(&self) -> String {
         let address = self.address();
         let is_dual_stack = self.pod_cidr.contains(',') && address.is_ipv4();
-        match is_dual_stack.then(|| network::interfaces::ipv6_beside(address)).flatten() {
+        match is_dual_stack.then(|| (self.ipv6_beside)(address)).flatten() {
             Some(second) => format!("{address},{second}"),
             None => address.to_string(),
         }
@@ -112,6 +114,7 @@ impl KubeletConfig {
             root_dir,
             node_ip,
             host: None,
+            ipv6_beside: |_| None,
             kubelet_port,
             pod_cidr: String::new(),
             labels: BTreeMap::new(),

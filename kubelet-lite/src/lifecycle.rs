@@ -81,7 +81,12 @@ mod tests {
                 let _ = stream.write_all(b"HTTP/1.1 404 x\r\ncontent-length: 0\r\n\r\n").await;
             }
         });
-        let target = Target { container_id: String::new(), ip: "127.0.0.1".into(), ports: vec![] };
+        let target = Target {
+            dial: crate::runtime::dial_directly,
+            container_id: String::new(),
+            ip: "127.0.0.1".into(),
+            ports: vec![],
+        };
         let get = |scheme: &str| -> HttpGetAction {
             let action = serde_json::json!({"port": port, "path": "hook", "scheme": scheme});
             serde_json::from_value(action).expect("an action")

@@ -2,7 +2,7 @@
 
 use nix::mount::{MsFlags, mount};
 
-use super::RuntimeKind;
+use runtime_contract::RuntimeKind;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {

@@ -1,14 +1,14 @@
 #!/bin/sh
 # Runs the tests of containers under cgroup v2, in a virtual machine: for machines that have v1.
 #
-#   cargo test -p kubelet-lite --no-run
-#   kubelet-lite/tests/cgroup-v2.sh [TEST-PROGRAM [ARGUMENT...]]
+#   cargo test -p container-runtime --no-run
+#   kubelet-lite/runtime/tests/cgroup-v2.sh [TEST-PROGRAM [ARGUMENT...]]
 #
-# The program defaults to target/debug/deps/containers-*. Needs qemu-system-x86_64, Debian's busybox-static
+# The program defaults to target/debug/deps/runtime-* with the tests of containers. Needs qemu-system-x86_64, Debian's busybox-static
 # and a kernel with its modules, but no root. The kernel need not be installed:
 #
 #   apt-get download linux-image-6.1.0-…-cloud-amd64 && dpkg -x linux-image-*.deb /tmp/kernel
-#   KERNEL=/tmp/kernel kubelet-lite/tests/cgroup-v2.sh
+#   KERNEL=/tmp/kernel kubelet-lite/runtime/tests/cgroup-v2.sh
 #
 # Where /dev/kvm works, ACCELERATION='-enable-kvm -cpu host' makes it fast.
 #
@@ -17,10 +17,10 @@
 # without /dev/kvm.
 set -eu
 
-target=$(cd "$(dirname "$0")/../.." && pwd)/target/debug
+target=$(cd "$(dirname "$0")/../../.." && pwd)/target/debug
 if [ $# -eq 0 ]; then
     # The newest build; older ones may lie beside it.
-    set -- "$(ls -t "$target"/deps/containers-* | grep -v '\.' | head -n 1)"
+    set -- "$(ls -t "$target"/deps/runtime-* | grep -v '\.' | head -n 1)"
 fi
 program=$(realpath "$1")
 shift

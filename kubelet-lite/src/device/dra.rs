@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 
 use super::holdings::Holdings;
 use super::messages::{Claim, ClaimRequest, PrepareResponse, PreparedDevice, UnprepareResponse};
-use crate::grpc::Client;
 use crate::pod::shared::Shared;
 use crate::pod::types::Pod;
 use crate::rest;
+use crate::runtime::grpc::Client;
 
 const API: &str = "/apis/resource.k8s.io/v1";
 const SERVICES: [&str; 2] = ["v1.DRAPlugin", "v1beta1.DRAPlugin"];

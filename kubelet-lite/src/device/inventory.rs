@@ -9,11 +9,11 @@ use tokio::sync::Mutex;
 use super::dra;
 use super::messages::{DeviceList, Options};
 use crate::checkpoint;
-use crate::grpc::{Client, Status};
 use crate::layout::Layout;
 use crate::node::observed::DeviceCount;
 use crate::plugin::Registry;
 use crate::pod::shared::Shared;
+use crate::runtime::grpc::{Client, Status};
 
 const SERVICE: &str = "/v1beta1.DevicePlugin";
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -91,7 +91,7 @@ async fn options(client: &Client) -> Result<Options, Status> {
     let method = format!("{SERVICE}/GetDevicePluginOptions");
     for _ in 1..CONNECT.0 {
         match client.unary(&method, &(), TIMEOUT).await {
-            Err(error) if error.code == crate::grpc::Code::Unavailable => {
+            Err(error) if error.code == crate::runtime::grpc::Code::Unavailable => {
                 tokio::time::sleep(CONNECT.1).await
             }
             answer => return answer,

@@ -17,8 +17,8 @@ use tokio::sync::mpsc;
 use super::messages::Register;
 use super::{http2, inventory};
 use crate::checkpoint::entries;
-use crate::grpc::Client;
 use crate::pod::shared::Shared;
+use crate::runtime::grpc::Client;
 
 const SOCKET: &str = "kubelet.sock";
 /// Plug-ins at a time; as many again may wait.

@@ -4,6 +4,5 @@
 pub mod filter;
 pub mod line;
 pub mod options;
-pub mod rotation;
 pub mod stream;
 pub mod tail;

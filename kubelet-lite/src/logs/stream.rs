@@ -11,7 +11,8 @@ use tokio::sync::mpsc;
 
 use super::filter::Filter;
 use super::options::Options;
-use super::{rotation, tail};
+use super::tail;
+use crate::runtime::host::rotation;
 use crate::runtime::{Container, ContainerState, Runtime};
 
 /// Chunks queued for the reader: a slow reader stops the reading of the file and uses no memory.

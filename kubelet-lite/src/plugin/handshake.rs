@@ -8,8 +8,8 @@ use prost::Message;
 use tokio_util::sync::CancellationToken;
 
 use crate::device::{dra, inventory};
-use crate::grpc::Client;
 use crate::pod::shared::Shared;
+use crate::runtime::grpc::Client;
 use crate::volume::csi;
 
 const GET_INFO: &str = "/pluginregistration.Registration/GetInfo";

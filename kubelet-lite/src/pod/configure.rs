@@ -38,7 +38,7 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
         applies_seccomp: shared.config.runtime.applies_seccomp(),
         seccomp_profiles: &shared.layout.seccomp_profiles(),
         enforces_selinux: Path::new("/sys/fs/selinux/enforce").exists(),
-        has_app_armor: libcontainer::apparmor::is_enabled().unwrap_or(false),
+        has_app_armor: has_app_armor(),
         seccomp_default: shared.config.policy.seccomp_default,
     };
     let security = security::security(pod, spec, input.image, node)?;
@@ -189,4 +189,10 @@ fn aliases(pod: &Pod) -> String {
     let lines = pod.spec.host_aliases.iter();
     let lines = lines.map(|alias| format!("{}\t{}\n", alias.ip, alias.hostnames.join("\t")));
     format!("\n# Entries added by HostAliases.\n{}", lines.collect::<String>())
+}
+
+/// True if the kernel has AppArmor and it is switched on.
+fn has_app_armor() -> bool {
+    std::fs::read("/sys/module/apparmor/parameters/enabled")
+        .is_ok_and(|flag| flag.starts_with(b"Y"))
 }

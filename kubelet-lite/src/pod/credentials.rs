@@ -16,7 +16,7 @@ use super::shared::Shared;
 use super::time::Time;
 use super::types::Pod;
 use super::worker::Worker;
-use crate::image::Reference;
+use crate::runtime::Reference;
 use crate::runtime::{Error, Image, PullAuth, Runtime};
 
 /// Data keys of `kubernetes.io/dockerconfigjson` and the older `kubernetes.io/dockercfg` secrets.

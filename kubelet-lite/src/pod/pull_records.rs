@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::credentials::PullCredentials;
-use crate::image::Reference;
+use crate::runtime::Reference;
 
 const API_VERSION: &str = "kubelet.config.k8s.io/v1beta1";
 /// Secrets that one record remembers for a name, as upstream. The oldest are forgotten: their pods ask

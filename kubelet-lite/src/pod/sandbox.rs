@@ -170,23 +170,19 @@ fn sandbox_config(
         privileged: spec.all_containers().any(|container| {
             container.security_context.as_ref().is_some_and(|own| own.privileged == Some(true))
         }),
-        host_ports: match shared.config.runtime.pretends() {
-            true => Vec::new(),
-            false => host_ports(pod)?,
-        },
+        host_ports: host_ports(pod),
     })
 }
 
 /// The host ports of containers and sidecars. On the host's network a container has its ports anyway.
-fn host_ports(pod: &Pod) -> Result<Vec<HostPort>, String> {
-    let spec = &pod.spec;
-    if spec.host_network {
-        return Ok(Vec::new());
-    }
-    rejection::host_ports(pod)
-        .map(|port| {
-            HostPort::parse(&port.host_ip, port.host_port, port.container_port, &port.protocol)
-                .map_err(|error| error.to_string())
+fn host_ports(pod: &Pod) -> Vec<HostPort> {
+    let ports = rejection::host_ports(pod).filter(|_| !pod.spec.host_network);
+    ports
+        .map(|port| HostPort {
+            protocol: port.protocol.clone(),
+            host_ip: port.host_ip.clone(),
+            host_port: port.host_port,
+            container_port: port.container_port,
         })
         .collect()
 }
@@ -298,8 +294,7 @@ mod tests {
         let ports = |spec: serde_json::Value| {
             let pod: Pod =
                 serde_json::from_value(serde_json::json!({"spec": spec})).expect("a pod");
-            let found = host_ports(&pod)?;
-            Ok::<_, String>(found.iter().map(ToString::to_string).collect::<Vec<_>>())
+            host_ports(&pod).iter().map(|port| port.host_port).collect::<Vec<_>>()
         };
         let mut spec = serde_json::json!({
             "initContainers": [
@@ -312,12 +307,9 @@ mod tests {
                 {"containerPort": 4, "hostPort": 5, "hostIP": "192.0.2.1", "protocol": "TCP"},
             ]}],
         });
-        assert_eq!(ports(spec.clone()).expect("ports"), ["2/udp", "192.0.2.1:5/tcp"]);
+        assert_eq!(ports(spec.clone()), [2, 5]);
         spec["hostNetwork"] = true.into();
-        assert!(ports(spec.clone()).expect("ports").is_empty());
-        spec["hostNetwork"] = false.into();
-        spec["containers"][0]["ports"][1]["hostIP"] = "::1".into();
-        assert!(ports(spec).expect_err("no IPv6").starts_with("hostIP \"::1\""));
+        assert!(ports(spec).is_empty());
     }
 
     #[test]

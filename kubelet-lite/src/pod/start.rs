@@ -16,7 +16,7 @@ use super::worker::Worker;
 use crate::device::allocate::pre_start;
 use crate::layout::Layout;
 use crate::lifecycle;
-use crate::logs::rotation;
+use crate::runtime::host::rotation;
 use crate::runtime::{ContainerConfig, ContainerState, Error, Image, Sandbox};
 
 /// Retry interval after a configuration error: about that of upstream's pod worker.

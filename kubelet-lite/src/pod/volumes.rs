@@ -11,7 +11,7 @@ use super::types::{Container, Pod};
 use super::worker::Worker;
 use super::{env, references};
 use crate::checkpoint::{blocking, failed};
-use crate::containers::leftovers::remove_directory;
+use crate::runtime::host::mounts::remove_directory;
 use crate::volume::external::{self, State, Upkeep};
 use crate::volume::payload::Context;
 use crate::volume::spec::ImageSource;

@@ -10,7 +10,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 
 use super::http::{PROBE_AGENT, connect, secure_http2};
 use crate::pod::types::GrpcAction;
-use crate::runtime::Connection;
+use crate::runtime::{Connection, Dial};
 
 const METHOD: &str = "/grpc.health.v1.Health/Check";
 /// Flag and length before a message.
@@ -22,6 +22,7 @@ const SERVING: u8 = 1;
 
 /// Asks the server at `ip:port` for the health of a service; an empty name is the whole server.
 pub async fn check(
+    dial: Dial,
     ip: &str,
     port: u16,
     action: &GrpcAction,
@@ -31,7 +32,7 @@ pub async fn check(
     let address = format!("{ip}:{port}");
     let is_secure = action.mode.as_deref() == Some("TLS");
     let open = async {
-        let stream = connect(ip, port).await?;
+        let stream = connect(dial, ip, port).await?;
         if is_secure { secure_http2(ip, stream).await } else { Ok(Box::new(stream) as _) }
     };
     let origin = format!("{}://{address}", if is_secure { "https" } else { "http" });
@@ -175,7 +176,14 @@ mod tests {
         let port = server().await;
         let check = async |service: &str| {
             let action = GrpcAction { service: service.to_owned(), ..GrpcAction::default() };
-            check("127.0.0.1", port, &action, Duration::from_secs(60)).await
+            check(
+                crate::runtime::dial_directly,
+                "127.0.0.1",
+                port,
+                &action,
+                Duration::from_secs(60),
+            )
+            .await
         };
         assert_eq!(check("web").await, Ok(()));
         let bad = "service unhealthy (responded with \"NOT_SERVING\")";

@@ -6,6 +6,7 @@ use super::grpc;
 use super::http::{PROBE_AGENT, Request, connect};
 use crate::pod::shared::Shared;
 use crate::pod::types::{Container, Handler, HttpGetAction, Pod, Port};
+use crate::runtime::Dial;
 
 /// Bytes of a command's output that are quoted in an event.
 const MAX_OUTPUT: usize = 1024;
@@ -34,13 +35,19 @@ impl From<Result<(), String>> for Outcome {
 pub struct Target {
     pub container_id: String,
     pub ip: String,
+    pub dial: Dial,
     pub ports: Vec<(String, i32)>,
 }
 
 impl Target {
-    pub fn new(container_id: &str, ip: &str, spec: &Container) -> Self {
+    pub fn new(shared: &Shared, container_id: &str, ip: &str, spec: &Container) -> Self {
         let ports = spec.ports.iter().map(|port| (port.name.clone(), port.container_port));
-        Self { container_id: container_id.to_owned(), ip: ip.to_owned(), ports: ports.collect() }
+        Self {
+            container_id: container_id.to_owned(),
+            ip: ip.to_owned(),
+            dial: shared.config.runtime.dialer(),
+            ports: ports.collect(),
+        }
     }
 
     /// Looks the pod's address up in the runtime.
@@ -55,7 +62,7 @@ impl Target {
             let newest = sandboxes.into_iter().max_by_key(|sandbox| sandbox.attempt);
             newest.and_then(|sandbox| sandbox.ips.into_iter().next()).unwrap_or_default()
         };
-        Ok(Self::new(id, &ip, spec))
+        Ok(Self::new(shared, id, &ip, spec))
     }
 
     pub fn port(&self, port: &Port) -> Result<u16, String> {
@@ -96,14 +103,14 @@ pub async fn run(
             Ok(port) => port,
             Err(reason) => return Outcome::Error(reason),
         };
-        return grpc::check(&target.ip, port, grpc, timeout).await.into();
+        return grpc::check(target.dial, &target.ip, port, grpc, timeout).await.into();
     }
     let Some(tcp) = &handler.tcp_socket else {
         return Outcome::Error("missing probe handler".to_owned());
     };
     let host = if tcp.host.is_empty() { &target.ip } else { &tcp.host };
     match target.port(&tcp.port) {
-        Ok(port) => match tokio::time::timeout(timeout, connect(host, port)).await {
+        Ok(port) => match tokio::time::timeout(timeout, connect(target.dial, host, port)).await {
             Ok(connected) => connected.map(drop).into(),
             Err(_) => Outcome::Failure(format!("dial tcp {host}:{port}: i/o timeout")),
         },

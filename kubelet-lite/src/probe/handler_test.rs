@@ -29,7 +29,12 @@ async fn server() -> Target {
             let _ = stream.write_all(answer.as_bytes()).await;
         }
     });
-    Target { container_id: "c".into(), ip: "127.0.0.1".into(), ports: vec![("web".into(), port)] }
+    Target {
+        dial: crate::runtime::dial_directly,
+        container_id: "c".into(),
+        ip: "127.0.0.1".into(),
+        ports: vec![("web".into(), port)],
+    }
 }
 
 async fn get(target: &Target, path: &str) -> Outcome {
@@ -61,7 +66,12 @@ async fn a_refused_connection_reads_as_upstreams() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("an address").port();
     drop(listener);
-    let target = Target { container_id: String::new(), ip: "127.0.0.1".into(), ports: vec![] };
+    let target = Target {
+        dial: crate::runtime::dial_directly,
+        container_id: String::new(),
+        ip: "127.0.0.1".into(),
+        ports: vec![],
+    };
     let action = serde_json::from_value(json!({"port": port, "path": "healthz"}));
     let refused = format!("dial tcp 127.0.0.1:{port}: connect: connection refused");
     assert_eq!(
@@ -76,7 +86,12 @@ async fn a_refused_connection_reads_as_upstreams() {
 async fn a_silent_server_times_out() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("an address").port();
-    let target = Target { container_id: String::new(), ip: "127.0.0.1".into(), ports: vec![] };
+    let target = Target {
+        dial: crate::runtime::dial_directly,
+        container_id: String::new(),
+        ip: "127.0.0.1".into(),
+        ports: vec![],
+    };
     let action = serde_json::from_value(json!({"port": port})).expect("an action");
     let outcome = http_get(&target, &action, Duration::from_millis(50)).await;
     let Outcome::Failure(reason) = outcome else { panic!("a failure: {outcome:?}") };

@@ -19,7 +19,7 @@ use tokio::net::TcpStream;
 
 use super::handler::Target;
 use crate::pod::types::HttpGetAction;
-use crate::runtime::Connection;
+use crate::runtime::{Connection, Dial};
 
 /// `User-Agent` of probes and of hooks, unless the action sets one.
 pub const PROBE_AGENT: &str = "kube-probe/1.37";
@@ -149,6 +149,7 @@ pub struct Request {
     headers: HeaderMap,
     /// HTTP/2 with prior knowledge, where there is no TLS.
     http2: bool,
+    dial: Dial,
 }
 
 impl Request {
@@ -182,7 +183,12 @@ impl Request {
             Some(_) => {}
         }
         headers.insert(CONNECTION, HeaderValue::from_static("close"));
-        Ok(Self { url, headers, http2: action.protocol.as_deref() == Some("HTTP2") })
+        Ok(Self {
+            url,
+            headers,
+            http2: action.protocol.as_deref() == Some("HTTP2"),
+            dial: target.dial,
+        })
     }
 
     /// The same request without TLS, and so without credentials.
@@ -225,7 +231,7 @@ impl Request {
             let host = HeaderValue::from_str(&self.url.authority());
             request.headers_mut().insert(HOST, host.map_err(|error| error.to_string())?);
         }
-        let stream = connect(&self.url.host, self.url.port).await?;
+        let stream = connect(self.dial, &self.url.host, self.url.port).await?;
         if !self.url.secure && self.http2 {
             return Ok(exchange_http2(stream, request).await?);
         }
@@ -249,9 +255,9 @@ fn is_not_tls(error: &std::io::Error) -> bool {
 }
 
 /// Opens a TCP connection. Errors read as Go's.
-pub async fn connect(host: &str, port: u16) -> Result<TcpStream, String> {
+pub async fn connect(dial: Dial, host: &str, port: u16) -> Result<TcpStream, String> {
     let host = host.trim_matches(['[', ']']);
-    network::node_netns::connect(host, port).await.map_err(|error| {
+    dial(host, port).await.map_err(|error| {
         let text = error.to_string().to_lowercase();
         let text = text.split(" (os error").next().unwrap_or_default();
         let address = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
@@ -362,7 +368,12 @@ mod tests {
 
     #[test]
     fn headers_and_path_are_upstreams() {
-        let target = Target { container_id: String::new(), ip: "fd00::1".into(), ports: vec![] };
+        let target = Target {
+            dial: crate::runtime::dial_directly,
+            container_id: String::new(),
+            ip: "fd00::1".into(),
+            ports: vec![],
+        };
         let request = |action: serde_json::Value| {
             let action = serde_json::from_value(action).expect("an action");
             Request::new(&target, &action, PROBE_AGENT).expect("a request")

@@ -87,7 +87,8 @@ impl Probers {
             if self.tasks.contains_key(&key) {
                 continue;
             }
-            let target = Target::new(&container.id, ip.as_deref().unwrap_or_default(), spec);
+            let target =
+                Target::new(&self.shared, &container.id, ip.as_deref().unwrap_or_default(), spec);
             let prober = Prober {
                 shared: self.shared.clone(),
                 handle: self.handle.clone(),

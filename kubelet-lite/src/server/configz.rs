@@ -6,8 +6,8 @@ use http::HeaderMap;
 use serde_json::{Value, json};
 
 use super::{Nodes, Refusal};
-use crate::logs::rotation::{MAX_FILE_BYTES, MAX_FILES};
 use crate::node::object::LEASE_SECONDS;
+use crate::runtime::host::rotation::{MAX_FILE_BYTES, MAX_FILES};
 
 pub(super) async fn configz(
     State(nodes): State<Nodes>,

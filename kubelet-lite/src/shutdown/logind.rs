@@ -5,8 +5,8 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::dbus::Argument::Text;
-use crate::dbus::Connection;
+use crate::runtime::host::dbus::Argument::Text;
+use crate::runtime::host::dbus::Connection;
 
 const BUS: &str = "org.freedesktop.DBus";
 const LOGIND: &str = "org.freedesktop.login1";

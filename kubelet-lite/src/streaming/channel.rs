@@ -7,11 +7,11 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-use super::spdy_headers::Headers;
-use super::{spdy, websocket};
+use super::websocket;
+use crate::runtime::spdy;
+pub use crate::runtime::spdy::CHUNK_BYTES;
+use crate::runtime::spdy::headers::Headers;
 
-/// Size of one read from a process or a socket: the capacity of a pipe.
-pub const CHUNK_BYTES: usize = 64 * 1024;
 /// Chunks that wait for a slow reader, in each queue.
 pub const QUEUE: usize = 4;
 

@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use http_server::Upgrade;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::mpsc;
 
 use super::channel::{CHUNK_BYTES, Channels, Frames, QUEUE};
 use super::handshake::Transport;
 use super::spdy;
 use super::websocket::{self, Planned};
+pub(super) use crate::runtime::spdy::{Reader, malformed, read_payload};
 
 /// Time for the client to read the last frames and leave. Closing a socket with unread input would
 /// discard output that is still on its way.
 const LINGER: Duration = Duration::from_secs(60);
 
-pub type Reader = Box<dyn AsyncRead + Send + Unpin>;
 type Writer = Box<dyn AsyncWrite + Send + Unpin>;
 
 pub struct Service {
@@ -126,21 +126,4 @@ async fn write(
     }
     writer.write_all(&last).await?;
     writer.shutdown().await
-}
-
-/// Appends `length` bytes. Memory is taken as they arrive, not as the client announces them.
-pub(super) async fn read_payload(
-    reader: &mut Reader,
-    length: u64,
-    to: &mut Vec<u8>,
-) -> io::Result<()> {
-    to.reserve(length.min(CHUNK_BYTES as u64) as usize);
-    match reader.take(length).read_to_end(to).await? as u64 == length {
-        true => Ok(()),
-        false => Err(io::ErrorKind::UnexpectedEof.into()),
-    }
-}
-
-pub(super) fn malformed(what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("malformed {what}"))
 }

@@ -10,27 +10,16 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::channel::{Channel, Frames, Framing};
-use super::session::{Reader, malformed, read_payload};
-use super::spdy_headers::{Decoder, EMPTY_BLOCK, ZLIB_HEADER};
+use crate::runtime::spdy::headers::{Decoder, EMPTY_BLOCK, ZLIB_HEADER};
+use crate::runtime::spdy::{
+    FIN, HEADERS, PING, RST_STREAM, Reader, STREAM_MASK, SYN_REPLY, SYN_STREAM, data, malformed,
+    read_payload,
+};
 
 /// Open streams of one connection; a forwarded connection takes two.
 const MAX_STREAMS: usize = 4096;
 
-pub const FIN: u8 = 1;
-pub const STREAM_MASK: u32 = 0x7fff_ffff;
 const REFUSED_STREAM: u32 = 3;
-
-// The first word of control frames: a flag, the version, the type.
-pub const SYN_STREAM: u32 = 0x8003_0001;
-pub const SYN_REPLY: u32 = 0x8003_0002;
-pub const RST_STREAM: u32 = 0x8003_0003;
-const PING: u32 = 0x8003_0006;
-const HEADERS: u32 = 0x8003_0008;
-
-pub fn data(stream: u32, flags: u8, payload: &[u8]) -> Vec<u8> {
-    let length = u32::from(flags) << 24 | payload.len() as u32;
-    [&stream.to_be_bytes()[..], &length.to_be_bytes(), payload].concat()
-}
 
 struct Stream {
     /// `None` once the client has ended its direction.

@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 
 use super::channel::{Channel, Frames, Framing};
 use super::session::{Reader, malformed, read_payload};
-use super::spdy_headers::Headers;
+use crate::runtime::spdy::headers::Headers;
 
 /// Largest message, as upstream.
 const MAX_MESSAGE_BYTES: usize = 32 << 20;

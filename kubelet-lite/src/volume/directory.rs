@@ -8,7 +8,7 @@ use std::path::Path;
 use nix::mount::{MsFlags, mount};
 
 use super::spec::{EmptyDir, HostPath};
-use crate::containers::rootfs::{mounts_below, unmount};
+use crate::runtime::host::mounts::{mounts_below, unmount};
 
 /// Creates the directory of an emptyDir, once. `Memory` is a tmpfs where this process may mount, and
 /// an ordinary directory otherwise. True if it has the medium of the spec.

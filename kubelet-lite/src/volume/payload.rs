@@ -11,7 +11,7 @@ use crate::pod::env::{References, Values};
 use crate::pod::field;
 use crate::pod::qos;
 use crate::pod::types::Pod;
-use crate::user_namespace::Ids;
+use crate::runtime::host::user_namespace::Ids;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {

@@ -11,10 +11,10 @@ use super::payload::{Context, payload};
 use super::spec::Volume;
 use super::{csi, directory, ownership};
 use crate::checkpoint::entries;
-use crate::containers::leftovers::remove_directory;
 use crate::layout::Layout;
 use crate::pod::qos;
-use crate::user_namespace::Ids;
+use crate::runtime::host::mounts::remove_directory;
+use crate::runtime::host::user_namespace::Ids;
 
 /// Becomes the event `FailedMount`.
 #[derive(Debug, thiserror::Error)]

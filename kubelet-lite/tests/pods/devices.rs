@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use kubelet_lite::grpc::Client;
+use kubelet_lite::runtime::grpc::Client;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, pod_path};

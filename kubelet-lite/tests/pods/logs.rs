@@ -9,7 +9,7 @@ use axum::body::{Body, to_bytes};
 use axum::http::{Request, StatusCode};
 use futures::StreamExt;
 use kubelet_lite::KubeletServer;
-use kubelet_lite::runtime::hollow::Hollow;
+use kubelet_lite::hollow::Hollow;
 use kubelet_lite::server::{Nodes, router};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

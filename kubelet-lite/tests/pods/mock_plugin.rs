@@ -13,7 +13,7 @@ use bytes::Bytes;
 use http::{HeaderMap, Uri};
 use http_body_util::{BodyExt, Full};
 use http_server::{Limits, Listener, Security};
-use kubelet_lite::grpc::frame;
+use kubelet_lite::runtime::grpc::frame;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kubelet_lite::containers::{Containers, ContainersConfig};
+use container_runtime::containers::{Containers, ContainersConfig};
 use kubelet_lite::runtime::Runtime;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -28,7 +28,7 @@ fn container(pod: &Value) -> &Value {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pods_run_for_real() {
-    if let Err(reason) = kubelet_lite::containers::check() {
+    if let Err(reason) = container_runtime::containers::check() {
         panic!("this test runs real containers and cannot here: {reason}");
     }
     let files = tempfile::tempdir().expect("a directory");

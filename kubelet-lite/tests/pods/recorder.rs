@@ -5,7 +5,7 @@ use std::net::Ipv4Addr;
 use std::sync::Mutex;
 
 use async_trait::async_trait;
-use kubelet_lite::runtime::hollow::Hollow;
+use kubelet_lite::hollow::Hollow;
 use kubelet_lite::runtime::{
     Container, ContainerConfig, Error, Image, PullAuth, Runtime, RuntimeEvent, Sandbox,
     SandboxConfig,

@@ -1,29 +1,15 @@
-//! The container runtime interface of the kubelet, modelled on CRI v1.
-//!
-//! Implementations: `containers` (a shim per pod), `cri` (another program's socket) and `hollow`
-//! (simulated pods). Times are nanoseconds since the epoch, as in CRI.
+//! The `Runtime` trait and its plain types. Times are nanoseconds since the epoch, as in CRI.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-
 use tokio::sync::mpsc;
 
-pub mod detect;
-pub mod events;
-pub mod hollow;
-mod isolation;
-pub mod kind;
-mod mount;
-mod process;
-
-pub use isolation::{AppArmorProfile, Features, IdRange, MASKED_PATHS, READONLY_PATHS};
-pub use kind::RuntimeKind;
-pub use mount::{Device, ImageMount, Mount, Propagation};
-pub use network::HostPort;
-pub use process::{Connection, Pipe, Process, Resize, Stdio};
+use crate::{
+    AppArmorProfile, Connection, Device, Dial, Features, HostPort, IdRange, Mount, Process, Stdio,
+};
 
 /// Configuration of a pod sandbox.
 #[derive(Clone, Debug, Default)]
@@ -347,6 +333,11 @@ pub trait Runtime: Send + Sync + 'static {
     /// Connects to a port of `localhost` in a sandbox.
     async fn connect(&self, _sandbox_id: &str, _port: u16) -> Result<Box<dyn Connection>, Error> {
         Err(Error::Unsupported("port forwarding"))
+    }
+
+    /// The way from this process to the addresses of pods and of other hosts.
+    fn dialer(&self) -> Dial {
+        crate::dial_directly
     }
 
     /// Changes the limits of a sandbox, and of its containers by name.

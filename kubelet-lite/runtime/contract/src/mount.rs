@@ -49,7 +49,7 @@ pub struct Device {
 impl Mount {
     /// Marks the host's mount that holds the source as shared, if propagation is asked for. systemd
     /// does that to all mounts; in a container and with other init systems they are private.
-    pub(crate) fn share_source(&self) -> io::Result<()> {
+    pub fn share_source(&self) -> io::Result<()> {
         if self.propagation == Propagation::None {
             return Ok(());
         }

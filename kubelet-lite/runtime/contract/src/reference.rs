@@ -2,8 +2,6 @@
 
 use std::fmt;
 
-use super::digest::is_digest;
-
 /// A complete reference: registry, repository, and a tag or a digest or both.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Reference {
@@ -22,6 +20,14 @@ pub enum ReferenceError {
     Uppercase { repository: String },
     #[error("invalid reference format: {part:?} is not a valid {kind}")]
     Invalid { kind: &'static str, part: String },
+}
+
+/// True for `sha256:` and 64 lower-case hex digits.
+pub fn is_digest(digest: &str) -> bool {
+    digest.strip_prefix("sha256:").is_some_and(|hex| {
+        hex.len() == 64
+            && hex.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
+    })
 }
 
 const DEFAULT_REGISTRY: &str = "docker.io";

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::process::Command;
 
-use crate::runtime::AppArmorProfile;
+use runtime_contract::AppArmorProfile;
 
 const LOADED: &str = "/sys/kernel/security/apparmor/profiles";
 const DEFAULT_NAME: &str = "coracle-default";

@@ -11,7 +11,7 @@ use super::cgroup;
 use super::sandbox::remove_tree;
 use super::state::{Containers, blocking, failed};
 use crate::image::{self, Credentials, HELLO_REFERENCE, ImageRecord, Reference, Store};
-use crate::runtime::{
+use runtime_contract::{
     Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, Process, PullAuth,
     Resources, Runtime, RuntimeEvent, Sandbox, SandboxConfig, Stdio, Usage,
 };
@@ -39,6 +39,10 @@ impl Runtime for Containers {
 
     fn unenforced_limits(&self) -> &'static [&'static str] {
         self.rootless.as_ref().map_or(&[], |rootless| rootless.unenforced_limits())
+    }
+
+    fn dialer(&self) -> runtime_contract::Dial {
+        crate::ports::dial
     }
 
     async fn run_pod_sandbox(&self, config: SandboxConfig) -> Result<Sandbox, Error> {
@@ -148,7 +152,7 @@ impl Runtime for Containers {
 
     async fn writable_layer_bytes(&self, id: &str) -> Option<u64> {
         let upper = self.find_container(id).ok()?.directory.container(id).upper();
-        tokio::task::spawn_blocking(move || crate::eviction::disk::usage(&upper)).await.ok()
+        tokio::task::spawn_blocking(move || runtime_contract::host::disk::usage(&upper)).await.ok()
     }
 
     fn usage(&self, id: &str) -> Option<Usage> {

@@ -15,7 +15,7 @@ use super::state::failed;
 use super::user::{Accounts, UserRequest};
 use super::{app_armor, cgroup, pod_users, seccomp, signal, volume};
 use crate::image::{ImageConfig, ImageRecord, Store};
-use crate::runtime::{ContainerConfig, Error, Mount};
+use runtime_contract::{ContainerConfig, Error, Mount};
 
 /// Everything that creating a container needs, for a blocking thread.
 pub(super) struct Creation {

@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use super::directory::NetworkRecord;
 use super::pod::Pod;
 use super::state::{Containers, failed};
-use crate::runtime::{Error, SandboxConfig};
+use runtime_contract::{Error, SandboxConfig};
 
 const SET_UP: &str = "set up the pod's network";
 const TEAR_DOWN: &str = "tear down the pod's network";
@@ -31,9 +31,9 @@ impl Containers {
              K8S_POD_INFRA_CONTAINER_ID={id};K8S_POD_UID={uid}"
         );
         let mut runtime = Map::new();
-        if !config.host_ports.is_empty() {
-            runtime
-                .insert("portMappings".to_owned(), config.host_ports.iter().map(mapping).collect());
+        let ports = crate::ports::host_ports(config).map_err(failed(SET_UP))?;
+        if !ports.is_empty() {
+            runtime.insert("portMappings".to_owned(), ports.iter().map(mapping).collect());
         }
         let limits = bandwidth(&config.annotations).map_err(failed(SET_UP))?;
         if !limits.is_empty() {

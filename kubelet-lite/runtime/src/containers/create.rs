@@ -13,7 +13,7 @@ use super::protocol::{
 };
 use super::state::{Containers, blocking, failed, now, random_id};
 use crate::image::{ImageRecord, Store};
-use crate::runtime::{ContainerConfig, Error, Mount, Propagation};
+use runtime_contract::{ContainerConfig, Error, Mount, Propagation};
 
 pub(super) const CREATE: &str = "create container";
 const START: &str = "start container";

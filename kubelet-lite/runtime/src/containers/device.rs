@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::runtime::{ContainerConfig, Device, Mount};
+use runtime_contract::{ContainerConfig, Device, Mount};
 
 /// Entries of `/dev` that a container has of its own.
 const OWN: [&str; 12] = [

@@ -51,7 +51,7 @@ pub(crate) struct SandboxRecord {
     pub shares_pids: bool,
     pub cgroup: String,
     pub dns: DnsRecord,
-    pub users: Option<crate::runtime::IdRange>,
+    pub users: Option<runtime_contract::IdRange>,
     /// The OCI runtime that starts its containers, in place of libcontainer.
     pub program: Option<PathBuf>,
     /// Version of its shim.

@@ -9,7 +9,7 @@ use super::client::ShimClient;
 use super::pod::{Pod, PodState};
 use super::protocol::{Exec, Request};
 use super::state::{Containers, blocking, failed};
-use crate::runtime::{Error, ExecOutput};
+use runtime_contract::{Error, ExecOutput};
 
 const EXEC: &str = "exec";
 /// Longest output that is kept, in bytes; the rest is dropped.

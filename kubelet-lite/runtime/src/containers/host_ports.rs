@@ -7,7 +7,7 @@ use network::nat::Masquerade;
 
 use super::directory::SandboxRecord;
 use super::state::{Containers, blocking, failed};
-use crate::runtime::Error;
+use runtime_contract::Error;
 
 const OPEN: &str = "open host ports";
 const CLOSE: &str = "close host ports";

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::capability::Capabilities;
 use super::directory::{SandboxDirectory, SandboxRecord, save};
-use crate::runtime::{IdRange, Propagation};
+use runtime_contract::{IdRange, Propagation};
 
 const FILE: &str = "launch.json";
 /// Covered by the stage: a mount point of every host that all users reach and no start needs.

@@ -8,16 +8,17 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 
 use network::Names;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use super::cgroup;
 use super::state::{blocking, failed};
-use super::{cgroup, rootfs};
-use crate::runtime::Error;
+use runtime_contract::Error;
+use runtime_contract::host::mounts;
+pub use runtime_contract::host::mounts::remove_directory;
 
 const REMOVE: &str = "remove leftovers";
 /// Directory of all sandboxes, below the runtime's.
@@ -152,7 +153,7 @@ fn find_local(names: &Names, runtime_dir: Option<&Path>) -> Vec<Leftover> {
     let mut found: Vec<Leftover> = shims.map(Leftover::Shim).collect();
     let processes = cgroup::processes(&group(names)).into_iter();
     found.extend(processes.map(|pid| Leftover::Process(pid.as_raw())));
-    let mounts = rootfs::mounts_below(Path::new("/")).into_iter();
+    let mounts = mounts::mounts_below(Path::new("/")).into_iter();
     found.extend(mounts.filter(|point| is_its_own(point)).map(Leftover::Mount));
     found
 }
@@ -185,28 +186,13 @@ pub async fn remove(names: &Names, runtime_dir: Option<&Path>) -> Result<(), Err
         let mut result = cgroup::remove(&group).map_err(failed(REMOVE));
         for leftover in &found {
             if let Leftover::Mount(point) = leftover {
-                result = result.and(rootfs::unmount(point).map_err(failed(REMOVE)));
+                result = result.and(mounts::unmount(point).map_err(failed(REMOVE)));
             }
         }
         result
     });
     let local = local.await;
     local.and(network::cleanup(names).await.map_err(failed(REMOVE)))
-}
-
-/// Removes a directory with all mounts in it. Never descends into a mount that stays. Idempotent.
-pub fn remove_directory(directory: &Path) -> io::Result<()> {
-    let directory = match fs::canonicalize(directory) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        path => path?,
-    };
-    for point in rootfs::mounts_below(&directory) {
-        rootfs::unmount(&point)?;
-    }
-    if let Some(point) = rootfs::mounts_below(&directory).first() {
-        return Err(io::Error::other(format!("{} is still mounted", point.display())));
-    }
-    fs::remove_dir_all(&directory)
 }
 
 fn group(names: &Names) -> String {

@@ -8,7 +8,7 @@ use std::path::Path;
 use nix::errno::Errno;
 use nix::{NixPath, libc};
 
-use crate::runtime::Propagation;
+use runtime_contract::Propagation;
 
 const OPEN_TREE_CLONE: libc::c_int = 1;
 const MOVE_MOUNT_F_EMPTY_PATH: libc::c_int = 4;

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use super::client::ShimClient;
 use super::directory::{ContainerRecord, SandboxDirectory, SandboxRecord};
 use super::protocol::{ExitEvent, Phase, Status};
-use crate::runtime::{Container, ContainerState, Sandbox, SandboxState};
+use runtime_contract::{Container, ContainerState, Sandbox, SandboxState};
 
 /// Exit code of a container whose exit was not observed, as in containerd.
 const UNKNOWN_EXIT: i32 = 255;

@@ -4,7 +4,7 @@ use network::{LinkOptions, PodLink, PodSettings, ipam, ipv6};
 
 use super::directory::NetworkRecord;
 use super::state::Containers;
-use crate::runtime::SandboxConfig;
+use runtime_contract::SandboxConfig;
 
 impl Containers {
     /// Assigns the pod's addresses.
@@ -13,7 +13,7 @@ impl Containers {
         id: &str,
         pod: &SandboxConfig,
     ) -> Result<NetworkRecord, network::Error> {
-        let config = &self.config;
+        let (config, host_ports) = (&self.config, crate::ports::host_ports(pod)?);
         let address = self.ipam().assign_with(id, &PodSettings::read(&config.root).blocks)?;
         Ok(NetworkRecord {
             netns: self.names.netns(id),
@@ -22,7 +22,7 @@ impl Containers {
             address6: config
                 .ipv6
                 .map(|ranges| ipv6::address(ranges.node, config.pod_cidr, address)),
-            host_ports: pod.host_ports.clone(),
+            host_ports,
             cni: None,
         })
     }

@@ -15,7 +15,8 @@ use super::directory::ContainerDirectory;
 use super::mount_tree::MountTree;
 use super::rootfs;
 use super::user::Identity;
-use crate::runtime::{IdRange, Propagation};
+use runtime_contract::host::mounts;
+use runtime_contract::{IdRange, Propagation};
 
 /// Binds a new user namespace to `file`, and a network namespace that it owns to the name `netns`.
 ///
@@ -61,7 +62,7 @@ pub(crate) fn mount_rootfs(
         mapped.push(target);
     }
     rootfs::mount_overlay(directory, &mapped).map_err(io::Error::other)?;
-    mapped.iter().try_for_each(|layer| rootfs::unmount(layer))?; // The overlay has its own copies.
+    mapped.iter().try_for_each(|layer| mounts::unmount(layer))?; // The overlay has its own copies.
     std::os::unix::fs::chown(directory.rootfs(), Some(ids.first), Some(ids.first))
 }
 

@@ -6,11 +6,11 @@ use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::mount::{MsFlags, mount};
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, mkdirat, openat, openat2};
 
 use super::directory::ContainerDirectory;
-use crate::user_namespace::{Ids, overlay_attributes};
+use runtime_contract::host::user_namespace::{Ids, overlay_attributes};
 
 /// Longest mount options, in bytes: the kernel takes one page.
 const OPTIONS_LIMIT: usize = 4000;
@@ -128,36 +128,6 @@ pub(crate) fn mount_shm(path: &Path) -> io::Result<()> {
     Ok(mount(Some("shm"), path, Some("tmpfs"), flags, Some("mode=1777,size=67108864"))?)
 }
 
-/// Unmounts `path`, if it is a mount point. Idempotent.
-pub(crate) fn unmount(path: &Path) -> io::Result<()> {
-    match umount2(path, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW) {
-        Ok(()) | Err(Errno::EINVAL | Errno::ENOENT) => Ok(()),
-        Err(errno) => Err(errno.into()),
-    }
-}
-
-/// Mount points at and below `directory`, the deepest first.
-pub(crate) fn mounts_below(directory: &Path) -> Vec<PathBuf> {
-    let table = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
-    let mut below: Vec<PathBuf> = table
-        .lines()
-        .filter_map(|line| line.split(' ').nth(4))
-        .map(|point| PathBuf::from(unescape(point)))
-        .filter(|point| point.starts_with(directory))
-        .collect();
-    below.sort();
-    below.reverse();
-    below
-}
-
-/// Decodes the octal escapes of blanks and backslashes in the mount table.
-fn unescape(point: &str) -> String {
-    ["\\040", "\\011", "\\012", "\\134"]
-        .iter()
-        .zip([" ", "\t", "\n", "\\"])
-        .fold(point.to_owned(), |text, (escape, plain)| text.replace(escape, plain))
-}
-
 fn failed(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> MountError {
     let path = path.to_owned();
     move |source| MountError::Io { operation, path, source }
@@ -166,11 +136,6 @@ fn failed(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Mou
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_mount_table_is_unescaped() {
-        assert_eq!(unescape("/a\\040b\\134c"), "/a b\\c");
-    }
 
     #[test]
     fn special_characters_are_not_put_into_options() {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::cgroup;
 use super::host_namespaces::HostNamespaces;
 use super::user::Identity;
-use crate::user_namespace::Ids;
+use runtime_contract::host::user_namespace::Ids;
 
 /// Group of terminals in most images.
 const TTY: u32 = 5;

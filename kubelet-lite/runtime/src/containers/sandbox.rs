@@ -20,7 +20,8 @@ use super::rootless::Rootless;
 use super::spec::PauseSpec;
 use super::state::{Containers, blocking, failed, now, random_id};
 use super::sysctl;
-use crate::runtime::{Error, Sandbox, SandboxConfig};
+use runtime_contract::host::mounts;
+use runtime_contract::{Error, Sandbox, SandboxConfig};
 
 const CREATE: &str = "create pod sandbox";
 const STOP: &str = "stop pod sandbox";
@@ -266,7 +267,7 @@ impl Containers {
         let (directory, cgroup) = (pod.directory.clone(), record.cgroup.clone());
         let local = blocking(STOP, move || {
             let removed = cgroup::remove(&cgroup).map_err(failed(STOP));
-            rootfs::unmount(&directory.shm()).map_err(failed(STOP))?;
+            mounts::unmount(&directory.shm()).map_err(failed(STOP))?;
             removed
         });
         let network = async {
@@ -360,8 +361,8 @@ impl Containers {
 
 /// Unmounts everything below a directory and removes it. Idempotent.
 pub(crate) fn remove_tree(directory: &Path) -> Result<(), Error> {
-    for mount in rootfs::mounts_below(directory) {
-        rootfs::unmount(&mount).map_err(failed(REMOVE))?;
+    for mount in mounts::mounts_below(directory) {
+        mounts::unmount(&mount).map_err(failed(REMOVE))?;
     }
     match std::fs::remove_dir_all(directory) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {

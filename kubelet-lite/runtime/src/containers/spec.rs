@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::capability::{self, Capabilities};
 use super::device::Devices;
 use super::user::Identity;
-use crate::runtime::{MASKED_PATHS, Mount, READONLY_PATHS, Resources};
+use runtime_contract::{MASKED_PATHS, Mount, READONLY_PATHS, Resources};
 
 /// The namespaces that a container joins.
 #[derive(Clone, Debug)]

@@ -16,8 +16,8 @@ use super::port_proxy::PortProxy;
 use super::recover;
 use super::rootless::Rootless;
 use crate::image::Store;
-use crate::runtime::Error;
-use crate::runtime::events::Events;
+use runtime_contract::Error;
+use runtime_contract::events::Events;
 
 /// Runs pods' containers on this machine. See the documentation of the module.
 #[derive(Debug)]

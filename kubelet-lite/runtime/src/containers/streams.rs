@@ -14,7 +14,7 @@ use super::descriptors::Ends;
 use super::pod::{Pod, PodState};
 use super::protocol::{Input, Request, STREAMING_SHIM, Spawn, StreamKind};
 use super::state::{Containers, blocking, failed};
-use crate::runtime::{Error, Pipe, Process, Stdio};
+use runtime_contract::{Error, Pipe, Process, Stdio};
 
 const EXEC: &str = "error executing command in container";
 const ATTACH: &str = "error attaching to container";

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat, openat2};
 
 use super::rootfs;
-use crate::runtime::Mount;
+use runtime_contract::Mount;
 
 /// The mounts for `volumes`. A mount of the pod at the same path takes precedence.
 pub(crate) fn mounts<'a>(

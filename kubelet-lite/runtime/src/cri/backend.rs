@@ -10,13 +10,13 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::connection::{Cri, TIMEOUT, found};
+use super::remote;
 use super::{images, messages as m, pod_cgroup};
 use crate::containers::{cgroup, failed};
-use crate::runtime::{
+use runtime_contract::{
     Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, Process, PullAuth,
     Resources, Runtime, RuntimeEvent, Sandbox, SandboxConfig, Stdio, Usage,
 };
-use crate::streaming::remote;
 
 const LIST: &str = "list pods";
 const SHUT_DOWN: &str = "shut down";
@@ -48,6 +48,10 @@ impl Runtime for Cri {
 
     fn fault(&self) -> Option<String> {
         self.known().fault.clone()
+    }
+
+    fn dialer(&self) -> runtime_contract::Dial {
+        crate::ports::dial
     }
 
     async fn run_pod_sandbox(&self, config: SandboxConfig) -> Result<Sandbox, Error> {

@@ -13,9 +13,9 @@ use super::network::BuiltinNetwork;
 use super::requests::{NODE_LABEL, UID_LABEL};
 use super::sandboxes::Details;
 use crate::containers::failed;
-use crate::grpc::{Client, Code, Status};
-use crate::runtime::events::Events;
-use crate::runtime::{Container, Error, Features};
+use runtime_contract::events::Events;
+use runtime_contract::grpc::{Client, Code, Status};
+use runtime_contract::{Container, Error, Features};
 
 /// Upstream's `runtimeRequestTimeout`.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);

@@ -6,8 +6,8 @@ use super::connection::{Cri, found};
 use super::requests::{self, IMAGE, LOG, UID_LABEL};
 use super::{messages as m, pod_cgroup};
 use crate::containers::{cgroup, failed};
-use crate::grpc::Status;
-use crate::runtime::{
+use runtime_contract::grpc::Status;
+use runtime_contract::{
     Container, ContainerConfig, ContainerState, Error, Resources, Runtime, Usage,
 };
 

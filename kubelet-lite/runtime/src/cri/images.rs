@@ -6,9 +6,9 @@ use std::time::Duration;
 use super::connection::{Cri, TIMEOUT, found};
 use super::messages as m;
 use crate::containers::failed;
-use crate::grpc::Status;
 use crate::image::{HELLO_REFERENCE, Reference};
-use crate::runtime::{Error, Image, PullAuth};
+use runtime_contract::grpc::Status;
+use runtime_contract::{Error, Image, PullAuth};
 
 /// Enough for the largest images. The runtime gives a stalled pull up sooner.
 const PULL_TIMEOUT: Duration = Duration::from_secs(6 * 3600);

@@ -12,9 +12,11 @@ mod messages;
 mod network;
 mod pod_cgroup;
 mod relist;
+mod remote;
 mod requests;
 mod sandboxes;
 mod slice;
+mod spdy_client;
 
 pub use self::network::BuiltinNetwork;
 pub use connection::{CgroupDriver, Cri, CriConfig};

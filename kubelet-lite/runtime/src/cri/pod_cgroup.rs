@@ -6,7 +6,7 @@ use std::path::Path;
 use super::connection::{CgroupDriver, CriConfig};
 use super::slice;
 use crate::containers::cgroup;
-use crate::runtime::{Resources, SandboxConfig};
+use runtime_contract::{Resources, SandboxConfig};
 
 /// Creates the cgroup of a sandbox and returns its path; `None` if systemd is out of reach.
 pub async fn create(node: &CriConfig, sandbox: &SandboxConfig) -> io::Result<Option<String>> {

@@ -10,8 +10,8 @@ use std::time::Duration;
 use super::connection::Cri;
 use super::messages as m;
 use super::requests::{LOG, UID_LABEL};
-use crate::grpc::Status;
-use crate::logs::rotation;
+use runtime_contract::grpc::Status;
+use runtime_contract::host::rotation;
 
 /// That of upstream's kubelet.
 const INTERVAL: Duration = Duration::from_secs(1);

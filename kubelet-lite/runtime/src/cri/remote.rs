@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncWriteExt, DuplexStream};
 use tokio::sync::watch;
 
-use super::channel::CHUNK_BYTES;
 use super::spdy_client::{self, Receiver, Sender};
-use crate::runtime::{Error, Pipe, Process, Resize, Stdio};
+use runtime_contract::spdy::{CHUNK_BYTES, malformed};
+use runtime_contract::{Error, Pipe, Process, Resize, Stdio};
 
 // Ids of streams.
 const ERROR: u32 = 1;
@@ -88,7 +88,7 @@ async fn receive(mut receiver: Receiver, mut stdout: Pipe, mut stderr: Pipe) -> 
             return exit_code(&status);
         }
     }
-    Err(super::session::malformed("Status"))
+    Err(malformed("Status"))
 }
 
 fn exit_code(status: &Value) -> io::Result<i32> {

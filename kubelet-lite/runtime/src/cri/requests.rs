@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use network::Protocol;
+use network::{HostPort, Protocol};
 
 use super::messages as m;
-use crate::runtime::{
-    AppArmorProfile, ContainerConfig, DnsConfig, Features, HostPort, IdRange, Image, MASKED_PATHS,
-    Mount, READONLY_PATHS, Resources, SandboxConfig, SeccompProfile, Security,
+use runtime_contract::{
+    AppArmorProfile, ContainerConfig, DnsConfig, Features, IdRange, Image, MASKED_PATHS, Mount,
+    READONLY_PATHS, Resources, SandboxConfig, SeccompProfile, Security,
 };
 
 pub const NODE_LABEL: &str = "dev.coracle.node";
@@ -24,7 +24,11 @@ pub struct Cgroups {
 }
 
 /// Without labels and annotations.
-pub fn sandbox(config: &SandboxConfig, cgroup_parent: String) -> m::SandboxConfig {
+pub fn sandbox(
+    config: &SandboxConfig,
+    ports: &[HostPort],
+    cgroup_parent: String,
+) -> m::SandboxConfig {
     let DnsConfig { nameservers: servers, searches, options } = config.dns.clone();
     m::SandboxConfig {
         metadata: m::SandboxMetadata {
@@ -36,7 +40,7 @@ pub fn sandbox(config: &SandboxConfig, cgroup_parent: String) -> m::SandboxConfi
         hostname: config.hostname.clone(),
         log_directory: text(&config.log_directory),
         dns: Some(m::Dns { servers, searches, options }),
-        port_mappings: config.host_ports.iter().map(port_mapping).collect(),
+        port_mappings: ports.iter().map(port_mapping).collect(),
         linux: m::LinuxSandbox {
             cgroup_parent,
             security: m::SandboxSecurity {
@@ -241,8 +245,12 @@ mod tests {
         let mounts = vec![Mount { recursive_readonly: true, ..Mount::default() }];
         let config = ContainerConfig { mounts, ..Default::default() };
         assert_eq!(unsupported(&config, Features::default()), Some("recursiveReadOnly"));
-        let sent =
-            container(config, Image::default(), &sandbox(&pod, String::new()), Cgroups::default());
+        let sent = container(
+            config,
+            Image::default(),
+            &sandbox(&pod, &[], String::new()),
+            Cgroups::default(),
+        );
         assert_eq!(sent.mounts[0].gid_mappings[0].host_id, 1 << 20);
         assert_eq!(
             sent.linux.security.namespaces.users.map(|users| users.mode),

@@ -11,8 +11,8 @@ use super::messages as m;
 use super::requests::{self, Cgroups};
 use super::{pod_cgroup, slice};
 use crate::containers::{cgroup, failed};
-use crate::grpc::{Code, Status};
-use crate::runtime::{Error, Sandbox, SandboxConfig, SandboxState};
+use runtime_contract::grpc::{Code, Status};
+use runtime_contract::{Error, Sandbox, SandboxConfig, SandboxState};
 
 const CREATE: &str = "create pod sandbox";
 const REMOVE: &str = "remove pod sandbox";
@@ -40,6 +40,7 @@ impl Details {
 
 impl Cri {
     pub(super) async fn run_sandbox(&self, config: SandboxConfig) -> Result<Sandbox, Error> {
+        let ports = crate::ports::host_ports(&config).map_err(failed(CREATE))?;
         // cri-dockerd would start a sandbox that it can neither connect nor stop.
         if !config.host_network
             && let Some(reason) = self.refresh_status().await.map_err(failed(CREATE))?
@@ -48,7 +49,7 @@ impl Cri {
         }
         let group = pod_cgroup::create(&self.config, &config).await.map_err(failed(CREATE))?;
         let parent = group.clone().unwrap_or_else(|| slice::PARENT.to_owned());
-        let mut sent = requests::sandbox(&config, parent);
+        let mut sent = requests::sandbox(&config, &ports, parent);
         let saved = STANDARD.encode(sent.encode_to_vec());
         (sent.labels, sent.annotations) = (config.labels, config.annotations);
         sent.annotations.insert(CONFIG.to_owned(), saved);

@@ -4,9 +4,9 @@ use std::io;
 use std::path::Path;
 
 use crate::containers::cgroup::{DEFAULT_PERIOD, weight};
-use crate::dbus::Argument::{self, Flag, NoUnits, Properties, Text};
-use crate::dbus::{Connection, Variant};
-use crate::runtime::Resources;
+use runtime_contract::Resources;
+use runtime_contract::host::dbus::Argument::{self, Flag, NoUnits, Properties, Text};
+use runtime_contract::host::dbus::{Connection, Variant};
 
 /// The private socket of systemd, which works without a bus daemon.
 pub const SOCKET: &str = "/run/systemd/private";

@@ -10,10 +10,11 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedWriteHalf;
 use tokio::sync::Mutex;
 
-use super::channel::CHUNK_BYTES;
-use super::session::{Reader, malformed, read_payload};
-use super::spdy::{FIN, RST_STREAM, STREAM_MASK, SYN_REPLY, SYN_STREAM, data};
-use super::spdy_headers::{ZLIB_HEADER, encode};
+use runtime_contract::spdy::headers::{ZLIB_HEADER, encode};
+use runtime_contract::spdy::{
+    CHUNK_BYTES, FIN, RST_STREAM, Reader, STREAM_MASK, SYN_REPLY, SYN_STREAM, data, malformed,
+    read_payload,
+};
 
 const OPEN_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_HEAD_BYTES: usize = 16 * 1024;

@@ -5,19 +5,12 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
+use runtime_contract::is_digest;
 use sha2::{Digest, Sha256};
 
 use super::error::Error;
 
 const PREFIX: &str = "sha256:";
-
-/// True for `sha256:` and 64 lower-case hex digits.
-pub(crate) fn is_digest(digest: &str) -> bool {
-    digest.strip_prefix(PREFIX).is_some_and(|hex| {
-        hex.len() == 64
-            && hex.bytes().all(|byte| byte.is_ascii_digit() || (b'a'..=b'f').contains(&byte))
-    })
-}
 
 /// The hex digits of a digest. Every path made from a digest goes through this check.
 pub(super) fn hex_of(digest: &str) -> Result<&str, Error> {

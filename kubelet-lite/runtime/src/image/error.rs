@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use super::reference::ReferenceError;
+use runtime_contract::ReferenceError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

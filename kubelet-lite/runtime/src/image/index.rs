@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::error::Error;
-use super::reference::Reference;
+use runtime_contract::Reference;
 
 /// One image and all the names it has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

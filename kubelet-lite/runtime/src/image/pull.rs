@@ -7,10 +7,10 @@ use super::config::{ConfigFile, Descriptor, Document, Index, Manifest, OCI_MANIF
 use super::error::Error;
 use super::index::ImageRecord;
 use super::platform::{Machine, candidates};
-use super::reference::Reference;
 use super::registry::{Credentials, Registry, download};
 use super::staging::{Staged, Staging};
 use super::store::Store;
+use runtime_contract::Reference;
 
 /// Blobs that are fetched at the same time, as containerd does.
 const PARALLEL_DOWNLOADS: usize = 3;

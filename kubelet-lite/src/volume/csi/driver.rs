@@ -6,8 +6,8 @@ use std::time::Duration;
 use prost::Message;
 
 use super::messages::{NodeCapabilities, NodeInfo};
-use crate::grpc::{Client, Code, Status};
 use crate::layout::Layout;
+use crate::runtime::grpc::{Client, Code, Status};
 
 /// As upstream; a call may format a disk.
 const TIMEOUT: Duration = Duration::from_secs(120);

@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use super::driver::is_final;
 use super::messages::Expand;
 use super::publish::Operation;
-use crate::grpc::{Code, Status};
 use crate::pod::time::Time;
 use crate::rest::{self, PatchKind};
+use crate::runtime::grpc::{Code, Status};
 
 const PENDING: &str = "FileSystemResizePending";
 const ERROR: &str = "NodeResizeError";

@@ -2,14 +2,14 @@
 
 /// Columns of `/proc/<pid>/uid_map`: first id inside, first id outside, number of ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Ids(Vec<(u32, u32)>);
+pub struct Ids(Vec<(u32, u32)>);
 
 impl Ids {
-    pub(crate) fn users() -> Self {
+    pub fn users() -> Self {
         Self::read("/proc/self/uid_map")
     }
 
-    pub(crate) fn groups() -> Self {
+    pub fn groups() -> Self {
         Self::read("/proc/self/gid_map")
     }
 
@@ -18,7 +18,7 @@ impl Ids {
         std::fs::read_to_string(file).map_or(Self(vec![(0, u32::MAX)]), |text| Self::parse(&text))
     }
 
-    pub(crate) fn parse(text: &str) -> Self {
+    pub fn parse(text: &str) -> Self {
         let ranges = text.lines().filter_map(|line| {
             let mut columns = line.split_whitespace();
             Some((columns.next()?.parse().ok()?, columns.nth(1)?.parse().ok()?))
@@ -26,17 +26,17 @@ impl Ids {
         Self(ranges.collect())
     }
 
-    pub(crate) fn contains(&self, id: u32) -> bool {
+    pub fn contains(&self, id: u32) -> bool {
         self.0.iter().any(|(first, count)| id >= *first && id - first < *count)
     }
 
-    pub(crate) fn is_complete(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         self.0 == [(0, u32::MAX)]
     }
 }
 
 /// Mount option of overlayfs, with its comma: the attributes that it uses by default are root's.
-pub(crate) fn overlay_attributes() -> &'static str {
+pub fn overlay_attributes() -> &'static str {
     if Ids::users().is_complete() { "" } else { ",userxattr" }
 }
 

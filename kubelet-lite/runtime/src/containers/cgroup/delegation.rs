@@ -16,8 +16,8 @@ use rustix::fs::{Access, access, getxattr};
 
 use super::unified::{self, LEAF, PROCS};
 use super::{directory, groups, is_unified, remove_tree, root};
-use crate::dbus::Argument::{self, NoUnits, Properties, Text};
-use crate::dbus::{Connection, Variant};
+use runtime_contract::host::dbus::Argument::{self, NoUnits, Properties, Text};
+use runtime_contract::host::dbus::{Connection, Variant};
 
 const SYSTEMD: &str = "org.freedesktop.systemd1";
 /// Time in which systemd moves the process; it takes milliseconds.

@@ -16,8 +16,8 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::runtime::Resources;
 pub(crate) use running::{check_memory_limit, check_usage, resize, usage};
+use runtime_contract::Resources;
 pub(crate) use unified::weight;
 
 /// Attempts to remove a group: two seconds in all. A process exits within milliseconds of SIGKILL, or

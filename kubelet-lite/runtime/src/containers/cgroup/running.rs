@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::{fs, io};
 
 use super::{is_unified, join, root, unified};
-use crate::runtime::{Resources, Usage};
+use runtime_contract::{Resources, Usage};
 
 /// An interface file, whose name begins with its controller.
 fn file(group: &str, name: &str) -> PathBuf {

@@ -7,7 +7,7 @@ use std::path::Path;
 use nix::errno::Errno;
 
 use super::DEFAULT_PERIOD;
-use crate::runtime::Resources;
+use runtime_contract::Resources;
 
 /// Controllers that pods' limits need.
 const CONTROLLERS: [&str; 3] = [CPU, "memory", "pids"];

@@ -18,7 +18,7 @@ use seccompiler::{SeccompAction, SeccompCmpOp, sock_filter};
 use serde::{Deserialize, Serialize};
 
 use super::capability::Capabilities;
-use crate::runtime::SeccompProfile;
+use runtime_contract::SeccompProfile;
 
 /// A profile is a list of some hundred system calls.
 const FILE_LIMIT: u64 = 1 << 20;

@@ -25,7 +25,7 @@ use crate::containers::directory::SECCOMP_FILE;
 use crate::containers::launch::Launch;
 use crate::containers::seccomp::Filter;
 use crate::containers::spec::CAPABILITIES_ANNOTATION;
-use crate::user_namespace::Ids;
+use runtime_contract::host::user_namespace::Ids;
 
 /// Timeout for a prepared process to execute its program; it takes microseconds.
 const EXEC_TIMEOUT_MS: u16 = 10_000;

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use crate::logs::rotation::{MAX_FILE_BYTES, shift};
+use runtime_contract::host::rotation::{MAX_FILE_BYTES, shift};
 
 #[derive(Debug)]
 pub(super) struct LogFile {
@@ -43,7 +43,7 @@ impl LogFile {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::logs::rotation::generations;
+    use runtime_contract::host::rotation::generations;
 
     #[test]
     fn the_oldest_file_is_dropped() {

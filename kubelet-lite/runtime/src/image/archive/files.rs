@@ -11,8 +11,8 @@ use crate::image::digest::{self, hex_of};
 use crate::image::error::Error;
 use crate::image::layer::{decompress, relative};
 use crate::image::platform::Machine;
-use crate::image::reference::Reference;
 use crate::image::staging::{Staged, Staging};
+use runtime_contract::Reference;
 
 /// Most links in a row that lead to a file. Docker needs one.
 const LINK_STEPS: usize = 4;

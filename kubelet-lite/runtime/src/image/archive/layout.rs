@@ -6,8 +6,8 @@ use super::files::Archive;
 use crate::image::config::{ConfigFile, Descriptor, Document, Index, Manifest, parse};
 use crate::image::error::Error;
 use crate::image::platform::Machine;
-use crate::image::reference::Reference;
 use crate::image::staging::{Staged, Staging};
+use runtime_contract::Reference;
 
 /// Annotations that name an image: OCI's often holds the tag alone, containerd's the full name.
 const REF_NAME: &str = "org.opencontainers.image.ref.name";

@@ -14,7 +14,7 @@ use nix::sched::{CloneFlags, unshare};
 use rustix::fs::{CWD, Mode, OFlags, openat};
 
 use super::super::error::Error;
-use crate::user_namespace::overlay_attributes;
+use runtime_contract::host::user_namespace::overlay_attributes;
 
 /// The upper layer becomes a lower one later, possibly where these features are off. What is written
 /// need not reach the disk at the unmount. Kernels that do not know one of them refuse them all.

@@ -16,7 +16,7 @@ use super::retry::{self, Failure, Retry};
 use crate::image::config::{INDEX_TYPES, MANIFEST_TYPES};
 use crate::image::digest;
 use crate::image::error::Error;
-use crate::image::reference::Reference;
+use runtime_contract::Reference;
 
 /// Longest silence of a registry before it counts as stalled.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -81,7 +81,7 @@ impl<'a> Registry<'a> {
         })
         .await?;
         let digest = digest::of_bytes(&bytes);
-        match digest::is_digest(name) && name != digest {
+        match runtime_contract::is_digest(name) && name != digest {
             true => Err(Error::DigestMismatch { expected: name.to_owned(), actual: digest }),
             false => Ok((bytes, digest)),
         }

@@ -1,13 +1,12 @@
 //! Tests of crashes of the runtime, a shim or both. They need root.
 
-mod support;
-
 use std::path::PathBuf;
 
-use kubelet_lite::runtime::{ContainerState, Runtime, Sandbox, SandboxState};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use support::{Node, eventually, get, processes_with, text_of};
+use runtime_contract::{ContainerState, Runtime, Sandbox, SandboxState};
+
+use super::support::{Node, eventually, get, processes_with, text_of};
 
 fn directory(node: &Node, sandbox: &Sandbox) -> PathBuf {
     node.config.root.join("sandboxes").join(&sandbox.id)

@@ -1,8 +1,8 @@
 //! Devices of the host in containers.
 
-use kubelet_lite::runtime::{Device, Mount};
+use runtime_contract::{Device, Mount};
 
-use crate::support::Node;
+use super::support::Node;
 
 /// Not among those of every container, and harmless to open.
 const KMSG: &str = "/dev/kmsg";

@@ -1,8 +1,8 @@
 //! Containers and their images: layers, volumes, stop signals.
 
-use kubelet_lite::runtime::{ContainerConfig, Runtime};
+use runtime_contract::{ContainerConfig, Runtime};
 
-use crate::support::{self, Node, eventually, text_of};
+use super::support::{self, Node, eventually, text_of};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_running_container_keeps_its_image() {
@@ -55,7 +55,7 @@ fn archive_with(name: &str, count: usize, additions: serde_json::Value) -> Vec<u
         tar.into_inner().unwrap()
     };
     let mut layers = vec![
-        layer("hello", 0o755, kubelet_lite::image::HELLO),
+        layer("hello", 0o755, container_runtime::image::HELLO),
         layer("data/seed", 0o644, b"of the image"),
     ];
     layers.extend((0..count).map(|n| layer("last", 0o644, n.to_string().as_bytes())));

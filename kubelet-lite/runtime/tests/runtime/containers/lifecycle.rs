@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use kubelet_lite::runtime::{ContainerConfig, ContainerState, Error, Mount, Runtime, SandboxState};
+use runtime_contract::{ContainerConfig, ContainerState, Error, Mount, Runtime, SandboxState};
 
-use crate::support::{self, Node, eventually, get, text_of};
+use super::support::{self, Node, eventually, get, text_of};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pod_answers_at_its_address_and_leaves_nothing() {

@@ -1,8 +1,8 @@
 //! Tests of the `containers` runtime with the built-in image. They need root.
 
+mod crash;
 mod devices;
 mod image;
 mod lifecycle;
 mod process;
-#[path = "../support/mod.rs"]
 mod support;

@@ -1,8 +1,8 @@
 //! Attributes and confinement of containers' processes.
 
-use kubelet_lite::runtime::{ContainerConfig, Mount, Resources, Runtime, SeccompProfile, Security};
+use runtime_contract::{ContainerConfig, Mount, Resources, Runtime, SeccompProfile, Security};
 
-use crate::support::{self, Node, text_of};
+use super::support::{self, Node, text_of};
 
 /// A field of `/proc/<pid>/status`.
 fn field(status: &str, name: &str) -> String {

@@ -1,13 +1,12 @@
 //! Test fixture: a runtime with its own directory and network.
-#![allow(dead_code)] // Each test program uses a part of it.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use kubelet_lite::containers::{Containers, ContainersConfig};
-use kubelet_lite::runtime::{
+use container_runtime::containers::{Containers, ContainersConfig};
+use runtime_contract::{
     Container, ContainerConfig, ContainerState, Runtime, Sandbox, SandboxConfig,
 };
 
@@ -41,7 +40,7 @@ impl Node {
 
     /// With this name for the runtime's directory.
     pub async fn start_in(name: &str) -> Self {
-        if let Err(reason) = kubelet_lite::containers::check() {
+        if let Err(reason) = container_runtime::containers::check() {
             panic!("this test runs real containers and cannot here: {reason}");
         }
         let directory = tempfile::tempdir().expect("a temporary directory");

@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-use kubelet_lite::image::{Error, HELLO_REFERENCE, Progress};
+use container_runtime::image::{Error, HELLO_REFERENCE, Progress};
 use serde_json::json;
 
-use crate::support::{
+use super::support::{
     ARCHITECTURE, TestStore, digest, gzip, image, layout, link, named, raw, tar, two_layers,
 };
 

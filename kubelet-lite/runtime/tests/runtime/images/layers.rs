@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use kubelet_lite::image::unpack_layer;
+use container_runtime::image::unpack_layer;
 
-use crate::support::{ARCHITECTURE, TestStore, digest, gzip, image, layout, link, named, raw, tar};
+use super::support::{ARCHITECTURE, TestStore, digest, gzip, image, layout, link, named, raw, tar};
 
 #[test]
 fn layers_apply_deletions() {

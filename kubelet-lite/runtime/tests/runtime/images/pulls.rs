@@ -1,10 +1,10 @@
 //! Pulls from a registry.
 
-use kubelet_lite::image::{Credentials, Error, ImageRecord, Reference, pull};
+use container_runtime::image::{Credentials, Error, ImageRecord, Reference, pull};
 use serde_json::{Value, json};
 
-use crate::registry::{Access, Fault, REPOSITORY, Registry};
-use crate::support::{ARCHITECTURE, TestImage, TestStore, digest, gzip, image, tar, two_layers};
+use super::registry::{Access, Fault, REPOSITORY, Registry};
+use super::support::{ARCHITECTURE, TestImage, TestStore, digest, gzip, image, tar, two_layers};
 
 fn credentials(password: &str) -> Option<Credentials> {
     Some(Credentials { username: "u".into(), password: password.into() })

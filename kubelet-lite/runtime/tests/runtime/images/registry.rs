@@ -8,7 +8,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, Response, StatusCode};
 
-use crate::support::{TestImage, digest};
+use super::support::{TestImage, digest};
 
 pub const REPOSITORY: &str = "team/web";
 const USER: &str = "Basic dTpw"; // u:p

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Write;
 use std::path::PathBuf;
 
-use kubelet_lite::image::Store;
+use container_runtime::image::Store;
 use serde_json::json;
 use sha2::{Digest, Sha256};
 

@@ -21,12 +21,12 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
-use super::events::Events;
-use super::{
+use crate::pod::time::{Clock, Time, system_clock};
+use crate::runtime::events::Events;
+use crate::runtime::{
     Container, ContainerConfig, ContainerState, Error, ExecOutput, Image, PullAuth, Runtime,
     RuntimeEvent, Sandbox, SandboxConfig, SandboxState,
 };
-use crate::pod::time::{Clock, Time, system_clock};
 
 pub const RUN_SECONDS: &str = "coracle.dev/hollow-run-seconds";
 pub const EXIT_CODE: &str = "coracle.dev/hollow-exit-code";

@@ -1,0 +1,7 @@
+//! Parts of the host that both the kubelet and its runtimes use.
+
+pub mod dbus;
+pub mod disk;
+pub mod mounts;
+pub mod rotation;
+pub mod user_namespace;

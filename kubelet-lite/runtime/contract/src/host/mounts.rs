@@ -1,0 +1,62 @@
+//! The mount table, and the removal of directories that hold mounts.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use nix::errno::Errno;
+use nix::mount::{MntFlags, umount2};
+
+/// Unmounts `path`, if it is a mount point. Idempotent.
+pub fn unmount(path: &Path) -> io::Result<()> {
+    match umount2(path, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW) {
+        Ok(()) | Err(Errno::EINVAL | Errno::ENOENT) => Ok(()),
+        Err(errno) => Err(errno.into()),
+    }
+}
+
+/// Mount points at and below `directory`, the deepest first.
+pub fn mounts_below(directory: &Path) -> Vec<PathBuf> {
+    let table = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
+    let mut below: Vec<PathBuf> = table
+        .lines()
+        .filter_map(|line| line.split(' ').nth(4))
+        .map(|point| PathBuf::from(unescape(point)))
+        .filter(|point| point.starts_with(directory))
+        .collect();
+    below.sort();
+    below.reverse();
+    below
+}
+
+/// Decodes the octal escapes of blanks and backslashes in the mount table.
+fn unescape(point: &str) -> String {
+    ["\\040", "\\011", "\\012", "\\134"]
+        .iter()
+        .zip([" ", "\t", "\n", "\\"])
+        .fold(point.to_owned(), |text, (escape, plain)| text.replace(escape, plain))
+}
+
+/// Removes a directory with all mounts in it. Never descends into a mount that stays. Idempotent.
+pub fn remove_directory(directory: &Path) -> io::Result<()> {
+    let directory = match fs::canonicalize(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        path => path?,
+    };
+    for point in mounts_below(&directory) {
+        unmount(&point)?;
+    }
+    if let Some(point) = mounts_below(&directory).first() {
+        return Err(io::Error::other(format!("{} is still mounted", point.display())));
+    }
+    fs::remove_dir_all(&directory)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_mount_table_is_unescaped() {
+        assert_eq!(unescape("/a\\040b\\134c"), "/a b\\c");
+    }
+}

@@ -1,0 +1,25 @@
+//! The interface between the kubelet and its container runtimes, modelled on CRI v1, and the few means
+//! that both sides need.
+//!
+//! Implementations: `containers` (a shim per pod) and `cri` (another program's socket) in the crate
+//! `container-runtime`, and the kubelet's own `hollow` (simulated pods).
+
+pub mod events;
+pub mod grpc;
+pub mod host;
+mod interface;
+mod isolation;
+mod kind;
+mod mount;
+mod port;
+mod process;
+mod reference;
+pub mod spdy;
+
+pub use interface::*;
+pub use isolation::{AppArmorProfile, Features, IdRange, MASKED_PATHS, READONLY_PATHS};
+pub use kind::RuntimeKind;
+pub use mount::{Device, ImageMount, Mount, Propagation};
+pub use port::{Dial, HostPort, dial_directly};
+pub use process::{Connection, Pipe, Process, Resize, Stdio};
+pub use reference::{Reference, ReferenceError, is_digest};

@@ -1,0 +1,8 @@
+//! The kubelet's runtimes that run real containers: `containers` by itself, with the `image` store, and
+//! `cri` through another program. Both implement [`runtime_contract::Runtime`].
+
+pub mod containers;
+pub mod cri;
+pub mod detect;
+pub mod image;
+mod ports;

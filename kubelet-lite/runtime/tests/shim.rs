@@ -1,5 +1,0 @@
-//! A pod's shim for the integration tests, in place of the `coracle` binary.
-
-fn main() {
-    std::process::exit(kubelet_lite::containers::shim_main(std::env::args_os().skip(2)));
-}
