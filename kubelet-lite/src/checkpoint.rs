@@ -5,6 +5,7 @@ use std::{fs, io};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::task::JoinError;
 
 /// `None` if there is no such file. Blocking.
 pub fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, String> {
@@ -30,13 +31,15 @@ pub fn entries(directory: &Path) -> Vec<PathBuf> {
     fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
 
-/// Runs file operations off the runtime's threads.
-pub async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, String> + Send + 'static,
-) -> Result<T, String> {
+/// Runs file operations off the runtime's threads. A panic is the caller's.
+pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     // Boxed, so that tokio's task code exists once per result type.
-    let work: Box<dyn FnOnce() -> Result<T, String> + Send> = Box::new(work);
-    tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| Err(error.to_string()))
+    let work: Box<dyn FnOnce() -> T + Send> = Box::new(work);
+    match tokio::task::spawn_blocking(work).await.map_err(JoinError::try_into_panic) {
+        Ok(result) => result,
+        Err(Ok(panic)) => std::panic::resume_unwind(panic),
+        Err(Err(_)) => std::future::pending().await, // The process is ending.
+    }
 }
 
 pub fn failed(path: &Path) -> impl Fn(io::Error) -> String {

@@ -11,7 +11,7 @@
 //! Two annotations on a pod make its containers end by themselves, for jobs:
 //! `coracle.dev/hollow-run-seconds` and `coracle.dev/hollow-exit-code` (0 without).
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -24,8 +24,8 @@ use tokio::sync::mpsc;
 use crate::pod::time::{Clock, Time, system_clock};
 use crate::runtime::events::Events;
 use crate::runtime::{
-    Container, ContainerConfig, ContainerState, Error, ExecOutput, Image, PullAuth, Runtime,
-    RuntimeEvent, Sandbox, SandboxConfig, SandboxState,
+    Container, ContainerConfig, ContainerState, Error, ExecOutput, Image, PullAuth, Resources,
+    Runtime, RuntimeEvent, RuntimeKind, Sandbox, SandboxConfig, SandboxState,
 };
 
 pub const RUN_SECONDS: &str = "coracle.dev/hollow-run-seconds";
@@ -206,12 +206,12 @@ fn image(name: &str) -> Image {
 
 #[async_trait]
 impl Runtime for Hollow {
-    fn version(&self) -> String {
-        concat!("hollow://", env!("CARGO_PKG_VERSION")).to_owned()
+    fn kind(&self) -> RuntimeKind {
+        RuntimeKind::Hollow
     }
 
-    fn pretends(&self) -> bool {
-        true
+    fn version(&self) -> String {
+        concat!("hollow://", env!("CARGO_PKG_VERSION")).to_owned()
     }
 
     /// Nothing runs, so nothing is left unconfined.
@@ -362,6 +362,15 @@ impl Runtime for Hollow {
         }
     }
 
+    async fn resize(
+        &self,
+        _: &str,
+        _: Resources,
+        _: BTreeMap<String, Resources>,
+    ) -> Result<(), Error> {
+        Ok(())
+    }
+
     fn log(&self, container: &Container) -> Option<Bytes> {
         if container.started_at == 0 {
             return Some(Bytes::new());
@@ -402,7 +411,7 @@ impl Runtime for Hollow {
 /// The task ends on its own: it has a weak reference to the runtime and sleeps once.
 fn end_later(shared: Weak<Shared>, uid: String, id: String, seconds: u64, code: i32) {
     tokio::spawn(async move {
-        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        tokio::time::sleep(Duration::from_secs(seconds).min(base::time::FOREVER)).await;
         if let Some(shared) = shared.upgrade().filter(|shared| shared.end(&id, code, 0)) {
             shared.events.changed(&uid);
         }

@@ -14,34 +14,34 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use client::EventRecorder;
-use futures::future::{BoxFuture, join_all};
 use futures::{FutureExt, StreamExt};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
 use objects::Identity;
 use tokio::sync::watch;
-use tokio::task::{Id, JoinError, JoinSet};
+use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
+use tracing::Instrument;
 
 use crate::config::{ClusterDns, KubeletConfig};
+use crate::device;
 use crate::layout::Layout;
 use crate::node::machine::Capacity;
 use crate::node::registration::Registration;
 use crate::node::usage::History;
 use crate::pod::handle::Handle;
-use crate::pod::image_gc;
 use crate::pod::pull_records::PullRecords;
 use crate::pod::references::ReferenceCache;
 use crate::pod::service_cache::ServiceCache;
 use crate::pod::shared::Shared;
 use crate::pod::types::Pod;
-use crate::pod::worker::Worker;
+use crate::pod::worker::{self, Scope};
+use crate::provider::{self, Provider};
 use crate::runtime::Runtime;
 use crate::static_pods::manifest::{self, Manifests};
 use crate::static_pods::mirror;
 use crate::volume::csi;
-use crate::{device, eviction, plugin, shutdown};
 
 /// Interval of the search for orphaned pods, a safety net.
 const RELIST_EVERY: Duration = Duration::from_secs(30);
@@ -93,6 +93,7 @@ pub struct NodeHandle {
     pub name: String,
     pub pods: Registry,
     pub runtime: Arc<dyn Runtime>,
+    pub(crate) provider: &'static dyn Provider,
     pub layout: Layout,
     pub client: Client,
     pub cluster_dns: Option<ClusterDns>,
@@ -100,6 +101,8 @@ pub struct NodeHandle {
     pub samples: Arc<History>,
 }
 
+/// Clones are the same node, and one of them may run at a time.
+#[derive(Clone)]
 pub struct Kubelet {
     config: KubeletConfig,
     client: Client,
@@ -120,6 +123,7 @@ impl Kubelet {
             name: self.config.node_name.clone(),
             pods: self.registry.clone(),
             runtime: self.config.runtime.clone(),
+            provider: provider::of(&*self.config.runtime),
             layout: Layout::new(&self.config.root_dir),
             client: self.client.clone(),
             samples: Arc::default(),
@@ -134,8 +138,16 @@ impl Kubelet {
     }
 
     /// Runs until cancelled. Containers keep running: `Runtime::shutdown` stops them.
+    ///
+    /// When this has ended, panicked or been dropped, a clone may run in its place. It adopts the pods as
+    /// the kubelet of a new process would, and [`Self::handle`] and [`Self::registered`] follow it.
     pub async fn run(self, cancel: CancellationToken) {
         let Self { config, client, registry, registered } = self;
+        registry.lock().clear();
+        registered.send_replace(false);
+        // Background tasks end with this run, however it ends.
+        let cancel = cancel.child_token();
+        let _tasks = cancel.clone().drop_guard();
         let events =
             EventRecorder::start(client.clone(), "kubelet", &config.node_name, cancel.clone());
         let observed = watch::Sender::default();
@@ -144,6 +156,7 @@ impl Kubelet {
         let version = config.runtime.version();
         let id_prefix = format!("{}://", version.split("://").next().unwrap_or(&version));
         let shared = Arc::new(Shared {
+            provider: provider::of(&*config.runtime),
             references: ReferenceCache::new(client.clone()),
             pull_records: PullRecords::new(&config.root_dir),
             services: ServiceCache::new(client.clone(), cancel.clone()),
@@ -172,7 +185,6 @@ impl Kubelet {
             manifests: manifests.subscribe(),
             registry,
             workers: JoinSet::new(),
-            owners: HashMap::new(),
             cancel: cancel.clone(),
         };
         let upkeep = cancel.run_until_cancelled(Box::pin(keep_up(
@@ -184,7 +196,7 @@ impl Kubelet {
     }
 }
 
-/// Static pods' files and mirrors, unused images, and the host.
+/// Static pods' files and mirrors, and the host.
 async fn keep_up(
     shared: &Shared,
     manifests: watch::Sender<Manifests>,
@@ -195,34 +207,17 @@ async fn keep_up(
             manifest::follow(path, &shared.config.node_name, &manifests).await;
         }
     };
-    let host = async {
-        if !shared.config.runtime.pretends() {
-            join_all(host_tasks(shared, registered)).await;
-        }
-    };
+    let host = shared.provider.keep_up(shared, registered);
     let mirrors = mirror::run(shared, manifests.subscribe());
-    tokio::join!(files, host, mirrors, image_gc::run(shared), crate::node::host::follow(shared));
-}
-
-/// Resources, shutdown and plug-ins, of which a hollow node has none.
-fn host_tasks(shared: &Shared, registered: watch::Receiver<bool>) -> Vec<BoxFuture<'_, ()>> {
-    vec![
-        eviction::run(shared).boxed(),
-        shutdown::run(shared).boxed(),
-        plugin::run(shared).boxed(),
-        csi::report::run(shared, registered).boxed(),
-        device::server::run(shared).boxed(),
-        device::inventory::report(shared).boxed(),
-    ]
+    tokio::join!(files, host, mirrors, crate::node::host::follow(shared));
 }
 
 struct Pods {
     manifests: watch::Receiver<Manifests>,
     shared: Arc<Shared>,
     registry: Registry,
-    workers: JoinSet<()>,
-    /// Pod uid of each worker task.
-    owners: HashMap<Id, String>,
+    /// Each returns its pod's uid.
+    workers: JoinSet<String>,
     cancel: CancellationToken,
 }
 
@@ -261,10 +256,10 @@ impl Pods {
                 _ = relist.tick() => if synced {
                     self.end_orphans().await;
                 },
-                Some(done) = self.workers.join_next_with_id() => self.finished(done),
+                Some(done) = self.workers.join_next() => self.finished(done),
             }
         }
-        while self.workers.join_next().await.is_some() {} // Cancelled, as this is.
+        self.workers.shutdown().await;
     }
 
     /// True at the end of a list, when every pod of the node is known.
@@ -340,29 +335,21 @@ impl Pods {
 
     fn start(&mut self, pod: Arc<Pod>, gone: bool) {
         let uid = pod.uid().to_owned();
+        // At this level it is on whenever a line is, so that warnings name their pod too.
+        let span = tracing::error_span!(parent: None, "pod", pod = %pod.key());
         let handle = Arc::new(Handle::new(pod, gone));
         self.registry.lock().insert(uid.clone(), handle.clone());
-        self.spawn_worker(uid, handle);
+        let scope = Scope { shared: self.shared.clone(), handle };
+        self.workers.spawn(worker::run(scope).map(|()| uid).instrument(span));
     }
 
-    fn spawn_worker(&mut self, uid: String, handle: Arc<Handle>) {
-        // Boxed: idle workers of hollow pods are what memory is spent on.
-        let worker = Box::new(Worker::new(self.shared.clone(), handle));
-        let task = self.workers.spawn(worker.run(self.cancel.clone()));
-        self.owners.insert(task.id(), uid);
-    }
-
-    /// A worker that panicked is replaced: all its state can be read again.
-    fn finished(&mut self, done: Result<(Id, ()), JoinError>) {
-        let id = done.as_ref().map_or_else(JoinError::id, |(id, ())| *id);
-        let Some(uid) = self.owners.remove(&id) else { return };
-        if let Err(error) = done {
-            tracing::error!(uid, %error, "a pod worker panicked; starting another");
-            if let Some(handle) = self.registry.get(&uid) {
-                self.spawn_worker(uid, handle);
-            }
-            return;
-        }
+    fn finished(&mut self, done: Result<String, JoinError>) {
+        let uid = match done.map_err(JoinError::try_into_panic) {
+            Ok(uid) => uid,
+            // Workers outlive their panics. Should one not, its pod must not stay without care.
+            Err(Ok(panic)) => std::panic::resume_unwind(panic),
+            Err(Err(_)) => return, // The process is ending.
+        };
         self.registry.lock().remove(&uid);
         self.sync_static();
     }
@@ -387,22 +374,15 @@ impl Pods {
                 self.start(orphan(&sandbox.namespace, &sandbox.name, &sandbox.uid), true);
             }
         }
-        if self.shared.config.runtime.pretends() {
-            return;
-        }
-        let directory = self.shared.layout.pods();
-        let names = tokio::task::spawn_blocking(move || names_in(&directory)).await;
-        for uid in names.unwrap_or_default() {
+        let uids = self.shared.provider.pods_with_files(&self.shared.layout).await;
+        let uids =
+            uids.inspect_err(|error| tracing::warn!(%error, "directories of pods not listed"));
+        for uid in uids.unwrap_or_default() {
             if self.registry.get(&uid).is_none() {
                 self.start(orphan("", "", &uid), true);
             }
         }
     }
-}
-
-fn names_in(directory: &std::path::Path) -> Vec<String> {
-    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()
 }
 
 /// A pod of which only the identity is known.

@@ -14,6 +14,7 @@ pub mod node;
 mod plugin;
 pub mod pod;
 pub mod probe;
+mod provider;
 pub mod rest;
 pub mod server;
 pub mod shutdown;

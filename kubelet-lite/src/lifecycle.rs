@@ -22,13 +22,20 @@ pub async fn run(
     hook: &Handler,
 ) -> Result<(), String> {
     if let Some(sleep) = &hook.sleep {
-        let seconds = u64::try_from(sleep.seconds).unwrap_or(0);
-        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        tokio::time::sleep(base::time::seconds(sleep.seconds)).await;
         return Ok(());
     }
-    if shared.config.runtime.pretends() {
-        return Ok(());
-    }
+    shared.provider.hook(shared, pod, container, id, hook).await
+}
+
+/// Runs the command or sends the request of a hook.
+pub(crate) async fn call(
+    shared: &Shared,
+    pod: &Pod,
+    container: &str,
+    id: &str,
+    hook: &Handler,
+) -> Result<(), String> {
     if let Some(exec) = &hook.exec {
         let output = shared.config.runtime.exec_sync(id, &exec.command, LIMIT).await;
         return match output.map_err(|error| error.to_string())?.exit_code {

@@ -98,7 +98,7 @@ pub fn message(error: kube::Error) -> String {
 }
 
 /// GETs an object. The error is a text for events.
-pub async fn object(client: &Client, path: &str) -> Result<Value, String> {
+pub async fn object<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T, String> {
     get(client, path).await.map_err(message)
 }
 

@@ -12,6 +12,7 @@ use crate::checkpoint::{self, blocking, entries, failed};
 use crate::layout::Layout;
 use crate::pod::shared::Shared;
 use crate::pod::types::Pod;
+use crate::provider::SandboxError;
 use crate::rest;
 use crate::runtime::{ContainerConfig, Device, Mount};
 
@@ -62,29 +63,25 @@ impl Holdings {
 }
 
 /// Gets all devices of a pod. Done for each new sandbox: what plug-ins have set up may have gone with a
-/// restart of the host. The error is the reason and message of an event.
-pub async fn acquire(shared: &Shared, pod: &Pod) -> Result<(), (&'static str, String)> {
+/// restart of the host.
+pub async fn acquire(shared: &Shared, pod: &Pod) -> Result<(), SandboxError> {
     let is_extended = |name: &String| name.contains('/');
     let has_extended =
         pod.spec.all_containers().any(|one| one.resources.limits.keys().any(is_extended));
-    if shared.config.runtime.pretends() || !has_extended && pod.spec.resource_claims.is_empty() {
+    if !has_extended && pod.spec.resource_claims.is_empty() {
         return Ok(());
     }
-    let unprepared = |error| {
-        ("FailedPrepareDynamicResources", format!("Failed to prepare dynamic resources: {error}"))
-    };
-    let unallocated = |error| ("FailedAllocateDevices", error);
-    let mut held = Holdings::read(&shared.layout, pod.uid()).map_err(unallocated)?;
+    let mut held = Holdings::read(&shared.layout, pod.uid()).map_err(SandboxError::Devices)?;
     // The light pod lacks the fields about claims.
     let path = format!("/api/v1/namespaces/{}/pods/{}", pod.namespace(), pod.name());
     let whole = match pod.is_static {
         true => Value::Null,
-        false => rest::object(&shared.client, &path).await.map_err(unprepared)?,
+        false => rest::object(&shared.client, &path).await.map_err(SandboxError::Claims)?,
     };
-    dra::prepare(shared, pod, &whole, &mut held).await.map_err(unprepared)?;
+    dra::prepare(shared, pod, &whole, &mut held).await.map_err(SandboxError::Claims)?;
     let by_claim: Vec<_> =
         items(&whole, dra::MAPPINGS).iter().map(|one| text(one, "resourceName")).collect();
-    allocate::allocate(shared, pod, &mut held, &by_claim).await.map_err(unallocated)
+    allocate::allocate(shared, pod, &mut held, &by_claim).await.map_err(SandboxError::Devices)
 }
 
 /// Gives everything back. Idempotent.

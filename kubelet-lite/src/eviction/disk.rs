@@ -20,7 +20,7 @@ pub struct PodUsage {
 
 impl PodUsage {
     pub async fn measure(layout: &Layout, runtime: &dyn Runtime, pod: &Pod) -> Self {
-        let walk = async |path: PathBuf| blocking(move || Ok(usage(&path))).await.unwrap_or(0);
+        let walk = async |path: PathBuf| blocking(move || usage(&path)).await;
         let mut found = Self::default();
         for volume in &pod.spec.volumes {
             if volume.empty_dir.as_ref().is_some_and(|source| source.medium.is_empty()) {

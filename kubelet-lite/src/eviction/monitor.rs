@@ -90,13 +90,13 @@ async fn usage(shared: &Shared, pod: &Pod, signal: Signal) -> u64 {
         Signal::Memory => {
             let (sandboxes, _) = runtime.pod(pod.uid()).await.unwrap_or_default();
             let read = move || {
-                Ok(sandboxes
+                sandboxes
                     .iter()
                     .filter_map(|one| runtime.usage(&one.id))
                     .map(|one| one.working_set_bytes)
-                    .sum())
+                    .sum()
             };
-            blocking(read).await.unwrap_or(0)
+            blocking(read).await
         }
         Signal::Disk => PodUsage::measure(&shared.layout, &*runtime, pod).await.total(),
         Signal::Inodes | Signal::Pids => 0,

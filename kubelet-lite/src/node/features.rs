@@ -5,9 +5,6 @@ use serde_json::{Value, json};
 use crate::runtime::Runtime;
 
 pub fn add(status: &mut Value, runtime: &dyn Runtime) {
-    if runtime.pretends() {
-        return;
-    }
     let handlers = runtime.handlers().into_iter().map(|(name, own)| {
         let features = json!({"recursiveReadOnlyMounts": own.recursive_readonly,
             "userNamespaces": own.user_namespaces});

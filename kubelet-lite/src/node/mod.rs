@@ -1,7 +1,7 @@
 //! The Node object: facts of the machine (`machine`), its JSON (`object`), and the task that
 //! registers and updates it (`registration`).
 
-mod features;
+pub(crate) mod features;
 pub mod host;
 pub mod machine;
 pub mod object;

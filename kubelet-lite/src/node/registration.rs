@@ -253,7 +253,8 @@ impl Registration {
             Vec::new()
         });
         let mut status = object::status(&self.facts(), &images);
-        super::features::add(&mut status, &*self.config.runtime);
+        let runtime = &*self.config.runtime;
+        crate::provider::of(runtime).complete_node_status(runtime, &mut status);
         self.observed.borrow().add_devices(&mut status);
         status
     }

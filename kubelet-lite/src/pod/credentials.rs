@@ -8,14 +8,11 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::alphabet::{Alphabet, STANDARD, URL_SAFE};
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
-use client::EventType::Warning;
 use serde::Deserialize;
 
-use super::env::{References, Values};
+use super::env::Values;
 use super::shared::Shared;
 use super::time::Time;
-use super::types::Pod;
-use super::worker::Worker;
 use crate::runtime::Reference;
 use crate::runtime::{Error, Image, PullAuth, Runtime};
 
@@ -26,7 +23,7 @@ const DOCKER_HUB: &str = "index.docker.io";
 
 /// One user of a registry, and the secret that names it.
 #[derive(Clone, Debug)]
-pub(super) struct PullCredentials {
+pub struct PullCredentials {
     pub secret: String,
     pub auth: PullAuth,
 }
@@ -42,43 +39,6 @@ struct Account {
 #[derive(Deserialize)]
 struct Config {
     auths: BTreeMap<String, Account>,
-}
-
-impl Worker {
-    /// The credentials for an image, the most specific first. A secret that is missing or unreadable
-    /// becomes an event: the pull may do without, as upstream's.
-    pub(super) async fn pull_credentials(
-        &mut self,
-        pod: &Pod,
-        image: &str,
-    ) -> Vec<PullCredentials> {
-        if pod.spec.image_pull_secrets.is_empty() {
-            return vec![];
-        }
-        let references: References = match self.references(pod).await {
-            Ok(references) => references,
-            Err(reason) => {
-                self.report_secrets(pod, &reason);
-                return vec![];
-            }
-        };
-        let secrets = pod.spec.image_pull_secrets.iter().filter(|secret| !secret.name.is_empty());
-        let secrets: Vec<(&str, Option<&Values>)> = secrets
-            .map(|secret| (secret.name.as_str(), references.secrets.get(&secret.name)))
-            .collect();
-        let (found, faults) = find(&secrets, image);
-        if !faults.is_empty() {
-            self.report_secrets(pod, &faults.join(", "));
-        }
-        found
-    }
-
-    fn report_secrets(&self, pod: &Pod, faults: &str) {
-        let message = format!(
-            "Unable to retrieve some image pull secrets ({faults}); attempting to pull the image may not succeed."
-        );
-        self.shared.event(pod, Warning, "FailedToRetrieveImagePullSecret", message);
-    }
 }
 
 /// Pulls an image with one of the credentials after the other, or without any if there are none.
@@ -105,7 +65,7 @@ async fn pull(
 }
 
 /// Pulls an image and records the credentials that its registry accepted.
-pub(super) async fn pull_and_record(
+pub async fn pull_and_record(
     shared: Arc<Shared>,
     namespace: String,
     image: String,
@@ -143,7 +103,10 @@ async fn id_of(runtime: &dyn Runtime, image: &str) -> Option<String> {
 }
 
 /// Matching credentials of all secrets, and what is wrong with secrets.
-fn find(secrets: &[(&str, Option<&Values>)], image: &str) -> (Vec<PullCredentials>, Vec<String>) {
+pub fn find(
+    secrets: &[(&str, Option<&Values>)],
+    image: &str,
+) -> (Vec<PullCredentials>, Vec<String>) {
     let Ok(image) = Reference::parse(image) else {
         return (vec![], vec![]); // The pull itself refuses the name.
     };

@@ -39,7 +39,7 @@ struct Unused {
 }
 
 pub async fn run(shared: &Shared) {
-    while !shared.config.runtime.pretends() {
+    loop {
         tokio::time::sleep(INTERVAL).await;
         let directory = shared.config.runtime.image_directory().await;
         let directory = directory.as_ref().unwrap_or(&shared.config.root_dir);

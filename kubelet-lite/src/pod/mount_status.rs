@@ -18,9 +18,6 @@ pub struct MountStatus {
 }
 
 pub fn add(status: &mut PodStatus, pod: &Pod, runtime: &dyn Runtime) {
-    if runtime.pretends() {
-        return;
-    }
     let features = runtime.features("");
     let describe = |mount: &VolumeMount| {
         let mode = if mount.is_recursively_read_only(features) { "Enabled" } else { "Disabled" };

@@ -2,8 +2,8 @@
 
 use serde_json::{Map, Value, json};
 
-use super::resize::{IN_PROGRESS, PENDING};
 use super::status::{Address, Condition, PodStatus};
+use super::worker::resize::{IN_PROGRESS, PENDING};
 
 /// True if the API's status differs from `want`. Conditions that are not in `want` have other owners.
 pub fn differs(have: &PodStatus, want: &PodStatus) -> bool {

@@ -72,7 +72,7 @@ struct Intent<'a> {
 }
 
 /// A pull under way. Dropped, it is over.
-pub(super) struct Pulling<'a> {
+pub(crate) struct Pulling<'a> {
     records: &'a PullRecords,
     image: String,
     is_kept: bool,
@@ -86,7 +86,7 @@ impl PullRecords {
 
     /// True if a pod with these credentials may use an image that is present. Records that cannot be
     /// read allow nothing: the registry decides.
-    pub(super) fn allow(&self, image: &str, id: &str, credentials: &[PullCredentials]) -> bool {
+    pub(crate) fn allow(&self, image: &str, id: &str, credentials: &[PullCredentials]) -> bool {
         let _guard = self.lock();
         let record = match self.read(id) {
             Ok(Some(record)) => record,
@@ -107,7 +107,7 @@ impl PullRecords {
     }
 
     /// Notes that a pull begins: should it be cut short, the image does not pass for a preloaded one.
-    pub(super) fn begin(&self, image: &str) -> io::Result<Pulling<'_>> {
+    pub(crate) fn begin(&self, image: &str) -> io::Result<Pulling<'_>> {
         let mut pulling = self.lock();
         let intent = Intent { kind: "ImagePullIntent", api_version: API_VERSION, image };
         write(&self.intent(image), &intent)?;
@@ -116,12 +116,12 @@ impl PullRecords {
     }
 
     /// Time since the last pull of an image; `None` for one that was imported or is built in.
-    pub(super) fn age(&self, id: &str) -> Option<std::time::Duration> {
+    pub(crate) fn age(&self, id: &str) -> Option<std::time::Duration> {
         fs::metadata(self.pulled(id)).ok()?.modified().ok()?.elapsed().ok()
     }
 
     /// Forgets images other than those with these ids.
-    pub(super) fn retain(&self, ids: &[String]) {
+    pub(crate) fn retain(&self, ids: &[String]) {
         let _guard = self.lock();
         let known: Vec<PathBuf> = ids.iter().map(|id| self.pulled(id)).collect();
         let files = fs::read_dir(self.directory.join("pulled")).into_iter().flatten().flatten();
@@ -155,13 +155,13 @@ impl PullRecords {
 
 impl Pulling<'_> {
     /// Ends a failed pull that may have left an image: the registry decides who may use it.
-    pub(super) fn keep(mut self) {
+    pub(crate) fn keep(mut self) {
         self.is_kept = true;
     }
 
     /// Records the credentials that the registry accepted; `None` for a pull without any.
     /// Returns true if the image had no record.
-    pub(super) fn succeeded(
+    pub(crate) fn succeeded(
         &self,
         id: &str,
         namespace: &str,

@@ -17,6 +17,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::env::{self, Values};
 use super::handle::Handle;
 use super::types::Pod;
+use super::worker::Scope;
 
 /// Timeout of the first read of an object, as upstream.
 const FIRST_ANSWER: Duration = Duration::from_secs(1);
@@ -201,8 +202,14 @@ fn spawn<K: Send + 'static>(
 }
 
 impl Subscriptions {
-    /// The current values. Waits until each object has been read or found missing.
-    pub async fn values(&self) -> Result<env::References, NotSynced> {
+    /// The current values of the pod's ConfigMaps and Secrets, which are watched from now on. Waits
+    /// until each object has been read or found missing.
+    pub(crate) async fn read(
+        &mut self,
+        scope: &Scope,
+        pod: &Pod,
+    ) -> Result<env::References, NotSynced> {
+        scope.shared.references.subscribe(self, pod.namespace(), referenced_by(pod), &scope.handle);
         let mut values = env::References::default();
         for ((kind, name), reference) in &self.0 {
             let mut state = reference.state.clone();

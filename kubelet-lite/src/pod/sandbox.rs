@@ -1,24 +1,14 @@
-//! Creation of a pod's sandbox, after its directories and volumes.
+//! Configuration of a pod's sandbox.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
-use std::sync::Arc;
 
-use client::EventType::{Normal, Warning};
-
-use super::qos;
-use super::rejection;
 use super::shared::Shared;
-use super::time::NANOS_PER_SECOND;
 use super::types::{Pod, PodDnsConfig};
-use super::worker::Worker;
-use crate::device::holdings;
-use crate::rest;
+use super::{qos, rejection};
 use crate::runtime::{DnsConfig, HostPort, IdRange, SandboxConfig};
 
-/// Pauses after a failed sandbox or volume: doubled from the first to the last.
-const RETRY_SECONDS: (i64, i64) = (1, 16);
 /// Longest label of a DNS name.
 const MAX_HOSTNAME: usize = 63;
 /// Longest hostname that Linux takes.
@@ -30,77 +20,6 @@ const MAX_SEARCHES: usize = 32;
 /// The host's resolver, and the servers behind systemd-resolved's stub at 127.0.0.53.
 const RESOLV_CONFS: [&str; 2] = ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf"];
 
-impl Worker {
-    pub(super) async fn create_sandbox(&mut self, pod: &Arc<Pod>, attempt: u32) -> bool {
-        if self.retry_at.contains_key("") {
-            return false;
-        }
-        if let Err(message) = self.prepare(pod).await {
-            self.shared.event(pod, Warning, "FailedMount", message);
-            return self.sandbox_failed();
-        }
-        if let Err((reason, message)) = Box::pin(holdings::acquire(&self.shared, pod)).await {
-            self.shared.event(pod, Warning, reason, message);
-            return self.sandbox_failed();
-        }
-        let handler = match self.runtime_handler(pod).await {
-            Ok(handler) => handler,
-            Err(reason) => return self.no_sandbox(pod, &reason),
-        };
-        let config = match sandbox_config(&self.shared, pod, attempt, handler) {
-            Ok(config) => config,
-            Err(reason) => return self.no_sandbox(pod, &reason),
-        };
-        match self.shared.config.runtime.run_pod_sandbox(config).await {
-            Ok(_) => {
-                if attempt > 0 {
-                    let message = "Pod sandbox changed, it was killed and re-created.";
-                    self.shared.event(pod, Normal, "SandboxChanged", message);
-                }
-                let mut ignored = self.shared.config.runtime.unenforced_limits().to_vec();
-                ignored.retain(|name| qos::has_limit(pod, name));
-                if !ignored.is_empty() {
-                    let message = format!(
-                        "The pod's limits of {} are not enforced: the node runs without root and has no \
-                         cgroup for them. `coracle doctor` tells how to get one.",
-                        ignored.join(" and ")
-                    );
-                    self.shared.event(pod, Warning, "LimitsNotEnforced", message);
-                }
-                self.sandbox_failures = 0;
-                true
-            }
-            Err(error) => self.no_sandbox(pod, &error.to_string()),
-        }
-    }
-
-    fn no_sandbox(&mut self, pod: &Pod, reason: &str) -> bool {
-        let message = format!("Failed to create pod sandbox: {reason}");
-        self.shared.event(pod, Warning, "FailedCreatePodSandBox", message);
-        self.sandbox_failed()
-    }
-
-    fn sandbox_failed(&mut self) -> bool {
-        let doubled = RETRY_SECONDS.0.checked_shl(self.sandbox_failures).unwrap_or(RETRY_SECONDS.1);
-        let pause = doubled.clamp(RETRY_SECONDS.0, RETRY_SECONDS.1);
-        self.sandbox_failures = self.sandbox_failures.saturating_add(1).min(30);
-        let again = self.shared.now().saturating_add(pause * NANOS_PER_SECOND);
-        self.retry_at.insert(String::new(), again);
-        false
-    }
-
-    /// Handler of the pod's RuntimeClass. The runtime refuses one that it does not have.
-    async fn runtime_handler(&self, pod: &Pod) -> Result<String, String> {
-        let name = pod.spec.runtime_class_name.as_deref().unwrap_or_default();
-        if name.is_empty() || self.shared.config.runtime.pretends() {
-            return Ok(String::new());
-        }
-        let path = format!("/apis/node.k8s.io/v1/runtimeclasses/{name}");
-        let class = Box::pin(rest::object(&self.shared.client, &path)).await?;
-        Ok(class["handler"].as_str().unwrap_or_default().to_owned())
-    }
-}
-
 /// Hostname inside the pod, without a domain.
 pub fn hostname(pod: &Pod) -> &str {
     if let Some(name) = pod.spec.hostname_override.as_deref().filter(|name| !name.is_empty()) {
@@ -111,9 +30,13 @@ pub fn hostname(pod: &Pod) -> &str {
     cut.trim_end_matches(['-', '.'])
 }
 
-fn user_namespace(shared: &Shared, pod: &Pod, handler: &str) -> Result<Option<IdRange>, String> {
+pub fn user_namespace(
+    shared: &Shared,
+    pod: &Pod,
+    handler: &str,
+) -> Result<Option<IdRange>, String> {
     let runtime = &shared.config.runtime;
-    if pod.spec.host_users != Some(false) || runtime.pretends() {
+    if pod.spec.host_users != Some(false) {
         return Ok(None);
     }
     if !runtime.features(handler).user_namespaces {
@@ -128,12 +51,8 @@ fn user_namespace(shared: &Shared, pod: &Pod, handler: &str) -> Result<Option<Id
     range.map(Some).map_err(|error| format!("hostUsers: false: {error}"))
 }
 
-fn sandbox_config(
-    shared: &Shared,
-    pod: &Pod,
-    attempt: u32,
-    handler: String,
-) -> Result<SandboxConfig, String> {
+/// The part that follows from the spec alone: without resolver, runtime handler and user namespace.
+pub fn config(shared: &Shared, pod: &Pod, attempt: u32) -> Result<SandboxConfig, String> {
     let spec = &pod.spec;
     let mut hostname = hostname(pod).to_owned();
     if spec.set_hostname_as_fqdn == Some(true) {
@@ -161,16 +80,14 @@ fn sandbox_config(
         host_pid: spec.host_pid,
         host_ipc: spec.host_ipc,
         share_process_namespace: spec.share_process_namespace,
-        dns: dns(shared, pod),
         sysctls: sysctls.map(|sysctl| (sysctl.name.clone(), sysctl.value.clone())).collect(),
         log_directory: shared.layout.pod_logs(pod),
         resources: qos::pod_resources(pod),
-        users: user_namespace(shared, pod, &handler)?,
-        handler,
         privileged: spec.all_containers().any(|container| {
             container.security_context.as_ref().is_some_and(|own| own.privileged == Some(true))
         }),
         host_ports: host_ports(pod),
+        ..SandboxConfig::default()
     })
 }
 
@@ -188,7 +105,7 @@ fn host_ports(pod: &Pod) -> Vec<HostPort> {
 }
 
 /// The pod's resolver by its dnsPolicy, then what its dnsConfig adds. Empty keeps the host's.
-fn dns(shared: &Shared, pod: &Pod) -> DnsConfig {
+pub fn dns(shared: &Shared, pod: &Pod) -> DnsConfig {
     let spec = &pod.spec;
     let own = spec.dns_config.as_deref();
     let cluster = match spec.dns_policy.as_deref().unwrap_or("ClusterFirst") {
@@ -199,9 +116,6 @@ fn dns(shared: &Shared, pod: &Pod) -> DnsConfig {
         "ClusterFirstWithHostNet" => shared.config.cluster_dns.as_ref(),
         _ => None,
     };
-    if shared.config.runtime.pretends() {
-        return DnsConfig::default();
-    }
     let read = |path: &Path| host_dns(&std::fs::read_to_string(path).unwrap_or_default());
     let host = match &shared.config.resolv_conf {
         Some(path) => read(path),

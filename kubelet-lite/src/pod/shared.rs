@@ -15,11 +15,13 @@ use crate::device::Devices;
 use crate::kubelet::Registry;
 use crate::layout::Layout;
 use crate::node::observed::Observed;
+use crate::provider::Provider;
 use crate::static_pods::mirror::Mirrors;
 use crate::volume::csi::Csi;
 
 pub struct Shared {
     pub config: KubeletConfig,
+    pub(crate) provider: &'static dyn Provider,
     pub client: Client,
     pub events: EventRecorder,
     pub layout: Layout,

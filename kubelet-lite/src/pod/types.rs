@@ -71,7 +71,7 @@ impl kube::Resource for Pod {
 impl Pod {
     /// An explicit null means an absent field, as upstream's decoder takes it. Few pods have one in a
     /// field that is not optional, so only those pay for a tree.
-    pub(super) fn parse(json: &str) -> serde_json::Result<Self> {
+    pub(crate) fn parse(json: &str) -> serde_json::Result<Self> {
         #[derive(Default, Deserialize)]
         #[serde(default)]
         struct Fields {

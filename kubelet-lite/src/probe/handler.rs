@@ -89,9 +89,6 @@ pub async fn run(
     handler: &Handler,
     timeout: Duration,
 ) -> Outcome {
-    if shared.config.runtime.pretends() {
-        return Outcome::Success; // Nothing runs that could be probed.
-    }
     if let Some(exec) = &handler.exec {
         return run_command(shared, target, &exec.command, timeout).await;
     }

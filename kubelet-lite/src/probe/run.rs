@@ -5,9 +5,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use client::EventType::Warning;
-use tokio::task::JoinHandle;
+use tokio_util::task::AbortOnDropHandle;
+use tracing::Instrument;
 
-use super::handler::{self, Outcome, Target};
+use super::handler::{Outcome, Target};
 use super::results::{Kind, ProbeResults, Streak};
 use crate::pod::actual::Actual;
 use crate::pod::handle::Handle;
@@ -24,16 +25,7 @@ pub struct Probers {
     shared: Arc<Shared>,
     handle: Arc<Handle>,
     probe_results: Arc<Mutex<ProbeResults>>,
-    tasks: BTreeMap<(String, Kind), Task>,
-}
-
-/// Aborted on drop.
-struct Task(JoinHandle<()>);
-
-impl Drop for Task {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
+    tasks: BTreeMap<(String, Kind), AbortOnDropHandle<()>>,
 }
 
 impl Probers {
@@ -99,7 +91,8 @@ impl Probers {
                 probe: probe.clone(),
                 started_at: container.started_at,
             };
-            self.tasks.insert(key, Task(tokio::spawn(prober.run())));
+            self.tasks
+                .insert(key, AbortOnDropHandle::new(tokio::spawn(prober.run().in_current_span())));
         }
     }
 }
@@ -139,8 +132,11 @@ impl Prober {
                 self.target.ip = self.shared.config.address().to_string();
             }
             let kind = self.kind.as_str();
-            let outcome =
-                handler::run(&self.shared, &self.target, &self.probe.handler, timeout).await;
+            let outcome = self
+                .shared
+                .provider
+                .probe(&self.shared, &self.target, &self.probe.handler, timeout)
+                .await;
             let good = match outcome {
                 Outcome::Success => true,
                 Outcome::Warning(reason) => {

@@ -3,12 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::middleware::from_fn_with_state;
+use axum::extract::Request;
+use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::response::Response;
 use certs::LiveServer;
 use http_server::{Client, Limits};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use tower::util::MapRequest;
+use tracing::Instrument;
 
 use super::{Nodes, access, router};
 
@@ -33,7 +36,8 @@ impl KubeletServer {
         cancel: CancellationToken,
     ) {
         let access = Arc::new(access::Access::new(nodes.clone()));
-        let service = router(nodes).layer(from_fn_with_state(access, access::guard));
+        let service =
+            router(nodes).layer(from_fn_with_state(access, access::guard)).layer(from_fn(in_span));
         let service = move |client: &Client| {
             let caller = client.certificate().and_then(access::identity_of);
             MapRequest::new(service.clone(), move |mut request: http::Request<_>| {
@@ -45,4 +49,11 @@ impl KubeletServer {
         };
         http_server::serve(listener, tls.into(), LIMITS, service, cancel).await;
     }
+}
+
+/// Without the query, which holds the command of an exec.
+async fn in_span(request: Request, next: Next) -> Response {
+    let (method, path) = (request.method(), request.uri().path());
+    let span = tracing::info_span!("kubelet_request", %method, path);
+    next.run(request).instrument(span).await
 }

@@ -1,6 +1,7 @@
 //! `/stats/summary`, `/metrics/resource` and `/metrics/cadvisor`, read from cgroups and disks on request.
 
 use std::fmt::Write;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,16 +41,16 @@ pub(super) async fn summary(
     }
     let mut summary = summarize(&node.name, &before, &now);
     let skips_disk = uri.query().is_some_and(|query| query.contains("only_cpu_and_memory=true"));
-    if !skips_disk && !node.runtime.pretends() {
-        add_disk_usage(node, &now, &mut summary).await;
+    if let Some(disk) = node.provider.disk(&node.layout).filter(|_| !skips_disk) {
+        add_disk_usage(node, disk, &now, &mut summary).await;
     }
     Ok(Json(summary))
 }
 
 /// The figures by which pods are evicted.
-async fn add_disk_usage(node: &NodeHandle, sample: &Sample, summary: &mut Value) {
+async fn add_disk_usage(node: &NodeHandle, disk: &Path, sample: &Sample, summary: &mut Value) {
     let time = Time::from_nanos(sample.time);
-    if let Some(disk) = Signal::Disk.measure(node.layout.root()) {
+    if let Some(disk) = Signal::Disk.measure(disk) {
         summary["node"]["fs"] =
             json!({"time": time, "availableBytes": disk.available, "capacityBytes": disk.capacity});
     }

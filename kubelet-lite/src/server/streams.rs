@@ -6,6 +6,7 @@ use axum::extract::{Path, Query, Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use http_server::Upgrade;
+use tracing::Instrument;
 
 use super::{Nodes, Refusal};
 use crate::kubelet::NodeHandle;
@@ -68,12 +69,7 @@ async fn find<'a>(nodes: &'a Nodes, names: &Names) -> Result<(&'a NodeHandle, Ac
         .find(&names["namespace"], &names["pod"])
         .filter(|(_, handle)| names.get("uid").is_none_or(|uid| uid == handle.pod().uid()))
         .ok_or((StatusCode::NOT_FOUND, "pod does not exist".to_owned()))?;
-    if node.runtime.pretends() {
-        return Err(bad_request(format!(
-            "the pods of node {} are simulated and have no process: real ones need --runtime containers",
-            node.name
-        )));
-    }
+    node.provider.check_streams(&node.name).map_err(bad_request)?;
     let found = node.runtime.pod(handle.pod().uid()).await;
     let (sandboxes, containers) =
         found.map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
@@ -88,7 +84,7 @@ fn switch(
     let upgrade = request.extensions_mut().remove::<Upgrade>();
     let upgrade = upgrade.ok_or_else(|| bad_request("the connection cannot be upgraded"))?;
     // The listener waits for the holder of the upgrade, and tells it when to end.
-    tokio::spawn(session::run(upgrade, agreement.transport, service));
+    tokio::spawn(session::run(upgrade, agreement.transport, service).in_current_span());
     Ok((StatusCode::SWITCHING_PROTOCOLS, agreement.headers).into_response())
 }
 

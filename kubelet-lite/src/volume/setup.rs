@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::io;
-use std::path::Path;
 
 use objects::quantity::Quantity;
 
@@ -13,7 +12,6 @@ use super::{csi, directory, ownership};
 use crate::checkpoint::entries;
 use crate::layout::Layout;
 use crate::pod::qos;
-use crate::runtime::host::mounts::remove_directory;
 use crate::runtime::host::user_namespace::Ids;
 
 /// Becomes the event `FailedMount`.
@@ -79,21 +77,9 @@ fn set_up_one(
     Ok(())
 }
 
-/// Unmounts the volumes of a pod and removes its directory. Idempotent.
-pub fn tear_down(layout: &Layout, uid: &str) -> io::Result<()> {
-    remove_directory(&layout.pod(uid))
-}
-
 /// Unmounts the volumes of all pods of a node whose containers have all ended. Files on disk are
 /// kept for the next start.
 pub fn unmount_all(layout: &Layout) -> io::Result<()> {
     entries(&layout.pods()).iter().try_for_each(|pod| directory::unmount_below(pod))?;
     directory::unmount_below(&layout.root().join(csi::record::SHARED_MOUNTS))
-}
-
-pub fn remove(path: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        result => result,
-    }
 }

@@ -7,8 +7,8 @@ use std::sync::Mutex;
 use async_trait::async_trait;
 use kubelet_lite::hollow::Hollow;
 use kubelet_lite::runtime::{
-    Container, ContainerConfig, Error, Image, PullAuth, Runtime, RuntimeEvent, Sandbox,
-    SandboxConfig,
+    Container, ContainerConfig, Error, Image, PullAuth, Runtime, RuntimeEvent, RuntimeKind,
+    Sandbox, SandboxConfig,
 };
 use tokio::sync::mpsc;
 
@@ -39,6 +39,10 @@ impl Recorder {
 
 #[async_trait]
 impl Runtime for Recorder {
+    fn kind(&self) -> RuntimeKind {
+        RuntimeKind::Containers
+    }
+
     fn version(&self) -> String {
         "recorder://1".to_owned()
     }

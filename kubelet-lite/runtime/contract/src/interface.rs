@@ -8,7 +8,8 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 
 use crate::{
-    AppArmorProfile, Connection, Device, Dial, Features, HostPort, IdRange, Mount, Process, Stdio,
+    AppArmorProfile, Connection, Device, Dial, Features, HostPort, IdRange, Mount, Process,
+    RuntimeKind, Stdio,
 };
 
 /// Configuration of a pod sandbox.
@@ -261,6 +262,9 @@ impl std::fmt::Debug for PullAuth {
 
 #[async_trait]
 pub trait Runtime: Send + Sync + 'static {
+    /// One of `Containers`, `Cri` and `Hollow`.
+    fn kind(&self) -> RuntimeKind;
+
     /// Name and version for `node.status.nodeInfo.containerRuntimeVersion`: `coracle://0.1.0`.
     fn version(&self) -> String;
 
@@ -358,11 +362,6 @@ pub trait Runtime: Send + Sync + 'static {
     /// Creates a directory with the files of an image that is present, completely or not at all.
     async fn copy_image(&self, _image: &str, _target: &Path) -> Result<(), Error> {
         Err(Error::Unsupported("image volumes"))
-    }
-
-    /// True if pods are only simulated: then no volume, environment or log file is created.
-    fn pretends(&self) -> bool {
-        false
     }
 
     /// True if seccomp profiles are applied. A pod that asks for one is refused otherwise.

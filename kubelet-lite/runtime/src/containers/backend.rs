@@ -13,11 +13,15 @@ use super::state::{Containers, blocking, failed};
 use crate::image::{self, Credentials, HELLO_REFERENCE, ImageRecord, Reference, Store};
 use runtime_contract::{
     Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, Process, PullAuth,
-    Resources, Runtime, RuntimeEvent, Sandbox, SandboxConfig, Stdio, Usage,
+    Resources, Runtime, RuntimeEvent, RuntimeKind, Sandbox, SandboxConfig, Stdio, Usage,
 };
 
 #[async_trait]
 impl Runtime for Containers {
+    fn kind(&self) -> RuntimeKind {
+        RuntimeKind::Containers
+    }
+
     fn version(&self) -> String {
         format!("coracle://{}", env!("CARGO_PKG_VERSION"))
     }

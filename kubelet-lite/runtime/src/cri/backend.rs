@@ -15,7 +15,7 @@ use super::{images, messages as m, pod_cgroup};
 use crate::containers::{cgroup, failed};
 use runtime_contract::{
     Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, Process, PullAuth,
-    Resources, Runtime, RuntimeEvent, Sandbox, SandboxConfig, Stdio, Usage,
+    Resources, Runtime, RuntimeEvent, RuntimeKind, Sandbox, SandboxConfig, Stdio, Usage,
 };
 
 const LIST: &str = "list pods";
@@ -29,6 +29,10 @@ const REMOVAL_PAUSE: Duration = Duration::from_millis(500);
 
 #[async_trait]
 impl Runtime for Cri {
+    fn kind(&self) -> RuntimeKind {
+        RuntimeKind::Cri
+    }
+
     fn version(&self) -> String {
         self.version.clone()
     }

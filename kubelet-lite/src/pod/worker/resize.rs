@@ -5,13 +5,15 @@ use std::sync::Arc;
 
 use client::EventType::Normal;
 
-use super::actual::{self, Actual};
-use super::plan::{Cause, MIN_GRACE_SECONDS};
-use super::qos;
-use super::status::Condition;
-use super::time::{NANOS_PER_SECOND, Time};
-use super::types::{Container, Pod, ResourceRequirements};
-use super::worker::Worker;
+use super::scope::Scope;
+use super::stops::Stops;
+use crate::pod::actual::{self, Actual};
+use crate::pod::plan::{Cause, MIN_GRACE_SECONDS};
+use crate::pod::qos;
+use crate::pod::status::Condition;
+use crate::pod::time::Time;
+use crate::pod::types::{Container, Pod, ResourceRequirements};
+use crate::provider::PodProvider;
 
 pub const PENDING: &str = "PodResizePending";
 pub const IN_PROGRESS: &str = "PodResizeInProgress";
@@ -21,7 +23,8 @@ const RETRY_SECONDS: i64 = 5;
 
 #[derive(Default)]
 pub struct Resize {
-    pub condition: Option<Box<Condition>>,
+    condition: Option<Box<Condition>>,
+    retry_at: Option<i64>,
     /// Containers that were stopped for the resize. They start again whatever their restart policy.
     stopped: Vec<String>,
 }
@@ -29,15 +32,31 @@ pub struct Resize {
 pub enum Resized {
     To(Arc<Pod>),
     Stopping,
-    Restarted,
+    /// These containers were stopped for it, and have to be started.
+    Restart(Arc<Pod>, Vec<String>),
 }
 
 /// Type, reason and message of a condition.
 type Obstacle = (&'static str, &'static str, String);
 
-impl Worker {
-    pub(super) async fn follow_resize(&mut self, pod: Arc<Pod>, actual: &Actual) -> Resized {
-        let old = self.handle.allocated().unwrap_or_else(|| {
+impl Resize {
+    pub fn condition(&self) -> Option<&Condition> {
+        self.condition.as_deref()
+    }
+
+    pub fn retry_at(&self) -> Option<i64> {
+        self.retry_at
+    }
+
+    pub(super) async fn follow(
+        &mut self,
+        scope: &Scope,
+        stops: &mut Stops,
+        provider: &mut dyn PodProvider,
+        pod: Arc<Pod>,
+        actual: &Actual,
+    ) -> Resized {
+        let old = scope.handle.allocated().unwrap_or_else(|| {
             if pod.status.init_container_statuses.is_empty()
                 && pod.status.container_statuses.is_empty()
             {
@@ -46,111 +65,88 @@ impl Worker {
             // After a restart of the kubelet, the status has what is in force.
             Arc::new(sized(&pod, |name| pod.status.container(name)?.resources.as_ref()))
         });
-        let is_settled = has_same_size(&old, &pod) && self.resize.stopped.is_empty();
-        if is_settled || self.handle.is_ending() || pod.status.is_terminal() {
-            self.resize = Resize::default();
-            self.handle.set_allocated(pod.clone());
+        let is_settled = has_same_size(&old, &pod) && self.stopped.is_empty();
+        if is_settled || scope.handle.is_ending() || pod.status.is_terminal() {
+            *self = Self::default();
+            scope.handle.set_allocated(pod.clone());
             return Resized::To(pod);
         }
-        Box::pin(self.change_size(&old, pod, actual)).await
+        Box::pin(self.change_size(scope, stops, provider, &old, pod, actual)).await
     }
 
-    async fn change_size(&mut self, old: &Pod, mut pod: Arc<Pod>, actual: &Actual) -> Resized {
-        let shared = self.shared.clone();
-        let turn = shared.resizing.lock().await;
-        let mut outcome = self.check_room(old, &pod);
+    async fn change_size(
+        &mut self,
+        scope: &Scope,
+        stops: &mut Stops,
+        provider: &mut dyn PodProvider,
+        old: &Pod,
+        mut pod: Arc<Pod>,
+        actual: &Actual,
+    ) -> Resized {
+        let turn = scope.shared.resizing.lock().await;
+        let mut outcome = check_room(scope, old, &pod);
         if outcome.is_ok() {
             // A resize that fails must not stop its containers at each try.
-            let has_failed = self.resize.condition.as_ref().is_some_and(|last| {
+            let has_failed = self.condition.as_ref().is_some_and(|last| {
                 last.kind == IN_PROGRESS && last.observed_generation == pod.metadata.generation
             });
             if has_failed {
-                outcome = self.apply_size(&pod, actual).await;
+                outcome = apply_size(scope, &pod, actual).await;
             }
         }
         if outcome.is_ok() {
-            if self.stop_for_resize(old, &pod, actual) {
+            if self.stop_containers(scope, stops, old, &pod, actual) {
                 return Resized::Stopping;
             }
-            outcome = self.apply_size(&pod, actual).await;
+            outcome = apply_size(scope, &pod, actual).await;
         }
-        self.report_resize(&pod, outcome.clone().err());
-        if outcome.is_err() {
+        self.report(scope, &pod, outcome.clone().err());
+        if outcome.is_ok() {
+            provider.refresh_soon(); // downwardAPI volumes may show resources.
+        } else {
             let mut kept = sized(&pod, |name| Some(&old.spec.container(name)?.resources));
             kept.spec.resources.clone_from(&old.spec.resources);
             pod = Arc::new(kept);
         }
-        self.handle.set_allocated(pod.clone());
+        scope.handle.set_allocated(pod.clone());
         drop(turn);
-        let mut stopped = std::mem::take(&mut self.resize.stopped);
+        let mut stopped = std::mem::take(&mut self.stopped);
         stopped.retain(|name| !actual.current(name).is_some_and(actual::is_alive));
-        for name in &stopped {
-            self.start_container(&pod, actual, name, actual.next_attempt(name, &pod.status)).await;
-        }
-        if stopped.is_empty() { Resized::To(pod) } else { Resized::Restarted }
-    }
-
-    fn check_room(&self, old: &Pod, pod: &Pod) -> Result<(), Obstacle> {
-        let handles = self.shared.pods.all();
-        let others = handles.iter().map(|other| other.allocated().unwrap_or_else(|| other.pod()));
-        let others: Vec<_> = others
-            .filter(|other| other.uid() != pod.uid() && !other.status.is_terminal())
-            .collect();
-        for name in ["cpu", "memory"] {
-            let requested = qos::requested(pod, name);
-            if requested > qos::requested(old, name) {
-                let used = others
-                    .iter()
-                    .map(|other| qos::requested(other, name))
-                    .fold(0, i64::saturating_add);
-                fit(name, requested, used, qos::listed(&self.shared.allocatable, name))?;
-            }
-        }
-        Ok(())
+        if stopped.is_empty() { Resized::To(pod) } else { Resized::Restart(pod, stopped) }
     }
 
     /// True while a container runs whose `resizePolicy` asks for a restart.
-    fn stop_for_resize(&mut self, old: &Pod, pod: &Arc<Pod>, actual: &Actual) -> bool {
+    fn stop_containers(
+        &mut self,
+        scope: &Scope,
+        stops: &mut Stops,
+        old: &Pod,
+        pod: &Arc<Pod>,
+        actual: &Actual,
+    ) -> bool {
         let mut waits = false;
         for (before, spec) in old.spec.all_containers().zip(pod.spec.all_containers()) {
             let running = actual.current(&spec.name).filter(|one| actual::is_alive(one));
             let Some(container) = running.filter(|_| needs_restart(before, spec)) else { continue };
             let grace = pod.grace_seconds().max(MIN_GRACE_SECONDS);
-            self.stop_container(pod, &container.id, &spec.name, grace, Cause::Resized);
-            if !self.resize.stopped.contains(&spec.name) {
-                self.resize.stopped.push(spec.name.clone());
+            stops.stop(scope, pod, &container.id, &spec.name, grace, Cause::Resized);
+            if !self.stopped.contains(&spec.name) {
+                self.stopped.push(spec.name.clone());
             }
             waits = true;
         }
         waits
     }
 
-    async fn apply_size(&self, pod: &Pod, actual: &Actual) -> Result<(), Obstacle> {
-        let config = &self.shared.config;
-        let Some(sandbox) = actual.ready_sandbox().filter(|_| !config.runtime.pretends()) else {
-            return Ok(());
-        };
-        let memory = i64::try_from(config.capacity.memory_bytes).unwrap_or(i64::MAX);
-        let containers = pod.spec.all_containers();
-        let containers = containers
-            .map(|spec| (spec.name.clone(), config.policy.resources(pod, spec, memory)))
-            .collect();
-        let resized = config.runtime.resize(&sandbox.id, qos::pod_resources(pod), containers).await;
-        resized.map_err(|error| (IN_PROGRESS, "Error", error.to_string()))
-    }
-
-    fn report_resize(&mut self, pod: &Pod, obstacle: Option<Obstacle>) {
+    fn report(&mut self, scope: &Scope, pod: &Pod, obstacle: Option<Obstacle>) {
         let Some((kind, reason, message)) = obstacle else {
-            self.resize.condition = None;
-            self.volumes_due = Some(0); // downwardAPI volumes may show resources.
-            return self.shared.event(pod, Normal, "ResizeCompleted", "Pod resize completed");
+            (self.condition, self.retry_at) = (None, None);
+            return scope.shared.event(pod, Normal, "ResizeCompleted", "Pod resize completed");
         };
-        let now = self.shared.now();
-        if reason != "Infeasible" {
-            self.retry_at.insert(kind.to_owned(), now + RETRY_SECONDS * NANOS_PER_SECOND);
-        }
+        let now = scope.shared.now();
+        self.retry_at = (reason != "Infeasible").then(|| scope.after(RETRY_SECONDS));
         let since = pod.status.condition(kind).and_then(|old| old.last_transition_time);
-        self.resize.condition = Some(Box::new(Condition {
+        self.condition = Some(Box::new(Condition {
             kind: kind.to_owned(),
             status: "True".to_owned(),
             observed_generation: pod.metadata.generation,
@@ -159,6 +155,36 @@ impl Worker {
             message: Some(message),
         }));
     }
+}
+
+fn check_room(scope: &Scope, old: &Pod, pod: &Pod) -> Result<(), Obstacle> {
+    let handles = scope.shared.pods.all();
+    let others = handles.iter().map(|other| other.allocated().unwrap_or_else(|| other.pod()));
+    let others: Vec<_> =
+        others.filter(|other| other.uid() != pod.uid() && !other.status.is_terminal()).collect();
+    for name in ["cpu", "memory"] {
+        let requested = qos::requested(pod, name);
+        if requested > qos::requested(old, name) {
+            let used =
+                others.iter().map(|other| qos::requested(other, name)).fold(0, i64::saturating_add);
+            fit(name, requested, used, qos::listed(&scope.shared.allocatable, name))?;
+        }
+    }
+    Ok(())
+}
+
+async fn apply_size(scope: &Scope, pod: &Pod, actual: &Actual) -> Result<(), Obstacle> {
+    let config = &scope.shared.config;
+    let Some(sandbox) = actual.ready_sandbox() else {
+        return Ok(());
+    };
+    let memory = i64::try_from(config.capacity.memory_bytes).unwrap_or(i64::MAX);
+    let containers = pod.spec.all_containers();
+    let containers = containers
+        .map(|spec| (spec.name.clone(), config.policy.resources(pod, spec, memory)))
+        .collect();
+    let resized = config.runtime.resize(&sandbox.id, qos::pod_resources(pod), containers).await;
+    resized.map_err(|error| (IN_PROGRESS, "Error", error.to_string()))
 }
 
 fn has_same_size(a: &Pod, b: &Pod) -> bool {

@@ -1,91 +1,55 @@
-//! The task that reconciles one pod.
-//!
-//! There is one worker per pod uid; it alone changes that pod in the runtime, its files and its
-//! status. Each round reads the runtime, plans, updates the status and acts, until there is nothing
-//! left to do; then it sleeps until something changes or a delay has passed. Long operations
-//! (stopping a container, writing a status) run in tasks of their own, so that a deletion never
-//! waits for them.
+//! The loop of a worker: observe, plan, report, act.
 
-use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use client::EventType::Warning;
-use tokio::task::JoinSet;
-use tokio_util::sync::CancellationToken;
+use client::backoff::{Backoff, Bounds};
+use futures::FutureExt;
 
-use super::actual::Actual;
-use super::backoff::BackOffs;
-use super::disruption;
-use super::handle::{Desired, Handle};
-use super::plan::{self, Action, Plan, Stage};
-use super::references::Subscriptions;
-use super::rejection;
-use super::report::WaitingReason;
 use super::resize::{Resize, Resized};
-use super::shared::Shared;
-use super::termination;
-use super::time::{NANOS_PER_SECOND, Time};
-use super::types::Pod;
+use super::sandbox_starts::SandboxStarts;
+use super::scope::Scope;
+use super::starts::Starts;
+use super::status_writer::StatusWriter;
+use super::stops::Stops;
 use crate::device::holdings;
-use crate::eviction;
+use crate::pod::actual::Actual;
+use crate::pod::handle::Desired;
+use crate::pod::plan::{self, Action, Plan, Stage};
+use crate::pod::status::PodStatus;
+use crate::pod::time::Time;
+use crate::pod::types::Pod;
+use crate::pod::{disruption, rejection, report};
+use crate::probe::results::ProbeResults;
 use crate::probe::run::Probers;
-use crate::rest;
-use crate::runtime::{ContainerState, SandboxState};
-use crate::volume::issued::Issued;
+use crate::provider::PodProvider;
+use crate::runtime::{self, SandboxState};
+use crate::{eviction, rest};
 
-/// Interval of rounds without an event, a safety net.
-const RESYNC_INTERVAL: Duration = Duration::from_secs(60);
-/// The same for hollow pods, which change only by events.
-const HOLLOW_RESYNC_INTERVAL: Duration = Duration::from_secs(600);
-/// Pause after a failed read of the runtime or a failed write.
-pub(super) const RETRY: Duration = Duration::from_secs(1);
-/// Rounds in a row without a pause, after which a worker sleeps for `RETRY`: more than the steps of
-/// any pod, so that only a faulty runtime causes it.
+/// Pause after a failed read of the runtime or a failed deletion.
+const RETRY_SECONDS: i64 = 1;
+/// Pause after the runtime has failed to stop or remove something.
+const REMOVAL_RETRY_SECONDS: i64 = 10;
+/// Rounds in a row without a pause, after which a worker takes one: more than the steps of any pod, so
+/// that only a faulty runtime causes it.
 const MAX_ROUNDS: u32 = 256;
+/// Pauses after a panic, which the same pod may well cause again.
+const RESTART: Bounds = Bounds { base: Duration::from_millis(200), max: Duration::from_secs(60) };
 
-pub struct Worker {
-    pub(super) shared: Arc<Shared>,
-    pub(super) handle: Arc<Handle>,
-    start_time: Option<Time>,
-    pub(super) crashes: BackOffs,
-    pub(super) pulls: BackOffs,
-    pub(super) sandbox_failures: u32,
-    pub(super) waiting_reasons: BTreeMap<String, WaitingReason>,
-    /// Time of the next attempt by container name; the empty name is the sandbox.
-    pub(super) retry_at: BTreeMap<String, i64>,
-    /// Termination messages by container id.
-    pub(super) messages: BTreeMap<String, String>,
-    /// Containers that were created and failed to start: the runtime's error by container id.
-    pub(super) failed_starts: BTreeMap<String, String>,
-    pub(super) crash_looping: Vec<String>,
-    pub(super) failure_reported: bool,
-    /// Grace seconds of the stops in progress.
-    pub(super) stopping: HashMap<String, i64>,
-    pub(super) tasks: JoinSet<Done>,
-    /// postStart hooks that still run. Until then no other container is started, as upstream.
-    pub(super) post_start_hooks: usize,
-    pub(super) writing: bool,
-    /// The resource version after our last write, and what was written.
-    pub(super) last_write: Option<(u64, Arc<super::status::PodStatus>)>,
-    write_failed: bool,
-    release_failures: u32,
-    pub(super) subscriptions: Subscriptions,
-    pub(super) volumes_ready: bool,
-    /// Time of the next update of the volumes.
-    pub(super) volumes_due: Option<i64>,
-    pub(super) issued: Issued,
-    pub(super) resize: Resize,
+struct Worker {
+    scope: Scope,
+    provider: Box<dyn PodProvider>,
+    sandbox: SandboxStarts,
+    starts: Starts,
+    stops: Stops,
+    resize: Resize,
     probers: Probers,
+    status: StatusWriter,
+    start_time: Option<Time>,
+    release_failures: u32,
     /// Time of the last round by the wall clock.
     last_round: i64,
-}
-
-/// Result of a task that ran beside the loop.
-pub(super) enum Done {
-    Stopped { id: String, grace_seconds: i64 },
-    Hook,
-    Written { result: Result<u64, kube::Error>, status: Arc<super::status::PodStatus> },
 }
 
 enum Next {
@@ -95,43 +59,38 @@ enum Next {
     End,
 }
 
-impl Worker {
-    pub fn new(shared: Arc<Shared>, handle: Arc<Handle>) -> Self {
-        let probers = Probers::new(shared.clone(), handle.clone());
-        Self {
-            shared,
-            handle,
-            start_time: None,
-            crashes: BackOffs::default(),
-            pulls: BackOffs::default(),
-            sandbox_failures: 0,
-            waiting_reasons: BTreeMap::new(),
-            retry_at: BTreeMap::new(),
-            messages: BTreeMap::new(),
-            failed_starts: BTreeMap::new(),
-            crash_looping: Vec::new(),
-            failure_reported: false,
-            stopping: HashMap::new(),
-            tasks: JoinSet::new(),
-            post_start_hooks: 0,
-            writing: false,
-            last_write: None,
-            write_failed: false,
-            release_failures: 0,
-            subscriptions: Subscriptions::default(),
-            volumes_ready: false,
-            volumes_due: Some(0),
-            issued: Issued::default(),
-            resize: Resize::default(),
-            probers,
-            last_round: 0,
-        }
+/// Runs until the pod is gone from the API and the runtime. A worker that panics is replaced: all its
+/// state can be read again.
+///
+/// Dropping this leaves containers running: the next kubelet adopts them, or the runtime's shutdown
+/// stops them.
+pub async fn run(scope: Scope) {
+    let mut backoff = Backoff::new(RESTART);
+    loop {
+        // Boxed: idle workers of hollow pods are what memory is spent on.
+        let mut worker = Box::new(Worker::new(scope.clone()));
+        let Err(panic) = base::task::catch_panic(Box::pin(worker.serve())).await else { return };
+        drop(worker);
+        tracing::error!(%panic, "the pod's worker failed and is replaced");
+        tokio::time::sleep(backoff.next(rand::random())).await;
     }
+}
 
-    /// Runs until the pod is gone from the API and the runtime, or until cancelled. Cancelling leaves
-    /// containers running: the next kubelet adopts them, or the runtime's shutdown stops them.
-    pub async fn run(mut self: Box<Self>, cancel: CancellationToken) {
-        let _ = cancel.run_until_cancelled(self.serve()).await;
+impl Worker {
+    fn new(scope: Scope) -> Self {
+        Self {
+            provider: scope.shared.provider.for_pod(),
+            sandbox: SandboxStarts::default(),
+            starts: Starts::default(),
+            stops: Stops::default(),
+            resize: Resize::default(),
+            probers: Probers::new(scope.shared.clone(), scope.handle.clone()),
+            status: StatusWriter::default(),
+            start_time: None,
+            release_failures: 0,
+            last_round: 0,
+            scope,
+        }
     }
 
     async fn serve(&mut self) {
@@ -142,7 +101,7 @@ impl Worker {
                 Next::Again if rounds < MAX_ROUNDS => rounds += 1,
                 Next::Again => {
                     rounds = 0;
-                    tokio::time::sleep(RETRY).await;
+                    tokio::time::sleep(base::time::seconds(RETRY_SECONDS)).await;
                 }
                 Next::Sleep(until) => {
                     rounds = 0;
@@ -153,150 +112,184 @@ impl Worker {
     }
 
     async fn sleep(&mut self, until: Option<i64>) {
-        let now = self.shared.now();
-        let pretends = self.shared.config.runtime.pretends();
-        let resync = if pretends { HOLLOW_RESYNC_INTERVAL } else { RESYNC_INTERVAL };
+        let Scope { shared, handle } = &self.scope;
+        let resync = shared.provider.profile().resync_interval;
         let pause = until.map_or(resync, |until| {
-            Duration::from_nanos(u64::try_from(until.saturating_sub(now)).unwrap_or(0))
+            Duration::from_nanos(u64::try_from(until.saturating_sub(shared.now())).unwrap_or(0))
         });
-        let handle = self.handle.clone();
         tokio::select! {
             () = handle.woken() => {}
             () = tokio::time::sleep(pause.min(resync)) => {}
-            Some(done) = self.tasks.join_next() => self.finish(done),
+            () = self.starts.hook_finished() => {}
+            () = self.stops.finished() => {}
+            () = self.status.finished() => {}
         }
-        while let Some(done) = self.tasks.try_join_next() {
-            self.finish(done);
-        }
-    }
-
-    fn finish(&mut self, done: Result<Done, tokio::task::JoinError>) {
-        match done {
-            Ok(Done::Stopped { id, grace_seconds }) => {
-                // A later stop with less grace has its own task.
-                if self.stopping.get(&id) == Some(&grace_seconds) {
-                    self.stopping.remove(&id);
-                }
-            }
-            Ok(Done::Hook) => self.post_start_hooks = self.post_start_hooks.saturating_sub(1),
-            Ok(Done::Written { result, status }) => {
-                self.writing = false;
-                self.write_failed = false;
-                match result {
-                    Ok(version) => self.last_write = Some((version, status)),
-                    // Deleted meanwhile; the watch reports it.
-                    Err(error) if matches!(rest::code(&error), Some(404 | 409)) => {}
-                    Err(error) => {
-                        let pod = self.handle.pod();
-                        tracing::warn!(pod = pod.key(), %error, "pod status not written");
-                        self.write_failed = true;
-                    }
-                }
-            }
-            Err(error) => {
-                tracing::error!(%error, "a task of a pod worker panicked");
-                self.stopping.clear();
-                self.post_start_hooks = 0;
-                self.writing = false;
-            }
-        }
+        // One round serves all tasks that have ended.
+        self.starts.hook_finished().now_or_never();
+        while self.stops.finished().now_or_never().is_some() {}
+        self.status.finished().now_or_never();
     }
 
     async fn round(&mut self) -> Next {
-        let Desired { pod, gone, references_changed } = self.handle.take();
+        let Desired { pod, gone, references_changed } = self.scope.handle.take();
         let actual = match self.observe(&pod).await {
             Ok(actual) => actual,
             Err(error) => {
-                tracing::warn!(pod = pod.key(), %error, "cannot read the pod's state from the runtime");
-                return Next::Sleep(Some(self.after(RETRY)));
+                tracing::warn!(%error, "cannot read the pod's state from the runtime");
+                return self.pause(RETRY_SECONDS);
             }
         };
         self.follow_clock();
         if references_changed {
-            // Containers may have waited for an object.
-            self.retry_at.clear();
-            self.volumes_due = Some(0);
+            self.retry_now(); // Containers may have waited for an object.
         }
         let pod = match self.follow_resize(pod, &actual).await {
-            Resized::To(pod) => pod,
-            Resized::Stopping => return Next::Sleep(None),
-            Resized::Restarted => return Next::Again,
+            Ok(pod) => pod,
+            Err(next) => return next,
         };
         let refresh = match actual.ready_sandbox() {
-            Some(_) => self.refresh_volumes(&pod).await,
-            None => None,
+            Some(_) if !self.scope.handle.is_gone() => {
+                self.provider.refresh(&self.scope, &pod).await
+            }
+            Some(_) | None => None,
         };
-        let now = self.shared.now();
-        self.retry_at.retain(|_, again| *again > now);
-        if self.start_time.is_none()
-            && pod.status.start_time.is_none()
-            && !gone
-            && actual.is_empty()
-            && let Some(refusal) = disruption::refusal(&pod, &self.shared.observed.borrow())
-        {
-            self.handle.disrupt(refusal);
-        }
-        let start_time = *self
-            .start_time
-            .get_or_insert_with(|| pod.status.start_time.unwrap_or(Time::from_nanos(now)));
+        let now = self.scope.shared.now();
+        self.sandbox.end_wait(now);
+        self.starts.end_waits(now);
+        let start_time = self.admit(&pod, gone, &actual, now);
         self.probers.sync(&pod, gone, &actual);
-        let probe_results = self.probers.probe_results();
-        let crashes = &self.crashes;
+        let probe_results = &self.probers.probe_results();
+        let crashes = self.starts.crashes();
         let input = plan::Input {
             pod: &pod,
             gone,
             start_time,
             actual: &actual,
             crashes,
-            probe_results: &probe_results,
+            probe_results,
             now,
         };
         let plan = self.plan(input);
         let has_ended = matches!(plan.stage, Stage::Stopped | Stage::Erased);
         // Before the status says so: then the devices go to other pods.
         if has_ended
-            && let Err(message) = Box::pin(holdings::release(&self.shared, pod.uid())).await
+            && let Err(message) = Box::pin(holdings::release(&self.scope.shared, pod.uid())).await
         {
             return self.retry_release(&pod, "FailedUnprepareDynamicResources", message);
         }
-        self.report_crash_loops(&pod, &plan);
-        self.report_failure(&pod, &plan);
-        let quick = self.shared.config.runtime.pretends() && !plan.actions.is_empty();
-        let published =
-            gone || (!quick && self.publish(&pod, &actual, &plan, &probe_results, start_time));
-        let progressed = self.perform(&pod, &actual, &plan).await;
-        if progressed {
-            return Next::Again;
-        }
-        if has_ended && let Err(message) = Box::pin(self.release_volumes(&pod)).await {
+        self.status.send_events(&self.scope, &pod, &plan);
+        let reports = plan.actions.is_empty() || self.scope.shared.provider.profile().reports_steps;
+        let published = gone
+            || reports && {
+                let want = self.report(&pod, &actual, &plan, probe_results, start_time);
+                self.status.publish(&self.scope, &pod, want)
+            };
+        let retry = match self.perform(&pod, &actual, &plan).await {
+            Next::Sleep(retry) => retry,
+            next @ (Next::Again | Next::End) => return next,
+        };
+        if has_ended && let Err(message) = self.provider.release(&self.scope, &pod).await {
             return self.retry_release(&pod, "FailedUnmount", message);
         }
         if plan.stage == Stage::Erased {
-            self.clean_up(&pod).await;
+            self.provider.remove_volumes(&self.scope, &pod).await;
+            self.provider.remove_logs(&self.scope, &pod).await;
             return Next::End;
         }
         if plan.stage == Stage::Stopped && pod.is_deleted() && published && !gone {
             return self.delete(&pod).await;
         }
-        Next::Sleep(self.next_wake(&plan).into_iter().chain(refresh).min())
+        let write = self.status.has_failed().then(|| self.scope.after(RETRY_SECONDS));
+        let waits = [self.sandbox.retry_at(), self.starts.next_wake(now), self.resize.retry_at()];
+        Next::Sleep([plan.wake, refresh, retry, write].into_iter().chain(waits).flatten().min())
+    }
+
+    fn pause(&self, seconds: i64) -> Next {
+        Next::Sleep(Some(self.scope.after(seconds)))
+    }
+
+    fn retry_now(&mut self) {
+        self.sandbox.end_wait(i64::MAX);
+        self.starts.end_waits(i64::MAX);
+        self.provider.refresh_soon();
     }
 
     /// After a step back of the clock, delays would last that much longer, and tokens are not valid yet.
     fn follow_clock(&mut self) {
-        let now = self.shared.now();
+        let now = self.scope.shared.now();
         if now < self.last_round {
-            (self.crashes, self.pulls) = Default::default();
-            self.retry_at.clear();
-            self.issued.expire();
-            self.volumes_due = Some(0);
+            self.starts.forget_crashes();
+            self.provider.forget_times();
+            self.retry_now();
         }
         self.last_round = now;
+    }
+
+    /// The pod with the resources that are in force, unless the resize ends this round.
+    async fn follow_resize(&mut self, pod: Arc<Pod>, actual: &Actual) -> Result<Arc<Pod>, Next> {
+        let Self { scope, provider, starts, stops, resize, .. } = self;
+        match resize.follow(scope, stops, &mut **provider, pod, actual).await {
+            Resized::To(pod) => Ok(pod),
+            Resized::Stopping => Err(Next::Sleep(None)),
+            Resized::Restart(pod, names) => {
+                for name in &names {
+                    let attempt = actual.next_attempt(name, &pod.status);
+                    starts.start(scope, &mut **provider, &pod, actual, name, attempt).await;
+                }
+                Err(Next::Again)
+            }
+        }
+    }
+
+    /// Returns the pod's start time. A pod that is new to the node is refused if that cannot take it.
+    fn admit(&mut self, pod: &Pod, gone: bool, actual: &Actual, now: i64) -> Time {
+        let known = self.start_time.or(pod.status.start_time);
+        if known.is_none()
+            && !gone
+            && actual.is_empty()
+            && let Some(refusal) = disruption::refusal(pod, &self.scope.shared.observed.borrow())
+        {
+            self.scope.handle.disrupt(refusal);
+        }
+        *self.start_time.insert(known.unwrap_or(Time::from_nanos(now)))
+    }
+
+    /// The status that the API should have.
+    fn report(
+        &self,
+        pod: &Pod,
+        actual: &Actual,
+        plan: &Plan,
+        probe_results: &ProbeResults,
+        start_time: Time,
+    ) -> PodStatus {
+        let Scope { shared, handle } = &self.scope;
+        let now = Time::from_nanos(shared.now());
+        let mut want = report::report(report::Input {
+            pod,
+            actual,
+            plan,
+            probe_results,
+            waiting_reasons: self.starts.waiting_reasons(),
+            messages: self.provider.termination_messages(),
+            start_time,
+            node_ip: &shared.node_ips(),
+            id_prefix: &shared.id_prefix,
+            back_off_seconds: &|name| self.starts.crashes().delay_seconds(name),
+            now,
+        });
+        self.provider.complete_status(&self.scope, pod, &mut want);
+        want.conditions.extend(self.resize.condition().cloned());
+        if let Some(disruption) = handle.disruption().filter(|_| plan.failure.is_some()) {
+            want.conditions.extend(disruption.condition(pod, now));
+        }
+        want
     }
 
     /// The plan, with what the node has decided about the pod.
     fn plan(&self, input: plan::Input<'_>) -> Plan {
         let plan::Input { pod, actual, gone, .. } = input;
-        let mut plan = match self.handle.disruption().filter(|_| !gone) {
+        let mut plan = match self.scope.handle.disruption().filter(|_| !gone) {
             Some(disruption) => disruption.plan(input),
             None => plan::plan(input),
         };
@@ -316,13 +309,13 @@ impl Worker {
 
     /// The pod stays until its drivers have taken back what it holds.
     fn retry_release(&mut self, pod: &Pod, reason: &str, message: String) -> Next {
-        match self.handle.is_gone() {
+        match self.scope.handle.is_gone() {
             true => tracing::warn!(uid = pod.uid(), "{message}"),
-            false => self.shared.event(pod, Warning, reason, message),
+            false => self.scope.shared.event(pod, Warning, reason, message),
         }
         self.release_failures = self.release_failures.saturating_add(1);
         // At most the resync interval.
-        Next::Sleep(Some(self.after(RETRY * 2_u32.saturating_pow(self.release_failures - 1))))
+        self.pause(2_i64.saturating_pow(self.release_failures - 1))
     }
 
     /// A pod that names its node has not passed the scheduler's check of host ports.
@@ -333,48 +326,18 @@ impl Worker {
         {
             return None;
         }
-        let others = self.shared.pods.all();
+        let others = self.scope.shared.pods.all();
         others
             .iter()
             .filter(|other| !other.is_gone())
             .find_map(|other| rejection::port_conflict(pod, &other.pod()))
     }
 
-    fn after(&self, pause: Duration) -> i64 {
-        self.shared.now().saturating_add(i64::try_from(pause.as_nanos()).unwrap_or(i64::MAX))
-    }
-
-    fn next_wake(&self, plan: &Plan) -> Option<i64> {
-        let retry = self.retry_at.values().min().copied();
-        let write = self.write_failed.then(|| self.after(RETRY));
-        [plan.wake, retry, write, self.next_pull_turn()].into_iter().flatten().min()
-    }
-
-    /// Reads the pod's state in the runtime. Containers that failed to start are shown as exited.
-    async fn observe(&mut self, pod: &Pod) -> Result<Actual, crate::runtime::Error> {
-        let (sandboxes, mut containers) = self.shared.config.runtime.pod(pod.uid()).await?;
-        for container in &mut containers {
-            let failed = self.failed_starts.get(&container.id);
-            if let Some(message) = failed.filter(|_| container.state == ContainerState::Created) {
-                container.state = ContainerState::Exited;
-                container.exit_code = termination::START_ERROR_CODE;
-                "StartError".clone_into(&mut container.reason);
-                container.message.clone_from(message);
-                container.finished_at = container.created_at;
-            }
-        }
-        let known = |id: &String| containers.iter().any(|container| container.id == *id);
-        self.messages.retain(|id, _| known(id));
-        self.failed_starts.retain(|id, _| known(id));
-        if !self.shared.config.runtime.pretends() {
-            for container in &containers {
-                let ended = container.state == ContainerState::Exited;
-                if ended && !self.messages.contains_key(&container.id) {
-                    let message = termination::message(&self.shared.layout, pod, container).await;
-                    self.messages.insert(container.id.clone(), message);
-                }
-            }
-        }
+    /// Reads the pod's state in the runtime.
+    async fn observe(&mut self, pod: &Pod) -> Result<Actual, runtime::Error> {
+        let (sandboxes, mut containers) = self.scope.runtime().pod(pod.uid()).await?;
+        self.starts.mark_failed(&mut containers);
+        self.provider.observe(&self.scope, pod, &containers).await;
         Ok(Actual::new(sandboxes, containers).with_rules_of(pod))
     }
 
@@ -385,76 +348,72 @@ impl Worker {
             "apiVersion": "v1", "kind": "DeleteOptions",
             "gracePeriodSeconds": 0, "preconditions": {"uid": pod.uid()},
         });
-        self.unmount(pod).await;
-        match rest::delete(&self.shared.client, &path, &options).await {
+        self.provider.remove_volumes(&self.scope, pod).await;
+        match rest::delete(&self.scope.shared.client, &path, &options).await {
             Ok(()) => {}
             Err(error) if matches!(rest::code(&error), Some(404 | 409)) => {}
             Err(error) => {
-                tracing::warn!(pod = pod.key(), %error, "pod not deleted");
-                return Next::Sleep(Some(self.after(RETRY)));
+                tracing::warn!(%error, "pod not deleted");
+                return self.pause(RETRY_SECONDS);
             }
         }
         Next::Sleep(None)
     }
 
-    /// Carries out the plan. True if anything was done, so that the runtime has to be read again.
-    async fn perform(&mut self, pod: &Arc<Pod>, actual: &Actual, plan: &Plan) -> bool {
-        let mut progressed = false;
+    /// Carries out the plan. `Again` if anything was done, so that the runtime has to be read again.
+    async fn perform(&mut self, pod: &Arc<Pod>, actual: &Actual, plan: &Plan) -> Next {
+        let (mut progressed, mut retry) = (false, None);
         for action in &plan.actions {
-            let done = match action {
-                Action::CreateSandbox { attempt } => self.create_sandbox(pod, *attempt).await,
-                Action::StartContainer { name, attempt } => {
-                    self.start_container(pod, actual, name, *attempt).await
+            match self.act(pod, actual, action).await {
+                Ok(done) => progressed |= done,
+                Err(error) => {
+                    tracing::warn!(?action, %error, "pod not stopped or removed");
+                    let message = format!("error killing pod: {error}");
+                    self.scope.shared.event(pod, Warning, "FailedKillPod", message);
+                    retry = Some(self.scope.after(REMOVAL_RETRY_SECONDS));
                 }
-                Action::StopContainer { id, name, grace_seconds, cause } => {
-                    self.stop_container(pod, id, name, *grace_seconds, *cause);
-                    false
-                }
-                Action::StopSandbox { id } => {
-                    let result = self.shared.config.runtime.stop_pod_sandbox(id).await;
-                    let was_ready = actual
-                        .sandboxes
-                        .iter()
-                        .any(|sandbox| sandbox.id == *id && sandbox.state == SandboxState::Ready);
-                    self.succeeded(pod, "sandbox not stopped", result) && was_ready
-                }
-                Action::RemoveContainer { id } => {
-                    let result = self.shared.config.runtime.remove_container(id).await;
-                    let removed = self.succeeded(pod, "container not removed", result);
-                    if removed {
-                        self.remove_files_of(pod, actual, id).await;
-                    }
-                    removed
-                }
-                Action::RemoveSandbox { id } => {
-                    let result = self.shared.config.runtime.remove_pod_sandbox(id).await;
-                    self.succeeded(pod, "sandbox not removed", result)
-                }
-            };
-            progressed |= done;
-            if self.handle.is_ending() && plan.stage == Stage::Run {
-                return true; // The rest of the plan is obsolete.
+            }
+            if self.scope.handle.is_ending() && plan.stage == Stage::Run {
+                return Next::Again; // The rest of the plan is obsolete.
             }
         }
-        progressed
+        if progressed { Next::Again } else { Next::Sleep(retry) }
     }
 
-    /// Logs a failure, sends an event and schedules a retry.
-    fn succeeded(
+    /// True if it changed something. Starts and stops of containers deal with their own failures.
+    async fn act(
         &mut self,
-        pod: &Pod,
-        what: &'static str,
-        result: Result<(), crate::runtime::Error>,
-    ) -> bool {
-        let Err(error) = result else {
-            self.retry_at.remove(what);
-            return true;
-        };
-        tracing::warn!(pod = pod.key(), %error, "{what}");
-        self.shared.event(pod, Warning, "FailedKillPod", format!("error killing pod: {error}"));
-        let again =
-            self.shared.now().saturating_add(10 * RETRY.as_secs() as i64 * NANOS_PER_SECOND);
-        self.retry_at.insert(what.to_owned(), again);
-        false
+        pod: &Arc<Pod>,
+        actual: &Actual,
+        action: &Action,
+    ) -> Result<bool, runtime::Error> {
+        let (scope, provider) = (&self.scope, &mut *self.provider);
+        Ok(match action {
+            Action::CreateSandbox { attempt } => {
+                self.sandbox.start(scope, provider, pod, *attempt).await
+            }
+            Action::StartContainer { name, attempt } => {
+                self.starts.start(scope, provider, pod, actual, name, *attempt).await
+            }
+            Action::StopContainer { id, name, grace_seconds, cause } => {
+                self.stops.stop(scope, pod, id, name, *grace_seconds, *cause);
+                false
+            }
+            Action::StopSandbox { id } => {
+                scope.runtime().stop_pod_sandbox(id).await?;
+                actual.sandboxes.iter().any(|one| one.id == *id && one.state == SandboxState::Ready)
+            }
+            Action::RemoveContainer { id } => {
+                scope.runtime().remove_container(id).await?;
+                if let Some(old) = actual.containers.iter().find(|one| one.id == *id) {
+                    provider.remove_files_of(scope, pod, old).await;
+                }
+                true
+            }
+            Action::RemoveSandbox { id } => {
+                scope.runtime().remove_pod_sandbox(id).await?;
+                true
+            }
+        })
     }
 }

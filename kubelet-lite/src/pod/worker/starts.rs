@@ -1,387 +1,199 @@
-//! Starting one container: image, configuration, creation, start, postStart hook.
+//! Starting a pod's containers: creation, start, postStart hook, and the waits after failures.
 
-use std::path::PathBuf;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Instant;
 
 use client::EventType::{Normal, Warning};
 
-use super::actual::{self, Actual};
-use super::configure;
-use super::credentials::{self, PullCredentials};
-use super::report::WaitingReason;
-use super::time::NANOS_PER_SECOND;
-use super::types::{Container as Spec, Pod, PullPolicy};
-use super::worker::Worker;
-use crate::device::allocate::pre_start;
-use crate::layout::Layout;
+use super::scope::Scope;
+use super::task::Task;
 use crate::lifecycle;
-use crate::runtime::host::rotation;
-use crate::runtime::{ContainerConfig, ContainerState, Error, Image, Sandbox};
+use crate::pod::actual::Actual;
+use crate::pod::backoff::BackOffs;
+use crate::pod::plan::MIN_GRACE_SECONDS;
+use crate::pod::report::WaitingReason;
+use crate::pod::termination::START_ERROR_CODE;
+use crate::pod::types::{Container as Spec, Pod};
+use crate::provider::{PodProvider, Refusal, Retry};
+use crate::runtime::{Container, ContainerState, Sandbox};
 
 /// Retry interval after a configuration error: about that of upstream's pod worker.
 const RETRY_SECONDS: i64 = 10;
 /// Time that a pod shows `ErrImagePull` before `ImagePullBackOff`.
 const PULL_ERROR_SHOWN_SECONDS: i64 = 2;
 
-/// A failed attempt to start a container.
-pub(super) struct Refusal {
-    pub(super) waiting_reason: WaitingReason,
-    /// Event reason and message; `None` if the event has been sent already.
-    event: Option<(&'static str, String)>,
-    retry_seconds: i64,
+/// All by container name, unless noted.
+#[derive(Default)]
+pub struct Starts {
+    crashes: BackOffs,
+    waiting_reasons: BTreeMap<String, WaitingReason>,
+    waits: BTreeMap<String, Wait>,
+    /// Containers that were created and failed to start: the runtime's error by container id.
+    failed: BTreeMap<String, String>,
+    /// A postStart hook. Until it ends no other container is started, as upstream.
+    hook: Task<()>,
 }
 
-impl Refusal {
-    fn new(reason: &'static str, message: String) -> Self {
-        let event = Some(("Failed", format!("Error: {message}")));
-        Self {
-            waiting_reason: WaitingReason { reason, message },
-            event,
-            retry_seconds: RETRY_SECONDS,
+struct Wait {
+    until: i64,
+    /// Time at which a shown `ErrImagePull` becomes `ImagePullBackOff`.
+    backs_off_at: Option<i64>,
+}
+
+impl Starts {
+    pub fn crashes(&self) -> &BackOffs {
+        &self.crashes
+    }
+
+    pub fn forget_crashes(&mut self) {
+        self.crashes = BackOffs::default();
+    }
+
+    pub fn waiting_reasons(&self) -> &BTreeMap<String, WaitingReason> {
+        &self.waiting_reasons
+    }
+
+    /// Allows the attempts that are due by `time`.
+    pub fn end_waits(&mut self, time: i64) {
+        self.waits.retain(|_, wait| wait.until > time);
+    }
+
+    /// The first time after `now` at which a wait changes.
+    pub fn next_wake(&self, now: i64) -> Option<i64> {
+        let times = self.waits.values().flat_map(|wait| [Some(wait.until), wait.backs_off_at]);
+        times.flatten().filter(|time| *time > now).min()
+    }
+
+    /// Waits until the hook has ended; for ever if there is none. Cancel safe.
+    pub async fn hook_finished(&mut self) {
+        self.hook.finished().await;
+    }
+
+    /// Shows the containers that failed to start as exited.
+    pub fn mark_failed(&mut self, containers: &mut [Container]) {
+        self.failed.retain(|id, _| containers.iter().any(|container| container.id == *id));
+        for container in containers.iter_mut().filter(|one| one.state == ContainerState::Created) {
+            let Some(message) = self.failed.get(&container.id) else { continue };
+            container.state = ContainerState::Exited;
+            container.exit_code = START_ERROR_CODE;
+            "StartError".clone_into(&mut container.reason);
+            container.message.clone_from(message);
+            container.finished_at = container.created_at;
         }
     }
-}
 
-impl Worker {
-    /// True if the runtime has something new.
-    pub(super) async fn start_container(
+    /// True if the runtime or the status has something new.
+    pub async fn start(
         &mut self,
+        scope: &Scope,
+        provider: &mut dyn PodProvider,
         pod: &Arc<Pod>,
         actual: &Actual,
         name: &str,
         attempt: u32,
     ) -> bool {
-        if self.retry_at.contains_key(name) {
-            self.back_off_pull(pod, name);
+        let now = scope.shared.now();
+        if let Some(wait) = self.waits.get_mut(name) {
+            if wait.backs_off_at.take_if(|time| *time <= now).is_some() {
+                self.back_off_pull(scope, pod, name);
+            }
             return false;
         }
-        if self.post_start_hooks > 0 {
+        if self.hook.is_running() {
             return false;
         }
         let (Some(spec), Some(sandbox)) = (pod.spec.container(name), actual.ready_sandbox()) else {
             return false;
         };
-        let now = self.shared.now();
-        let is_restart = actual.newest(name).is_some_and(|old| old.state == ContainerState::Exited);
-        match self.try_start(pod, sandbox, spec, attempt).await {
-            Ok(()) => {
-                if is_restart {
-                    self.crashes.advance(name, now);
-                }
-                self.waiting_reasons.remove(name);
-                true
+        let Err(refusal) = self.try_start(scope, provider, pod, sandbox, spec, attempt).await
+        else {
+            if actual.newest(name).is_some_and(|old| old.state == ContainerState::Exited) {
+                self.crashes.advance(name, now);
             }
-            Err(refusal) => {
-                tracing::debug!(
-                    pod = pod.key(),
-                    container = name,
-                    reason = refusal.waiting_reason.reason,
-                    message = refusal.waiting_reason.message,
-                    "container not started"
-                );
-                if let Some((reason, message)) = refusal.event {
-                    self.shared.container_event(pod, name, Warning, reason, message);
-                }
-                // A container that was created and did not start backs off as a crashed one.
-                let exists = refusal.waiting_reason.reason == "RunContainerError";
-                if exists {
-                    self.crashes.advance(name, now);
-                } else {
-                    let again =
-                        self.shared.now().saturating_add(refusal.retry_seconds * NANOS_PER_SECOND);
-                    self.retry_at.insert(name.to_owned(), again);
-                }
-                self.waiting_reasons.insert(name.to_owned(), refusal.waiting_reason);
-                true // The status has changed.
+            self.waiting_reasons.remove(name);
+            return true;
+        };
+        let Refusal { waiting_reason, event, retry } = refusal;
+        tracing::debug!(container = name, ?waiting_reason, "container not started");
+        if let Some((reason, message)) = event {
+            scope.shared.container_event(pod, name, Warning, reason, message);
+        }
+        match retry {
+            Retry::AsCrashed => self.crashes.advance(name, now),
+            Retry::Soon => {
+                let wait = Wait { until: scope.after(RETRY_SECONDS), backs_off_at: None };
+                self.waits.insert(name.to_owned(), wait);
+            }
+            Retry::AfterPullBackOff { seconds } => {
+                let backs_off_at = Some(scope.after(PULL_ERROR_SHOWN_SECONDS));
+                self.waits
+                    .insert(name.to_owned(), Wait { until: scope.after(seconds), backs_off_at });
             }
         }
+        self.waiting_reasons.insert(name.to_owned(), waiting_reason);
+        true
     }
 
     async fn try_start(
         &mut self,
+        scope: &Scope,
+        provider: &mut dyn PodProvider,
         pod: &Arc<Pod>,
         sandbox: &Sandbox,
         spec: &Spec,
         attempt: u32,
     ) -> Result<(), Refusal> {
-        let runtime = self.shared.config.runtime.clone();
-        let pretends = runtime.pretends();
-        let config = if pretends {
-            ContainerConfig {
-                name: spec.name.clone(),
-                is_init: actual::runs_before_others(pod, spec),
-                attempt,
-                image: spec.image.clone(),
-                ..Default::default()
-            }
-        } else {
-            // After a restart of the kubelet, volumes of adopted pods are not known to be ready.
-            self.prepare(pod)
-                .await
-                .map_err(|message| Refusal::new("CreateContainerConfigError", message))?;
-            let image = self.image(pod, spec).await?;
-            self.configure(pod, sandbox, spec, attempt, &image).await?
-        };
-        let id = match runtime.create_container(&sandbox.id, config).await {
-            Ok(id) => id,
-            Err(error) => return Err(Refusal::new("CreateContainerError", error.to_string())),
-        };
-        if !pretends {
-            self.shared.container_event(pod, &spec.name, Normal, "Created", "Container created");
+        let profile = scope.shared.provider.profile();
+        let config = provider.container_config(scope, pod, sandbox, spec, attempt).await?;
+        let created = scope.runtime().create_container(&sandbox.id, config).await;
+        let id =
+            created.map_err(|error| Refusal::new("CreateContainerError", error.to_string()))?;
+        if profile.reports_steps {
+            scope.shared.container_event(pod, &spec.name, Normal, "Created", "Container created");
         }
-        if let Err(error) = runtime.start_container(&id).await {
-            self.failed_starts.insert(id, error.to_string());
-            return Err(Refusal::new("RunContainerError", error.to_string()));
+        if let Err(error) = scope.runtime().start_container(&id).await {
+            self.failed.insert(id, error.to_string());
+            let refusal = Refusal::new("RunContainerError", error.to_string());
+            return Err(Refusal { retry: Retry::AsCrashed, ..refusal });
         }
-        let message = match pretends {
-            true => "Container simulated: no process runs, and nothing answers at its address",
-            false => "Container started",
-        };
-        self.shared.container_event(pod, &spec.name, Normal, "Started", message);
-        self.post_start(pod, spec, id);
+        scope.shared.container_event(pod, &spec.name, Normal, "Started", profile.started);
+        self.post_start(scope, pod, spec, id);
         Ok(())
     }
 
     /// Runs the hook beside the container. If it fails, the container is killed, as upstream.
-    fn post_start(&mut self, pod: &Arc<Pod>, spec: &Spec, id: String) {
-        let Some(hooks) = spec.lifecycle.as_ref().filter(|hooks| hooks.post_start.is_some()) else {
+    fn post_start(&mut self, scope: &Scope, pod: &Arc<Pod>, spec: &Spec, id: String) {
+        let Some(hook) = spec.lifecycle.as_ref().and_then(|hooks| hooks.post_start.clone()) else {
             return;
         };
-        let (shared, handle, pod) = (self.shared.clone(), self.handle.clone(), pod.clone());
-        let (hook, name) = (hooks.post_start.clone().unwrap_or_default(), spec.name.clone());
-        let grace = pod.grace_seconds().max(super::plan::MIN_GRACE_SECONDS);
-        self.post_start_hooks += 1;
-        self.tasks.spawn(async move {
+        let (Scope { shared, handle }, pod, name) = (scope.clone(), pod.clone(), spec.name.clone());
+        let grace = pod.grace_seconds().max(MIN_GRACE_SECONDS);
+        self.hook.start(async move {
             if let Err(reason) = lifecycle::run(&shared, &pod, &name, &id, &hook).await {
                 let message = format!("PostStartHook failed: {reason}");
                 shared.container_event(&pod, &name, Warning, "FailedPostStartHook", message);
                 let message = "FailedPostStartHook";
                 shared.container_event(&pod, &name, Normal, "Killing", message);
                 if let Err(error) = shared.config.runtime.stop_container(&id, grace).await {
-                    tracing::warn!(pod = pod.key(), container = name, %error, "container not stopped");
+                    tracing::warn!(container = name, %error, "container not stopped");
                 }
                 handle.wake();
             }
-            super::worker::Done::Hook
         });
     }
 
-    /// Makes the image present, by the container's pull policy.
-    pub(super) async fn image(&mut self, pod: &Arc<Pod>, spec: &Spec) -> Result<Image, Refusal> {
-        let runtime = self.shared.config.runtime.clone();
-        let policy = spec.pull_policy();
-        let present = runtime
-            .image_status(&spec.image)
-            .await
-            .map_err(|error| image_refusal(&spec.image, &error))?;
-        let credentials = self.pull_credentials(pod, &spec.image).await;
-        let is_present = present.is_some();
-        let usable = present.filter(|image| {
-            policy != PullPolicy::Always
-                && self.shared.pull_records.allow(&spec.image, &image.id, &credentials)
-        });
-        match (policy, usable) {
-            (_, Some(image)) => {
-                let message = format!(
-                    "Container image \"{}\" already present on machine and can be accessed by the pod",
-                    spec.image
-                );
-                self.shared.container_event(pod, &spec.name, Normal, "Pulled", message);
-                Ok(image)
-            }
-            (PullPolicy::Never, None) => {
-                let fault = match is_present {
-                    true => "is present, but not for this pod's credentials,",
-                    false => "is not present",
-                };
-                let message =
-                    format!("Container image \"{}\" {fault} with pull policy of Never", spec.image);
-                self.shared.container_event(
-                    pod,
-                    &spec.name,
-                    Warning,
-                    "ErrImageNeverPull",
-                    message.clone(),
-                );
-                Err(Refusal::new("ErrImageNeverPull", message))
-            }
-            (PullPolicy::Always | PullPolicy::IfNotPresent, None) => {
-                self.pull(pod, spec, credentials).await
-            }
-        }
-    }
-
-    async fn pull(
-        &mut self,
-        pod: &Arc<Pod>,
-        spec: &Spec,
-        credentials: Vec<PullCredentials>,
-    ) -> Result<Image, Refusal> {
-        let message = format!("Pulling image \"{}\"", spec.image);
-        self.shared.container_event(pod, &spec.name, Normal, "Pulling", message);
-        let begun = Instant::now();
-        let handle = self.handle.clone();
-        // A task of its own: if the pod is deleted, the pull still ends with its record.
-        let pull = tokio::spawn(credentials::pull_and_record(
-            self.shared.clone(),
-            pod.namespace().to_owned(),
-            spec.image.clone(),
-            credentials,
-        ));
-        let pulled = tokio::select! {
-            pulled = pull => pulled.unwrap_or_else(|error| {
-                Err(Error::ImagePull { image: spec.image.clone(), reason: error.to_string() })
-            }),
-            () = ending(&handle) => {
-                let message = "the pod was deleted during the image pull".to_owned();
-                let waiting_reason = WaitingReason { reason: "ErrImagePull", message };
-                return Err(Refusal { waiting_reason, event: None, retry_seconds: RETRY_SECONDS });
-            }
-        };
-        match pulled {
-            Ok(image) => {
-                self.pulls.forget(&spec.name);
-                let took = format!("{}s", begun.elapsed().as_millis() as f64 / 1000.0);
-                let message = format!(
-                    "Successfully pulled image \"{}\" in {took} ({took} including waiting). Image size: {} bytes.",
-                    spec.image, image.size_bytes
-                );
-                self.shared.container_event(pod, &spec.name, Normal, "Pulled", message);
-                Ok(image)
-            }
-            Err(error) => {
-                let message = format!("Failed to pull image \"{}\": {error}", spec.image);
-                self.shared.container_event(pod, &spec.name, Warning, "Failed", message);
-                self.pulls.advance(&spec.name, self.shared.now());
-                let mut refusal = image_refusal(&spec.image, &error);
-                refusal.retry_seconds = self.pulls.delay_seconds(&spec.name);
-                Err(refusal)
-            }
-        }
-    }
-
-    /// While a failed pull waits, `ErrImagePull` becomes `ImagePullBackOff`.
-    fn back_off_pull(&mut self, pod: &Pod, name: &str) {
-        let (Some(waiting_reason), Some(again)) =
-            (self.waiting_reasons.get(name), self.retry_at.get(name))
-        else {
+    /// Turns `ErrImagePull` into `ImagePullBackOff`.
+    fn back_off_pull(&mut self, scope: &Scope, pod: &Pod, name: &str) {
+        let shown = self.waiting_reasons.get_mut(name);
+        let Some(waiting_reason) = shown.filter(|shown| shown.reason == "ErrImagePull") else {
             return;
         };
-        let delay = self.pulls.delay_seconds(name);
-        let shown_until =
-            again.saturating_sub((delay - PULL_ERROR_SHOWN_SECONDS) * NANOS_PER_SECOND);
-        if waiting_reason.reason != "ErrImagePull" || self.shared.now() < shown_until {
-            return;
-        }
         let image = pod.spec.container(name).map_or("", |spec| spec.image.as_str());
         let back_off = format!("Back-off pulling image \"{image}\"");
         let message = format!("{back_off}: ErrImagePull: {}", waiting_reason.message);
-        self.shared.container_event(pod, name, Normal, "BackOff", back_off);
-        self.shared.container_event(pod, name, Warning, "Failed", "Error: ImagePullBackOff");
-        self.waiting_reasons
-            .insert(name.to_owned(), WaitingReason { reason: "ImagePullBackOff", message });
-        self.handle.wake(); // The status has changed.
-    }
-
-    /// Time at which a shown `ErrImagePull` becomes `ImagePullBackOff`.
-    pub(super) fn next_pull_turn(&self) -> Option<i64> {
-        self.waiting_reasons
-            .iter()
-            .filter(|(_, waiting_reason)| waiting_reason.reason == "ErrImagePull")
-            .filter_map(|(name, _)| {
-                let delay = self.pulls.delay_seconds(name) - PULL_ERROR_SHOWN_SECONDS;
-                Some(self.retry_at.get(name)?.saturating_sub(delay * NANOS_PER_SECOND))
-            })
-            .min()
-    }
-
-    async fn configure(
-        &mut self,
-        pod: &Arc<Pod>,
-        sandbox: &Sandbox,
-        spec: &Spec,
-        attempt: u32,
-        image: &Image,
-    ) -> Result<ContainerConfig, Refusal> {
-        let refuse = |message: String| Refusal::new("CreateContainerConfigError", message);
-        let references = self.references(pod).await.map_err(refuse)?;
-        Box::pin(pre_start(&self.shared, pod, &spec.name)).await.map_err(refuse)?;
-        let services = match self.shared.services.list(pod.namespace()).await {
-            Err(_) if pod.is_static => Vec::new(), // It may be the apiserver.
-            listed => listed.map_err(|error| refuse(error.to_string()))?,
-        };
-        let shared = self.shared.clone();
-        let (pod, sandbox, spec, image) =
-            (pod.clone(), sandbox.clone(), spec.clone(), image.clone());
-        let work = move || {
-            configure::configure(
-                &shared,
-                &configure::Input {
-                    pod: &pod,
-                    sandbox: &sandbox,
-                    spec: &spec,
-                    attempt,
-                    image: &image,
-                    references: &references,
-                    services: &services,
-                },
-            )
-        };
-        let configured = tokio::task::spawn_blocking(work).await;
-        configured.unwrap_or_else(|error| Err(error.to_string())).map_err(refuse)
-    }
-
-    pub(super) async fn remove_files_of(&self, pod: &Pod, actual: &Actual, id: &str) {
-        if self.shared.config.runtime.pretends() {
-            return;
-        }
-        let Some(old) = actual.containers.iter().find(|container| container.id == id) else {
-            return;
-        };
-        let log: PathBuf =
-            self.shared.layout.pod_logs(pod).join(Layout::log(&old.name, old.attempt));
-        let said = self.shared.layout.termination_log(pod.uid(), &old.name, old.attempt);
-        for file in rotation::generations(&log).into_iter().chain([said]) {
-            match tokio::fs::remove_file(&file).await {
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                    tracing::warn!(pod = pod.key(), file = %file.display(), %error, "file not removed");
-                }
-                Ok(()) | Err(_) => {}
-            }
-        }
-    }
-}
-
-/// Returns once the pod is being deleted.
-async fn ending(handle: &super::handle::Handle) {
-    while !handle.is_ending() {
-        handle.woken().await;
-    }
-    handle.wake(); // The worker's loop needs this wake-up too.
-}
-
-fn image_refusal(image: &str, error: &Error) -> Refusal {
-    let message = error.to_string();
-    match error {
-        Error::InvalidImageName { reason, .. } => {
-            let message = format!(
-                "Failed to apply default image tag \"{image}\": couldn't parse image name \"{image}\": {reason}"
-            );
-            let event = Some(("InspectFailed", message.clone()));
-            Refusal {
-                waiting_reason: WaitingReason { reason: "InvalidImageName", message },
-                event,
-                retry_seconds: RETRY_SECONDS,
-            }
-        }
-        _ => {
-            let event = Some(("Failed", "Error: ErrImagePull".to_owned()));
-            Refusal {
-                waiting_reason: WaitingReason { reason: "ErrImagePull", message },
-                event,
-                retry_seconds: RETRY_SECONDS,
-            }
-        }
+        scope.shared.container_event(pod, name, Normal, "BackOff", back_off);
+        scope.shared.container_event(pod, name, Warning, "Failed", "Error: ImagePullBackOff");
+        *waiting_reason = WaitingReason { reason: "ImagePullBackOff", message };
+        scope.handle.wake(); // The status has changed.
     }
 }

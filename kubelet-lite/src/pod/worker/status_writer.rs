@@ -6,30 +6,36 @@ use std::time::Duration;
 use client::EventType::Warning;
 use http::Request;
 
-use super::actual::Actual;
-use super::handle::Handle;
-use super::plan::Plan;
-use super::status::PodStatus;
-use super::time::Time;
-use super::types::Pod;
-use super::worker::{Done, Worker};
-use super::{publish, report};
-use crate::probe::results::ProbeResults;
+use super::scope::Scope;
+use super::task::Task;
+use crate::pod::handle::Handle;
+use crate::pod::plan::Plan;
+use crate::pod::publish;
+use crate::pod::status::PodStatus;
+use crate::pod::types::Pod;
 use crate::rest::{self, PatchKind};
 
 /// Time for the watch to bring a status write, and so the longest that a broken watch delays the next one.
 const WATCH_DELAY: Duration = Duration::from_secs(1);
+/// Pause after a failed write.
+const RETRY: Duration = Duration::from_secs(1);
 
-impl Worker {
-    /// One event for a pod that fails as a whole.
-    pub(super) fn report_failure(&mut self, pod: &Pod, plan: &Plan) {
-        let Some(failure) = &plan.failure else { return };
-        if !std::mem::replace(&mut self.failure_reported, true) {
-            self.shared.event(pod, Warning, failure.reason, failure.message.as_ref());
-        }
-    }
+/// The resource version after a write, and what was written.
+type Written = (u64, Arc<PodStatus>);
 
-    pub(super) fn report_crash_loops(&mut self, pod: &Pod, plan: &Plan) {
+#[derive(Default)]
+pub struct StatusWriter {
+    write: Task<kube::Result<Written>>,
+    last_write: Option<Written>,
+    has_failed: bool,
+    /// Containers whose back-off has had its event.
+    crash_looping: Vec<String>,
+    failure_reported: bool,
+}
+
+impl StatusWriter {
+    /// One event for each container that begins to back off, and one for a pod that fails as a whole.
+    pub fn send_events(&mut self, scope: &Scope, pod: &Pod, plan: &Plan) {
         for name in &plan.crash_loops {
             if !self.crash_looping.contains(name) {
                 let message = format!(
@@ -38,49 +44,28 @@ impl Worker {
                     pod.namespace(),
                     pod.uid()
                 );
-                self.shared.container_event(pod, name, Warning, "BackOff", message);
+                scope.shared.container_event(pod, name, Warning, "BackOff", message);
             }
         }
         self.crash_looping.clone_from(&plan.crash_loops);
+        if let Some(failure) = &plan.failure
+            && !std::mem::replace(&mut self.failure_reported, true)
+        {
+            scope.shared.event(pod, Warning, failure.reason, failure.message.as_ref());
+        }
     }
 
     /// Starts to write the status if it has changed. True if the API has it already.
-    pub(super) fn publish(
-        &mut self,
-        pod: &Arc<Pod>,
-        actual: &Actual,
-        plan: &Plan,
-        probe_results: &ProbeResults,
-        start_time: Time,
-    ) -> bool {
-        let back_off_seconds = |name: &str| self.crashes.delay_seconds(name);
-        let mut want = report::report(report::Input {
-            pod,
-            actual,
-            plan,
-            probe_results,
-            waiting_reasons: &self.waiting_reasons,
-            messages: &self.messages,
-            start_time,
-            node_ip: &self.shared.node_ips(),
-            id_prefix: &self.shared.id_prefix,
-            back_off_seconds: &back_off_seconds,
-            now: Time::from_nanos(self.shared.now()),
-        });
-        super::mount_status::add(&mut want, pod, &*self.shared.config.runtime);
-        want.conditions.extend(self.resize.condition.as_deref().cloned());
-        if let Some(disruption) = self.handle.disruption().filter(|_| plan.failure.is_some()) {
-            want.conditions.extend(disruption.condition(pod, Time::from_nanos(self.shared.now())));
-        }
+    pub fn publish(&mut self, scope: &Scope, pod: &Pod, want: PodStatus) -> bool {
         if !publish::differs(&pod.status, &want) {
             return true;
         }
         if pod.is_static {
-            self.handle.set_reported(Arc::new(want.clone()));
+            scope.handle.set_reported(Arc::new(want.clone()));
             let mut next = Pod { status: want, ..Pod::clone(pod) };
             next.metadata.resource_version = Some((pod.resource_version() + 1).to_string());
-            self.handle.update(Arc::new(next));
-            self.shared.mirrors.send_modify(|_| ());
+            scope.handle.update(Arc::new(next));
+            scope.shared.mirrors.send_modify(|_| ());
             return true;
         }
         // The API stored something else than was written: do not write it again.
@@ -90,25 +75,44 @@ impl Worker {
         if published {
             return true;
         }
-        if self.writing {
+        if self.write.is_running() {
             return false; // The worker is woken when the write has ended.
         }
-        self.writing = true;
         let request = status_request(pod, &want);
         let want = Arc::new(want);
-        self.handle.set_reported(want.clone());
-        let (client, handle) = (self.shared.client.clone(), self.handle.clone());
-        self.tasks.spawn(async move {
+        scope.handle.set_reported(want.clone());
+        let (client, handle) = (scope.shared.client.clone(), scope.handle.clone());
+        self.write.start(async move {
             let result =
                 async { take_answer(&handle, &client.request_text(request?).await?).await };
             let result = result.await;
             if result.is_err() {
                 // The end of this task wakes the worker, which writes again.
-                tokio::time::sleep(super::worker::RETRY).await;
+                tokio::time::sleep(RETRY).await;
             }
-            Done::Written { result, status: want }
+            Ok((result?, want))
         });
         false
+    }
+
+    /// Waits until the write has ended; for ever if there is none. Cancel safe.
+    pub async fn finished(&mut self) {
+        let Some(result) = self.write.finished().await else { return };
+        self.has_failed = false;
+        match result {
+            Ok(written) => self.last_write = Some(written),
+            // Deleted meanwhile; the watch reports it.
+            Err(error) if matches!(rest::code(&error), Some(404 | 409)) => {}
+            Err(error) => {
+                tracing::warn!(%error, "pod status not written");
+                self.has_failed = true;
+            }
+        }
+    }
+
+    /// True if the last write has to be repeated.
+    pub fn has_failed(&self) -> bool {
+        self.has_failed
     }
 }
 

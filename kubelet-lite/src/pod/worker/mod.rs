@@ -1,0 +1,22 @@
+//! The task that reconciles one pod.
+//!
+//! There is one worker per pod uid; it alone changes that pod in the runtime, its files and its
+//! status. Each round reads the runtime, plans, updates the status and acts, until there is nothing
+//! left to do; then it sleeps until something changes or a delay has passed. Long operations
+//! (stopping a container, writing a status) run in tasks of their own, so that a deletion never
+//! waits for them.
+//!
+//! The loop is in `round`. Each other file has a type that owns one part of the worker's state, with its
+//! tasks. The pod's files, volumes and images belong to its [`PodProvider`](crate::provider::PodProvider).
+
+pub(crate) mod resize;
+mod round;
+mod sandbox_starts;
+mod scope;
+mod starts;
+mod status_writer;
+mod stops;
+mod task;
+
+pub use round::run;
+pub use scope::Scope;

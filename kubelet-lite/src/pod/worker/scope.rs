@@ -1,0 +1,25 @@
+//! The node and the pod that a worker's parts act on.
+
+use std::sync::Arc;
+
+use crate::pod::handle::Handle;
+use crate::pod::shared::Shared;
+use crate::pod::time::NANOS_PER_SECOND;
+use crate::runtime::Runtime;
+
+#[derive(Clone)]
+pub struct Scope {
+    pub shared: Arc<Shared>,
+    pub handle: Arc<Handle>,
+}
+
+impl Scope {
+    pub fn runtime(&self) -> &dyn Runtime {
+        &*self.shared.config.runtime
+    }
+
+    /// The time so many seconds from now, in nanoseconds.
+    pub fn after(&self, seconds: i64) -> i64 {
+        self.shared.now().saturating_add(seconds.saturating_mul(NANOS_PER_SECOND))
+    }
+}

@@ -1,0 +1,183 @@
+//! The images of one pod: pulls by policy and credentials, and their back-off.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use client::EventType::{Normal, Warning};
+use tracing::Instrument;
+
+use crate::pod::backoff::BackOffs;
+use crate::pod::credentials::{self, PullCredentials};
+use crate::pod::env::Values;
+use crate::pod::handle::Handle;
+use crate::pod::references::Subscriptions;
+use crate::pod::types::{Container as Spec, Pod, PullPolicy};
+use crate::pod::worker::Scope;
+use crate::provider::{Refusal, Retry};
+use crate::runtime::{Error, Image};
+
+#[derive(Default)]
+pub struct Images {
+    /// By the name of the container or volume.
+    pulls: BackOffs,
+    secrets: Subscriptions,
+}
+
+impl Images {
+    pub fn forget_failures(&mut self) {
+        self.pulls = BackOffs::default();
+    }
+
+    /// Makes the image present, by the container's pull policy.
+    pub async fn ensure(
+        &mut self,
+        scope: &Scope,
+        pod: &Arc<Pod>,
+        spec: &Spec,
+    ) -> Result<Image, Refusal> {
+        let runtime = scope.runtime();
+        let policy = spec.pull_policy();
+        let present = runtime
+            .image_status(&spec.image)
+            .await
+            .map_err(|error| image_refusal(&spec.image, &error))?;
+        let credentials = self.credentials(scope, pod, &spec.image).await;
+        let is_present = present.is_some();
+        let usable = present.filter(|image| {
+            policy != PullPolicy::Always
+                && scope.shared.pull_records.allow(&spec.image, &image.id, &credentials)
+        });
+        match (policy, usable) {
+            (_, Some(image)) => {
+                let message = format!(
+                    "Container image \"{}\" already present on machine and can be accessed by the pod",
+                    spec.image
+                );
+                scope.shared.container_event(pod, &spec.name, Normal, "Pulled", message);
+                Ok(image)
+            }
+            (PullPolicy::Never, None) => {
+                let fault = match is_present {
+                    true => "is present, but not for this pod's credentials,",
+                    false => "is not present",
+                };
+                let message =
+                    format!("Container image \"{}\" {fault} with pull policy of Never", spec.image);
+                scope.shared.container_event(
+                    pod,
+                    &spec.name,
+                    Warning,
+                    "ErrImageNeverPull",
+                    message.clone(),
+                );
+                Err(Refusal::new("ErrImageNeverPull", message))
+            }
+            (PullPolicy::Always | PullPolicy::IfNotPresent, None) => {
+                self.pull(scope, pod, spec, credentials).await
+            }
+        }
+    }
+
+    async fn pull(
+        &mut self,
+        scope: &Scope,
+        pod: &Arc<Pod>,
+        spec: &Spec,
+        credentials: Vec<PullCredentials>,
+    ) -> Result<Image, Refusal> {
+        let message = format!("Pulling image \"{}\"", spec.image);
+        scope.shared.container_event(pod, &spec.name, Normal, "Pulling", message);
+        let begun = Instant::now();
+        // A task of its own: if the pod is deleted, the pull still ends with its record.
+        let pull = tokio::spawn(
+            credentials::pull_and_record(
+                scope.shared.clone(),
+                pod.namespace().to_owned(),
+                spec.image.clone(),
+                credentials,
+            )
+            .in_current_span(),
+        );
+        let pulled = tokio::select! {
+            pulled = pull => pulled.unwrap_or_else(|error| {
+                Err(Error::ImagePull { image: spec.image.clone(), reason: error.to_string() })
+            }),
+            () = ending(&scope.handle) => {
+                let message = "the pod was deleted during the image pull".to_owned();
+                return Err(Refusal { event: None, ..Refusal::new("ErrImagePull", message) });
+            }
+        };
+        match pulled {
+            Ok(image) => {
+                self.pulls.forget(&spec.name);
+                let took = format!("{}s", begun.elapsed().as_millis() as f64 / 1000.0);
+                let message = format!(
+                    "Successfully pulled image \"{}\" in {took} ({took} including waiting). Image size: {} bytes.",
+                    spec.image, image.size_bytes
+                );
+                scope.shared.container_event(pod, &spec.name, Normal, "Pulled", message);
+                Ok(image)
+            }
+            Err(error) => {
+                let message = format!("Failed to pull image \"{}\": {error}", spec.image);
+                scope.shared.container_event(pod, &spec.name, Warning, "Failed", message);
+                self.pulls.advance(&spec.name, scope.shared.now());
+                let mut refusal = image_refusal(&spec.image, &error);
+                let seconds = self.pulls.delay_seconds(&spec.name);
+                refusal.retry = Retry::AfterPullBackOff { seconds };
+                Err(refusal)
+            }
+        }
+    }
+
+    /// The credentials for an image, the most specific first. A secret that is missing or unreadable
+    /// becomes an event: the pull may do without, as upstream's.
+    async fn credentials(&mut self, scope: &Scope, pod: &Pod, image: &str) -> Vec<PullCredentials> {
+        if pod.spec.image_pull_secrets.is_empty() {
+            return vec![];
+        }
+        let references = match self.secrets.read(scope, pod).await {
+            Ok(references) => references,
+            Err(reason) => {
+                report_secrets(scope, pod, &reason.to_string());
+                return vec![];
+            }
+        };
+        let secrets = pod.spec.image_pull_secrets.iter().filter(|secret| !secret.name.is_empty());
+        let secrets: Vec<(&str, Option<&Values>)> = secrets
+            .map(|secret| (secret.name.as_str(), references.secrets.get(&secret.name)))
+            .collect();
+        let (found, faults) = credentials::find(&secrets, image);
+        if !faults.is_empty() {
+            report_secrets(scope, pod, &faults.join(", "));
+        }
+        found
+    }
+}
+
+fn report_secrets(scope: &Scope, pod: &Pod, faults: &str) {
+    let message = format!(
+        "Unable to retrieve some image pull secrets ({faults}); attempting to pull the image may not succeed."
+    );
+    scope.shared.event(pod, Warning, "FailedToRetrieveImagePullSecret", message);
+}
+
+/// Returns once the pod is being deleted.
+async fn ending(handle: &Handle) {
+    while !handle.is_ending() {
+        handle.woken().await;
+    }
+    handle.wake(); // The worker's loop needs this wake-up too.
+}
+
+fn image_refusal(image: &str, error: &Error) -> Refusal {
+    let Error::InvalidImageName { reason, .. } = error else {
+        let event = Some(("Failed", "Error: ErrImagePull".to_owned()));
+        return Refusal { event, ..Refusal::new("ErrImagePull", error.to_string()) };
+    };
+    let message = format!(
+        "Failed to apply default image tag \"{image}\": couldn't parse image name \"{image}\": {reason}"
+    );
+    let event = Some(("InspectFailed", message.clone()));
+    Refusal { event, ..Refusal::new("InvalidImageName", message) }
+}

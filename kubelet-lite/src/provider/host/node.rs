@@ -1,0 +1,84 @@
+//! The machine as a whole: its resources, its shutdown and its plug-ins.
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures::FutureExt;
+use serde_json::Value;
+use tokio::sync::watch;
+
+use super::pod::HostPod;
+use crate::checkpoint::blocking;
+use crate::layout::Layout;
+use crate::pod::image_gc;
+use crate::pod::shared::Shared;
+use crate::pod::types::{Handler, Pod};
+use crate::probe::handler::{self, Outcome, Target};
+use crate::provider::{PodProvider, Profile, Provider};
+use crate::runtime::Runtime;
+use crate::volume::csi;
+use crate::{device, eviction, lifecycle, node, plugin, shutdown};
+
+pub struct Host;
+
+#[async_trait]
+impl Provider for Host {
+    fn profile(&self) -> Profile {
+        let resync_interval = Duration::from_secs(60);
+        Profile { resync_interval, reports_steps: true, started: "Container started" }
+    }
+
+    fn for_pod(&self) -> Box<dyn PodProvider> {
+        Box::<HostPod>::default()
+    }
+
+    async fn keep_up(&self, shared: &Shared, registered: watch::Receiver<bool>) {
+        let tasks = [
+            eviction::run(shared).boxed(),
+            image_gc::run(shared).boxed(),
+            shutdown::run(shared).boxed(),
+            plugin::run(shared).boxed(),
+            csi::report::run(shared, registered).boxed(),
+            device::server::run(shared).boxed(),
+            device::inventory::report(shared).boxed(),
+        ];
+        futures::future::join_all(tasks).await;
+    }
+
+    fn complete_node_status(&self, runtime: &dyn Runtime, status: &mut Value) {
+        node::features::add(status, runtime);
+    }
+
+    fn disk<'a>(&self, layout: &'a Layout) -> Option<&'a Path> {
+        Some(layout.root())
+    }
+
+    async fn pods_with_files(&self, layout: &Layout) -> io::Result<Vec<String>> {
+        let directory = layout.pods();
+        let names = blocking(move || base::file::list(&directory)).await?;
+        Ok(names.into_iter().filter_map(|name| name.into_string().ok()).collect())
+    }
+
+    async fn probe(
+        &self,
+        shared: &Shared,
+        target: &Target,
+        probe: &Handler,
+        timeout: Duration,
+    ) -> Outcome {
+        handler::run(shared, target, probe, timeout).await
+    }
+
+    async fn hook(
+        &self,
+        shared: &Shared,
+        pod: &Pod,
+        container: &str,
+        id: &str,
+        hook: &Handler,
+    ) -> Result<(), String> {
+        lifecycle::call(shared, pod, container, id, hook).await
+    }
+}
