@@ -1,34 +1,55 @@
-//! Small JSON files with what the kubelet must know after a restart. Errors are texts for events.
+//! Small JSON files with what the kubelet must know after a restart.
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use base::file::{self, Survives};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::task::JoinError;
 
-/// `None` if there is no such file. Blocking.
-pub fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, String> {
-    match fs::read(path) {
-        Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| failed(path)(error.into())),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(failed(path)(error)),
+/// A failed operation on a file.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {cause}", path.display())]
+pub struct Error {
+    path: PathBuf,
+    cause: io::Error,
+}
+
+/// For callers that only pass it on to an event.
+impl From<Error> for String {
+    fn from(error: Error) -> Self {
+        error.to_string()
     }
 }
 
+/// `None` if there is no such file. Blocking.
+pub fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Error> {
+    let Some(bytes) = file::optional(fs::read(path)).map_err(failed(path))? else {
+        return Ok(None);
+    };
+    serde_json::from_slice(&bytes).map_err(|error| failed(path)(error.into()))
+}
+
 /// Replaces the file atomically and durably.
-pub async fn write(path: PathBuf, value: &impl Serialize) -> Result<(), String> {
-    let bytes = serde_json::to_vec(value).map_err(|error| error.to_string())?;
+pub async fn write(path: PathBuf, value: &impl Serialize) -> Result<(), Error> {
+    let bytes = serde_json::to_vec(value).map_err(|error| failed(&path)(error.into()))?;
     blocking(move || {
-        path.parent().map_or(Ok(()), fs::create_dir_all).map_err(failed(&path))?;
-        certs::write_private(&path, &bytes).map_err(|error| error.to_string())
+        fs::create_dir_all(file::parent(&path))
+            .and_then(|()| file::replace(&path, &bytes, file::PRIVATE, Survives::PowerLoss))
+            .map_err(failed(&path))
     })
     .await
 }
 
-/// The entries of a directory, which may be missing. Blocking.
-pub fn entries(directory: &Path) -> Vec<PathBuf> {
-    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
+/// The entries of a directory; none if the path is missing or a plain file. Blocking.
+pub fn entries(directory: &Path) -> Result<Vec<PathBuf>, Error> {
+    match file::list(directory) {
+        Ok(names) => Ok(names.iter().map(|name| directory.join(name)).collect()),
+        Err(error) if error.kind() == ErrorKind::NotADirectory => Ok(Vec::new()),
+        Err(error) => Err(failed(directory)(error)),
+    }
 }
 
 /// Runs file operations off the runtime's threads. A panic is the caller's.
@@ -42,6 +63,6 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
     }
 }
 
-pub fn failed(path: &Path) -> impl Fn(io::Error) -> String {
-    move |error| format!("{}: {error}", path.display())
+pub fn failed(path: &Path) -> impl Fn(io::Error) -> Error {
+    move |cause| Error { path: path.to_owned(), cause }
 }

@@ -1,7 +1,7 @@
 //! The node agent: runs the pods that are bound to its node.
 
 pub mod certificate;
-mod checkpoint;
+pub mod checkpoint;
 pub mod config;
 mod device;
 pub mod eviction;

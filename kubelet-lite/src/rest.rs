@@ -2,6 +2,8 @@
 //!
 //! Typed k8s-openapi objects would bring 200 KB of code for three writes.
 
+use std::borrow::Borrow;
+
 use http::{Method, Request};
 use kube::Client;
 use serde::Serialize;
@@ -90,8 +92,8 @@ pub fn code(error: &kube::Error) -> Option<u16> {
 }
 
 /// The apiserver's own words for an error, for events.
-pub fn message(error: kube::Error) -> String {
-    match error {
+pub fn message(error: impl Borrow<kube::Error>) -> String {
+    match error.borrow() {
         kube::Error::Api(status) => status.message.clone(),
         other => other.to_string(),
     }
@@ -102,10 +104,10 @@ pub async fn object<T: DeserializeOwned>(client: &Client, path: &str) -> Result<
     get(client, path).await.map_err(message)
 }
 
-/// The same, with null for an object that does not exist.
-pub async fn object_or_null(client: &Client, path: &str) -> Result<Value, String> {
+/// GETs an object that may not exist.
+pub async fn optional<T: DeserializeOwned>(client: &Client, path: &str) -> kube::Result<Option<T>> {
     match get(client, path).await {
-        Err(error) if is_not_found(&error) => Ok(Value::Null),
-        result => result.map_err(message),
+        Err(error) if is_not_found(&error) => Ok(None),
+        result => result.map(Some),
     }
 }

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use certs::x509::Certificate;
+use client::light::ConfigMap;
 use futures::StreamExt;
-use k8s_openapi::api::core::v1::ConfigMap;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
 
@@ -50,7 +50,7 @@ async fn watch(api: &Api<ConfigMap>, path: &Path) {
                 continue;
             }
         };
-        let pem = map.data.as_ref().and_then(|data| data.get(FIELD)).map_or("", String::as_str);
+        let pem = map.data.get(FIELD).map_or("", String::as_str);
         match take(pem, path) {
             Ok(true) => tracing::info!(path = %path.display(), "the cluster's CA changed"),
             Ok(false) => {}

@@ -1,6 +1,5 @@
 //! One certificate request: a key, a CertificateSigningRequest, and the wait for its approval.
 
-use std::borrow::Cow;
 use std::time::Duration;
 
 use base64::Engine;
@@ -11,6 +10,7 @@ use k8s_openapi::ClusterResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
+use objects::view::view;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -24,23 +24,23 @@ const PATH: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 const TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// The fields of a CertificateSigningRequest that are used here.
+#[view("certificates.v1.CertificateSigningRequest")]
 #[derive(Clone, Debug, Deserialize)]
 struct SigningRequest {
     metadata: ObjectMeta,
-    #[serde(default)]
     status: Status,
 }
 
+#[view("certificates.v1.CertificateSigningRequestStatus")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 struct Status {
     /// PEM in base64.
     certificate: String,
     conditions: Vec<Condition>,
 }
 
+#[view("certificates.v1.CertificateSigningRequestCondition")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 struct Condition {
     #[serde(rename = "type")]
     kind: String,
@@ -122,34 +122,14 @@ fn outcome(created: &SigningRequest, name: &str) -> Option<Result<String, Error>
     }))
 }
 
-impl kube::Resource for SigningRequest {
-    type DynamicType = ();
-    type Scope = ClusterResourceScope;
-
-    fn kind(_: &()) -> Cow<'_, str> {
-        "CertificateSigningRequest".into()
-    }
-
-    fn group(_: &()) -> Cow<'_, str> {
-        "certificates.k8s.io".into()
-    }
-
-    fn version(_: &()) -> Cow<'_, str> {
-        "v1".into()
-    }
-
-    fn plural(_: &()) -> Cow<'_, str> {
-        "certificatesigningrequests".into()
-    }
-
-    fn meta(&self) -> &ObjectMeta {
-        &self.metadata
-    }
-
-    fn meta_mut(&mut self) -> &mut ObjectMeta {
-        &mut self.metadata
-    }
-}
+client::light_resource!(
+    SigningRequest,
+    "certificates.k8s.io",
+    "v1",
+    "CertificateSigningRequest",
+    "certificatesigningrequests",
+    ClusterResourceScope
+);
 
 #[cfg(test)]
 mod tests {

@@ -5,11 +5,12 @@
 //! kubelet-client-current.pem                 ─► the newest
 //! ```
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::ErrorKind;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
+use base::file::{self, Survives};
 use certs::x509::{Certificate, PrivateKey};
 use jiff::Timestamp;
 
@@ -74,13 +75,9 @@ impl Store {
         certs::write_private(&path, text.as_bytes())?;
         let link = self.directory.join(format!(".{}-current.{}", self.name, std::process::id()));
         let failed = |source| Error::Write { path: self.current_path(), source };
-        match fs::remove_file(&link) {
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(failed(error)),
-            _ => {}
-        }
-        symlink(&name, &link)
-            .and_then(|()| fs::rename(&link, self.current_path()))
-            .and_then(|()| File::open(&self.directory)?.sync_all())
+        file::remove(&link, Survives::ProcessCrash)
+            .and_then(|()| symlink(&name, &link))
+            .and_then(|()| file::rename(&link, &self.current_path(), Survives::PowerLoss))
             .map_err(failed)?;
         self.remove_old(&name);
         Ok(())
@@ -89,9 +86,9 @@ impl Store {
     /// Best effort: a file too many does no harm.
     fn remove_old(&self, current: &str) {
         let prefix = format!("{}-2", self.name);
-        let entries = fs::read_dir(&self.directory).into_iter().flatten().flatten();
+        let entries = file::list(&self.directory).into_iter().flatten();
         let mut dated: Vec<String> = entries
-            .filter_map(|entry| entry.file_name().into_string().ok())
+            .filter_map(|name| name.into_string().ok())
             .filter(|name| name.starts_with(&prefix) && name.ends_with(".pem") && name != current)
             .collect();
         dated.sort_unstable();
@@ -106,6 +103,7 @@ impl Store {
 mod tests {
     use std::os::unix::fs::PermissionsExt;
 
+    use base::file::{self, Survives};
     use certs::x509::{KeyAlgorithm, Subject, Template, self_sign};
     use time::OffsetDateTime;
 

@@ -22,8 +22,13 @@ pub fn inject(directories: &[PathBuf], config: &mut ContainerConfig) -> Result<(
     if names.is_empty() {
         return Ok(());
     }
-    let files = directories.iter().rev().flat_map(|directory| entries(directory));
-    let specs: Vec<_> = files.filter_map(|file| read(&file)).collect();
+    let mut specs = Vec::new();
+    for directory in directories.iter().rev() {
+        match entries(directory) {
+            Ok(files) => specs.extend(files.iter().filter_map(|file| read(file))),
+            Err(error) => tracing::warn!(%error, "CDI files not listed"),
+        }
+    }
     for name in names {
         let missing =
             || format!("unresolvable CDI device {name}: no file in {directories:?} has it");

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use objects::fields::{items, text};
 use prost::Message;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::holdings::Holdings;
 use super::messages::{Claim, ClaimRequest, PrepareResponse, PreparedDevice, UnprepareResponse};
+use super::views::{PodClaims, ResourceClaim};
 use crate::pod::shared::Shared;
 use crate::pod::types::Pod;
 use crate::rest;
@@ -21,8 +21,6 @@ const SERVICES: [&str; 2] = ["v1.DRAPlugin", "v1beta1.DRAPlugin"];
 const TIMEOUT: Duration = Duration::from_secs(45);
 /// Time for a driver to come back, as in an update, before its devices are withdrawn.
 const WITHDRAWAL_DELAY: Duration = Duration::from_secs(30);
-/// Extended resources that a pod gets through a claim.
-pub(super) const MAPPINGS: &str = "status.extendedResourceClaimStatus.requestMappings";
 
 pub struct Driver {
     client: Client,
@@ -57,20 +55,20 @@ fn driver(shared: &Shared, name: &str) -> Result<Arc<Driver>, String> {
 pub(super) async fn prepare(
     shared: &Shared,
     pod: &Pod,
-    whole: &Value,
+    whole: &PodClaims,
     held: &mut Holdings,
 ) -> Result<(), String> {
     held.cdi_devices.clear();
     for (name, users) in users(whole)? {
         let path = format!("{API}/namespaces/{}/resourceclaims/{name}", pod.namespace());
-        let object = rest::object(&shared.client, &path).await?;
-        if !items(&object, "status.reservedFor").iter().any(|user| user["uid"] == pod.uid()) {
+        let ResourceClaim { metadata, status } = rest::object(&shared.client, &path).await?;
+        if !status.reserved_for.iter().any(|user| user.uid == pod.uid()) {
             return Err(format!("ResourceClaim {name} is not reserved for this pod"));
         }
-        let uid = text(&object, "metadata.uid").to_owned();
+        let uid = metadata.uid.unwrap_or_default();
         let claim = Claim { namespace: pod.namespace().to_owned(), uid, name: name.to_owned() };
-        let results = items(&object, "status.allocation.devices.results");
-        let drivers: BTreeSet<_> = results.iter().map(|result| text(result, "driver")).collect();
+        let results = &status.allocation.devices.results;
+        let drivers: BTreeSet<_> = results.iter().map(|result| &result.driver).collect();
         for driver in drivers {
             let devices = prepare_with(shared, pod, driver, &claim, held).await?;
             for (container, request) in &users {
@@ -152,32 +150,27 @@ pub async fn withdraw_slices(shared: &Shared, name: &str) {
 /// By ResourceClaim, its containers with the request that each names; an empty one stands for all.
 type Users<'a> = BTreeMap<&'a str, Vec<(&'a str, &'a str)>>;
 
-fn users(pod: &Value) -> Result<Users<'_>, String> {
-    let mut users = BTreeMap::<_, Vec<_>>::new();
-    for entry in items(pod, "spec.resourceClaims") {
-        let is_entry = |other: &&Value| other["name"] == entry["name"];
-        let named = match text(entry, "resourceClaimName") {
-            "" => items(pod, "status.resourceClaimStatuses").iter().find(is_entry),
+fn users(PodClaims { spec, status }: &PodClaims) -> Result<Users<'_>, String> {
+    let mut users = Users::new();
+    for entry in &spec.resource_claims {
+        let named = match entry.resource_claim_name.as_deref().unwrap_or_default() {
+            "" => status.resource_claim_statuses.iter().find(|other| other.name == entry.name),
             _ => Some(entry),
         };
         let named =
-            named.ok_or_else(|| format!("ResourceClaim for {} not created yet", entry["name"]))?;
+            named.ok_or_else(|| format!("ResourceClaim for {:?} not created yet", entry.name))?;
         // A status without a name says that no claim is needed.
-        let Some(name) = named["resourceClaimName"].as_str() else { continue };
+        let Some(name) = &named.resource_claim_name else { continue };
         let users = users.entry(name).or_default();
-        for container in
-            items(pod, "spec.initContainers").iter().chain(items(pod, "spec.containers"))
-        {
-            let uses = items(container, "resources.claims").iter().filter(is_entry);
-            users.extend(uses.map(|one| (text(container, "name"), text(one, "request"))));
+        for container in spec.init_containers.iter().chain(&spec.containers) {
+            let uses = container.resources.claims.iter().filter(|one| one.name == entry.name);
+            users.extend(uses.map(|one| (&*container.name, &*one.request)));
         }
     }
-    for mapping in items(pod, MAPPINGS) {
-        let name = text(pod, "status.extendedResourceClaimStatus.resourceClaimName");
-        users
-            .entry(name)
-            .or_default()
-            .push((text(mapping, "containerName"), text(mapping, "requestName")));
+    let extended = &status.extended_resource_claim_status;
+    for mapping in &extended.request_mappings {
+        let users = users.entry(&extended.resource_claim_name).or_default();
+        users.push((&mapping.container_name, &mapping.request_name));
     }
     Ok(users)
 }
@@ -199,9 +192,13 @@ mod tests {
             "resourceClaims": [{"name": "a", "resourceClaimName": "shared"}, {"name": "b"}],
             "containers": [{"name": "c", "resources": {"claims": [{"name": "b", "request": "gpu"}]}}],
         }});
-        assert!(users(&pod).is_err());
+        let view = |pod: &serde_json::Value| serde_json::from_value(pod.clone()).unwrap();
+        assert!(users(&view(&pod)).is_err());
         pod["status"]["resourceClaimStatuses"] = json!([{"name": "b", "resourceClaimName": "own"}]);
-        assert_eq!(users(&pod), Ok([("shared", vec![]), ("own", vec![("c", "gpu")])].into()));
+        assert_eq!(
+            users(&view(&pod)),
+            Ok([("shared", vec![]), ("own", vec![("c", "gpu")])].into())
+        );
         let device = PreparedDevice { requests: vec!["gpu/large".into()], cdi_devices: vec![] };
         assert_eq!(["", "gpu", "nic"].map(|request| serves(&device, request)), [true, true, false]);
     }

@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use objects::fields::{items, text};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use super::messages::{Allocation, Claim};
+use super::views::PodClaims;
 use super::{allocate, cdi, dra};
 use crate::checkpoint::{self, blocking, entries, failed};
 use crate::layout::Layout;
@@ -38,20 +37,20 @@ pub(super) struct Grant {
 
 impl Holdings {
     pub fn read(layout: &Layout, uid: &str) -> Result<Self, String> {
-        checkpoint::read(&layout.pod(uid).join(FILE)).map(Option::unwrap_or_default)
+        Ok(checkpoint::read(&layout.pod(uid).join(FILE))?.unwrap_or_default())
     }
 
-    pub async fn of_others(layout: &Layout, uid: &str) -> Result<Vec<Self>, String> {
+    pub async fn of_others(layout: &Layout, uid: &str) -> Result<Vec<Self>, checkpoint::Error> {
         let (pods, own) = (layout.pods(), layout.pod(uid));
         blocking(move || {
-            let others = entries(&pods).into_iter().filter(|pod| *pod != own && pod.is_dir());
+            let others = entries(&pods)?.into_iter().filter(|pod| *pod != own && pod.is_dir());
             others.filter_map(|pod| checkpoint::read(&pod.join(FILE)).transpose()).collect()
         })
         .await
     }
 
     pub async fn save(&self, layout: &Layout, uid: &str) -> Result<(), String> {
-        checkpoint::write(layout.pod(uid).join(FILE), self).await
+        Ok(checkpoint::write(layout.pod(uid).join(FILE), self).await?)
     }
 
     pub fn ids(&self, resource: &str) -> impl Iterator<Item = String> {
@@ -75,19 +74,19 @@ pub async fn acquire(shared: &Shared, pod: &Pod) -> Result<(), SandboxError> {
     // The light pod lacks the fields about claims.
     let path = format!("/api/v1/namespaces/{}/pods/{}", pod.namespace(), pod.name());
     let whole = match pod.is_static {
-        true => Value::Null,
+        true => PodClaims::default(),
         false => rest::object(&shared.client, &path).await.map_err(SandboxError::Claims)?,
     };
     dra::prepare(shared, pod, &whole, &mut held).await.map_err(SandboxError::Claims)?;
-    let by_claim: Vec<_> =
-        items(&whole, dra::MAPPINGS).iter().map(|one| text(one, "resourceName")).collect();
+    let mappings = whole.status.extended_resource_claim_status.request_mappings.iter();
+    let by_claim: Vec<_> = mappings.map(|one| &*one.resource_name).collect();
     allocate::allocate(shared, pod, &mut held, &by_claim).await.map_err(SandboxError::Devices)
 }
 
 /// Gives everything back. Idempotent.
 pub async fn release(shared: &Shared, uid: &str) -> Result<(), String> {
     let file = shared.layout.pod(uid).join(FILE);
-    if !file.exists() {
+    if !file.try_exists().map_err(failed(&file))? {
         return Ok(());
     }
     dra::unprepare(shared, uid, &mut Holdings::read(&shared.layout, uid)?).await?;

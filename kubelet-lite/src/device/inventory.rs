@@ -101,7 +101,7 @@ async fn options(client: &Client) -> Result<Options, Status> {
 }
 
 pub(super) fn known(layout: &Layout) -> Result<BTreeSet<String>, String> {
-    checkpoint::read(&layout.device_plugins().join(KNOWN)).map(Option::unwrap_or_default)
+    Ok(checkpoint::read(&layout.device_plugins().join(KNOWN))?.unwrap_or_default())
 }
 
 async fn remember(shared: &Shared, resource: &str) -> Result<(), String> {
@@ -110,7 +110,7 @@ async fn remember(shared: &Shared, resource: &str) -> Result<(), String> {
     if !known.insert(resource.to_owned()) {
         return Ok(());
     }
-    checkpoint::write(shared.layout.device_plugins().join(KNOWN), &known).await
+    Ok(checkpoint::write(shared.layout.device_plugins().join(KNOWN), &known).await?)
 }
 
 /// Keeps the node's counts up to date; a resource without its plug-in has none. Never returns.

@@ -11,5 +11,6 @@ mod http2;
 pub mod inventory;
 mod messages;
 pub mod server;
+mod views;
 
 pub use inventory::Devices;

@@ -61,6 +61,7 @@ async fn follow(shared: &Shared, plugin: Register) {
 
 async fn answer(socket: io::Result<UnixStream>, registrations: mpsc::Sender<Register>) {
     // Out of descriptors: the pause keeps the listener from spinning.
+    let socket = socket.inspect_err(|error| tracing::warn!(%error, "device plug-in not accepted"));
     let Ok(socket) = socket else { return tokio::time::sleep(CONNECTION_TIMEOUT).await };
     let served = http2::serve(socket, move |request| accept(request, &registrations));
     let _ = tokio::time::timeout(CONNECTION_TIMEOUT, served).await;
@@ -78,7 +79,7 @@ fn listen(directory: &Path) -> io::Result<UnixListener> {
     directory.parent().map_or(Ok(()), fs::create_dir_all)?;
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
     // Plug-ins register again when they see their sockets go.
-    for path in entries(directory) {
+    for path in entries(directory).map_err(io::Error::other)? {
         if path.symlink_metadata().is_ok_and(|file| file.file_type().is_socket()) {
             fs::remove_file(path)?;
         }

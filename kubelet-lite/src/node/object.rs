@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use client::light::{Node, NodeCondition};
 use serde_json::{Value, json};
 
 use super::machine::{Capacity, Machine};
@@ -158,22 +159,16 @@ pub fn conditions(observed: &Observed, since: &Transitions, now: Time) -> Vec<Va
 
 /// Last transition time of each condition, from the Node in the API.
 #[derive(Clone, Debug, Default)]
-pub struct Transitions(Vec<(String, String, Time)>);
+pub struct Transitions(Vec<NodeCondition>);
 
 impl Transitions {
-    pub fn of(node: &Value) -> Self {
-        let conditions = node.pointer("/status/conditions").and_then(Value::as_array);
-        let read = |condition: &Value| {
-            let text = |name: &str| condition.get(name)?.as_str().map(str::to_owned);
-            let time = Time::parse(&text("lastTransitionTime")?)?;
-            Some((text("type")?, text("status")?, time))
-        };
-        Self(conditions.into_iter().flatten().filter_map(read).collect())
+    pub fn of(node: &Node) -> Self {
+        Self(node.status.conditions.clone())
     }
 
     fn get(&self, kind: &str, status: &str) -> Option<Time> {
-        let same = |row: &&(String, String, Time)| row.0 == kind && row.1 == status;
-        self.0.iter().find(same).map(|row| row.2)
+        let same = self.0.iter().find(|known| known.type_ == kind && known.status == status)?;
+        same.last_transition_time.as_ref().map(Time::from)
     }
 }
 
@@ -237,7 +232,8 @@ mod tests {
         let now = Time::parse("2026-02-01T00:00:00Z").expect("a time");
         let mut observed = Observed::default();
         observed.pressure.memory = true;
-        let rows = conditions(&observed, &Transitions::of(&node), now);
+        let rows =
+            conditions(&observed, &Transitions::of(&serde_json::from_value(node).unwrap()), now);
         let row = |kind: &str| rows.iter().find(|row| row["type"] == kind).expect("a row").clone();
         assert_eq!(row("Ready")["lastTransitionTime"], "2026-02-01T00:00:00Z");
         assert_eq!(row("DiskPressure")["lastTransitionTime"], "2026-01-01T00:00:00Z");

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use client::EventRecorder;
 use client::EventType;
+use client::light::Node;
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::watcher;
@@ -101,7 +102,7 @@ impl Registration {
             "Starting",
             "Starting kubelet.",
         );
-        let nodes: Api<client::light::Node> = Api::all(self.client.clone());
+        let nodes: Api<Node> = Api::all(self.client.clone());
         let name = format!("metadata.name={}", self.config.node_name);
         let watch = watcher(nodes, watcher::Config::default().fields(&name));
         let mut watch = std::pin::pin!(kube::runtime::WatchStreamExt::default_backoff(watch));
@@ -134,10 +135,7 @@ impl Registration {
     }
 
     /// Handles one event of the watch. True if the Node is missing.
-    fn is_gone(
-        &mut self,
-        event: Option<watcher::Result<watcher::Event<client::light::Node>>>,
-    ) -> bool {
+    fn is_gone(&mut self, event: Option<watcher::Result<watcher::Event<Node>>>) -> bool {
         match event {
             Some(Ok(watcher::Event::Init)) => self.listed = false,
             Some(Ok(watcher::Event::InitApply(node) | watcher::Event::Apply(node))) => {
@@ -205,10 +203,10 @@ impl Registration {
         let mut full = status.clone();
         full["conditions"] = json!(object::conditions(&observed, &Transitions::default(), now));
         node["status"] = full;
-        match rest::create::<Value>(&self.client, "/api/v1/nodes", &node).await {
+        match rest::create::<Node>(&self.client, "/api/v1/nodes", &node).await {
             Ok(created) => {
-                self.uid = uid(&created);
-                if created.pointer("/status/conditions").is_some() {
+                self.uid = created.metadata.uid.unwrap_or_default();
+                if !created.status.conditions.is_empty() {
                     (self.written, self.reported) = (status, observed);
                 } else {
                     self.write_status(status, observed).await?;
@@ -217,9 +215,9 @@ impl Registration {
             Err(error) if rest::code(&error) == Some(409) => {
                 let labels = json!({"metadata": {"labels": node["metadata"]["labels"]}});
                 let path = self.path();
-                let known: Value =
+                let known: Node =
                     rest::patch(&self.client, &path, PatchKind::Merge, &labels).await?;
-                self.uid = uid(&known);
+                self.uid = known.metadata.uid.unwrap_or_default();
                 self.write_status(status, observed).await?;
             }
             Err(error) => return Err(error),
@@ -261,7 +259,7 @@ impl Registration {
 
     async fn write_status(&mut self, status: Value, observed: Observed) -> kube::Result<()> {
         let path = self.path();
-        let known: Value = rest::get(&self.client, &path).await?;
+        let known: Node = rest::get(&self.client, &path).await?;
         let now = Time::from_nanos((self.config.clock)());
         let mut full = status.clone();
         full["conditions"] = json!(object::conditions(&observed, &Transitions::of(&known), now));
@@ -311,8 +309,4 @@ pub fn reference(name: &str) -> ObjectReference {
         uid: Some(name.to_owned()),
         ..ObjectReference::default()
     }
-}
-
-fn uid(node: &Value) -> String {
-    node.pointer("/metadata/uid").and_then(Value::as_str).unwrap_or_default().to_owned()
 }

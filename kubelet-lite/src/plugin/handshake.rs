@@ -80,7 +80,7 @@ async fn register(shared: &Shared, client: &Client, info: &Info) -> Result<(), S
             check_driver_name(&info.name)?;
             let driver = csi::Driver::connect(endpoint, &info.versions, &shared.layout).await?;
             let _registered = shared.csi.drivers.add(&info.name, driver);
-            csi::report::drivers(shared).await?;
+            csi::report::drivers(shared).await.map_err(|fault| fault.to_string())?;
             hold.await
         }
         "DRAPlugin" => {

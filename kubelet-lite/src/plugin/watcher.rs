@@ -12,7 +12,7 @@ use tokio::io::AsyncReadExt;
 use tokio_util::sync::CancellationToken;
 
 use super::handshake;
-use crate::checkpoint::entries;
+use crate::checkpoint::{self, entries};
 use crate::pod::shared::Shared;
 use crate::runtime::Pipe;
 use crate::static_pods::manifest::notifications;
@@ -37,10 +37,15 @@ pub async fn run(shared: &Shared) {
             return tracing::warn!(path = %path.display(), %error, "plug-ins cannot register");
         }
     }
-    let mut changes = notifications(&directory).ok();
-    let (mut known, mut handshakes) = (HashMap::new(), FuturesUnordered::new());
+    let mut changes = notifications(&directory)
+        .inspect_err(|error| tracing::info!(%error, "plug-ins are looked for at intervals"))
+        .ok();
+    let (mut known, mut handshakes) = (HashMap::<Socket, _>::new(), FuturesUnordered::new());
     loop {
-        let present = sockets(&directory);
+        let present = sockets(&directory).unwrap_or_else(|error| {
+            tracing::warn!(%error, "sockets of plug-ins not listed");
+            known.keys().cloned().collect() // Registered drivers stay.
+        });
         known.retain(|socket, _| present.contains(socket));
         for socket in present {
             known.entry(socket.clone()).or_insert_with(|| {
@@ -65,11 +70,11 @@ async fn changed(changes: Option<&mut Pipe>) {
     tokio::time::sleep(FALLBACK_INTERVAL).await;
 }
 
-fn sockets(directory: &Path) -> Vec<Socket> {
+fn sockets(directory: &Path) -> Result<Vec<Socket>, checkpoint::Error> {
     let socket = |path: PathBuf| {
         let file = path.metadata().ok().filter(|file| file.file_type().is_socket())?;
         let is_hidden = path.file_name()?.as_encoded_bytes().starts_with(b".");
         (!is_hidden).then(|| Socket { path, created: (file.mtime(), file.mtime_nsec()) })
     };
-    entries(directory).into_iter().filter_map(socket).take(MAX_SOCKETS).collect()
+    Ok(entries(directory)?.into_iter().filter_map(socket).take(MAX_SOCKETS).collect())
 }

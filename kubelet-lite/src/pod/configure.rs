@@ -127,7 +127,12 @@ fn own_files(
     if !has_hosts {
         let path = layout.etc_hosts(pod.uid());
         let text = if pod.spec.host_network {
-            host_hosts(&fs::read_to_string("/etc/hosts").unwrap_or_default(), pod)
+            host_hosts(
+                &String::from_utf8_lossy(
+                    &base::file::optional(fs::read("/etc/hosts"))?.unwrap_or_default(),
+                ),
+                pod,
+            )
         } else {
             hosts(pod, pod_ips, shared)
         };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use objects::view::view;
 use serde::{Deserialize, Serialize};
 
 use super::types::{RestartPolicy, SecurityContext};
@@ -13,8 +14,8 @@ pub enum PullPolicy {
     Never,
 }
 
+#[view("core.v1.Container", "core.v1.EphemeralContainer")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Container {
     pub name: String,
     pub image: String,
@@ -45,8 +46,8 @@ pub struct Container {
     pub target_container_name: String,
 }
 
+#[view("core.v1.ContainerResizePolicy")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct ResizePolicy {
     pub resource_name: String,
     pub restart_policy: String,
@@ -64,16 +65,16 @@ impl Container {
 }
 
 /// An exception from the restart policy for some exit codes.
+#[view("core.v1.ContainerRestartRule")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct RestartRule {
     /// `Restart` or `RestartAllContainers`.
     pub action: String,
     pub exit_codes: ExitCodes,
 }
 
+#[view("core.v1.ContainerRestartRuleOnExitCodes")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct ExitCodes {
     /// `In` or `NotIn`.
     pub operator: String,
@@ -95,16 +96,16 @@ fn image_tag(image: &str) -> Option<&str> {
     last.split_once(':').map(|(_, tag)| tag)
 }
 
+#[view("core.v1.EnvVar")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct EnvVar {
     pub name: String,
     pub value: String,
     pub value_from: Option<Box<EnvSource>>,
 }
 
+#[view("core.v1.EnvVarSource")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct EnvSource {
     pub field_ref: Option<FieldRef>,
     pub resource_field_ref: Option<ResourceFieldRef>,
@@ -113,8 +114,8 @@ pub struct EnvSource {
     pub file_key_ref: Option<FileKeyRef>,
 }
 
+#[view("core.v1.FileKeySelector")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct FileKeyRef {
     pub volume_name: String,
     pub path: String,
@@ -122,73 +123,70 @@ pub struct FileKeyRef {
     pub optional: bool,
 }
 
+#[view("core.v1.ObjectFieldSelector")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct FieldRef {
     pub field_path: String,
 }
 
+#[view("core.v1.ResourceFieldSelector")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct ResourceFieldRef {
     pub container_name: String,
     pub resource: String,
     pub divisor: Option<String>,
 }
 
+#[view("core.v1.ConfigMapKeySelector", "core.v1.SecretKeySelector")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct KeyRef {
     pub name: String,
     pub key: String,
     pub optional: Option<bool>,
 }
 
+#[view("core.v1.EnvFromSource")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct EnvFrom {
     pub prefix: String,
     pub config_map_ref: Option<OptionalReference>,
     pub secret_ref: Option<OptionalReference>,
 }
 
+#[view("core.v1.ConfigMapEnvSource", "core.v1.SecretEnvSource")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct OptionalReference {
     pub name: String,
     pub optional: Option<bool>,
 }
 
+#[view("core.v1.ContainerPort")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct ContainerPort {
     pub name: String,
     pub container_port: i32,
     /// 0 for none.
     pub host_port: i32,
-    #[serde(rename = "hostIP")]
     pub host_ip: String,
     pub protocol: String,
 }
 
+#[view("core.v1.ResourceRequirements", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct ResourceRequirements {
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, String>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub requests: BTreeMap<String, String>,
 }
 
+#[view("core.v1.VolumeDevice")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct VolumeDevice {
     pub name: String,
     pub device_path: String,
 }
 
+#[view("core.v1.VolumeMount")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct VolumeMount {
     pub name: String,
     pub mount_path: String,
@@ -210,16 +208,16 @@ impl VolumeMount {
     }
 }
 
+#[view("core.v1.Lifecycle")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Lifecycle {
     pub post_start: Option<Handler>,
     pub pre_stop: Option<Handler>,
     pub stop_signal: Option<String>,
 }
 
+#[view("core.v1.LifecycleHandler", "core.v1.Probe")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Handler {
     pub exec: Option<ExecAction>,
     pub http_get: Option<HttpGetAction>,
@@ -228,14 +226,14 @@ pub struct Handler {
     pub sleep: Option<SleepAction>,
 }
 
+#[view("core.v1.ExecAction")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct ExecAction {
     pub command: Vec<String>,
 }
 
+#[view("core.v1.HTTPGetAction")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct HttpGetAction {
     pub path: String,
     pub port: Port,
@@ -245,30 +243,30 @@ pub struct HttpGetAction {
     pub http_headers: Vec<HttpHeader>,
 }
 
+#[view("core.v1.HTTPHeader")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct HttpHeader {
     pub name: String,
     pub value: String,
 }
 
+#[view("core.v1.TCPSocketAction")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct TcpSocketAction {
     pub port: Port,
     pub host: String,
 }
 
+#[view("core.v1.GRPCAction")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct GrpcAction {
     pub port: i32,
     pub service: String,
     pub mode: Option<String>,
 }
 
+#[view("core.v1.SleepAction")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct SleepAction {
     pub seconds: i64,
 }
@@ -287,8 +285,8 @@ impl Default for Port {
     }
 }
 
+#[view("core.v1.Probe")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Probe {
     #[serde(flatten)]
     pub handler: Handler,

@@ -43,7 +43,8 @@ pub async fn run(shared: &Shared) {
         tokio::time::sleep(INTERVAL).await;
         let directory = shared.config.runtime.image_directory().await;
         let directory = directory.as_ref().unwrap_or(&shared.config.root_dir);
-        let Ok(disk) = rustix::fs::statvfs(directory) else { continue };
+        let disk = rustix::fs::statvfs(directory).inspect_err(|error| tracing::warn!(directory = %directory.display(), %error, "disk of images not measured"));
+        let Ok(disk) = disk else { continue };
         if let Some(bytes) = excess(
             &shared.config.policy.images,
             disk.f_blocks * disk.f_frsize,

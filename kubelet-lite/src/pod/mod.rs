@@ -7,7 +7,6 @@ pub(crate) mod configure;
 mod container_spec;
 pub(crate) mod credentials;
 pub mod disruption;
-pub mod duration;
 pub mod env;
 mod env_file;
 pub mod expand;

@@ -1,19 +1,18 @@
 //! `volumeMounts` in the status of containers, which tells what became of `IfPossible`.
 
+use objects::view::view;
 use serde::{Deserialize, Serialize};
 
 use super::status::PodStatus;
 use super::types::{Pod, VolumeMount};
 use crate::runtime::Runtime;
 
+#[view("core.v1.VolumeMountStatus", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct MountStatus {
     name: String,
     mount_path: String,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
     read_only: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
     recursive_read_only: Option<String>,
 }
 

@@ -12,14 +12,16 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use base::file::{self, Survives};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::credentials::PullCredentials;
+use crate::checkpoint::entries;
 use crate::runtime::Reference;
 
 const API_VERSION: &str = "kubelet.config.k8s.io/v1beta1";
@@ -90,7 +92,7 @@ impl PullRecords {
         let _guard = self.lock();
         let record = match self.read(id) {
             Ok(Some(record)) => record,
-            Ok(None) => return !self.intent(image).exists(), // Preloaded, or a pull was cut short.
+            Ok(None) => return matches!(self.intent(image).try_exists(), Ok(false)), // Preloaded, or a pull was cut short.
             Err(error) => {
                 tracing::warn!(image, %error, "record of an image's pull");
                 return false;
@@ -124,8 +126,10 @@ impl PullRecords {
     pub(crate) fn retain(&self, ids: &[String]) {
         let _guard = self.lock();
         let known: Vec<PathBuf> = ids.iter().map(|id| self.pulled(id)).collect();
-        let files = fs::read_dir(self.directory.join("pulled")).into_iter().flatten().flatten();
-        for file in files.map(|file| file.path()).filter(|file| !known.contains(file)) {
+        let files = entries(&self.directory.join("pulled"));
+        let files =
+            files.inspect_err(|error| tracing::warn!(%error, "records of pulls not listed"));
+        for file in files.into_iter().flatten().filter(|file| !known.contains(file)) {
             if let Err(error) = fs::remove_file(&file) {
                 tracing::warn!(file = %file.display(), %error, "record of an image's pull not removed");
             }
@@ -133,11 +137,8 @@ impl PullRecords {
     }
 
     fn read(&self, id: &str) -> io::Result<Option<Record>> {
-        match fs::read(self.pulled(id)) {
-            Ok(bytes) => Ok(Some(serde_json::from_slice(&bytes)?)),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error),
-        }
+        let bytes = file::optional(fs::read(self.pulled(id)))?;
+        Ok(bytes.map(|bytes| serde_json::from_slice(&bytes)).transpose()?)
     }
 
     fn pulled(&self, id: &str) -> PathBuf {
@@ -221,15 +222,8 @@ impl Drop for Pulling<'_> {
 
 /// On disk before it counts, readable by root alone: hashes of weak passwords can be guessed.
 fn write(path: &Path, document: &impl Serialize) -> io::Result<()> {
-    use std::os::unix::fs::OpenOptionsExt;
-    let directory = path.parent().expect("records have a directory");
-    fs::create_dir_all(directory)?;
-    let new = path.with_extension("new");
-    let mut file =
-        fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-    serde_json::to_writer(&mut file, document)?;
-    file.sync_all()?;
-    fs::rename(&new, path)
+    fs::create_dir_all(file::parent(path))?;
+    file::replace(path, &serde_json::to_vec(document)?, file::PRIVATE, Survives::PowerLoss)
 }
 
 fn file_name(text: &str) -> String {
@@ -254,6 +248,7 @@ fn name_of(image: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::checkpoint::entries;
     use crate::runtime::PullAuth;
 
     fn credentials(password: &str) -> PullCredentials {

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use client::light::{ConfigMap, Secret};
 use futures::StreamExt;
-use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
 use tokio::sync::watch;
@@ -151,12 +151,12 @@ impl ReferenceCache {
 }
 
 fn config_map_values(map: ConfigMap) -> Values {
-    let text = map.data.into_iter().flatten().map(|(key, value)| (key, value.into_bytes()));
-    text.chain(map.binary_data.into_iter().flatten().map(|(key, value)| (key, value.0))).collect()
+    let text = map.data.into_iter().map(|(key, value)| (key, value.into_bytes()));
+    text.chain(map.binary_data.into_iter().map(|(key, value)| (key, value.0))).collect()
 }
 
 fn secret_values(secret: Secret) -> Values {
-    secret.data.into_iter().flatten().map(|(key, value)| (key, value.0)).collect()
+    secret.data.into_iter().map(|(key, value)| (key, value.0)).collect()
 }
 
 struct Feed {

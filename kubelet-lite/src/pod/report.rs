@@ -216,7 +216,7 @@ fn waiting_or_crash_loop(input: Input<'_>, spec: &Spec) -> State {
         return waiting_reason(input, spec);
     }
     let pod = input.pod;
-    let delay = crate::pod::duration::format((input.back_off_seconds)(&spec.name));
+    let delay = base::duration::format(base::time::seconds((input.back_off_seconds)(&spec.name)));
     let message = format!(
         "back-off {delay} restarting failed container={} pod={}_{}({})",
         spec.name,

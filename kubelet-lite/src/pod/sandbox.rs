@@ -116,7 +116,13 @@ pub fn dns(shared: &Shared, pod: &Pod) -> DnsConfig {
         "ClusterFirstWithHostNet" => shared.config.cluster_dns.as_ref(),
         _ => None,
     };
-    let read = |path: &Path| host_dns(&std::fs::read_to_string(path).unwrap_or_default());
+    let read = |path: &Path| {
+        let text = base::file::optional(std::fs::read_to_string(path)).unwrap_or_else(|error| {
+            tracing::warn!(path = %path.display(), %error, "the node's resolver is left out");
+            None
+        });
+        host_dns(&text.unwrap_or_default())
+    };
     let host = match &shared.config.resolv_conf {
         Some(path) => read(path),
         None if spec.host_network => read(RESOLV_CONFS[0].as_ref()),

@@ -5,9 +5,12 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::StreamExt;
-use k8s_openapi::api::core::v1::Service as ApiService;
+use k8s_openapi::NamespaceResourceScope;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client};
+use objects::view::view;
+use serde::Deserialize;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -86,22 +89,25 @@ async fn feed(client: Client, cancel: CancellationToken, sender: watch::Sender<L
     }
 }
 
-fn keyed(service: ApiService) -> ((String, String), Service) {
-    let service = read(service);
-    ((service.namespace.clone(), service.name.clone()), service)
+#[view("core.v1.Service")]
+#[derive(Clone, Debug, Deserialize)]
+struct ApiService {
+    #[serde(deserialize_with = "client::light::light_metadata")]
+    metadata: ObjectMeta,
+    spec: ServiceSpec,
+}
+client::light_resource!(ApiService, "", "v1", "Service", "services", NamespaceResourceScope);
+
+#[view("core.v1.ServiceSpec")]
+#[derive(Clone, Debug, Default, Deserialize)]
+struct ServiceSpec {
+    cluster_ip: String,
+    ports: Vec<ServicePort>,
 }
 
-fn read(service: ApiService) -> Service {
-    let spec = service.spec.unwrap_or_default();
-    let ports = spec.ports.into_iter().flatten().map(|port| ServicePort {
-        name: port.name.unwrap_or_default(),
-        port: port.port,
-        protocol: port.protocol.unwrap_or_else(|| "TCP".to_owned()),
-    });
-    Service {
-        namespace: service.metadata.namespace.unwrap_or_default(),
-        name: service.metadata.name.unwrap_or_default(),
-        cluster_ip: spec.cluster_ip.unwrap_or_default(),
-        ports: ports.collect(),
-    }
+fn keyed(ApiService { metadata, spec }: ApiService) -> ((String, String), Service) {
+    let (namespace, name) =
+        (metadata.namespace.unwrap_or_default(), metadata.name.unwrap_or_default());
+    let ServiceSpec { cluster_ip, ports } = spec;
+    ((namespace.clone(), name.clone()), Service { namespace, name, cluster_ip, ports })
 }

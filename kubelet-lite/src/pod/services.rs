@@ -1,5 +1,8 @@
 //! Service environment variables (`WEB_SERVICE_HOST` …), as upstream sets them.
 
+use objects::view::view;
+use serde::Deserialize;
+
 /// A service with a cluster IP, with what its variables need.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Service {
@@ -9,7 +12,8 @@ pub struct Service {
     pub ports: Vec<ServicePort>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[view("core.v1.ServicePort")]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 pub struct ServicePort {
     pub name: String,
     pub port: i32,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use objects::view::view;
 use serde::{Deserialize, Serialize};
 
 use super::time::Time;
@@ -24,36 +25,22 @@ impl Phase {
     }
 }
 
+#[view("core.v1.PodStatus", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct PodStatus {
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub phase: Option<Phase>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    #[serde(rename = "hostIP", skip_serializing_if = "Option::is_none")]
     pub host_ip: Option<String>,
-    #[serde(rename = "hostIPs", skip_serializing_if = "Vec::is_empty")]
     pub host_ips: Vec<Address>,
-    #[serde(rename = "podIP", skip_serializing_if = "Option::is_none")]
     pub pod_ip: Option<String>,
-    #[serde(rename = "podIPs", skip_serializing_if = "Vec::is_empty")]
     pub pod_ips: Vec<Address>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub start_time: Option<Time>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub init_container_statuses: Vec<ContainerStatus>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub container_statuses: Vec<ContainerStatus>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ephemeral_container_statuses: Vec<ContainerStatus>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub qos_class: Option<String>,
 }
 
@@ -76,25 +63,22 @@ impl PodStatus {
     }
 }
 
+#[view("core.v1.PodIP", "core.v1.HostIP")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Address {
     pub ip: String,
 }
 
+#[view("core.v1.PodCondition", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Condition {
     #[serde(rename = "type")]
     pub kind: String,
     /// `True`, `False` or `Unknown`.
     pub status: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub last_transition_time: Option<Time>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
 
@@ -104,8 +88,8 @@ impl Condition {
     }
 }
 
+#[view("core.v1.ContainerStatus")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct ContainerStatus {
     pub name: String,
     pub state: State,
@@ -113,9 +97,8 @@ pub struct ContainerStatus {
     pub ready: bool,
     pub restart_count: u32,
     pub image: String,
-    #[serde(rename = "imageID")]
     pub image_id: String,
-    #[serde(rename = "containerID", skip_serializing_if = "String::is_empty")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub container_id: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub started: Option<bool>,
@@ -128,14 +111,11 @@ pub struct ContainerStatus {
 }
 
 /// At most one is set; none if the state is unknown.
+#[view("core.v1.ContainerState", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct State {
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub waiting: Option<Waiting>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub running: Option<Running>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub terminated: Option<Box<Terminated>>,
 }
 
@@ -150,34 +130,26 @@ impl State {
     }
 }
 
+#[view("core.v1.ContainerStateWaiting", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub struct Waiting {
-    #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
 }
 
+#[view("core.v1.ContainerStateRunning", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Running {
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Time>,
 }
 
+#[view("core.v1.ContainerStateTerminated", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Terminated {
     pub exit_code: i32,
-    #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Time>,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Time>,
-    #[serde(rename = "containerID", skip_serializing_if = "String::is_empty")]
     pub container_id: String,
 }

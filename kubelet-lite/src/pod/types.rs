@@ -4,11 +4,11 @@
 //! thousands of hollow pods. Rare and large parts are boxed. Fields that the kubelet does not
 //! support are here too, so that they can be refused.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use objects::object::drop_nulls;
+use objects::view::view;
 use serde::de::{self, IgnoredAny};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
@@ -44,36 +44,14 @@ impl<'de> Deserialize<'de> for Pod {
     }
 }
 
-impl kube::Resource for Pod {
-    type DynamicType = ();
-    type Scope = k8s_openapi::NamespaceResourceScope;
-
-    fn kind(_: &()) -> Cow<'_, str> {
-        "Pod".into()
-    }
-    fn group(_: &()) -> Cow<'_, str> {
-        "".into()
-    }
-    fn version(_: &()) -> Cow<'_, str> {
-        "v1".into()
-    }
-    fn plural(_: &()) -> Cow<'_, str> {
-        "pods".into()
-    }
-    fn meta(&self) -> &ObjectMeta {
-        &self.metadata
-    }
-    fn meta_mut(&mut self) -> &mut ObjectMeta {
-        &mut self.metadata
-    }
-}
+client::light_resource!(Pod, "", "v1", "Pod", "pods", k8s_openapi::NamespaceResourceScope);
 
 impl Pod {
-    /// An explicit null means an absent field, as upstream's decoder takes it. Few pods have one in a
-    /// field that is not optional, so only those pay for a tree.
+    /// An explicit null means an absent field, as upstream's decoder takes it. Views read it so in fields;
+    /// only the few pods that have one in a map or a list pay for a tree.
     pub(crate) fn parse(json: &str) -> serde_json::Result<Self> {
+        #[view("core.v1.Pod")]
         #[derive(Default, Deserialize)]
-        #[serde(default)]
         struct Fields {
             #[serde(deserialize_with = "client::light::without_managed_fields")]
             metadata: ObjectMeta,
@@ -141,24 +119,21 @@ pub enum RestartPolicy {
     Never,
 }
 
+#[view("core.v1.PodSpec")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct PodSpec {
     pub node_name: Option<String>,
     pub restart_policy: RestartPolicy,
     pub termination_grace_period_seconds: Option<i64>,
     pub active_deadline_seconds: Option<i64>,
     pub host_network: bool,
-    #[serde(rename = "hostPID")]
     pub host_pid: bool,
-    #[serde(rename = "hostIPC")]
     pub host_ipc: bool,
     pub host_users: Option<bool>,
     pub share_process_namespace: bool,
     pub hostname: Option<String>,
     pub hostname_override: Option<String>,
     pub subdomain: Option<String>,
-    #[serde(rename = "setHostnameAsFQDN")]
     pub set_hostname_as_fqdn: Option<bool>,
     pub host_aliases: Vec<HostAlias>,
     pub dns_policy: Option<String>,
@@ -186,13 +161,13 @@ pub struct PodSpec {
 }
 
 fn tolerates_memory_pressure<'de, D: Deserializer<'de>>(tolerations: D) -> Result<bool, D::Error> {
+    #[view("core.v1.Toleration")]
     #[derive(Default, Deserialize)]
-    #[serde(default)]
     struct Toleration {
         key: String,
         effect: String,
     }
-    Ok(Vec::<Toleration>::deserialize(tolerations)?.iter().any(|one| {
+    Ok(objects::view::nullable::<_, Vec<Toleration>>(tolerations)?.iter().any(|one| {
         matches!(&*one.key, "" | "node.kubernetes.io/memory-pressure")
             && matches!(&*one.effect, "" | "NoSchedule")
     }))
@@ -211,36 +186,36 @@ impl PodSpec {
     }
 }
 
+#[view("core.v1.PodOS")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct PodOs {
     pub name: String,
 }
 
+#[view("core.v1.HostAlias")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct HostAlias {
     pub ip: String,
     pub hostnames: Vec<String>,
 }
 
+#[view("core.v1.PodDNSConfig")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct PodDnsConfig {
     pub nameservers: Vec<String>,
     pub searches: Vec<String>,
     pub options: Vec<DnsOption>,
 }
 
+#[view("core.v1.PodDNSConfigOption")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct DnsOption {
     pub name: String,
     pub value: Option<String>,
 }
 
+#[view("core.v1.PodSecurityContext")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct PodSecurityContext {
     pub run_as_user: Option<i64>,
     pub run_as_group: Option<i64>,
@@ -255,24 +230,24 @@ pub struct PodSecurityContext {
     pub app_armor_profile: Option<Profile>,
 }
 
+#[view("core.v1.Sysctl")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct Sysctl {
     pub name: String,
     pub value: String,
 }
 
 /// A seccomp or AppArmor profile.
+#[view("core.v1.SeccompProfile", "core.v1.AppArmorProfile")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Profile {
     #[serde(rename = "type")]
     pub kind: String,
     pub localhost_profile: Option<String>,
 }
 
+#[view("core.v1.SecurityContext")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct SecurityContext {
     pub privileged: Option<bool>,
     pub run_as_user: Option<i64>,
@@ -287,21 +262,21 @@ pub struct SecurityContext {
     pub proc_mount: Option<String>,
 }
 
+#[view("core.v1.Capabilities")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct Capabilities {
     pub add: Vec<String>,
     pub drop: Vec<String>,
 }
 
+#[view("core.v1.LocalObjectReference")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct LocalReference {
     pub name: String,
 }
 
+#[view("core.v1.PodReadinessGate")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct ReadinessGate {
     pub condition_type: String,
 }

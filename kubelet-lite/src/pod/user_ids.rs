@@ -6,6 +6,8 @@ use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::{fs, io};
 
+use base::file::{self, Survives};
+
 use crate::runtime::IdRange;
 
 const FILE: &str = "first-host-id";
@@ -19,17 +21,24 @@ static ALLOCATING: Mutex<()> = Mutex::new(());
 /// which is random so that the clusters of one host seldom meet.
 pub fn allocate(pods: &Path, uid: &str, start: u32) -> io::Result<IdRange> {
     let _turn = ALLOCATING.lock().unwrap_or_else(PoisonError::into_inner);
-    let read = |pod: &Path| fs::read_to_string(pod.join(FILE)).ok()?.parse::<u32>().ok();
-    if let Some(first) = read(&pods.join(uid)).filter(|first| *first >= FIRST) {
+    // A record that cannot be read must not pass for a free range.
+    let read = |pod: &Path| {
+        let text = file::optional(fs::read_to_string(pod.join(FILE)))?;
+        io::Result::Ok(text.and_then(|text| text.parse::<u32>().ok()))
+    };
+    if let Some(first) = read(&pods.join(uid))?.filter(|first| *first >= FIRST) {
         return Ok(IdRange { first });
     }
+    let others =
+        file::list(pods)?.into_iter().map(|name| pods.join(name)).filter(|pod| pod.is_dir());
     let taken: BTreeSet<u32> =
-        fs::read_dir(pods)?.flatten().filter_map(|pod| read(&pod.path())).collect();
+        others.filter_map(|pod| read(&pod).transpose()).collect::<io::Result<_>>()?;
     let first = (0..RANGES)
         .map(|step| FIRST + start.wrapping_add(step) % RANGES * IdRange::LENGTH)
         .find(|first| !taken.contains(first))
         .ok_or_else(|| io::Error::other(format!("all {RANGES} ranges of ids are in use")))?;
-    fs::write(pods.join(uid).join(FILE), first.to_string())?;
+    let record = pods.join(uid).join(FILE);
+    file::replace(&record, first.to_string().as_bytes(), file::PUBLIC, Survives::ProcessCrash)?;
     Ok(IdRange { first })
 }
 

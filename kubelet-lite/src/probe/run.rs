@@ -109,7 +109,7 @@ struct Prober {
 }
 
 fn seconds(given: Option<i64>, default: i64) -> Duration {
-    Duration::from_secs(u64::try_from(given.unwrap_or(default).max(0)).unwrap_or(0))
+    base::time::seconds(given.unwrap_or(default))
 }
 
 impl Prober {

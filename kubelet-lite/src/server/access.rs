@@ -2,7 +2,7 @@
 //!
 //! Administrators and the apiserver are let in by their certificates alone, also while the API is down.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,9 @@ use axum::response::Response;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, Method, StatusCode};
 use objects::Identity;
+use objects::view::view;
 use rustls::pki_types::CertificateDer;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
@@ -33,10 +35,33 @@ const MAX_ANSWERS: usize = 1024;
 const MAX_REVIEWS: usize = 8;
 const REVIEW_TIMEOUT: Duration = Duration::from_secs(10);
 
+#[view("authentication.v1.TokenReview", "authorization.v1.SubjectAccessReview")]
+#[derive(Clone, Default, Deserialize)]
+struct Review {
+    status: Answer,
+}
+
+#[view("authentication.v1.TokenReviewStatus", "authorization.v1.SubjectAccessReviewStatus")]
+#[derive(Clone, Default, Deserialize)]
+struct Answer {
+    authenticated: bool,
+    user: User,
+    allowed: bool,
+}
+
+#[view("authentication.v1.UserInfo")]
+#[derive(Clone, Default, Deserialize)]
+struct User {
+    username: String,
+    uid: Option<String>,
+    groups: Vec<String>,
+    extra: Option<BTreeMap<String, Vec<String>>>,
+}
+
 pub struct Access {
     nodes: Nodes,
     /// By the hash of the review, so that no token is kept.
-    answers: Mutex<HashMap<[u8; 32], (Instant, Value)>>,
+    answers: Mutex<HashMap<[u8; 32], (Instant, Answer)>>,
     reviews: Semaphore,
 }
 
@@ -64,7 +89,7 @@ pub async fn guard(
         }
         Some(caller) => {
             let groups = [&caller.groups[..], &["system:authenticated".to_owned()]].concat();
-            Some(json!({"username": caller.user, "groups": groups}))
+            Some(User { username: caller.user.clone(), groups, ..User::default() })
         }
         None => Some(access.authenticate(request.headers()).await?),
     };
@@ -83,16 +108,16 @@ impl Access {
         Self { nodes, answers: Mutex::default(), reviews: Semaphore::new(MAX_REVIEWS) }
     }
 
-    async fn authenticate(&self, headers: &HeaderMap) -> Result<Value, Refusal> {
+    async fn authenticate(&self, headers: &HeaderMap) -> Result<User, Refusal> {
         let header =
             headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
         if let Some((_, token)) = header.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
         {
             let node = self.nodes.addressed(headers)?;
-            let mut status =
+            let status =
                 self.review(node, "authentication", "TokenReview", json!({"token": token})).await?;
-            if status["authenticated"] == true {
-                return Ok(status["user"].take());
+            if status.authenticated {
+                return Ok(status.user);
             }
         }
         Err((StatusCode::UNAUTHORIZED, "Unauthorized".to_owned()))
@@ -101,20 +126,18 @@ impl Access {
     async fn authorize(
         &self,
         node: &NodeHandle,
-        user: &Value,
+        user: &User,
         verb: &str,
         subresources: &[&str],
     ) -> Result<(), Refusal> {
-        let name = user["username"].as_str().unwrap_or_default();
+        let name = &user.username;
         for subresource in subresources {
             let spec = json!({
-                "user": name, "uid": user["uid"], "groups": user["groups"], "extra": user["extra"],
+                "user": name, "uid": user.uid, "groups": user.groups, "extra": user.extra,
                 "resourceAttributes": {"verb": verb, "version": "v1", "resource": "nodes",
                     "subresource": subresource, "name": node.name},
             });
-            if self.review(node, "authorization", "SubjectAccessReview", spec).await?["allowed"]
-                == true
-            {
+            if self.review(node, "authorization", "SubjectAccessReview", spec).await?.allowed {
                 return Ok(());
             }
         }
@@ -134,7 +157,7 @@ impl Access {
         group: &str,
         kind: &str,
         spec: Value,
-    ) -> Result<Value, Refusal> {
+    ) -> Result<Answer, Refusal> {
         let answers = || self.answers.lock().unwrap_or_else(PoisonError::into_inner);
         let key: [u8; 32] = Sha256::digest(spec.to_string()).into();
         if let Some((_, status)) =
@@ -147,7 +170,7 @@ impl Access {
             json!({"apiVersion": format!("{group}.k8s.io/v1"), "kind": kind, "spec": spec});
         let ask = async {
             let _turn = self.reviews.acquire().await;
-            rest::create::<Value>(&node.client, &path, &review).await.map_err(rest::message)
+            rest::create::<Review>(&node.client, &path, &review).await.map_err(rest::message)
         };
         let answer =
             tokio::time::timeout(REVIEW_TIMEOUT, ask).await.unwrap_or(Err("timed out".to_owned()));
@@ -158,8 +181,8 @@ impl Access {
         if answers.len() == MAX_ANSWERS {
             answers.clear();
         }
-        answers.insert(key, (Instant::now(), answer["status"].clone()));
-        Ok(answer["status"].clone())
+        answers.insert(key, (Instant::now(), answer.status.clone()));
+        Ok(answer.status)
     }
 }
 

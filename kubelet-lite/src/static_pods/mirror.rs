@@ -53,11 +53,12 @@ pub async fn run(shared: &Shared, mut manifests: watch::Receiver<Manifests>) {
 
 async fn create(shared: &Shared, manifest: &Manifest) -> kube::Result<()> {
     let name = &shared.config.node_name;
-    let node: Value = rest::get(&shared.client, &format!("/api/v1/nodes/{name}")).await?;
+    let node: client::light::Node =
+        rest::get(&shared.client, &format!("/api/v1/nodes/{name}")).await?;
     let mut mirror = Value::clone(&manifest.object);
     mirror["metadata"]["annotations"][ANNOTATION] = manifest.pod.uid().into();
     mirror["metadata"]["ownerReferences"] = json!([{"apiVersion": "v1", "kind": "Node",
-        "name": name, "uid": node["metadata"]["uid"], "controller": true}]);
+        "name": name, "uid": node.metadata.uid, "controller": true}]);
     // No taint evicts a static pod.
     let always = [json!({"operator": "Exists", "effect": "NoExecute"})];
     mirror["spec"]["tolerations"] = [items(&mirror, "spec.tolerations"), &always].concat().into();

@@ -1,55 +1,57 @@
 //! The PersistentVolume behind a pod's claim.
 
 use kube::Client;
-use objects::fields::{flag, items, text};
-use serde_json::Value;
 
+use super::Fault;
 use super::spec::Volume;
+use super::views::{Claim, PersistentVolume, VolumeSpec};
 use crate::pod::types::Pod;
 use crate::rest;
 
 /// A claim and a PersistentVolume that refer to each other.
 pub struct Bound {
-    pub claim: Value,
-    pub volume: Value,
+    pub claim: Claim,
+    pub volume: VolumeSpec,
 }
 
-pub async fn resolve(client: &Client, pod: &Pod, volume: &Volume) -> Result<Bound, String> {
+pub async fn resolve(client: &Client, pod: &Pod, volume: &Volume) -> Result<Bound, Fault> {
     let name = match &volume.persistent_volume_claim {
         Some(source) => source.claim_name.clone(),
         None => format!("{}-{}", pod.name(), volume.name),
     };
     // The API does not validate claimName.
     if name.contains(['/', '?', '#', '%']) {
-        return Err(format!("claimName {name:?} is not the name of a claim"));
+        return Err(Fault::Refused(format!("claimName {name:?} is not the name of a claim")));
     }
     let path = format!("/api/v1/namespaces/{}/persistentvolumeclaims/{name}", pod.namespace());
-    let claim = rest::object(client, &path).await?;
-    let owner = volume.ephemeral.map(|_| pod.uid());
-    let bound = bound_volume(&claim, owner).map_err(|fault| format!("PVC {name} {fault}"))?;
-    let object = rest::object(client, &format!("/api/v1/persistentvolumes/{bound}")).await?;
-    check(pod, &volume.name, &claim, &object)
-        .map_err(|fault| format!("PersistentVolume {bound} {fault}"))?;
-    Ok(Bound { claim, volume: object })
+    let claim = rest::get(client, &path).await?;
+    let bound = bound_volume(&name, &claim, volume.ephemeral.map(|_| pod.uid()))?;
+    let PersistentVolume { spec } =
+        rest::get(client, &format!("/api/v1/persistentvolumes/{bound}")).await?;
+    check(pod, &volume.name, &claim, &spec)
+        .map_err(|fault| Fault::Refused(format!("PersistentVolume {bound} {fault}")))?;
+    Ok(Bound { claim, volume: spec })
 }
 
-fn bound_volume<'a>(claim: &'a Value, owner: Option<&str>) -> Result<&'a str, &'static str> {
-    let controller =
-        items(claim, "metadata.ownerReferences").iter().find(|one| flag(one, "controller"));
-    if owner.is_some() && owner != controller.map(|controller| text(controller, "uid")) {
-        return Err("was not created for this pod (pod is not owner)");
+fn bound_volume<'a>(name: &str, claim: &'a Claim, owner: Option<&str>) -> Result<&'a str, Fault> {
+    let mut owners = claim.metadata.owner_references.iter().flatten();
+    let controller = owners.find(|one| one.controller == Some(true));
+    if owner.is_some() && owner != controller.map(|controller| &*controller.uid) {
+        return Err(Fault::Refused(format!(
+            "PVC {name} was not created for this pod (pod is not owner)"
+        )));
     }
-    match text(claim, "status.phase") {
-        "Bound" => Ok(text(claim, "spec.volumeName")),
-        _ => Err("is not bound"),
+    match &*claim.status.phase {
+        "Bound" => Ok(&claim.spec.volume_name),
+        _ => Err(Fault::NotReady(format!("PVC {name} is not bound"))),
     }
 }
 
-fn check(pod: &Pod, name: &str, claim: &Value, volume: &Value) -> Result<(), &'static str> {
-    if text(volume, "spec.claimRef.uid") != text(claim, "metadata.uid") {
+fn check(pod: &Pod, name: &str, claim: &Claim, volume: &VolumeSpec) -> Result<(), &'static str> {
+    if Some(&volume.claim_ref.uid) != claim.metadata.uid.as_ref() {
         return Err("is bound to another claim");
     }
-    let is_block = text(volume, "spec.volumeMode") == "Block";
+    let is_block = volume.is_block();
     for container in pod.spec.all_containers() {
         if is_block && container.volume_mounts.iter().any(|mount| mount.name == name) {
             return Err("has volumeMode Block, but is specified in volumeMounts");
@@ -61,10 +63,6 @@ fn check(pod: &Pod, name: &str, claim: &Value, volume: &Value) -> Result<(), &'s
     Ok(())
 }
 
-pub fn mount_options(spec: &Value) -> Vec<String> {
-    items(spec, "mountOptions").iter().filter_map(Value::as_str).map(str::to_owned).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -74,18 +72,20 @@ mod tests {
     #[test]
     fn only_a_volume_that_is_bound_both_ways_is_used() {
         let claim = json!({
-            "metadata": {"uid": "c", "ownerReferences": [{"uid": "p", "controller": true}]},
+            "metadata": {"uid": "c", "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": "p", "uid": "p", "controller": true}]},
             "spec": {"volumeName": "v"}, "status": {"phase": "Bound"},
         });
-        assert_eq!(bound_volume(&claim, Some("p")), Ok("v"));
-        assert!(bound_volume(&claim, Some("other")).is_err());
-        assert_eq!(bound_volume(&json!({}), None), Err("is not bound"));
+        let claim = serde_json::from_value(claim).expect("a claim");
+        assert_eq!(bound_volume("c", &claim, Some("p")).expect("bound"), "v");
+        assert!(matches!(bound_volume("c", &claim, Some("other")), Err(Fault::Refused(_))));
+        assert!(matches!(bound_volume("c", &Claim::default(), None), Err(Fault::NotReady(_))));
         let pod = json!({"spec": {"containers": [{"volumeMounts": [{"name": "v"}]}]}});
         let pod = serde_json::from_value(pod).expect("a pod");
         for (uid, mode, is_used) in
             [("c", "Filesystem", true), ("c", "Block", false), ("x", "Filesystem", false)]
         {
-            let volume = json!({"spec": {"claimRef": {"uid": uid}, "volumeMode": mode}});
+            let volume = json!({"claimRef": {"uid": uid}, "volumeMode": mode});
+            let volume = serde_json::from_value(volume).expect("a volume");
             assert_eq!(check(&pod, "v", &claim, &volume).is_ok(), is_used, "{uid} {mode}");
         }
     }

@@ -62,13 +62,13 @@ fn is_mount_point(path: &Path) -> io::Result<bool> {
 pub fn is_mounted(path: &Path) -> bool {
     let parent = path.parent().and_then(|parent| parent.canonicalize().ok());
     let path = parent.zip(path.file_name()).map(|(parent, name)| parent.join(name));
-    path.is_some_and(|path| mounts_below(&path).contains(&path))
+    path.is_some_and(|path| mounts_below(&path).is_ok_and(|points| points.contains(&path)))
 }
 
 /// Unmounts everything in a directory, which may be missing.
 pub fn unmount_below(directory: &Path) -> io::Result<()> {
-    let points = directory.canonicalize().map(|real| mounts_below(&real)).unwrap_or_default();
-    points.iter().try_for_each(|point| unmount(point))
+    let Some(real) = base::file::optional(directory.canonicalize())? else { return Ok(()) };
+    mounts_below(&real)?.iter().try_for_each(|point| unmount(point))
 }
 
 /// Checks a hostPath by its type. A missing one is created for `…OrCreate`, and as a directory if no

@@ -5,12 +5,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use objects::fields::text;
-use serde::Deserialize;
-
 use super::csi::{self, Source, record};
 use super::spec::{HostPath, Volume};
-use super::{claim, directory, nfs, ownership};
+use super::views::VolumeSpec;
+use super::{Fault, claim, directory, nfs, ownership};
 use crate::checkpoint::failed;
 use crate::layout::Layout;
 use crate::pod::shared::Shared;
@@ -48,18 +46,18 @@ pub fn state(layout: &Layout, uid: &str, volume: &Volume) -> State {
 }
 
 /// Idempotent.
-pub async fn set_up(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<Upkeep, String> {
+pub async fn set_up(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<Upkeep, Fault> {
     let (target, upkeep) = provide(shared, pod, volume).await?;
     let link = shared.layout.volume(pod.uid(), volume);
     if !fs::read_link(&link).is_ok_and(|known| known == target) {
         link.parent().map_or(Ok(()), fs::create_dir_all).map_err(failed(&link))?;
-        let _ = fs::remove_file(&link);
+        base::file::optional(fs::remove_file(&link)).map_err(failed(&link))?;
         std::os::unix::fs::symlink(target, &link).map_err(failed(&link))?;
     }
     Ok(upkeep)
 }
 
-async fn provide(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<(PathBuf, Upkeep), String> {
+async fn provide(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<(PathBuf, Upkeep), Fault> {
     let mount = shared.layout.volumes(pod.uid()).join(nfs::PLUGIN).join(&volume.name);
     if let Some(source) = &volume.csi {
         return csi::set_up(shared, pod, Source::inline(pod, &volume.name, source)).await;
@@ -67,40 +65,40 @@ async fn provide(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<(PathBuf
     if let Some(export) = &volume.nfs {
         return nfs::mount(export, Vec::new(), &mount).await.map(|()| (mount, Upkeep::None));
     }
-    let bound = claim::resolve(&shared.client, pod, volume).await?;
-    let spec = &bound.volume["spec"];
-    if spec["csi"].is_object() {
-        return csi::set_up(shared, pod, Source::persistent(bound, volume.is_read_only())).await;
+    let mut bound = claim::resolve(&shared.client, pod, volume).await?;
+    if let Some(source) = bound.volume.csi.take() {
+        return csi::set_up(shared, pod, Source::persistent(bound, source, volume.is_read_only()))
+            .await;
     }
-    if let Ok(export) = nfs::Export::deserialize(&spec["nfs"]) {
-        return nfs::mount(&export, claim::mount_options(spec), &mount)
-            .await
-            .map(|()| (mount, Upkeep::None));
+    let (name, spec) = (&bound.claim.spec.volume_name, &bound.volume);
+    if let Some(export) = &spec.nfs {
+        nfs::mount(export, spec.mount_options.clone(), &mount).await?;
+        return Ok((mount, Upkeep::None));
     }
-    let name = text(&bound.volume, "metadata.name");
-    let source = on_host(spec).map_err(|fault| format!("PersistentVolume {name} {fault}"))?;
-    directory::host_path(&source)?;
+    let source = on_host(spec)
+        .map_err(|fault| Fault::Refused(format!("PersistentVolume {name} {fault}")))?;
+    directory::host_path(&source).map_err(Fault::Refused)?;
     let target = fs::canonicalize(&source.path).map_err(failed(Path::new(&source.path)))?;
     // As upstream, `fsGroup` does not apply to `hostPath`.
-    if spec["local"].is_object() && target.is_dir() && !volume.is_read_only() {
+    if spec.local.is_some() && target.is_dir() && !volume.is_read_only() {
         ownership::apply(pod, target.clone()).await?;
     }
     // The path as it is given: a disk's stable name leads to another device after a restart.
     Ok((std::path::absolute(&source.path).unwrap_or(target), Upkeep::None))
 }
 
-fn on_host(spec: &serde_json::Value) -> Result<HostPath, &'static str> {
-    let (path, kind) = match (text(spec, "hostPath.path"), text(spec, "local.path")) {
-        ("", "") => {
+fn on_host(spec: &VolumeSpec) -> Result<HostPath, &'static str> {
+    let (path, kind) = match (&spec.host_path, &spec.local) {
+        (Some(source), _) => (&source.path, source.kind.as_deref().unwrap_or_default()),
+        (None, Some(source)) => (&source.path, "Directory"),
+        (None, None) => {
             return Err("has a source that is not supported: use csi, nfs, local or hostPath");
         }
-        ("", path) => (path, "Directory"),
-        (path, _) => (path, text(spec, "hostPath.type")),
     };
-    if !claim::mount_options(spec).is_empty() {
+    if !spec.mount_options.is_empty() {
         return Err("has mountOptions, which only csi and nfs volumes support");
     }
-    let kind = if spec["volumeMode"] == "Block" { "BlockDevice" } else { kind };
+    let kind = if spec.is_block() { "BlockDevice" } else { kind };
     Ok(HostPath { path: path.to_owned(), kind: Some(kind.to_owned()) })
 }
 
@@ -141,7 +139,10 @@ mod tests {
             (json!({"iscsi": path}), None),
         ] {
             assert_eq!(
-                on_host(&spec).ok().and_then(|source| source.kind).as_deref(),
+                on_host(&serde_json::from_value(spec.clone()).expect("a volume"))
+                    .ok()
+                    .and_then(|source| source.kind)
+                    .as_deref(),
                 kind,
                 "{spec}"
             );

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use kube::Client;
-use objects::fields::text;
-use serde_json::{Value, json};
+use objects::view::view;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::pod_certificate::{self, Pending};
 use super::setup::Error;
@@ -102,13 +103,33 @@ pub(super) fn account_path(pod: &Pod) -> String {
     format!("/api/v1/namespaces/{}/serviceaccounts/{account}", pod.namespace())
 }
 
+#[view("authentication.v1.TokenRequest")]
+#[derive(Default, Deserialize)]
+pub struct TokenRequest {
+    pub spec: TokenSpec,
+    pub status: Token,
+}
+
+#[view("authentication.v1.TokenRequestSpec")]
+#[derive(Default, Deserialize)]
+pub struct TokenSpec {
+    pub expiration_seconds: i64,
+}
+
+#[view("authentication.v1.TokenRequestStatus", omit_empty)]
+#[derive(Clone, PartialEq, Default, Deserialize, Serialize)]
+pub struct Token {
+    pub token: String,
+    pub expiration_timestamp: String,
+}
+
 /// The answered TokenRequest for a token that is bound to the pod.
 pub(super) async fn request_token(
     client: &Client,
     pod: &Pod,
     audience: &str,
     seconds: Option<i64>,
-) -> Result<Value, String> {
+) -> Result<TokenRequest, String> {
     let audience = Some(audience).filter(|audience| !audience.is_empty());
     let request = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {
         "audiences": audience.as_slice(),
@@ -126,10 +147,10 @@ async fn token(
     now: Time,
 ) -> Result<Issue, String> {
     let answer = request_token(client, pod, &source.audience, source.expiration_seconds).await?;
-    let seconds = answer["spec"]["expirationSeconds"].as_i64().unwrap_or(0);
+    let seconds = answer.spec.expiration_seconds;
     Ok(Issue {
-        files: vec![(source.path.clone(), text(&answer, "status.token").to_owned())],
+        files: vec![(source.path.clone(), answer.status.token)],
         user: source.user,
-        refresh_at: Time(now.0 + (seconds / 5 * 4).min(MAX_TOKEN_AGE_SECONDS)),
+        refresh_at: Time(now.0 + (seconds / 5 * 4).clamp(0, MAX_TOKEN_AGE_SECONDS)),
     })
 }

@@ -16,3 +16,6 @@ mod pod_certificate;
 pub mod setup;
 pub mod spec;
 mod trust_bundle;
+pub mod views;
+
+pub use fault::Fault;

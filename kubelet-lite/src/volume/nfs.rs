@@ -5,9 +5,11 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use objects::view::view;
 use serde::Deserialize;
 use tokio::process::Command;
 
+use super::Fault;
 use super::directory::is_mounted;
 use crate::checkpoint::failed;
 
@@ -16,8 +18,8 @@ pub const PLUGIN: &str = "kubernetes.io~nfs";
 /// The helper would try for minutes, during which the pod could not be deleted.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+#[view("core.v1.NFSVolumeSource")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Export {
     pub server: String,
     pub path: String,
@@ -25,16 +27,16 @@ pub struct Export {
 }
 
 /// Idempotent.
-pub async fn mount(export: &Export, options: Vec<String>, target: &Path) -> Result<(), String> {
+pub async fn mount(export: &Export, options: Vec<String>, target: &Path) -> Result<(), Fault> {
     if is_mounted(target) {
         return Ok(());
     }
-    let arguments = arguments(export, options)?;
+    let arguments = arguments(export, options).map_err(Fault::Refused)?;
     std::fs::create_dir_all(target).map_err(failed(target))?;
     let mut command = Command::new("mount");
     command.args(&arguments).arg(target).stdin(Stdio::null()).stdout(Stdio::null());
     let child = command.stderr(Stdio::piped()).process_group(0).spawn();
-    let child = child.map_err(|error| format!("cannot run mount: {error}"))?;
+    let child = child.map_err(|error| Fault::Refused(format!("cannot run mount: {error}")))?;
     let group = child.id().and_then(|id| rustix::process::Pid::from_raw(id.try_into().ok()?));
     let problem = match tokio::time::timeout(TIMEOUT, child.wait_with_output()).await {
         Ok(Ok(output)) if output.status.success() => return Ok(()),
@@ -49,7 +51,7 @@ pub async fn mount(export: &Export, options: Vec<String>, target: &Path) -> Resu
     };
     let has_helper = Path::new("/sbin/mount.nfs").exists();
     let hint = if has_helper { "" } else { " (install nfs-common or nfs-utils on the node)" };
-    Err(format!("mount {} failed: {problem}{hint}", arguments.join(" ")))
+    Err(Fault::NotReady(format!("mount {} failed: {problem}{hint}", arguments.join(" "))))
 }
 
 fn arguments(export: &Export, mut options: Vec<String>) -> Result<Vec<String>, String> {

@@ -3,15 +3,41 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::x509::{self, AlternativeNames, KeyAlgorithm, PrivateKey, Subject};
+use client::light::{Node, ServiceAccount};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Client;
-use objects::fields::{items, text};
-use serde_json::{Value, json};
+use objects::view::view;
+use serde::Deserialize;
+use serde_json::json;
 
 use super::issued::{Issue, account_path};
 use super::spec::CertificateSource;
+use crate::checkpoint::blocking;
 use crate::pod::time::Time;
 use crate::pod::types::Pod;
 use crate::rest;
+
+#[view("certificates.v1.PodCertificateRequest")]
+#[derive(Default, Deserialize)]
+struct Request {
+    metadata: ObjectMeta,
+    status: Status,
+}
+
+#[view("certificates.v1.PodCertificateRequestStatus")]
+#[derive(Default, Deserialize)]
+struct Status {
+    certificate_chain: String,
+    begin_refresh_at: Option<Time>,
+    conditions: Vec<Condition>,
+}
+
+#[view("meta.v1.Condition")]
+#[derive(Default, Deserialize)]
+struct Condition {
+    type_: String,
+    message: String,
+}
 
 /// A request that waits for its signer.
 pub(super) struct Pending {
@@ -46,12 +72,11 @@ async fn request(
     source: &CertificateSource,
 ) -> Result<Pending, String> {
     let node_name = pod.spec.node_name.as_deref().unwrap_or_default();
-    let node = rest::object(client, &format!("/api/v1/nodes/{node_name}")).await?;
-    let account = rest::object(client, &account_path(pod)).await?;
+    let node: Node = rest::object(client, &format!("/api/v1/nodes/{node_name}")).await?;
+    let account: ServiceAccount = rest::object(client, &account_path(pod)).await?;
     let algorithm = algorithm(&source.key_type)?;
-    let made = tokio::task::spawn_blocking(move || generate(algorithm)).await;
     let (key, stub) =
-        made.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        blocking(move || generate(algorithm)).await.map_err(|error| error.to_string())?;
     let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()});
     let request = json!({
         "apiVersion": "certificates.k8s.io/v1", "kind": "PodCertificateRequest",
@@ -59,9 +84,9 @@ async fn request(
         "spec": {
             "signerName": source.signer_name,
             "podName": pod.name(), "podUID": pod.uid(),
-            "serviceAccountName": text(&account, "metadata.name"),
-            "serviceAccountUID": text(&account, "metadata.uid"),
-            "nodeName": node_name, "nodeUID": text(&node, "metadata.uid"),
+            "serviceAccountName": account.metadata.name,
+            "serviceAccountUID": account.metadata.uid,
+            "nodeName": node_name, "nodeUID": node.metadata.uid,
             "maxExpirationSeconds": source.max_expiration_seconds,
             "stubPKCS10Request": stub,
             "unverifiedUserAnnotations": source.user_annotations,
@@ -70,8 +95,8 @@ async fn request(
     let namespace = pod.namespace();
     let path =
         format!("/apis/certificates.k8s.io/v1/namespaces/{namespace}/podcertificaterequests");
-    let made: Value = rest::create(client, &path, &request).await.map_err(rest::message)?;
-    Ok(Pending { path: format!("{path}/{}", text(&made, "metadata.name")), key })
+    let made: Request = rest::create(client, &path, &request).await.map_err(rest::message)?;
+    Ok(Pending { path: format!("{path}/{}", made.metadata.name.unwrap_or_default()), key })
 }
 
 fn algorithm(key_type: &str) -> Result<KeyAlgorithm, String> {
@@ -93,16 +118,12 @@ fn generate(algorithm: KeyAlgorithm) -> Result<(String, String), x509::Error> {
     Ok((key.to_pkcs8_pem()?, STANDARD.encode(stub.der())))
 }
 
-fn issue(source: &CertificateSource, key: &str, request: &Value) -> Result<Issue, String> {
-    let chain = text(request, "status.certificateChain");
-    let Some(refresh_at) = Time::parse(text(request, "status.beginRefreshAt")) else {
-        let name = text(request, "metadata.name");
-        return Err(match items(request, "status.conditions").first() {
-            Some(end) => format!(
-                "PodCertificateRequest {name}: {}: {}",
-                text(end, "type"),
-                text(end, "message")
-            ),
+fn issue(source: &CertificateSource, key: &str, request: &Request) -> Result<Issue, String> {
+    let chain = &request.status.certificate_chain;
+    let Some(refresh_at) = request.status.begin_refresh_at else {
+        let name = request.metadata.name.as_deref().unwrap_or_default();
+        return Err(match request.status.conditions.first() {
+            Some(end) => format!("PodCertificateRequest {name}: {}: {}", end.type_, end.message),
             None => {
                 format!("PodCertificateRequest {name} waits for the signer {}", source.signer_name)
             }

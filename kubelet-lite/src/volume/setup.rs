@@ -9,7 +9,6 @@ use super::atomic::{self, Group};
 use super::payload::{Context, payload};
 use super::spec::Volume;
 use super::{csi, directory, ownership};
-use crate::checkpoint::entries;
 use crate::layout::Layout;
 use crate::pod::qos;
 use crate::runtime::host::user_namespace::Ids;
@@ -80,6 +79,8 @@ fn set_up_one(
 /// Unmounts the volumes of all pods of a node whose containers have all ended. Files on disk are
 /// kept for the next start.
 pub fn unmount_all(layout: &Layout) -> io::Result<()> {
-    entries(&layout.pods()).iter().try_for_each(|pod| directory::unmount_below(pod))?;
+    for pod in base::file::list(&layout.pods())? {
+        directory::unmount_below(&layout.pods().join(pod))?;
+    }
     directory::unmount_below(&layout.root().join(csi::record::SHARED_MOUNTS))
 }

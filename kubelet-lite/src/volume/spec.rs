@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use objects::view::view;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 
@@ -11,21 +12,23 @@ use crate::pod::types::{FieldRef, PullPolicy, ResourceFieldRef};
 /// Mode of files in configMap, secret, downwardAPI and projected volumes unless they say.
 pub const DEFAULT_FILE_MODE: u32 = 0o644;
 
+/// Validation keeps these numbers of 64 bits within the range of user ids.
+type UserId = u32;
+
+#[view("core.v1.Volume")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Volume {
     pub name: String,
     pub empty_dir: Option<EmptyDir>,
     pub host_path: Option<HostPath>,
     pub config_map: Option<Box<ConfigMapSource>>,
     pub secret: Option<Box<SecretSource>>,
-    #[serde(rename = "downwardAPI")]
     pub downward_api: Option<Box<DownwardApiSource>>,
     pub projected: Option<Box<ProjectedSource>>,
     pub persistent_volume_claim: Option<Box<ClaimSource>>,
     pub ephemeral: Option<IgnoredAny>,
     pub image: Option<Box<ImageSource>>,
-    pub csi: Option<Box<serde_json::Map<String, serde_json::Value>>>,
+    pub csi: Option<Box<CsiSource>>,
     pub nfs: Option<Box<Export>>,
     /// Any other source, by name.
     #[serde(flatten, deserialize_with = "present")]
@@ -50,11 +53,7 @@ impl Volume {
             || self.image.is_some()
             || self.persistent_volume_claim.as_ref().is_some_and(|claim| claim.read_only)
             || self.nfs.as_ref().is_some_and(|export| export.read_only)
-            || self
-                .csi
-                .as_ref()
-                .and_then(|csi| csi.get("readOnly"))
-                .is_some_and(|flag| flag == true)
+            || self.csi.as_ref().is_some_and(|csi| csi.read_only)
     }
 
     /// True if its data lies outside of the pod's directory, other than by hostPath.
@@ -85,85 +84,84 @@ impl Volume {
     }
 }
 
+#[view("core.v1.EmptyDirVolumeSource")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct EmptyDir {
     pub medium: String,
     pub size_limit: Option<String>,
     pub mode: Option<u32>,
 }
 
+#[view("core.v1.HostPathVolumeSource", "core.v1.LocalVolumeSource")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct HostPath {
     pub path: String,
     #[serde(rename = "type")]
     pub kind: Option<String>,
 }
 
+#[view("core.v1.KeyToPath")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct KeyToPath {
     pub key: String,
     pub path: String,
     pub mode: Option<u32>,
-    pub user: Option<u32>,
+    pub user: Option<UserId>,
 }
 
+#[view("core.v1.ConfigMapVolumeSource", "core.v1.ConfigMapProjection")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct ConfigMapSource {
     pub name: String,
     pub items: Vec<KeyToPath>,
     pub default_mode: Option<u32>,
-    pub default_user: Option<u32>,
+    pub default_user: Option<UserId>,
     pub optional: Option<bool>,
 }
 
 /// A secret volume says `secretName`, a projected source says `name`.
+#[view("core.v1.SecretVolumeSource", "core.v1.SecretProjection")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct SecretSource {
     #[serde(alias = "name")]
     pub secret_name: String,
     pub items: Vec<KeyToPath>,
     pub default_mode: Option<u32>,
-    pub default_user: Option<u32>,
+    pub default_user: Option<UserId>,
     pub optional: Option<bool>,
 }
 
+#[view("core.v1.DownwardAPIVolumeSource", "core.v1.DownwardAPIProjection")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct DownwardApiSource {
     pub items: Vec<DownwardApiFile>,
     pub default_mode: Option<u32>,
-    pub default_user: Option<u32>,
+    pub default_user: Option<UserId>,
 }
 
+#[view("core.v1.DownwardAPIVolumeFile")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct DownwardApiFile {
     pub path: String,
     pub field_ref: Option<FieldRef>,
     pub resource_field_ref: Option<ResourceFieldRef>,
     pub mode: Option<u32>,
-    pub user: Option<u32>,
+    pub user: Option<UserId>,
 }
 
+#[view("core.v1.ProjectedVolumeSource")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct ProjectedSource {
     pub sources: Vec<Projection>,
     pub default_mode: Option<u32>,
-    pub default_user: Option<u32>,
+    pub default_user: Option<UserId>,
 }
 
+#[view("core.v1.VolumeProjection")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct Projection {
     pub config_map: Option<ConfigMapSource>,
     pub secret: Option<SecretSource>,
-    #[serde(rename = "downwardAPI")]
     pub downward_api: Option<DownwardApiSource>,
     pub service_account_token: Option<Box<TokenSource>>,
     pub cluster_trust_bundle: Option<Box<TrustBundleSource>>,
@@ -173,28 +171,28 @@ pub struct Projection {
     pub other: BTreeMap<String, IgnoredAny>,
 }
 
+#[view("core.v1.ServiceAccountTokenProjection")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct TokenSource {
     pub audience: String,
     pub expiration_seconds: Option<i64>,
     pub path: String,
-    pub user: Option<u32>,
+    pub user: Option<UserId>,
 }
 
+#[view("core.v1.ClusterTrustBundleProjection")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct TrustBundleSource {
     pub name: Option<String>,
     pub signer_name: String,
     pub label_selector: Option<serde_json::Value>,
     pub optional: bool,
     pub path: String,
-    pub user: Option<u32>,
+    pub user: Option<UserId>,
 }
 
+#[view("core.v1.PodCertificateProjection")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct CertificateSource {
     pub signer_name: String,
     pub key_type: String,
@@ -203,19 +201,41 @@ pub struct CertificateSource {
     pub key_path: String,
     pub certificate_chain_path: String,
     pub user_annotations: BTreeMap<String, String>,
-    pub user: Option<u32>,
+    pub user: Option<UserId>,
 }
 
+#[view("core.v1.PersistentVolumeClaimVolumeSource")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct ClaimSource {
     pub claim_name: String,
     pub read_only: bool,
 }
 
+#[view("core.v1.ImageVolumeSource")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
 pub struct ImageSource {
     pub reference: String,
     pub pull_policy: Option<PullPolicy>,
+}
+
+/// An inline volume has only some of the fields.
+#[view("core.v1.CSIVolumeSource", "core.v1.CSIPersistentVolumeSource")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct CsiSource {
+    pub driver: String,
+    pub volume_handle: String,
+    pub read_only: bool,
+    pub fs_type: String,
+    pub volume_attributes: BTreeMap<String, String>,
+    pub node_stage_secret_ref: SecretReference,
+    pub node_publish_secret_ref: SecretReference,
+    pub node_expand_secret_ref: SecretReference,
+}
+
+#[view("core.v1.SecretReference", "core.v1.LocalObjectReference")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct SecretReference {
+    pub namespace: String,
+    /// Empty for none.
+    pub name: String,
 }

@@ -78,7 +78,7 @@ impl Runtime for Containers {
     }
 
     async fn stop_container(&self, id: &str, timeout_seconds: i64) -> Result<(), Error> {
-        let grace = Duration::from_secs(timeout_seconds.max(0).unsigned_abs());
+        let grace = base::time::seconds(timeout_seconds);
         self.stop(id, grace).await
     }
 

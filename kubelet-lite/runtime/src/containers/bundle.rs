@@ -1,6 +1,7 @@
 //! The bundle of a container: its root file system and its configuration. Blocking.
 
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 
 use super::capability::{self, Capabilities};
 use super::create::{CREATE, remove_files};
@@ -37,7 +38,9 @@ impl Creation {
         match self.create() {
             Ok(()) => Ok(self.record),
             Err(error) => {
-                let _ = remove_files(&self.directory, &self.store, &self.record.id);
+                if let Err(error) = remove_files(&self.directory, &self.store, &self.record.id) {
+                    tracing::warn!(%error, "files of a container that was not created stay");
+                }
                 Err(error)
             }
         }
@@ -63,7 +66,8 @@ impl Creation {
         match rootfs::mount_overlay(&self.directory, layers) {
             Ok(()) => Ok(()),
             Err(MountError::OverlayRefused(errno)) => {
-                tracing::warn!(%errno, "no overlayfs: the image is copied for each container");
+                static LOGGED: Once = Once::new();
+                LOGGED.call_once(|| tracing::warn!(%errno, "no overlayfs: the image is copied for each container"));
                 let target = self.directory.rootfs();
                 self.store.copy_tree(&self.image, &target).map_err(failed(CREATE))
             }

@@ -21,6 +21,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use base::file::{self, Survives};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -147,8 +148,8 @@ impl SandboxDirectory {
         ContainerDirectory(self.0.join("containers").join(id))
     }
 
-    pub(crate) fn containers(&self) -> Vec<ContainerDirectory> {
-        children(&self.0.join("containers")).into_iter().map(ContainerDirectory).collect()
+    pub(crate) fn containers(&self) -> io::Result<Vec<ContainerDirectory>> {
+        Ok(children(&self.0.join("containers"))?.into_iter().map(ContainerDirectory).collect())
     }
 
     pub(crate) fn save(&self, record: &SandboxRecord) -> io::Result<()> {
@@ -207,25 +208,19 @@ impl ContainerDirectory {
 }
 
 /// Paths in a directory; none if it does not exist.
-pub(crate) fn children(path: &Path) -> Vec<PathBuf> {
-    match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().map(|entry| entry.path()).collect(),
-        Err(_) => vec![],
-    }
-}
-
-/// Replaces a file so that readers see the old content or the new, never a part.
-pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let new = path.with_extension("new");
-    fs::write(&new, bytes)?;
-    fs::rename(&new, path)
+pub(crate) fn children(path: &Path) -> io::Result<Vec<PathBuf>> {
+    Ok(file::list(path)?.iter().map(|name| path.join(name)).collect())
 }
 
 pub(crate) fn save(path: &Path, document: &impl Serialize) -> io::Result<()> {
     let bytes = serde_json::to_vec(document).expect("records always encode");
-    write_atomically(path, &bytes)
+    // Containers do not outlive the host, so their records need not.
+    file::replace(path, &bytes, file::PUBLIC, Survives::ProcessCrash)
 }
 
 fn load<T: DeserializeOwned>(path: &Path) -> Option<T> {
-    serde_json::from_slice(&fs::read(path).ok()?).ok()
+    let loaded = fs::read(path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+    file::optional(loaded)
+        .inspect_err(|error| tracing::warn!(path = %path.display(), %error, "record not read"))
+        .ok()?
 }

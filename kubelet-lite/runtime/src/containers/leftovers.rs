@@ -133,7 +133,7 @@ pub fn has_processes(names: &Names) -> bool {
 /// Lists what a cluster has on this host. `runtime_dir` adds the mounts and shims below that directory,
 /// which no other cluster may use by now.
 pub async fn find(names: &Names, runtime_dir: Option<&Path>) -> Result<Vec<Leftover>, Error> {
-    let mut found = find_local(names, runtime_dir);
+    let mut found = find_local(names, runtime_dir)?;
     let network = network::leftovers(names).await.map_err(failed(REMOVE))?;
     found.extend(network.links.into_iter().map(Leftover::Interface));
     found.extend(network.namespaces.into_iter().map(Leftover::Namespace));
@@ -144,7 +144,7 @@ pub async fn find(names: &Names, runtime_dir: Option<&Path>) -> Result<Vec<Lefto
     Ok(found)
 }
 
-fn find_local(names: &Names, runtime_dir: Option<&Path>) -> Vec<Leftover> {
+fn find_local(names: &Names, runtime_dir: Option<&Path>) -> Result<Vec<Leftover>, Error> {
     let sandboxes = Sandboxes::of(names);
     let runtime_dirs = runtime_dir.map(spellings).unwrap_or_default();
     let is_its_own =
@@ -153,9 +153,9 @@ fn find_local(names: &Names, runtime_dir: Option<&Path>) -> Vec<Leftover> {
     let mut found: Vec<Leftover> = shims.map(Leftover::Shim).collect();
     let processes = cgroup::processes(&group(names)).into_iter();
     found.extend(processes.map(|pid| Leftover::Process(pid.as_raw())));
-    let mounts = mounts::mounts_below(Path::new("/")).into_iter();
+    let mounts = mounts::mounts_below(Path::new("/")).map_err(failed(REMOVE))?.into_iter();
     found.extend(mounts.filter(|point| is_its_own(point)).map(Leftover::Mount));
-    found
+    Ok(found)
 }
 
 /// The path as it is on command lines, and as it is in the mount table.
@@ -175,7 +175,7 @@ fn is_pods(path: &Path, runtime_dir: &Path) -> bool {
 /// Kills and removes what [`find`] lists, and the cluster's nftables table. Goes on after a failure and
 /// returns the first. Idempotent.
 pub async fn remove(names: &Names, runtime_dir: Option<&Path>) -> Result<(), Error> {
-    let (group, found) = (group(names), find_local(names, runtime_dir));
+    let (group, found) = (group(names), find_local(names, runtime_dir)?);
     let local = blocking(REMOVE, move || {
         // Shims first: they would report the end of their containers to nobody.
         for leftover in &found {

@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use base::file::{self, Survives};
 use rustix::fs::{StatVfsMountFlags, statvfs};
 
 use super::directory::SandboxDirectory;
@@ -26,10 +27,7 @@ pub(super) fn write_rootfs(root: &Path) -> io::Result<PathBuf> {
         return Ok(rootfs);
     }
     // Replaced, not overwritten: pods of an earlier version may still run the old one.
-    let new = root.join("hello.new");
-    fs::write(&new, HELLO)?;
-    fs::set_permissions(&new, Permissions::from_mode(0o755))?;
-    fs::rename(&new, &program)?;
+    file::replace(&program, HELLO, file::EXECUTABLE, Survives::ProcessCrash)?;
     Ok(rootfs)
 }
 

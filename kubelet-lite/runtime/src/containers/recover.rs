@@ -22,11 +22,24 @@ const AT_ONCE: usize = 32;
 
 pub(crate) async fn recover(containers: &Arc<Containers>) -> Result<(), OpenError> {
     use futures::StreamExt;
-    let directories = children(&containers.sandboxes());
+    // A failed listing must not pass for an empty one: what runs would be removed as a leftover.
+    let unlisted = |path: &Path| {
+        let path = path.to_owned();
+        move |source| OpenError::Io { operation: "list", path, source }
+    };
+    let mut directories = Vec::new();
+    for path in children(&containers.sandboxes()).map_err(unlisted(&containers.sandboxes()))? {
+        let directory = SandboxDirectory::new(path);
+        let own = match directory.path().is_dir() {
+            true => directory.containers().map_err(unlisted(directory.path()))?,
+            false => Vec::new(),
+        };
+        directories.push((directory, own));
+    }
     if !directories.is_empty() {
         futures::stream::iter(directories)
-            .for_each_concurrent(AT_ONCE, |path| {
-                recover_sandbox(containers, SandboxDirectory::new(path))
+            .for_each_concurrent(AT_ONCE, |(directory, own)| {
+                recover_sandbox(containers, directory, own)
             })
             .await;
         containers.restore_host_ports().await;
@@ -35,7 +48,11 @@ pub(crate) async fn recover(containers: &Arc<Containers>) -> Result<(), OpenErro
 }
 
 /// Recovers one sandbox from its directory, or removes it with all its resources.
-async fn recover_sandbox(containers: &Arc<Containers>, directory: SandboxDirectory) {
+async fn recover_sandbox(
+    containers: &Arc<Containers>,
+    directory: SandboxDirectory,
+    own: Vec<ContainerDirectory>,
+) {
     let Some(record) = directory.load() else {
         // Without a record nothing was created, unless the file is damaged. Then its shim still
         // knows the processes to kill.
@@ -63,7 +80,7 @@ async fn recover_sandbox(containers: &Arc<Containers>, directory: SandboxDirecto
         }
     }
     let adopted = report.shim.is_some();
-    restore(&pod, report);
+    restore(&pod, &own, report);
     containers.pods().insert(id.clone(), pod.clone());
     if adopted && finished {
         tracing::info!(pod = %format!("{}/{}", record.namespace, record.name), "adopted");
@@ -90,8 +107,8 @@ struct ShimReport {
 }
 
 /// Sets the pod's state from its files and, with precedence, from the shim's report.
-fn restore(pod: &Pod, report: ShimReport) {
-    let entries: Vec<_> = pod.directory.containers().iter().filter_map(load_container).collect();
+fn restore(pod: &Pod, own: &[ContainerDirectory], report: ShimReport) {
+    let entries: Vec<_> = own.iter().filter_map(load_container).collect();
     pod.update(|state| {
         for entry in entries {
             state.containers.insert(entry.record.id.clone(), entry);
@@ -116,7 +133,9 @@ fn restore(pod: &Pod, report: ShimReport) {
             .collect()
     };
     for (directory, status) in lost {
-        let _ = directory.save_status(&status);
+        if let Err(error) = directory.save_status(&status) {
+            tracing::warn!(container = status.container, %error, "exit of a container not recorded");
+        }
     }
 }
 

@@ -50,8 +50,9 @@ impl Containers {
         self.pods().insert(id.clone(), pod.clone());
         let _lifecycle = pod.lifecycle.lock().await;
         if let Err(error) = self.set_up(&pod, &config).await {
-            let _ = self.tear_down(&pod).await;
-            let _ = self.delete(&pod).await;
+            if let Err(error) = self.tear_down(&pod).await.and(self.delete(&pod).await) {
+                tracing::warn!(sandbox = id, %error, "a sandbox that failed to start is not removed");
+            }
             return Err(error);
         }
         self.events.changed(&record.uid);
@@ -361,7 +362,7 @@ impl Containers {
 
 /// Unmounts everything below a directory and removes it. Idempotent.
 pub(crate) fn remove_tree(directory: &Path) -> Result<(), Error> {
-    for mount in mounts::mounts_below(directory) {
+    for mount in mounts::mounts_below(directory).map_err(failed(REMOVE))? {
         mounts::unmount(&mount).map_err(failed(REMOVE))?;
     }
     match std::fs::remove_dir_all(directory) {

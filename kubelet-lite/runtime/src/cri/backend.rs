@@ -88,7 +88,7 @@ impl Runtime for Cri {
 
     async fn stop_container(&self, id: &str, timeout: i64) -> Result<(), Error> {
         let request = m::StopContainer { id: id.to_owned(), timeout };
-        let limit = TIMEOUT.saturating_add(Duration::from_secs(timeout.unsigned_abs()));
+        let limit = TIMEOUT + base::time::seconds(timeout);
         let stopped = self.call_within::<()>("StopContainer", &request, limit).await;
         found(stopped).map(drop).map_err(failed("stop container"))
     }

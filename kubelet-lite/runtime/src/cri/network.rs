@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use base::file::{PUBLIC, Survives, replace};
 use ipnet::Ipv4Net;
 use network::nat::Masquerade;
 use network::{Names, NatTable};
@@ -57,8 +58,9 @@ impl BuiltinNetwork {
             }
             Err(error) => tracing::warn!(%error, "pods will not reach beyond this machine"),
         }
+        let text = format!("{list:#}\n");
         let written = fs::create_dir_all(&self.config_dir)
-            .and_then(|()| fs::write(&file, format!("{list:#}\n")));
+            .and_then(|()| replace(&file, text.as_bytes(), PUBLIC, Survives::ProcessCrash));
         written.map(|()| nat).map_err(|error| format!("{}: {error}", file.display()))
     }
 

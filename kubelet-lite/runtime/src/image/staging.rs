@@ -99,7 +99,7 @@ impl<'store> Staging<'store> {
     /// Writes the content to disk before an index names it. The built-in image does without: it can
     /// be made again.
     pub(super) fn sync(&self) -> Result<(), Error> {
-        children(&self.path.join("blobs")).iter().try_for_each(|blob| {
+        children(&self.path.join("blobs"))?.iter().try_for_each(|blob| {
             File::open(blob).and_then(|file| file.sync_all()).map_err(Error::io("sync", blob))
         })
     }
@@ -114,7 +114,7 @@ impl<'store> Staging<'store> {
         for record in &records {
             self.take_downloads(record)?;
         }
-        for blob in children(&self.path.join("blobs")) {
+        for blob in children(&self.path.join("blobs"))? {
             let name = blob.file_name().expect("a listed file has a name");
             fs::rename(&blob, blobs.join(name)).map_err(Error::io("move", &blob))?;
         }

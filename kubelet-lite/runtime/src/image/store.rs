@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::file::{self, Survives};
+
 use super::archive::{self, Progress};
 use super::config::{ConfigFile, ImageConfig, parse};
 use super::digest::{chain_ids, hex_of};
@@ -126,8 +128,8 @@ impl Store {
 
     /// Releases layers for all users that `wanted` refuses.
     pub fn retain_users(&self, wanted: impl Fn(&str) -> bool) -> Result<(), Error> {
-        for layer in children(&self.root.join("layers")) {
-            for mark in children(&layer.join("users")) {
+        for layer in children(&self.root.join("layers"))? {
+            for mark in children(&layer.join("users"))? {
                 let user = mark.file_name().and_then(|name| name.to_str());
                 if !user.is_some_and(&wanted) {
                     remove_file(&mark)?;
@@ -248,11 +250,8 @@ impl Store {
 
     pub(super) fn write_index(&self, index: &ImageIndex, _lock: &Lock) -> Result<(), Error> {
         let path = self.root.join("index.json");
-        let new = self.root.join("index.json.new");
         let bytes = serde_json::to_vec_pretty(index).expect("records always encode");
-        fs::write(&new, bytes)
-            .and_then(|()| File::open(&new)?.sync_all())
-            .and_then(|()| fs::rename(&new, &path))
+        file::replace(&path, &bytes, file::PUBLIC, Survives::PowerLoss)
             .map_err(Error::io("write", path))
     }
 
@@ -282,22 +281,22 @@ impl Store {
             let name = path.file_name().and_then(|name| name.to_str());
             name.is_some_and(|name| set.contains(name))
         };
-        for blob in children(&self.root.join("blobs/sha256")) {
+        for blob in children(&self.root.join("blobs/sha256"))? {
             if !is_in(&blobs, &blob) {
                 remove_file(&blob)?;
             }
         }
-        for layer in children(&self.root.join("layers")) {
-            if !is_in(&layers, &layer) && children(&layer.join("users")).is_empty() {
+        for layer in children(&self.root.join("layers"))? {
+            if !is_in(&layers, &layer) && children(&layer.join("users"))?.is_empty() {
                 fs::remove_dir_all(&layer).map_err(Error::io("remove", layer))?;
             }
         }
-        for download in children(&self.root.join("downloads")) {
+        for download in children(&self.root.join("downloads"))? {
             if age(&download).is_some_and(|age| age > DOWNLOAD_LIFETIME) {
                 remove_file(&download)?;
             }
         }
-        for staging in children(&self.root.join("tmp")) {
+        for staging in children(&self.root.join("tmp"))? {
             if !Staging::is_alive(&staging) {
                 fs::remove_dir_all(&staging).map_err(Error::io("remove", staging))?;
             }
@@ -331,18 +330,11 @@ fn age(path: &Path) -> Option<Duration> {
 }
 
 /// Paths of a directory's entries; none if it is not there.
-pub(super) fn children(path: &Path) -> Vec<PathBuf> {
-    match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().map(|entry| entry.path()).collect(),
-        Err(_) => vec![],
-    }
+pub(super) fn children(path: &Path) -> Result<Vec<PathBuf>, Error> {
+    let names = file::list(path).map_err(Error::io("list", path))?;
+    Ok(names.iter().map(|name| path.join(name)).collect())
 }
 
 fn remove_file(path: &Path) -> Result<(), Error> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(Error::io("remove", path)(error))
-        }
-        _ => Ok(()),
-    }
+    file::remove(path, Survives::ProcessCrash).map_err(Error::io("remove", path))
 }

@@ -18,7 +18,7 @@ use crate::volume::external::{self, State, Upkeep};
 use crate::volume::issued::Issued;
 use crate::volume::payload::Context;
 use crate::volume::spec::ImageSource;
-use crate::volume::{csi, setup};
+use crate::volume::{Fault, csi, setup};
 
 /// Pause after a failed refresh; the pod keeps the files that it has.
 const REFRESH_RETRY_SECONDS: i64 = 10;
@@ -141,7 +141,11 @@ impl Volumes {
                 continue;
             }
             let result = external::set_up(&scope.shared, pod, volume).await;
-            match result.map_err(|reason| setup::Error { volume: volume.name.clone(), reason }) {
+            let failed = |fault: Fault| setup::Error {
+                volume: volume.name.clone(),
+                reason: fault.to_string(),
+            };
+            match result.map_err(failed) {
                 Ok(needed) => upkeep = upkeep.max(needed),
                 Err(error) if state == State::Missing => return Err(error.to_string()),
                 Err(error) => {
@@ -159,7 +163,7 @@ impl Volumes {
     /// Gives back the volumes of a pod that has ended. Idempotent.
     pub async fn release(&mut self, scope: &Scope, pod: &Pod) -> Result<(), String> {
         let volumes = scope.shared.layout.volumes(pod.uid());
-        if !volumes.exists() {
+        if !volumes.try_exists().map_err(failed(&volumes))? {
             return Ok(());
         }
         self.is_ready = false;
@@ -167,7 +171,7 @@ impl Volumes {
         if pod.is_deleted() || scope.handle.is_gone() {
             return Ok(()); // The pod's whole directory goes next.
         }
-        blocking(move || remove_directory(&volumes).map_err(failed(&volumes))).await
+        Ok(blocking(move || remove_directory(&volumes).map_err(failed(&volumes))).await?)
     }
 
     /// Removes the volumes of a deleted pod, with its directory.
@@ -199,7 +203,7 @@ async fn provide_image(
     if runtime.features("").image_mounts {
         // The empty directory records the pull, so that a refresh does not repeat it.
         let path = path.to_owned();
-        return blocking(move || std::fs::create_dir_all(&path).map_err(failed(&path))).await;
+        return Ok(blocking(move || std::fs::create_dir_all(&path).map_err(failed(&path))).await?);
     }
     runtime.copy_image(&source.reference, path).await.map_err(|error| error.to_string())
 }

@@ -7,7 +7,8 @@ use prost::Message;
 
 use super::messages::{NodeCapabilities, NodeInfo};
 use crate::layout::Layout;
-use crate::runtime::grpc::{Client, Code, Status};
+use crate::runtime::grpc::{Client, Status};
+use crate::volume::Fault;
 
 /// As upstream; a call may format a disk.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -55,15 +56,17 @@ impl Driver {
         self.root.join(relative).to_string_lossy().into_owned()
     }
 
-    pub(super) async fn call(&self, method: &str, request: &impl Message) -> Result<(), Status> {
-        self.client.unary(&format!("/csi.v1.Node/{method}"), request, TIMEOUT).await
+    pub(super) async fn call(
+        &self,
+        method: &'static str,
+        request: &impl Message,
+    ) -> Result<(), Fault> {
+        let answer = self.client.unary(&format!("/csi.v1.Node/{method}"), request, TIMEOUT).await;
+        // The events about these two name the step themselves.
+        let step =
+            Some(method).filter(|_| !matches!(method, "NodePublishVolume" | "NodeExpandVolume"));
+        answer.map_err(|status| Fault::Driver { step, status })
     }
-}
-
-/// True if the driver has given up; after other errors it may still be at work.
-pub fn is_final(error: &Status) -> bool {
-    use Code::{Aborted, Canceled, DeadlineExceeded, ResourceExhausted, Unavailable};
-    !matches!(error.code, Aborted | Canceled | DeadlineExceeded | ResourceExhausted | Unavailable)
 }
 
 /// The name of `root` in a driver's endpoint. With a link at /var/lib/kubelet, manifests that are

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::checkpoint::{self, blocking, entries};
+use crate::checkpoint::{self, Error, blocking, entries};
 use crate::layout::Layout;
 use crate::volume::directory::is_mounted;
 
@@ -78,13 +78,13 @@ impl Record {
         layout.root().join(self.directory()).join(FILE)
     }
 
-    pub async fn save(&mut self, layout: &Layout, progress: Progress) -> Result<(), String> {
+    pub async fn save(&mut self, layout: &Layout, progress: Progress) -> Result<(), Error> {
         self.progress = progress;
         checkpoint::write(self.file(layout), self).await
     }
 
     /// The other users of the same staged volume.
-    pub async fn siblings(&self, layout: &Layout) -> Result<Vec<Self>, String> {
+    pub async fn siblings(&self, layout: &Layout) -> Result<Vec<Self>, Error> {
         let mut all = of_node(layout).await?;
         all.retain(|other| {
             other.staging() == self.staging() && other.directory() != self.directory()
@@ -94,16 +94,16 @@ impl Record {
 }
 
 /// The records in a pod's directory. Blocking.
-pub fn of_pod(directory: &Path) -> Result<Vec<Record>, String> {
-    let volumes = entries(&directory.join(PLUGIN));
+pub fn of_pod(directory: &Path) -> Result<Vec<Record>, Error> {
+    let volumes = entries(&directory.join(PLUGIN))?;
     volumes.iter().filter_map(|volume| checkpoint::read(&volume.join(FILE)).transpose()).collect()
 }
 
 /// Fails if one cannot be read: its volume must not be taken for unused.
-pub async fn of_node(layout: &Layout) -> Result<Vec<Record>, String> {
+pub async fn of_node(layout: &Layout) -> Result<Vec<Record>, Error> {
     let pods = layout.pods();
     let read = move || {
-        let all: Result<Vec<_>, _> = entries(&pods).iter().map(|pod| of_pod(pod)).collect();
+        let all: Result<Vec<_>, _> = entries(&pods)?.iter().map(|pod| of_pod(pod)).collect();
         all.map(|all| all.concat())
     };
     blocking(read).await
@@ -111,4 +111,26 @@ pub async fn of_node(layout: &Layout) -> Result<Vec<Record>, String> {
 
 pub fn digest(parts: &[&str]) -> String {
     format!("{:x}", Sha256::digest(parts.concat()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_failed_listing_is_not_taken_for_a_node_without_volumes() {
+        let root = tempfile::tempdir().unwrap();
+        let layout = Layout::new(root.path());
+        assert!(of_node(&layout).await.unwrap().is_empty());
+        fs::create_dir_all(layout.volumes("u")).unwrap();
+        fs::write(layout.pod("stray file"), "").unwrap();
+        assert!(of_node(&layout).await.unwrap().is_empty());
+        // A link to itself cannot be listed even by root.
+        let volumes = layout.pod("u").join(PLUGIN);
+        std::os::unix::fs::symlink(&volumes, &volumes).unwrap();
+        let error = of_node(&layout).await.unwrap_err().to_string();
+        assert!(error.starts_with(volumes.to_str().unwrap()), "{error}");
+    }
 }

@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
+use client::light::Secret;
 use kube::Client;
-use objects::fields::{flag, items, text};
 use serde_json::{Value, json};
 
 use super::driver::{Capability, Driver};
@@ -13,73 +11,66 @@ use super::messages::{MountVolume, VolumeCapability};
 use super::record::digest;
 use crate::pod::types::Pod;
 use crate::rest;
-use crate::volume::claim::{Bound, mount_options};
+use crate::volume::Fault;
+use crate::volume::claim::Bound;
 use crate::volume::issued::request_token;
+use crate::volume::spec::{CsiSource, SecretReference};
+use crate::volume::views::{Claim, DriverSpec, VolumeSpec, WantedToken};
 
 pub type Strings = BTreeMap<String, String>;
 
 pub struct Source {
     pub(super) name: String,
     /// The spec of a PersistentVolume; made up for an inline volume.
-    pub(super) spec: Value,
-    pub(super) claim: Option<Value>,
+    pub(super) spec: VolumeSpec,
+    pub(super) csi: CsiSource,
+    pub(super) claim: Option<Claim>,
     pub(super) read_only: bool,
 }
 
 impl Source {
-    pub fn persistent(Bound { claim, mut volume }: Bound, read_only: bool) -> Self {
-        Self {
-            name: text(&volume, "metadata.name").to_owned(),
-            read_only: read_only || flag(&volume, "spec.csi.readOnly"),
-            spec: volume["spec"].take(),
-            claim: Some(claim),
-        }
+    pub fn persistent(Bound { claim, volume }: Bound, csi: CsiSource, read_only: bool) -> Self {
+        let (name, read_only) = (claim.spec.volume_name.clone(), read_only || csi.read_only);
+        Self { name, spec: volume, csi, claim: Some(claim), read_only }
     }
 
-    pub fn inline(pod: &Pod, name: &str, source: &serde_json::Map<String, Value>) -> Self {
-        let mut csi = Value::Object(source.clone());
-        csi["volumeHandle"] = format!("csi-{}", digest(&[pod.uid(), name])).into();
-        let secret = text(&csi, "nodePublishSecretRef.name");
-        csi["nodePublishSecretRef"] = json!({"name": secret, "namespace": pod.namespace()});
-        let read_only = flag(&csi, "readOnly");
-        let spec = json!({"csi": csi, "accessModes": ["ReadWriteOnce"]});
-        Self { name: name.to_owned(), spec, claim: None, read_only }
+    pub fn inline(pod: &Pod, name: &str, source: &CsiSource) -> Self {
+        let mut csi = source.clone();
+        csi.volume_handle = format!("csi-{}", digest(&[pod.uid(), name]));
+        csi.node_publish_secret_ref.namespace = pod.namespace().to_owned();
+        let spec = VolumeSpec { access_modes: vec!["ReadWriteOnce".into()], ..Default::default() };
+        Self { name: name.to_owned(), spec, csi, claim: None, read_only: source.read_only }
     }
 
-    pub(super) fn is_block(&self) -> bool {
-        self.spec["volumeMode"] == "Block"
-    }
-
-    /// Checks the volume against the spec of its CSIDriver, which is null without one.
-    pub(super) fn check_mode(&self, settings: &Value) -> Result<(), String> {
+    /// Checks the volume against the spec of its CSIDriver, which is empty without one.
+    pub(super) fn check_mode(&self, settings: &DriverSpec) -> Result<(), Fault> {
         let mode = if self.claim.is_some() { "Persistent" } else { "Ephemeral" };
-        let supported = match items(settings, "volumeLifecycleModes") {
+        let supported = match &settings.volume_lifecycle_modes[..] {
             [] if self.claim.is_some() => return Ok(()),
             [] => "no CSIDriver object".to_owned(),
             modes if modes.iter().any(|known| known == mode) => return Ok(()),
             modes => format!("only supports {}", json!(modes)),
         };
-        let driver = text(&self.spec, "csi.driver");
-        Err(format!("volume mode {mode:?} not supported by driver {driver} ({supported})"))
+        let driver = &self.csi.driver;
+        Err(Fault::Refused(format!(
+            "volume mode {mode:?} not supported by driver {driver} ({supported})"
+        )))
     }
 
     /// True if `fsGroupPolicy` lets the kubelet change the files' group.
-    pub(super) fn takes_group(&self, settings: &Value) -> bool {
-        let is_exclusive = |mode: &Value| mode == "ReadWriteOnce" || mode == "ReadWriteOncePod";
-        match text(settings, "fsGroupPolicy") {
-            _ if self.read_only || self.is_block() => false,
+    pub(super) fn takes_group(&self, settings: &DriverSpec) -> bool {
+        let is_exclusive = |mode: &String| mode == "ReadWriteOnce" || mode == "ReadWriteOncePod";
+        match &*settings.fs_group_policy {
+            _ if self.read_only || self.spec.is_block() => false,
             "None" => false,
             "File" => true,
-            _ => {
-                !text(&self.spec, "csi.fsType").is_empty()
-                    && items(&self.spec, "accessModes").iter().any(is_exclusive)
-            }
+            _ => !self.csi.fs_type.is_empty() && self.spec.access_modes.iter().any(is_exclusive),
         }
     }
 
     pub(super) fn capability(&self, driver: &Driver, group: Option<u32>) -> VolumeCapability {
         let counts_writers = driver.can(Capability::SingleNodeMultiWriter);
-        let access_mode = match self.spec["accessModes"][0].as_str() {
+        let access_mode = match self.spec.access_modes.first().map(String::as_str) {
             Some("ReadOnlyMany") => AccessMode::MultiNodeReaderOnly,
             Some("ReadWriteMany") => AccessMode::MultiNodeMultiWriter,
             Some("ReadWriteOncePod") if counts_writers => AccessMode::SingleNodeSingleWriter,
@@ -87,20 +78,16 @@ impl Source {
             _ => AccessMode::SingleNodeWriter,
         };
         let group = group.filter(|_| driver.can(Capability::MountGroup));
-        let mount = (!self.is_block()).then(|| MountVolume {
-            fs_type: text(&self.spec, "csi.fsType").to_owned(),
-            flags: mount_options(&self.spec),
+        let mount = (!self.spec.is_block()).then(|| MountVolume {
+            fs_type: self.csi.fs_type.clone(),
+            flags: self.spec.mount_options.clone(),
             group: group.map(|group| group.to_string()).unwrap_or_default(),
         });
         VolumeCapability {
-            block: self.is_block().then_some(()),
+            block: self.spec.is_block().then_some(()),
             mount,
             access_mode: Some(access_mode as i32),
         }
-    }
-
-    pub(super) fn attributes(&self) -> Strings {
-        strings(&self.spec["csi"]["volumeAttributes"])
     }
 
     /// Attributes for drivers with `podInfoOnMount`.
@@ -114,26 +101,26 @@ impl Source {
         ]
         .map(|(key, value)| (format!("csi.storage.k8s.io/{key}"), value.to_owned()))
     }
+}
 
-    /// The content of the Secret in this field, if it names one.
-    pub(super) async fn secrets(&self, client: &Client, field: &str) -> Result<Strings, String> {
-        let reference = &self.spec["csi"][field];
-        let (namespace, name) = (text(reference, "namespace"), text(reference, "name"));
-        if name.is_empty() {
-            return Ok(Strings::new());
-        }
-        let secret =
-            rest::object(client, &format!("/api/v1/namespaces/{namespace}/secrets/{name}")).await;
-        let secret = secret.map_err(|error| format!("{field}: {error}"))?;
-        let decode = |(key, value): (String, String)| match BASE64_STANDARD
-            .decode(value)
-            .map(String::from_utf8)
-        {
-            Ok(Ok(text)) => Ok((key, text)),
-            _ => Err(format!("{field}: key {key} of Secret {name} is not UTF-8")),
-        };
-        strings(&secret["data"]).into_iter().map(decode).collect()
+/// The content of the Secret that a field names, if it does.
+pub async fn secrets(
+    client: &Client,
+    field: &str,
+    reference: &SecretReference,
+) -> Result<Strings, Fault> {
+    let SecretReference { namespace, name } = reference;
+    if name.is_empty() {
+        return Ok(Strings::new());
     }
+    let secret =
+        rest::object(client, &format!("/api/v1/namespaces/{namespace}/secrets/{name}")).await;
+    let secret: Secret = secret.map_err(|error| Fault::NotReady(format!("{field}: {error}")))?;
+    let texts = secret.data.into_iter().map(|(key, value)| match String::from_utf8(value.0) {
+        Ok(text) => Ok((key, text)),
+        Err(_) => Err(Fault::Refused(format!("{field}: key {key} of Secret {name} is not UTF-8"))),
+    });
+    texts.collect()
 }
 
 enum AccessMode {
@@ -148,21 +135,15 @@ enum AccessMode {
 pub async fn tokens(
     client: &Client,
     pod: &Pod,
-    settings: &Value,
-) -> Result<Option<(String, String)>, String> {
+    settings: &DriverSpec,
+) -> Result<Option<(String, String)>, Fault> {
     let mut tokens = Value::Null;
-    for request in items(settings, "tokenRequests") {
-        let (audience, seconds) =
-            (text(request, "audience"), request["expirationSeconds"].as_i64());
-        tokens[audience] = request_token(client, pod, audience, seconds).await?["status"].take();
+    for WantedToken { audience, expiration_seconds } in &settings.token_requests {
+        let answer = request_token(client, pod, audience, *expiration_seconds).await;
+        tokens[audience] = json!(answer.map_err(Fault::NotReady)?.status);
     }
     let key = "csi.storage.k8s.io/serviceAccount.tokens";
     Ok(tokens.is_object().then(|| (key.to_owned(), tokens.to_string())))
-}
-
-pub fn strings(map: &Value) -> Strings {
-    let entries = map.as_object().into_iter().flatten();
-    entries.filter_map(|(key, value)| Some((key.clone(), value.as_str()?.to_owned()))).collect()
 }
 
 #[cfg(test)]
@@ -179,18 +160,26 @@ mod tests {
             ("File", "ext4", "ReadWriteOnce", true, false),
             ("None", "ext4", "ReadWriteOnce", false, false),
         ] {
-            let volume = json!({"spec": {"accessModes": [mode], "csi": {"fsType": fs_type}}});
-            let source = Source::persistent(Bound { claim: json!({}), volume }, read_only);
-            let takes = source.takes_group(&json!({"fsGroupPolicy": policy}));
+            let volume = VolumeSpec { access_modes: vec![mode.into()], ..Default::default() };
+            let csi = CsiSource { fs_type: fs_type.into(), ..Default::default() };
+            let source =
+                Source::persistent(Bound { claim: Claim::default(), volume }, csi, read_only);
+            let takes = source
+                .takes_group(&DriverSpec { fs_group_policy: policy.into(), ..Default::default() });
             assert_eq!(takes, wanted, "{policy} {fs_type} {mode} {read_only}");
         }
     }
 
     #[test]
     fn inline_volumes_need_the_drivers_consent() {
-        let source = Source::inline(&Pod::default(), "v", &serde_json::Map::new());
-        let check = |mode: &str| source.check_mode(&json!({"volumeLifecycleModes": [mode]}));
-        assert_eq!(check("Ephemeral"), Ok(()));
-        assert!(check("Persistent").is_err() && source.check_mode(&Value::Null).is_err());
+        let source = Source::inline(&Pod::default(), "v", &CsiSource::default());
+        let check = |mode: &str| {
+            source.check_mode(&DriverSpec {
+                volume_lifecycle_modes: vec![mode.into()],
+                ..Default::default()
+            })
+        };
+        assert!(check("Ephemeral").is_ok());
+        assert!(check("Persistent").is_err() && source.check_mode(&DriverSpec::default()).is_err());
     }
 }

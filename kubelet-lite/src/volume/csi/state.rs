@@ -7,6 +7,7 @@ use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 
 use super::Driver;
 use crate::plugin::Registry;
+use crate::volume::Fault;
 
 #[derive(Default)]
 pub struct Csi {
@@ -19,10 +20,10 @@ pub struct Csi {
 }
 
 impl Csi {
-    pub(super) fn driver(&self, name: &str) -> Result<Arc<Driver>, String> {
+    pub(super) fn driver(&self, name: &str) -> Result<Arc<Driver>, Fault> {
         let missing =
             || format!("driver name {name} not found in the list of registered CSI drivers");
-        self.drivers.get(name).ok_or_else(missing)
+        self.drivers.get(name).ok_or_else(missing).map_err(Fault::NotReady)
     }
 
     /// CSI allows one call at a time for a volume.

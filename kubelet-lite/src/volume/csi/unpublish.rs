@@ -7,6 +7,7 @@ use super::messages::Release;
 use super::record::{self, Progress, Record};
 use crate::checkpoint::failed;
 use crate::pod::shared::Shared;
+use crate::volume::Fault;
 
 /// Gives all volumes of a pod back to their drivers. One that fails does not hold up the others.
 pub async fn tear_down(shared: &Shared, uid: &str) -> Result<(), String> {
@@ -22,13 +23,15 @@ pub async fn tear_down(shared: &Shared, uid: &str) -> Result<(), String> {
     outcome
 }
 
-async fn release(shared: &Shared, record: &mut Record) -> Result<(), String> {
+async fn release(shared: &Shared, record: &mut Record) -> Result<(), Fault> {
     let layout = &shared.layout;
     let _turn = shared.csi.lock(record.unique_name()).await;
     if record.progress >= Progress::Publishing {
         call(shared, record, "NodeUnpublishVolume", &record.target()).await?;
         // A full disk must not keep an evicted pod from freeing it; the call can be repeated.
-        let _ = record.save(layout, Progress::Staged).await;
+        if let Err(error) = record.save(layout, Progress::Staged).await {
+            tracing::warn!(%error, "end of a volume's use not recorded");
+        }
     }
     prune(&layout.root().join(record.target()));
     if let Some(staging) = record.staging()
@@ -45,10 +48,15 @@ async fn release(shared: &Shared, record: &mut Record) -> Result<(), String> {
     Ok(())
 }
 
-async fn call(shared: &Shared, record: &Record, method: &str, path: &Path) -> Result<(), String> {
+async fn call(
+    shared: &Shared,
+    record: &Record,
+    method: &'static str,
+    path: &Path,
+) -> Result<(), Fault> {
     let driver = shared.csi.driver(&record.driver_name)?;
     let request = Release { volume_id: record.volume_handle.clone(), path: driver.path(path) };
-    driver.call(method, &request).await.map_err(|error| format!("{method}: {error}"))
+    driver.call(method, &request).await
 }
 
 /// Removes a former mount point and its parent, unless there is something in them.

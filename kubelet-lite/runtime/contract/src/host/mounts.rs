@@ -15,9 +15,10 @@ pub fn unmount(path: &Path) -> io::Result<()> {
 }
 
 /// Mount points at and below `directory`, the deepest first.
-pub fn mounts_below(directory: &Path) -> Vec<PathBuf> {
-    let table = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
-    let mut below: Vec<PathBuf> = table
+pub fn mounts_below(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let table = fs::read("/proc/self/mountinfo")
+        .map_err(|error| io::Error::other(format!("/proc/self/mountinfo: {error}")))?;
+    let mut below: Vec<PathBuf> = String::from_utf8_lossy(&table)
         .lines()
         .filter_map(|line| line.split(' ').nth(4))
         .map(|point| PathBuf::from(unescape(point)))
@@ -25,7 +26,7 @@ pub fn mounts_below(directory: &Path) -> Vec<PathBuf> {
         .collect();
     below.sort();
     below.reverse();
-    below
+    Ok(below)
 }
 
 /// Decodes the octal escapes of blanks and backslashes in the mount table.
@@ -42,10 +43,10 @@ pub fn remove_directory(directory: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         path => path?,
     };
-    for point in mounts_below(&directory) {
+    for point in mounts_below(&directory)? {
         unmount(&point)?;
     }
-    if let Some(point) = mounts_below(&directory).first() {
+    if let Some(point) = mounts_below(&directory)?.first() {
         return Err(io::Error::other(format!("{} is still mounted", point.display())));
     }
     fs::remove_dir_all(&directory)

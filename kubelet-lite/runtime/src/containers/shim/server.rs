@@ -24,7 +24,7 @@ use super::streams::{self, Streams};
 use super::{inherited, oom};
 use crate::containers::cgroup;
 use crate::containers::descriptors::{self, Ends};
-use crate::containers::directory::{SHIM_SOCKET, STATUS_FILE, write_atomically};
+use crate::containers::directory::{SHIM_SOCKET, STATUS_FILE, save};
 use crate::containers::protocol::{
     Decoder, Exec, ExitEvent, Frame, Input, Phase, Reply, Request, Spawn, StartContainer,
     StartPause, Status,
@@ -476,8 +476,7 @@ impl Client {
 impl Container {
     /// Best effort: without the file the next runtime reports the exit as unknown.
     fn save(&self) {
-        let bytes = serde_json::to_vec(&self.status).expect("a status always encodes");
-        if let Err(error) = write_atomically(&self.status_file, &bytes) {
+        if let Err(error) = save(&self.status_file, &self.status) {
             eprintln!("shim: {}: {error}", self.status_file.display());
         }
     }
