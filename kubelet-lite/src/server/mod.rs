@@ -4,6 +4,7 @@ mod access;
 mod configz;
 mod logs;
 mod metrics;
+mod page;
 mod pods;
 mod routes;
 mod serve;

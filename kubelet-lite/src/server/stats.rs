@@ -1,6 +1,5 @@
 //! `/stats/summary`, `/metrics/resource` and `/metrics/cadvisor`, read from cgroups and disks on request.
 
-use std::fmt::Write;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,6 +9,7 @@ use axum::extract::State;
 use http::{HeaderMap, StatusCode, Uri};
 use serde_json::{Value, json};
 
+use super::page::{Labels, Page};
 use super::{Nodes, Refusal};
 use crate::eviction::Signal;
 use crate::eviction::disk::PodUsage;
@@ -95,50 +95,59 @@ pub(super) async fn resource_metrics(
     State(nodes): State<Nodes>,
     headers: HeaderMap,
 ) -> Result<String, Refusal> {
-    Ok(prometheus_text(&sample(nodes.addressed(&headers)?).await?))
+    Ok(resource_text(&sample(nodes.addressed(&headers)?).await?))
 }
 
-/// Labels are in the order that metrics-server expects. Names of objects need no escaping.
-fn prometheus_text(sample: &Sample) -> String {
+/// The end of a family's name, its help and its value.
+type Measure = (&'static str, &'static str, fn(&Usage) -> f64);
+
+const CPU: Measure = ("cpu_usage_seconds_total", "CPU time.", |usage| usage.cpu_nanos as f64 / 1e9);
+const MEMORY: Measure = ("memory_usage_bytes", "Memory in use.", |usage| usage.memory_bytes as f64);
+const WORKING_SET: Measure =
+    ("memory_working_set_bytes", "Memory without inactive file cache.", |usage| {
+        usage.working_set_bytes as f64
+    });
+
+/// Adds a family for each measure, with those of the `members` whose id the sample has.
+fn add_usage(
+    page: &mut Page,
+    sample: &Sample,
+    level: &str,
+    members: &[(Labels, &str)],
+    measures: &[Measure],
+) {
+    for (name, help, read) in measures {
+        let row =
+            |(labels, id): &(Labels, &str)| Some((labels.clone(), read(sample.usage.get(*id)?)));
+        page.add(&format!("{level}_{name}"), help, members.iter().filter_map(row));
+    }
+}
+
+/// Labels are in the order that metrics-server expects.
+fn resource_text(sample: &Sample) -> String {
     let (mut pods, mut containers, mut starts) = (Vec::new(), Vec::new(), Vec::new());
     for PodSample { sandbox, containers: own } in &sample.pods {
-        let of_pod = format!("namespace=\"{}\",pod=\"{}\"", sandbox.namespace, sandbox.name);
-        pods.push((format!("{{{of_pod}}}"), sandbox.id.as_str()));
+        let of_pod = vec![("namespace", sandbox.namespace.clone()), ("pod", sandbox.name.clone())];
         for container in own {
-            let labels = format!("{{container=\"{}\",{of_pod}}}", container.name);
+            let labels = [&[("container", container.name.clone())], &of_pod[..]].concat();
             starts.push((labels.clone(), container.started_at as f64 / 1e9));
-            containers.push((labels, container.id.as_str()));
+            containers.push((labels, &*container.id));
         }
+        pods.push((of_pod, &*sandbox.id));
     }
-    let mut text = String::new();
-    let mut family = |name: &str, kind: &str, rows: Vec<(String, f64)>| {
-        let _ = writeln!(text, "# TYPE {name} {kind}");
-        for (labels, value) in rows {
-            let _ = writeln!(text, "{name}{labels} {value} {}", sample.time / 1_000_000);
-        }
-    };
-    family("container_start_time_seconds", "gauge", starts);
+    let mut page = Page::default();
+    page.add("container_start_time_seconds", "Start time in Unix seconds.", starts);
     for (level, members) in
-        [("container", containers), ("pod", pods), ("node", vec![(String::new(), Sample::NODE)])]
+        [("container", containers), ("pod", pods), ("node", vec![(vec![], Sample::NODE)])]
     {
-        let rows = |read: fn(&Usage) -> f64| {
-            members
-                .iter()
-                .filter_map(|(labels, id)| Some((labels.clone(), read(sample.usage.get(*id)?))))
-                .collect()
-        };
-        family(
-            &format!("{level}_cpu_usage_seconds_total"),
-            "counter",
-            rows(|usage| usage.cpu_nanos as f64 / 1e9),
-        );
-        family(
-            &format!("{level}_memory_working_set_bytes"),
-            "gauge",
-            rows(|usage| usage.working_set_bytes as f64),
-        );
+        add_usage(&mut page, sample, level, &members, &[CPU, WORKING_SET]);
     }
-    text
+    // metrics-server computes rates from the times of samples, which the library does not write.
+    let stamp = |line: &str| match line.starts_with('#') {
+        true => format!("{line}\n"),
+        false => format!("{line} {}\n", sample.time / 1_000_000),
+    };
+    page.text().lines().map(stamp).collect()
 }
 
 /// The series of cAdvisor on which the usual dashboards of processor and memory rest.
@@ -148,26 +157,19 @@ pub(super) async fn cadvisor_metrics(
 ) -> Result<String, Refusal> {
     let node = nodes.addressed(&headers)?;
     let sample = sample(node).await?;
-    let mut rows = vec![("id=\"/\"".to_owned(), Sample::NODE)];
+    let mut rows = vec![(vec![("id", "/".to_owned())], Sample::NODE)];
     for PodSample { sandbox, containers } in &sample.pods {
         let own = containers.iter().map(|one| (&*one.name, &*one.image, &*one.id));
         for (name, image, id) in own.chain([("", "", &*sandbox.id)]) {
-            let (namespace, pod) = (&sandbox.namespace, &sandbox.name);
-            rows.push((format!("container={name:?},id={id:?},image={image:?},namespace={namespace:?},pod={pod:?}"), id));
+            let values = [name, id, image, &sandbox.namespace, &sandbox.name].map(str::to_owned);
+            let names = ["container", "id", "image", "namespace", "pod"];
+            rows.push((names.into_iter().zip(values).collect(), id));
         }
     }
     let (cores, bytes) = (node.capacity.milli_cpu / 1000, node.capacity.memory_bytes);
-    let mut text = format!("machine_cpu_cores {cores}\nmachine_memory_bytes {bytes}\n");
-    let mut family = |name: &str, kind: &str, read: fn(&Usage) -> f64| {
-        let _ = writeln!(text, "# TYPE {name} {kind}");
-        for (labels, id) in &rows {
-            text.extend(
-                sample.usage.get(*id).map(|usage| format!("{name}{{{labels}}} {}\n", read(usage))),
-            );
-        }
-    };
-    family("container_cpu_usage_seconds_total", "counter", |usage| usage.cpu_nanos as f64 / 1e9);
-    family("container_memory_usage_bytes", "gauge", |usage| usage.memory_bytes as f64);
-    family("container_memory_working_set_bytes", "gauge", |usage| usage.working_set_bytes as f64);
-    Ok(text)
+    let mut page = Page::default();
+    page.add("machine_cpu_cores", "Logical CPU cores.", [(vec![], cores as f64)]);
+    page.add("machine_memory_bytes", "Installed memory.", [(vec![], bytes as f64)]);
+    add_usage(&mut page, &sample, "container", &rows, &[CPU, MEMORY, WORKING_SET]);
+    Ok(page.text())
 }
