@@ -11,7 +11,7 @@ use crate::node::host::HostState;
 use crate::node::machine::Capacity;
 use crate::pod::time::{Clock, system_clock};
 use crate::runtime::{DnsConfig, Runtime};
-use crate::{eviction, shutdown};
+use crate::{StaticPods, eviction, shutdown};
 
 /// Free disk below which pods are evicted by default. On a developer's machine others fill the disk,
 /// and the cluster has to work for as long as it can.
@@ -45,8 +45,7 @@ pub struct KubeletConfig {
     pub cluster_dns: Option<ClusterDns>,
     /// The resolver that pods inherit. Without, the host's, or the one behind its local stub.
     pub resolv_conf: Option<PathBuf>,
-    /// Manifest, or directory of manifests, of static pods.
-    pub static_pod_path: Option<PathBuf>,
+    pub static_pods: Option<StaticPods>,
     /// The part of the capacity that pods cannot request.
     pub reserved: Capacity,
     /// False if `pod_cidr` is not known to be free, so that a new Node must not have it.
@@ -121,7 +120,7 @@ impl KubeletConfig {
             taints: Vec::new(),
             cluster_dns: None,
             resolv_conf: None,
-            static_pod_path: None,
+            static_pods: None,
             reserved: Capacity::default(),
             registers_pod_cidr: true,
             eviction: eviction::Policy::keeping_free(

@@ -175,10 +175,13 @@ impl Kubelet {
             config,
         });
         let manifests = watch::Sender::new(Manifests::new());
-        let (path, node) = (&shared.config.static_pod_path, &shared.config.node_name);
+        let (source, node) = (&shared.config.static_pods, &shared.config.node_name);
         // Before the first search for orphans, which they would be taken for.
         manifests.send_replace(
-            path.iter().flat_map(|path| manifest::read(path, node, &Manifests::new())).collect(),
+            source
+                .iter()
+                .flat_map(|source| manifest::read(source, node, &Manifests::new()))
+                .collect(),
         );
         let pods = Pods {
             shared: shared.clone(),
@@ -203,8 +206,8 @@ async fn keep_up(
     registered: watch::Receiver<bool>,
 ) {
     let files = async {
-        if let Some(path) = &shared.config.static_pod_path {
-            manifest::follow(path, &shared.config.node_name, &manifests).await;
+        if let Some(source) = &shared.config.static_pods {
+            manifest::follow(source, &shared.config.node_name, &manifests).await;
         }
     };
     let host = shared.provider.keep_up(shared, registered);
@@ -316,7 +319,7 @@ impl Pods {
 
     /// A changed static pod starts once the old one has ended: they may need the same ports and files.
     fn sync_static(&mut self) {
-        if self.shared.config.static_pod_path.is_none() {
+        if self.shared.config.static_pods.is_none() {
             return;
         }
         let mut wanted = self.manifests.borrow().clone();

@@ -27,3 +27,4 @@ pub use kubelet::{Kubelet, NodeHandle};
 pub use runtime::RuntimeKind;
 pub use runtime_contract as runtime;
 pub use server::{KubeletServer, Nodes};
+pub use static_pods::manifest::StaticPods;

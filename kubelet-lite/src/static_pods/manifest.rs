@@ -1,6 +1,7 @@
 //! Manifests of static pods, read from files.
 
 use std::collections::BTreeMap;
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +15,7 @@ use sha2::{Digest, Sha256};
 use tokio::io::AsyncReadExt;
 use tokio::sync::watch;
 
+use crate::checkpoint::entries;
 use crate::pod::references::referenced_by;
 use crate::pod::types::Pod;
 use crate::runtime::Pipe;
@@ -22,6 +24,16 @@ use crate::runtime::Pipe;
 const REREAD_INTERVAL: Duration = Duration::from_secs(20);
 /// Time for an editor to finish replacing a file.
 const SETTLE: Duration = Duration::from_millis(100);
+
+/// The source of a node's static pods.
+#[derive(Clone, Debug)]
+pub struct StaticPods {
+    /// A manifest, or a directory of manifests.
+    pub path: PathBuf,
+    /// Sets the defaults of a Pod and validates it by the API's rules, after the schema's defaults.
+    /// The error is its first fault.
+    pub admit: fn(&mut Value) -> Result<(), String>,
+}
 
 #[derive(Clone)]
 pub struct Manifest {
@@ -35,10 +47,10 @@ pub struct Manifest {
 pub type Manifests = BTreeMap<String, Manifest>;
 
 /// Keeps `manifests` up to date. Never returns.
-pub async fn follow(path: &Path, node: &str, manifests: &watch::Sender<Manifests>) {
+pub async fn follow(source: &StaticPods, node: &str, manifests: &watch::Sender<Manifests>) {
     loop {
-        let changes = notifications(path);
-        manifests.send_modify(|known| *known = read(path, node, known));
+        let changes = notifications(&source.path);
+        manifests.send_modify(|known| *known = read(source, node, known));
         let changed = async {
             match changes {
                 Ok(mut changes) => changes.read(&mut [0; 1024]).await,
@@ -61,22 +73,22 @@ pub fn notifications(path: &Path) -> std::io::Result<Pipe> {
 }
 
 /// A file with a fault is logged, and its `known` pod goes on running.
-pub fn read(path: &Path, node: &str, known: &Manifests) -> Manifests {
-    let mut files: Vec<PathBuf> = match std::fs::read_dir(path) {
-        Ok(entries) => {
-            let visible = entries
-                .flatten()
-                .filter(|entry| !entry.file_name().to_string_lossy().starts_with('.'));
-            visible.map(|entry| entry.path()).collect()
-        }
-        Err(_) if path.is_dir() => return known.clone(),
-        Err(_) => vec![path.to_owned()],
+pub fn read(source: &StaticPods, node: &str, known: &Manifests) -> Manifests {
+    let listed = if source.path.is_file() {
+        Ok(vec![source.path.clone()])
+    } else {
+        let is_hidden = |name: &OsStr| name.as_encoded_bytes().starts_with(b".");
+        entries(&source.path).map(|mut files| {
+            files.retain(|file| !file.file_name().is_some_and(is_hidden));
+            files
+        })
     };
-    files.sort();
+    let listed = listed.inspect_err(|error| tracing::warn!(%error, "static pods not listed"));
+    let Ok(files) = listed else { return known.clone() };
     let mut manifests = Manifests::new();
     for file in files.iter().filter(|file| file.is_file()) {
         let content = base::textfile::read(file).map_err(|error| error.to_string());
-        let parsed = content.and_then(|content| parse(file, &content, node));
+        let parsed = content.and_then(|content| parse(source, file, &content, node));
         let parsed = parsed.inspect_err(
             |error| tracing::warn!(file = %file.display(), error, "invalid static pod"),
         );
@@ -89,13 +101,14 @@ pub fn read(path: &Path, node: &str, known: &Manifests) -> Manifests {
     manifests
 }
 
-fn parse(file: &Path, content: &str, node: &str) -> Result<Manifest, String> {
+fn parse(source: &StaticPods, file: &Path, content: &str, node: &str) -> Result<Manifest, String> {
     let mut object =
         decode(Format::Yaml, content.as_bytes()).map_err(|error| error.to_string())?.object;
     if (text(&object, "apiVersion"), text(&object, "kind")) != ("v1", "Pod") {
         return Err("expected apiVersion v1 and kind Pod".to_owned());
     }
     complete(&mut object, node)?;
+    (source.admit)(&mut object)?;
     let mut pod = Pod::deserialize(&object).map_err(|error| error.to_string())?;
     if !referenced_by(&pod).is_empty()
         || pod.spec.service_account_name.is_some()
@@ -112,13 +125,9 @@ fn parse(file: &Path, content: &str, node: &str) -> Result<Manifest, String> {
 
 const HASH: &str = "kubernetes.io/config.hash";
 
-/// Names, defaults and validates the pod as the API would.
+/// Names the pod, and gives it the schema's defaults.
 fn complete(object: &mut Value, node: &str) -> Result<(), String> {
     let schema = objects::schema::lookup("", "v1", "Pod").expect("the table has pods");
-    let row = resources::resource::builtin()
-        .into_iter()
-        .find(|row| row.kind == "Pod")
-        .expect("the table has pods");
     schema.check_types(object).map_err(|error| error.to_string())?;
     let hash = format!("{:.32x}", Sha256::digest(format!("{node} {object}")));
     object["status"].take();
@@ -134,11 +143,5 @@ fn complete(object: &mut Value, node: &str) -> Result<(), String> {
     objects::object::drop_nulls(object);
     schema.prune(object);
     schema.default(object);
-    row.strategy.default(object);
-    let faults = objects::validation::metadata::validate(object, true, row.name_check);
-    faults
-        .into_iter()
-        .chain(row.validate(object))
-        .next()
-        .map_or(Ok(()), |fault| Err(fault.to_string()))
+    Ok(())
 }

@@ -1,8 +1,18 @@
 //! Static pods and their mirrors.
 
+use kubelet_lite::StaticPods;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, pod_path};
+
+fn admit(pod: &mut Value) -> Result<(), String> {
+    let rows = resources::resource::builtin();
+    let row = rows.into_iter().find(|row| row.kind == "Pod").expect("the table has pods");
+    row.strategy.default(pod);
+    let faults = objects::validation::metadata::validate(pod, true, row.name_check);
+    let first = faults.into_iter().chain(row.validate(pod)).next();
+    first.map_or(Ok(()), |fault| Err(fault.to_string()))
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_static_pod_follows_its_file_and_outlives_its_mirror() {
@@ -22,8 +32,8 @@ async fn a_static_pod_follows_its_file_and_outlives_its_mirror() {
         container(pod)["ready"] == true && container(pod)["image"] == image
     };
     write("one");
-    let _kubelet =
-        cluster.kubelet_with(|config| config.static_pod_path = Some(directory.path().into())).await;
+    let source = StaticPods { path: directory.path().into(), admit };
+    let _kubelet = cluster.kubelet_with(|config| config.static_pods = Some(source)).await;
     let first = cluster.until_pod("web-n1", "running", |pod| runs(pod, "one")).await;
 
     write("[");
