@@ -60,3 +60,18 @@ impl Collector for Page {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn families_have_their_names_types_and_labels_in_order() {
+        let mut page = Page::default();
+        page.add("cpu_total", "Time.", [(vec![("z", "1".into()), ("a", "\"".into())], 0.5)]);
+        page.add("bytes", "Size.", [(vec![], 7.0)]);
+        let expected = "# HELP cpu_total Time.\n# TYPE cpu_total counter\ncpu_total{z=\"1\",a=\"\\\"\"} 0.5\n\
+            # HELP bytes Size.\n# TYPE bytes gauge\nbytes 7\n";
+        assert_eq!(page.text(), expected);
+    }
+}

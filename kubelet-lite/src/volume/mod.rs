@@ -8,6 +8,7 @@ pub mod claim;
 pub(crate) mod csi;
 pub mod directory;
 pub(crate) mod external;
+mod fault;
 pub mod issued;
 mod nfs;
 mod ownership;

@@ -29,11 +29,19 @@ pub struct Cluster {
 
 pub struct Running {
     pub node: NodeHandle,
+    kubelet: Kubelet,
     cancel: CancellationToken,
     task: JoinHandle<()>,
 }
 
 impl Running {
+    /// Drops the kubelet's run as a panic would, and starts another in this process.
+    pub async fn run_again(&mut self) {
+        self.task.abort();
+        assert!((&mut self.task).await.is_err_and(|error| error.is_cancelled()));
+        self.task = tokio::spawn(self.kubelet.clone().run(self.cancel.clone()));
+    }
+
     /// Ends the kubelet, not its pods.
     pub async fn stop(self) {
         self.cancel.cancel();
@@ -93,9 +101,9 @@ impl Cluster {
         let kubelet = Kubelet::new(config);
         let (node, mut registered) = (kubelet.handle(), kubelet.registered());
         let cancel = CancellationToken::new();
-        let task = tokio::spawn(kubelet.run(cancel.clone()));
+        let task = tokio::spawn(kubelet.clone().run(cancel.clone()));
         registered.wait_for(|there| *there).await.expect("the kubelet runs");
-        Running { node, cancel, task }
+        Running { node, kubelet, cancel, task }
     }
 
     pub async fn get(&self, path: &str) -> Option<Value> {

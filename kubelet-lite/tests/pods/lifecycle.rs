@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, condition, pod_path};
+use crate::recorder::Recorder;
 
 fn phase<'a>(wanted: &'a str) -> impl Fn(&Value) -> bool + 'a {
     move |pod| pod["status"]["phase"] == wanted
@@ -186,4 +187,27 @@ async fn a_pod_whose_host_port_is_taken_fails() {
         cluster.pod(name, json!({}), spec).await;
         cluster.until_pod(name, phase, |pod| pod["status"]["phase"] == phase).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pod_whose_worker_panics_gets_another() {
+    let cluster = Cluster::with(std::sync::Arc::new(Recorder::new())).await;
+    let kubelet = cluster.kubelet().await;
+    cluster.pod("panics", json!({}), json!({})).await;
+    cluster.until_pod("panics", "running", phase("Running")).await;
+    kubelet.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_kubelet_that_runs_again_has_workers_for_its_pods() {
+    let cluster = Cluster::hollow().await;
+    let mut kubelet = cluster.kubelet().await;
+    cluster.pod("old", json!({}), json!({})).await;
+    cluster.until_pod("old", "running", phase("Running")).await;
+    kubelet.run_again().await;
+    cluster.pod("new", json!({}), json!({})).await;
+    cluster.until_pod("new", "running", phase("Running")).await;
+    assert!(kubelet.node.pods.find("default", "new").is_some());
+    cluster.delete(&pod_path("old"), json!({})).await;
+    cluster.until_pod("old", "gone", Value::is_null).await;
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
 use kubelet_lite::hollow::Hollow;
@@ -17,12 +18,19 @@ pub struct Recorder {
     configs: Mutex<BTreeMap<String, ContainerConfig>>,
     /// Images called `private…` that were pulled with the password `right`.
     pulled: Mutex<BTreeSet<String>>,
+    /// The first sandbox panics if it is that of a pod called `panics`.
+    has_had_sandbox: AtomicBool,
 }
 
 impl Recorder {
     pub fn new() -> Self {
         let hollow = Hollow::new(Ipv4Addr::new(10, 78, 0, 0), 16);
-        Self { hollow, configs: Mutex::default(), pulled: Mutex::default() }
+        Self {
+            hollow,
+            configs: Mutex::default(),
+            pulled: Mutex::default(),
+            has_had_sandbox: false.into(),
+        }
     }
 
     fn record(&self, config: &ContainerConfig) {
@@ -48,6 +56,8 @@ impl Runtime for Recorder {
     }
 
     async fn run_pod_sandbox(&self, config: SandboxConfig) -> Result<Sandbox, Error> {
+        let is_first = !self.has_had_sandbox.swap(true, Ordering::Relaxed);
+        assert!(!is_first || config.name != "panics", "a fault that the test has asked for");
         self.hollow.run_pod_sandbox(config).await
     }
 
