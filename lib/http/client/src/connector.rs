@@ -1,0 +1,251 @@
+//! The opening of connections.
+
+use std::io;
+use std::os::fd::AsRawFd;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use http::{Request, Response, Uri};
+use hyper::body::{Body, Incoming};
+use hyper::client::conn::{http1, http2};
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::proxy::matcher::Intercept;
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use rustix::fs::{Mode, OFlags};
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use tokio::net::{TcpStream, UnixStream};
+use tokio_rustls::TlsConnector;
+use tower::{BoxError, Service, ServiceExt};
+
+use crate::proxy::Proxies;
+use crate::url::{authority, endpoint, is_https};
+use crate::{Error, Proxy, Stream};
+
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Longest path that fits into the address of a Unix socket.
+const MAX_SOCKET_PATH: usize = 107;
+
+/// Opens a TCP connection to a host and a port, for instance from another network namespace.
+pub type Dial = for<'a> fn(&'a str, u16) -> BoxFuture<'a, io::Result<TcpStream>>;
+
+/// The versions of HTTP that TLS offers.
+#[derive(Clone, Copy, Debug)]
+pub enum Versions {
+    Http1,
+    Http2,
+    Both,
+}
+
+/// The way to servers. A URL gives host and port, and its scheme decides on TLS.
+#[derive(Clone)]
+pub struct Connector {
+    pub(crate) proxies: Arc<Proxies>,
+    socket: Option<PathBuf>,
+    dial: Option<Dial>,
+    tls: Option<Arc<ClientConfig>>,
+    server_name: Option<String>,
+    timeout: Duration,
+}
+
+impl Connector {
+    /// Reads the proxy variables now.
+    pub fn new(proxy: Proxy) -> Self {
+        let proxies = Arc::new(Proxies::read(proxy, |name| std::env::var(name).ok()));
+        let timeout = DEFAULT_TIMEOUT;
+        Self { proxies, socket: None, dial: None, tls: None, server_name: None, timeout }
+    }
+
+    /// Connects to this socket for every URL. A leading NUL names an abstract one.
+    pub fn unix(socket: impl Into<PathBuf>) -> Self {
+        Self { socket: Some(socket.into()), ..Self::new(Proxy::Never) }
+    }
+
+    pub fn dial(self, dial: Dial) -> Self {
+        Self { dial: Some(dial), ..self }
+    }
+
+    /// Without it, `https` URLs fail.
+    pub fn tls(self, config: &ClientConfig, versions: Versions) -> Self {
+        let mut config = config.clone();
+        config.alpn_protocols = match versions {
+            Versions::Http1 => Vec::new(),
+            Versions::Http2 => vec![b"h2".to_vec()],
+            Versions::Both => vec![b"h2".to_vec(), b"http/1.1".to_vec()],
+        };
+        Self { tls: Some(Arc::new(config)), ..self }
+    }
+
+    /// The name that the server's certificate must have, in place of the URL's host.
+    pub fn server_name(self, name: String) -> Self {
+        Self { server_name: Some(name), ..self }
+    }
+
+    /// Limit for each step: the connection, a proxy's tunnel, and the handshake of TLS.
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+
+    pub fn socket(&self) -> Option<&Path> {
+        self.socket.as_deref()
+    }
+
+    pub async fn connect(&self, url: &Uri) -> Result<Stream, Error> {
+        let (host, port) = endpoint(url);
+        if host.is_empty() || !matches!(url.scheme_str(), Some("http" | "https")) {
+            return Err(Error::Url(url.to_string()));
+        }
+        let stream = match self.proxies.find(url) {
+            None => self.open(host, port).await?,
+            Some(proxy) => Box::pin(self.through(&proxy, url)).await.map_err(|source| {
+                let (host, port) = endpoint(proxy.uri());
+                Error::Proxy { address: authority(host, port), source }
+            })?,
+        };
+        match is_https(url) {
+            true => {
+                Box::pin(self.secure(stream, self.server_name.as_deref().unwrap_or(host))).await
+            }
+            false => Ok(stream),
+        }
+    }
+
+    /// A connection without TLS or proxy.
+    pub async fn open(&self, host: &str, port: u16) -> Result<Stream, Error> {
+        let opening = async {
+            let tcp = match (&self.socket, self.dial) {
+                (Some(socket), _) => return unix(socket).await.map(Stream::new),
+                (None, Some(dial)) => dial(host, port).await?,
+                (None, None) => self.tcp(host, port).await.map_err(io::Error::other)?,
+            };
+            tcp.set_nodelay(true)?;
+            Ok(Stream::new(tcp))
+        };
+        self.in_time(opening).await.map_err(|error| {
+            let address = match &self.socket {
+                Some(socket) => format!("unix {}", socket.display()).replace('\0', "@"),
+                None => format!("tcp {}", authority(host, port)),
+            };
+            Error::connect(address, &error)
+        })
+    }
+
+    /// Sends one request over HTTP/1 on a connection of its own, which ends with the response or is
+    /// upgraded. The request goes as it is, so it needs a `Host` header.
+    pub async fn send_once<B>(
+        &self,
+        server: &Uri,
+        request: Request<B>,
+    ) -> Result<Response<Incoming>, Error>
+    where
+        B: Body<Data: Send, Error: Into<BoxError>> + Send + 'static,
+    {
+        let stream = TokioIo::new(self.connect(server).await?);
+        let (mut sender, connection) = http1::handshake(stream).await?;
+        tokio::spawn(connection.with_upgrades().map(log_end));
+        Ok(sender.send_request(request).await?)
+    }
+
+    /// An HTTP/2 connection with prior knowledge, which ends with its last sender and stream.
+    pub async fn http2<B>(&self, server: &Uri) -> Result<http2::SendRequest<B>, Error>
+    where
+        B: Body<Data: Send, Error: Into<BoxError>> + Send + Unpin + 'static,
+    {
+        let stream = TokioIo::new(self.connect(server).await?);
+        let (sender, connection) = http2::handshake(TokioExecutor::new(), stream).await?;
+        tokio::spawn(connection.map(log_end));
+        Ok(sender)
+    }
+
+    /// Tries IPv6 and IPv4 side by side, and shares the time among a name's addresses.
+    async fn tcp(&self, host: &str, port: u16) -> Result<TcpStream, BoxError> {
+        let mut tcp = HttpConnector::new();
+        tcp.set_connect_timeout(Some(self.timeout));
+        let url: Uri = format!("http://{}", authority(host, port)).parse()?;
+        Ok(tcp.oneshot(url).await?.into_inner())
+    }
+
+    /// As in Go, a proxy tunnels `https` and forwards `http`.
+    async fn through(&self, proxy: &Intercept, url: &Uri) -> Result<Stream, BoxError> {
+        let (host, port) = endpoint(proxy.uri());
+        let mut stream = match proxy.uri().scheme_str() {
+            Some("http") => self.open(host, port).await?,
+            Some("https") => self.secure(self.open(host, port).await?, host).await?,
+            _ => return Err("only http:// and https:// proxies are supported".into()),
+        };
+        if !is_https(url) {
+            stream.is_forwarded = true;
+            return Ok(stream);
+        }
+        let mut stream = Some(TokioIo::new(stream));
+        let opened = tower::service_fn(move |_: Uri| {
+            std::future::ready(stream.take().ok_or(io::Error::from(io::ErrorKind::NotConnected)))
+        });
+        let mut tunnel = Tunnel::new(proxy.uri().clone(), opened);
+        if let Some(credentials) = proxy.basic_auth() {
+            tunnel = tunnel.with_auth(credentials.clone());
+        }
+        Ok(tokio::time::timeout(self.timeout, tunnel.call(url.clone())).await??.into_inner())
+    }
+
+    async fn secure(&self, stream: Stream, name: &str) -> Result<Stream, Error> {
+        let handshake = async {
+            let config =
+                self.tls.clone().ok_or_else(|| io::Error::other("it is not configured"))?;
+            let name = ServerName::try_from(name.to_owned())
+                .map_err(|error| io::Error::other(format!("{name}: {error}")))?;
+            TlsConnector::from(config).connect(name, stream).await
+        };
+        let secured = self.in_time(handshake).await.map_err(Error::tls)?;
+        let is_http2 = secured.get_ref().1.alpn_protocol() == Some(b"h2");
+        let mut stream = Stream::new(secured);
+        stream.is_http2 = is_http2;
+        Ok(stream)
+    }
+
+    async fn in_time<T>(&self, step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+        let late = |_| io::Error::new(io::ErrorKind::TimedOut, "i/o timeout");
+        tokio::time::timeout(self.timeout, step).await.map_err(late)?
+    }
+}
+
+async fn unix(socket: &Path) -> io::Result<UnixStream> {
+    if socket.as_os_str().len() <= MAX_SOCKET_PATH {
+        return UnixStream::connect(socket).await;
+    }
+    let file = rustix::fs::open(socket, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
+    UnixStream::connect(format!("/proc/self/fd/{}", file.as_raw_fd())).await
+}
+
+fn log_end(result: hyper::Result<()>) {
+    if let Err(error) = result {
+        tracing::debug!(%error, "an outgoing connection ended");
+    }
+}
+
+/// For pools, and for tonic's channels.
+impl Service<Uri> for Connector {
+    type Response = TokioIo<Stream>;
+    type Error = Error;
+    type Future = BoxFuture<'static, Result<Self::Response, Error>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Error>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, url: Uri) -> Self::Future {
+        let connector = self.clone();
+        async move { connector.connect(&url).await.map(TokioIo::new) }.boxed()
+    }
+}
+
+impl std::fmt::Debug for Connector {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Connector").field("socket", &self.socket).finish_non_exhaustive()
+    }
+}
