@@ -29,6 +29,7 @@ mod files;
 mod from_files;
 #[cfg(test)]
 mod from_files_test;
+pub mod jwt;
 pub mod kubeconfig;
 mod leaf;
 mod live;

@@ -4,12 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aws_lc_rs::hmac;
 use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use base64::engine::general_purpose::STANDARD;
+use certs::jwt::{Algorithm, SigningKey, sign_detached};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
-use serde_json::json;
 
 use super::plan::deletion_time;
 use crate::objects::Light;
@@ -20,10 +19,9 @@ const PREFIX: &str = "jws-kubeconfig-";
 
 /// The key and value of a token's signature: a JWS without its payload.
 pub fn sign_cluster_info(kubeconfig: &str, id: &str, secret: &str) -> (String, String) {
-    let header = URL_SAFE_NO_PAD.encode(json!({"alg": "HS256", "kid": id}).to_string());
-    let signed = format!("{header}.{}", URL_SAFE_NO_PAD.encode(kubeconfig));
-    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), signed.as_bytes());
-    (format!("{PREFIX}{id}"), format!("{header}..{}", URL_SAFE_NO_PAD.encode(tag)))
+    let key = Algorithm::named("HS256").and_then(|hmac| SigningKey::new(hmac, secret.as_bytes()));
+    let signature = key.and_then(|key| sign_detached(&key, id, kubeconfig.as_bytes()).ok());
+    (format!("{PREFIX}{id}"), signature.expect("an HMAC takes any secret and any text"))
 }
 
 /// The data that the ConfigMap should have.
@@ -56,6 +54,8 @@ fn signature(kubeconfig: &str, token: &Secret) -> Option<(String, String)> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn token(id: &str, signs: &str, expiration: &str) -> Arc<Secret> {

@@ -9,8 +9,9 @@ use aws_lc_rs::rsa::KeySize;
 use aws_lc_rs::signature::{
     self, EcdsaKeyPair, EcdsaSigningAlgorithm, Ed25519KeyPair, KeyPair, RsaKeyPair,
 };
+use certs::jwt::{Algorithm, SigningKey};
 
-use super::keys::{KeyError, Method};
+use super::keys::{KeyError, Keys};
 use super::*;
 
 const TTL: Duration = Duration::from_secs(300);
@@ -61,8 +62,8 @@ fn ed25519() -> Files {
 }
 
 fn jwt(method: &str, private: Option<&[u8]>, public: Option<&[u8]>) -> Result<Jwt, KeyError> {
-    let method = Method::named(method).expect("the method is known");
-    Ok(Jwt::new(method, method.keys(private, public)?, TTL))
+    let method = Algorithm::named(method).expect("the method is known");
+    Ok(Jwt::new(Keys::read(method, private, public)?, TTL))
 }
 
 fn ann() -> Subject {
@@ -135,8 +136,8 @@ fn keys_of_another_kind_are_refused() {
 }
 
 /// A token of `header` and `claims`, correctly signed.
-fn forged(method: Method, secret: &[u8], header: &str, claims: &str) -> String {
-    let keys = method.keys(Some(secret), None).expect("a secret is a key");
+fn forged(method: Algorithm, secret: &[u8], header: &str, claims: &str) -> String {
+    let keys = SigningKey::new(method, secret).expect("a secret is a key");
     let message = format!("{}.{}", URL_SAFE_NO_PAD.encode(header), URL_SAFE_NO_PAD.encode(claims));
     let signature = keys.sign(message.as_bytes()).expect("a secret signs");
     format!("{message}.{}", URL_SAFE_NO_PAD.encode(signature))
@@ -146,7 +147,7 @@ fn forged(method: Method, secret: &[u8], header: &str, claims: &str) -> String {
 fn a_token_is_valid_for_its_ttl_and_method_only() {
     let secret = b"a secret";
     let believer = jwt("HS256", Some(secret), None).expect("a secret is a key");
-    let method = Method::named("HS256").expect("the method is known");
+    let method = Algorithm::named("HS256").expect("the method is known");
     let now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_000);
     let good = r#"{"alg":"HS256","typ":"JWT"}"#;
     let cases = [

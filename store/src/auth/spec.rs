@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::jwt::Jwt;
-use super::keys::{KeyError, Method};
+use super::keys::{KeyError, Keys};
 
 /// Default TTL of a token: after its last use for simple ones, after its creation for JWTs.
 pub const DEFAULT_TOKEN_TTL: Duration = Duration::from_secs(300);
@@ -83,11 +83,10 @@ fn jwt(options: &mut BTreeMap<String, String>) -> Result<Jwt, SpecError> {
         Some(text) => base::duration::parse(&text).map_err(|error| SpecError::Ttl(error.text))?,
     };
     let method = take(SIGN_METHOD).unwrap_or_default();
-    let method = Method::named(&method).ok_or(SpecError::Method(method))?;
+    let method = certs::jwt::Algorithm::named(&method).ok_or(SpecError::Method(method))?;
     let public = take(PUBLIC_KEY).map(read).transpose()?;
     let private = take(PRIVATE_KEY).map(read).transpose()?;
-    let keys = method.keys(private.as_deref(), public.as_deref())?;
-    Ok(Jwt::new(method, keys, ttl))
+    Ok(Jwt::new(Keys::read(method, private.as_deref(), public.as_deref())?, ttl))
 }
 
 fn read(path: String) -> Result<Vec<u8>, SpecError> {
