@@ -1,34 +1,29 @@
-//! HTTP/1.1 connections to other servers.
+//! Connections to other servers.
 
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
-use axum::body::Body;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::{ServerTrust, client_config_trusting};
-use futures::future::BoxFuture;
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper_util::rt::TokioIo;
+use http_client::{Connector, Dial, Proxy};
 use rustls::ClientConfig;
-use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
-use tokio_util::either::Either;
 
 use super::Error;
 
-/// Time limit for the TCP and TLS handshakes together.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
-
-/// Opens a TCP connection to a host and a port.
-pub type Dialer = for<'a> fn(&'a str, u16) -> BoxFuture<'a, std::io::Result<TcpStream>>;
-
-static DIALER: OnceLock<Dialer> = OnceLock::new();
+static DIALER: OnceLock<Dial> = OnceLock::new();
 
 /// For a process whose pods are in another network namespace than itself. The first call counts.
-pub fn set_dialer(dialer: Dialer) {
+pub fn set_dialer(dialer: Dial) {
     let _ = DIALER.set(dialer);
+}
+
+/// A connector that reaches pods too.
+pub fn connector(proxy: Proxy) -> Connector {
+    Connector::new(proxy).dial(|host, port| match DIALER.get() {
+        Some(dial) => dial(host, port),
+        None => Box::pin(TcpStream::connect((host, port))),
+    })
 }
 
 /// A server to connect to.
@@ -71,40 +66,6 @@ pub fn trusting_bundle_as(
 impl Destination {
     /// `host:port`, as in a URL.
     pub fn authority(&self) -> String {
-        let Self { host, port, .. } = self;
-        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
-    }
-
-    /// Opens a connection, which closes when the sender and the last response body are dropped.
-    pub async fn connect(&self) -> Result<SendRequest<Body>, Error> {
-        tokio::time::timeout(CONNECT_TIMEOUT, Box::pin(self.open()))
-            .await
-            .map_err(|_| Error::Timeout)?
-    }
-
-    async fn open(&self) -> Result<SendRequest<Body>, Error> {
-        let refused = |source| Error::Connect { address: self.authority(), source };
-        let stream = match DIALER.get() {
-            Some(dial) => dial(&self.host, self.port).await,
-            None => TcpStream::connect((self.host.as_str(), self.port)).await,
-        };
-        let stream = stream.map_err(refused)?;
-        stream.set_nodelay(true).map_err(refused)?;
-        let stream = match &self.tls {
-            None => Either::Left(stream),
-            Some(Tls { config, server_name }) => {
-                let name = ServerName::try_from(server_name.clone())
-                    .map_err(|_| Error::Host(server_name.clone()))?;
-                let stream = TlsConnector::from(config.clone()).connect(name, stream).await;
-                Either::Right(stream.map_err(Error::Handshake)?)
-            }
-        };
-        let (sender, connection) = handshake(TokioIo::new(stream)).await?;
-        tokio::spawn(async move {
-            if let Err(error) = connection.with_upgrades().await {
-                tracing::debug!(%error, "an outgoing connection ended");
-            }
-        });
-        Ok(sender)
+        http_client::authority(&self.host, self.port)
     }
 }

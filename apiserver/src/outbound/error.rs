@@ -14,12 +14,8 @@ pub enum Error {
     NoPort { name: String, port: u16 },
     #[error("no endpoints available for service {0:?}")]
     NoEndpoints(String),
-    #[error("dial tcp {address}: connect: {}", source.to_string().to_lowercase())]
-    Connect { address: String, source: std::io::Error },
-    #[error("tls: {0}")]
-    Handshake(std::io::Error),
-    #[error(transparent)]
-    Http(#[from] hyper::Error),
+    #[error("{}", base::error::chain(.0))]
+    Client(http_client::Error),
     #[error("cannot build the request: {0}")]
     Request(#[from] http::Error),
     #[error("cannot read the response: {0}")]
@@ -32,4 +28,13 @@ pub enum Error {
     Status { code: u16, text: String },
     #[error("Post {url:?}: {source}")]
     Post { url: String, source: Box<Error> },
+}
+
+impl From<http_client::Error> for Error {
+    fn from(error: http_client::Error) -> Self {
+        match error {
+            http_client::Error::Timeout(_) => Self::Timeout,
+            error => Self::Client(error),
+        }
+    }
 }

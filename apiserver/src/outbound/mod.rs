@@ -6,7 +6,7 @@ mod relay;
 mod service;
 mod webhook;
 
-pub use connection::{Destination, Tls, set_dialer, trusting_bundle};
+pub use connection::{Destination, Tls, connector, set_dialer, trusting_bundle};
 pub use error::Error;
 pub use relay::relay;
 pub use service::ServicePort;

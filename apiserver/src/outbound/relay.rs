@@ -3,11 +3,12 @@
 use axum::body::Body;
 use http::header::{CONNECTION, HOST, UPGRADE};
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Version};
+use http_client::{Proxy, Versions};
 use http_server::Upgrade;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 
-use super::{Destination, Error};
+use super::{Destination, Error, Tls, connector};
 
 /// Buffer for each direction of an upgraded connection.
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -46,7 +47,16 @@ pub async fn relay(
     headers.insert(HOST, to.authority().try_into().map_err(|_| Error::Host(to.host.clone()))?);
     headers.extend(trusted);
 
-    let mut response = to.connect().await?.send_request(request).await?;
+    let (scheme, connector) = match &to.tls {
+        None => ("http", connector(Proxy::Never)),
+        Some(Tls { config, server_name }) => {
+            let connector = connector(Proxy::Never).tls(config, Versions::Http1);
+            ("https", connector.server_name(server_name.clone()))
+        }
+    };
+    let server = format!("{scheme}://{}", to.authority()).parse();
+    let server = server.map_err(|_| Error::Host(to.host.clone()))?;
+    let mut response = Box::pin(connector.send_once(&server, request)).await?;
     if response.status() == StatusCode::SWITCHING_PROTOCOLS {
         let client = upgrade.ok_or(Error::UnaskedUpgrade)?;
         tokio::spawn(join(client, hyper::upgrade::on(&mut response)));

@@ -1,24 +1,21 @@
 //! Client of a server that takes JSON by POST, with a pool of connections.
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::Body;
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::{Request, Uri};
-use hyper::client::conn::http1::SendRequest;
+use http_client::{Client, Limits, Proxy, Versions};
 use objects::fields::{at, text, text_or};
 use rustls::ClientConfig;
 use serde_json::Value;
 
 use super::connection::trusting_bundle_as;
-use super::{Destination, Error, ServicePort, Tls, trusting_bundle};
+use super::{Error, ServicePort, connector, trusting_bundle};
 use crate::registry::Registry;
 use crate::webhook::users::WebhookUsers;
 
-/// Idle connections kept per webhook.
-const MAX_IDLE: usize = 32;
 /// Largest response: a conversion returns whole lists.
 const MAX_RESPONSE_BYTES: usize = 256 << 20;
 /// Length of a failed response that is quoted in the error.
@@ -32,10 +29,8 @@ pub struct Credentials {
 pub struct Webhook {
     url: Uri,
     service: Option<ServicePort>,
-    tls: Arc<ClientConfig>,
     token: Option<String>,
-    /// Connections with their `host:port`, oldest first.
-    idle: Mutex<Vec<(String, SendRequest<Body>)>>,
+    client: Client,
 }
 
 impl Webhook {
@@ -46,7 +41,7 @@ impl Webhook {
             .ok()
             .filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
         let url = parsed.ok_or_else(|| Error::Url(url.to_owned()))?;
-        Ok(Self { url, service: None, tls, token, idle: Mutex::default() })
+        Ok(Self { client: client(&url, Proxy::PublicHosts, &tls), url, service: None, token })
     }
 
     /// Reads a `WebhookClientConfig`.
@@ -58,7 +53,13 @@ impl Webhook {
         let service = ServicePort::from_reference(reference);
         let path = text_or(reference, "path", "/");
         let url = format!("https://{}:{}{path}", service.server_name(), service.port);
-        Ok(Self { service: Some(service), ..Self::at_url(&url, tls, None)? })
+        let url = url.parse().map_err(|_| Error::Url(url))?;
+        Ok(Self {
+            client: client(&url, Proxy::Never, &tls),
+            url,
+            service: Some(service),
+            token: None,
+        })
     }
 
     /// The same, as the user for its host if there is one.
@@ -67,7 +68,9 @@ impl Webhook {
         let (host, port) =
             (webhook.url.host().unwrap_or_default(), webhook.url.port_u16().unwrap_or(443));
         if let Some(Credentials { pair, token }) = users.find(host, port) {
-            webhook.tls = Arc::new(trusting_bundle_as(text(config, "caBundle"), pair.as_ref())?);
+            let tls = trusting_bundle_as(text(config, "caBundle"), pair.as_ref())?;
+            let proxy = if webhook.service.is_some() { Proxy::Never } else { Proxy::PublicHosts };
+            webhook.client = client(&webhook.url, proxy, &tls);
             webhook.token.clone_from(token);
         }
         Ok(webhook)
@@ -84,17 +87,16 @@ impl Webhook {
         let query = self.url.query().map(|query| format!("{query}&")).unwrap_or_default();
         let target =
             format!("{}?{query}timeout={}s", clean(self.url.path()), timeout.as_secs().max(1));
-        let exchange =
-            tokio::time::timeout(timeout, Box::pin(self.exchange(registry, &target, body)));
+        let exchange = tokio::time::timeout(
+            timeout,
+            Box::pin(self.exchange(registry, &target, body, timeout)),
+        );
         exchange.await.unwrap_or(Err(Error::Timeout)).map_err(|error| match error {
             Error::Status { .. } => error,
-            error => {
-                let scheme = self.url.scheme_str().unwrap_or_default();
-                Error::Post {
-                    url: format!("{scheme}://{}{target}", self.authority()),
-                    source: Box::new(error),
-                }
-            }
+            error => Error::Post {
+                url: format!("{}://{}{target}", self.scheme(), self.authority()),
+                source: Box::new(error),
+            },
         })
     }
 
@@ -103,28 +105,17 @@ impl Webhook {
         registry: Option<&Registry>,
         target: &str,
         body: Bytes,
+        timeout: Duration,
     ) -> Result<Bytes, Error> {
-        let destination = self.destination(registry)?;
-        let address = destination.authority();
-        let mut answered = None;
-        // The server may have closed an idle connection at any moment: a failure on one is no verdict.
-        if let Some(mut sender) = self.take_idle(&address)
-            && sender.ready().await.is_ok()
-            && let Ok(response) = sender.send_request(self.request(target, &body)?).await
-        {
-            answered = Some((response, sender));
-        }
-        let (response, sender) = match answered {
-            Some(answered) => answered,
-            None => {
-                let mut sender = destination.connect().await?;
-                (sender.send_request(self.request(target, &body)?).await?, sender)
+        let url = format!("{}://{}{target}", self.scheme(), self.server(registry)?);
+        let limits = Limits { timeout, response_bytes: MAX_RESPONSE_BYTES };
+        let response = match self.client.fetch(self.request(&url, &body)?, limits).await {
+            Err(http_client::Error::Stale(_)) => {
+                self.client.fresh().fetch(self.request(&url, &body)?, limits).await?
             }
+            response => response?,
         };
-        let status = response.status();
-        let body = axum::body::to_bytes(Body::new(response.into_body()), MAX_RESPONSE_BYTES);
-        let body = body.await.map_err(Error::Body)?;
-        self.keep_idle(address, sender);
+        let (status, body) = (response.status(), response.into_body());
         if !status.is_success() {
             let text = String::from_utf8_lossy(&body[..body.len().min(MAX_QUOTED_BYTES)]);
             return Err(Error::Status { code: status.as_u16(), text: text.trim().to_owned() });
@@ -132,22 +123,15 @@ impl Webhook {
         Ok(body)
     }
 
-    fn destination(&self, registry: Option<&Registry>) -> Result<Destination, Error> {
-        let name = self.url.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-        let secure = self.url.scheme_str() == Some("https");
-        let (host, port) = match (&self.service, registry) {
-            (Some(service), Some(registry)) => service.resolve(registry)?,
-            (Some(service), None) => return Err(Error::NoService(service.name.clone())),
-            (None, _) => {
-                (name.clone(), self.url.port_u16().unwrap_or(if secure { 443 } else { 80 }))
-            }
-        };
-        let tls = secure.then(|| Tls { config: self.tls.clone(), server_name: name });
-        Ok(Destination { host, port, tls })
+    /// `host:port` to connect to.
+    fn server(&self, registry: Option<&Registry>) -> Result<String, Error> {
+        let Some(service) = &self.service else { return Ok(self.authority().to_owned()) };
+        let registry = registry.ok_or_else(|| Error::NoService(service.name.clone()))?;
+        service.resolve(registry).map(|(host, port)| http_client::authority(&host, port))
     }
 
-    fn request(&self, target: &str, body: &Bytes) -> Result<Request<Body>, Error> {
-        let mut request = Request::post(target)
+    fn request(&self, url: &str, body: &Bytes) -> Result<Request<Bytes>, Error> {
+        let mut request = Request::post(url)
             .header(HOST, self.authority())
             .header(USER_AGENT, "kube-apiserver-admission")
             .header(ACCEPT, "application/json, */*")
@@ -155,31 +139,22 @@ impl Webhook {
         if let Some(token) = &self.token {
             request = request.header(AUTHORIZATION, format!("Bearer {token}"));
         }
-        Ok(request.body(Body::from(body.clone()))?)
+        Ok(request.body(body.clone())?)
     }
 
     fn authority(&self) -> &str {
         self.url.authority().map_or("", |authority| authority.as_str())
     }
 
-    fn idle(&self) -> MutexGuard<'_, Vec<(String, SendRequest<Body>)>> {
-        self.idle.lock().expect("no code panics while it holds the pool")
+    fn scheme(&self) -> &str {
+        self.url.scheme_str().unwrap_or_default()
     }
+}
 
-    fn take_idle(&self, address: &str) -> Option<SendRequest<Body>> {
-        let mut idle = self.idle();
-        idle.retain(|(_, sender)| !sender.is_closed());
-        let newest = idle.iter().rposition(|(to, _)| to == address)?;
-        Some(idle.remove(newest).1)
-    }
-
-    fn keep_idle(&self, address: String, sender: SendRequest<Body>) {
-        let mut idle = self.idle();
-        if idle.len() == MAX_IDLE {
-            idle.remove(0);
-        }
-        idle.push((address, sender));
-    }
+/// Whatever endpoint it connects to, the certificate must have the URL's host.
+fn client(url: &Uri, proxy: Proxy, tls: &ClientConfig) -> Client {
+    let name = url.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
+    Client::new(connector(proxy).tls(tls, Versions::Http1).server_name(name))
 }
 
 /// A path as client-go sends it. Envtest registers `//validate`, which Go's servers would redirect.

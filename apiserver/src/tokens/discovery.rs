@@ -1,7 +1,7 @@
 //! Documents with which other services verify tokens: OpenID Connect discovery and the key set.
 
 use certs::{TokenKey, TokenKeys};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::Issuer;
 
@@ -23,15 +23,7 @@ pub fn configuration(keys: &TokenKeys, issuer: &Issuer, address: &str) -> Value 
 }
 
 pub fn key_set(keys: &TokenKeys) -> Value {
-    let keys: Vec<Value> = keys.all().iter().map(published).collect();
-    json!({ "keys": keys })
-}
-
-fn published(key: &TokenKey) -> Value {
-    let members = [("use", "sig"), ("kid", key.id()), ("alg", key.algorithm())];
-    let members = members.map(|(name, value)| (name.to_owned(), json!(value))).into_iter();
-    let own = key.members().iter().map(|(name, value)| ((*name).to_owned(), json!(value)));
-    Value::Object(members.chain(own).collect::<Map<_, _>>())
+    json!({"keys": keys.all().iter().map(TokenKey::jwk).collect::<Vec<_>>()})
 }
 
 #[cfg(test)]

@@ -9,11 +9,12 @@ mod discovery;
 mod issuer;
 mod jwt;
 
+pub use certs::jwt::Jws;
 pub use check::{Bound, check};
 pub use claims::{Claims, Holder, Lifetime, Reference};
 pub use discovery::{KEY_SET_PATH, configuration, key_set};
 pub use issuer::Issuer;
-pub use jwt::{Jws, TokenError, read, sign};
+pub use jwt::{TokenError, read, sign};
 
 /// Default issuer of the tokens, and the audience of those that are for this API.
 pub const ISSUER: &str = "https://kubernetes.default.svc";

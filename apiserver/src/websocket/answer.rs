@@ -5,14 +5,12 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures::{Stream, StreamExt, stream};
-use http::header::{
-    CONNECTION, InvalidHeaderValue, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_PROTOCOL, UPGRADE,
-};
-use http::{HeaderValue, Response, StatusCode};
+use http::header::SEC_WEBSOCKET_PROTOCOL;
+use http::{Response, StatusCode};
 use resources::Status;
+use websocket_server::Kind;
 
 use super::connection::run;
-use super::frame::Opcode;
 use super::handshake::{Encoding, Handshake};
 use crate::call::Call;
 
@@ -47,30 +45,22 @@ fn answer(
     let mut upgrade = call.upgrade.clone().ok_or_else(|| {
         Status::bad_request("a WebSocket needs HTTP/1.1 and a connection of its own")
     })?;
-    let response = switching(handshake)
-        .map_err(|_| Status::bad_request("the sub-protocol is no valid header"))?;
-    let opcode = match handshake.encoding {
-        Encoding::Text | Encoding::Base64 => Opcode::Text,
-        Encoding::Binary => Opcode::Binary,
+    let mut response = Response::new(Body::empty());
+    *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
+    *response.headers_mut() = handshake.accept.clone();
+    if let Some(protocol) = &handshake.protocol {
+        let invalid = |_| Status::bad_request("the sub-protocol is no valid header");
+        response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, protocol.parse().map_err(invalid)?);
+    }
+    let kind = match handshake.encoding {
+        Encoding::Text | Encoding::Base64 => Kind::Text,
+        Encoding::Binary => Kind::Binary,
     };
     call.state.tasks.spawn(async move {
         match upgrade.stream().await {
-            Ok(socket) => run(socket, opcode, messages, upgrade.ended()).await,
+            Ok(socket) => run(socket, kind, messages, upgrade.ended()).await,
             Err(error) => tracing::debug!(%error, "a client left before its WebSocket began"),
         }
     });
-    Ok(response)
-}
-
-fn switching(handshake: &Handshake) -> Result<Response<Body>, InvalidHeaderValue> {
-    let mut response = Response::new(Body::empty());
-    *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
-    let headers = response.headers_mut();
-    headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
-    headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
-    headers.insert(SEC_WEBSOCKET_ACCEPT, handshake.accept.parse()?);
-    if let Some(protocol) = &handshake.protocol {
-        headers.insert(SEC_WEBSOCKET_PROTOCOL, protocol.parse()?);
-    }
     Ok(response)
 }

@@ -1,17 +1,10 @@
 //! The opening handshake of RFC 6455, and Kubernetes' sub-protocols.
 
-use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use http::header::{
-    CONNECTION, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
-};
+use http::header::{CONNECTION, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE};
 use http::{HeaderMap, HeaderName};
 use resources::Status;
 use resources::status::Reason;
-
-/// Appended to the client's key, by the RFC.
-const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+use websocket_server::words;
 
 /// Prefix of the sub-protocol that carries a bearer token: browsers cannot set other headers.
 const BEARER_PREFIX: &str = "base64url.bearer.authorization.k8s.io.";
@@ -25,12 +18,6 @@ pub fn is_asked(headers: &HeaderMap) -> bool {
         words(headers, name).any(|word| word.eq_ignore_ascii_case(wanted))
     };
     has(UPGRADE, "websocket") && has(CONNECTION, "upgrade")
-}
-
-/// The comma-separated words of a header that may come several times.
-fn words(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
-    let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
-    values.flat_map(|value| value.split(',')).map(str::trim).filter(|word| !word.is_empty())
 }
 
 /// The encoded bearer token among the sub-protocols.
@@ -63,8 +50,8 @@ pub enum Encoding {
 /// A valid request, with what was chosen for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Handshake {
-    /// `Sec-WebSocket-Accept`
-    pub accept: String,
+    /// Headers of the answer, but for the sub-protocol.
+    pub accept: HeaderMap,
     /// The sub-protocol of the answer; none if the client offers none.
     pub protocol: Option<String>,
     pub encoding: Encoding,
@@ -102,19 +89,18 @@ impl Handshake {
 }
 
 /// Checks version and key, and answers the key.
-fn accept(headers: &HeaderMap) -> Result<String, Status> {
+fn accept(headers: &HeaderMap) -> Result<HeaderMap, Status> {
     if words(headers, SEC_WEBSOCKET_VERSION).next() != Some("13") {
         return Err(Status::bad_request("missing or bad WebSocket Version: 13 is supported"));
     }
-    let key = headers.get(SEC_WEBSOCKET_KEY).and_then(|key| key.to_str().ok()).map(str::trim);
-    let key = key.filter(|key| !key.is_empty());
-    let key = key.ok_or_else(|| Status::bad_request("missing Sec-WebSocket-Key"))?;
-    let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, format!("{key}{KEY_SUFFIX}").as_bytes());
-    Ok(STANDARD.encode(hash))
+    websocket_server::accept(headers)
+        .ok_or_else(|| Status::bad_request("missing Sec-WebSocket-Key"))
 }
 
 #[cfg(test)]
 mod tests {
+    use http::header::{SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY};
+
     use super::*;
 
     fn headers(protocols: &[&str]) -> HeaderMap {
@@ -134,7 +120,7 @@ mod tests {
         let plain = headers(&[]);
         assert!(is_asked(&plain));
         let handshake = Handshake::for_events(&plain, Encoding::Text).unwrap();
-        assert_eq!(handshake.accept, "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
+        assert_eq!(handshake.accept[SEC_WEBSOCKET_ACCEPT], "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
         assert_eq!((handshake.protocol, handshake.encoding), (None, Encoding::Text));
         for missing in [SEC_WEBSOCKET_VERSION, SEC_WEBSOCKET_KEY] {
             let mut headers = plain.clone();

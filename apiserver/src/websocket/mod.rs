@@ -4,7 +4,6 @@
 
 mod answer;
 mod connection;
-mod frame;
 mod handshake;
 
 pub use answer::{answer_bytes, answer_events};

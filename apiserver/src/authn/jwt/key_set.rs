@@ -6,20 +6,19 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use axum::BoxError;
-use axum::body::{Body, to_bytes};
+use bytes::Bytes;
 use certs::{ServerTrust, client_config_trusting};
-use http::header::{ACCEPT, HOST, USER_AGENT};
+use http::header::{ACCEPT, USER_AGENT};
 use http::{Request, Uri};
+use http_client::{Client, Connector, Limits, Proxy, Versions};
 use objects::fields::{items, text};
-use rustls::ClientConfig;
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::configuration::Issuer;
-use super::signature::verifies;
 use crate::config_file::file::require;
-use crate::outbound::{Destination, Tls};
+use crate::outbound::connector;
 use crate::tokens::Jws;
 
 /// Least time between two fetches: anybody can send a token with an unknown key.
@@ -27,12 +26,12 @@ const MIN_INTERVAL: Duration = Duration::from_secs(5);
 /// Age at which the keys are fetched again, so that withdrawn ones end.
 const MAX_AGE: Duration = Duration::from_secs(3600);
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
-const MAX_DOCUMENT_BYTES: usize = 1 << 20;
+const LIMITS: Limits = Limits { timeout: FETCH_TIMEOUT, response_bytes: 1 << 20 };
 
 pub struct KeySet {
     pub issuer: String,
     discovery: Uri,
-    tls: Arc<ClientConfig>,
+    connector: Connector,
     /// The time of the last attempt, and the last document that arrived.
     known: ArcSwapOption<(Instant, Value)>,
     fetching: Mutex<()>,
@@ -60,7 +59,7 @@ impl KeySet {
         Ok(Self {
             issuer: issuer.url.clone(),
             discovery: https("issuer.discoveryURL", discovery)?,
-            tls: Arc::new(tls),
+            connector: connector(Proxy::PublicHosts).tls(&tls, Versions::Http1),
             known: ArcSwapOption::empty(),
             fetching: Mutex::default(),
         })
@@ -69,8 +68,8 @@ impl KeySet {
     pub async fn has_signed(&self, token: &Jws<'_, Value>) -> bool {
         let check = || {
             let known = self.known.load_full().filter(|known| known.0.elapsed() < MAX_AGE);
-            known
-                .is_some_and(|known| items(&known.1, "keys").iter().any(|key| verifies(key, token)))
+            let keys = known.as_ref().map_or(&[][..], |known| items(&known.1, "keys"));
+            keys.iter().any(|key| token.is_verified_by_jwk(key))
         };
         if check() {
             return true;
@@ -89,7 +88,12 @@ impl KeySet {
         let fetched =
             timeout(FETCH_TIMEOUT, self.fetch()).await.unwrap_or_else(|late| Err(late.into()));
         let keys = fetched.unwrap_or_else(|error| {
-            tracing::warn!(issuer = self.issuer, %error, "cannot fetch the keys of an OIDC provider");
+            let error = base::error::chain(&*error);
+            tracing::warn!(
+                issuer = self.issuer,
+                error,
+                "cannot fetch the keys of an OIDC provider"
+            );
             known.map(|known| known.1.clone()).unwrap_or_default()
         });
         self.known.store(Some(Arc::new((Instant::now(), keys))));
@@ -103,18 +107,12 @@ impl KeySet {
     }
 
     async fn get(&self, url: &Uri) -> Result<Value, BoxError> {
-        let host = url.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-        let tls = Some(Tls { config: self.tls.clone(), server_name: host.clone() });
-        let destination = Destination { host, port: url.port_u16().unwrap_or(443), tls };
-        let request = Request::get(url.path_and_query().map_or("/", |path| path.as_str()))
-            .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
+        let request = Request::get(url)
             .header(ACCEPT, "application/json, */*")
             .header(USER_AGENT, "kube-apiserver")
-            .body(Body::empty())?;
-        let mut sender = destination.connect().await?;
-        let response = sender.send_request(request).await?;
+            .body(Bytes::new())?;
+        let response = Client::new(self.connector.clone()).fetch(request, LIMITS).await?;
         require(response.status().is_success(), &format!("{url}: {}", response.status()))?;
-        let body = to_bytes(Body::new(response.into_body()), MAX_DOCUMENT_BYTES).await?;
-        Ok(serde_json::from_slice(&body)?)
+        Ok(serde_json::from_slice(response.body())?)
     }
 }

@@ -4,6 +4,5 @@ mod configuration;
 mod key_set;
 mod mapping;
 mod providers;
-mod signature;
 
 pub use providers::Providers;

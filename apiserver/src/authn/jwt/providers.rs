@@ -10,7 +10,6 @@ use serde_json::Value;
 use super::configuration::{File, Jwt};
 use super::key_set::KeySet;
 use super::mapping::Mapping;
-use super::signature::ALGORITHMS;
 use crate::authn::Anonymous;
 use crate::config_file::file::{CONFIGURATION, FileError, document, each, require, typed};
 use crate::config_file::followed::Followed;
@@ -49,12 +48,13 @@ fn parse(text: &str) -> Result<Loaded, String> {
 }
 
 impl Providers {
-    pub const ALGORITHMS: [&str; 9] = ALGORITHMS;
+    pub const ALGORITHMS: [&str; 9] =
+        ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512"];
 
     /// Reads an AuthenticationConfiguration, and again when it changes.
     pub fn follow(path: &Path) -> Result<Self, FileError> {
         let file = Followed::open(path, parse)?;
-        let algorithms = ALGORITHMS.map(str::to_owned).into();
+        let algorithms = Self::ALGORITHMS.map(str::to_owned).into();
         Ok(Self { current: Box::new(move || file.current()), algorithms })
     }
 

@@ -3,21 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use axum::BoxError;
-use axum::body::Body;
-use bytes::Bytes;
-use http_body_util::{BodyExt, Limited};
-use hyper_util::rt::{TokioExecutor, TokioIo};
-use percent_encoding::percent_decode;
+use grpc_client::Client;
 use prost::Message;
-use tokio::net::UnixStream;
 
 use super::envelope::{Envelope, SEED, Secret};
 
 /// Upstream's limits: 1 KiB each for key ID and cipher text, 32 KiB of annotations.
 const MAX_RESPONSE_BYTES: usize = 35 << 10;
-/// Length of the compression flag and the size before a gRPC message.
-pub const FRAME_HEAD: usize = 5;
 
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("the KMS plug-in at {endpoint} failed in {method}: {reason}")]
@@ -77,7 +69,7 @@ pub struct Plugin {
 impl Plugin {
     /// The ID of the key that a healthy plug-in encrypts with.
     pub async fn status(&self) -> Result<String, Error> {
-        let StatusResponse { version, healthz, key_id } = self.call("Status", Vec::new()).await?;
+        let StatusResponse { version, healthz, key_id } = self.call("Status", &()).await?;
         let reason = match (version.as_str(), healthz.as_str()) {
             ("v2" | "v2beta1", "ok") if key_id.is_empty() => "it names no key".to_owned(),
             ("v2" | "v2beta1", "ok") => return Ok(key_id),
@@ -90,8 +82,7 @@ impl Plugin {
     /// An envelope without data.
     pub async fn encrypt(&self, seed: &Secret, wanted_key: &str) -> Result<Envelope, Error> {
         let request = Request { text: seed.to_vec(), uid: uid(), ..Request::default() };
-        let Response { text, key_id, annotations } =
-            self.call("Encrypt", request.encode_to_vec()).await?;
+        let Response { text, key_id, annotations } = self.call("Encrypt", &request).await?;
         if text.is_empty() || key_id != wanted_key {
             let reason = "it returned no cipher text by the key that its status names";
             return Err(self.error("Encrypt", reason.to_owned()));
@@ -108,7 +99,7 @@ impl Plugin {
     pub async fn decrypt(&self, envelope: &Envelope) -> Result<Secret, Error> {
         let Envelope { encrypted_secret, key_id, annotations, .. } = envelope.clone();
         let request = Request { text: encrypted_secret, uid: uid(), key_id, annotations };
-        let response: Response = self.call("Decrypt", request.encode_to_vec()).await?;
+        let response: Response = self.call("Decrypt", &request).await?;
         let secret = Secret::try_from(response.text);
         secret.map_err(|text| {
             self.error("Decrypt", format!("it returned {} bytes, not 32", text.len()))
@@ -118,48 +109,23 @@ impl Plugin {
     async fn call<T: Message + Default>(
         &self,
         method: &'static str,
-        message: Vec<u8>,
+        request: &impl Message,
     ) -> Result<T, Error> {
-        let answer =
-            tokio::time::timeout(self.timeout, Box::pin(self.exchange(method, message))).await;
-        answer
-            .unwrap_or_else(|_| Err(format!("no answer within {:?}", self.timeout).into()))
-            .and_then(|frame| Ok(T::decode(frame.get(FRAME_HEAD..).ok_or("the answer is empty")?)?))
-            .map_err(|error| self.error(method, error.to_string()))
-    }
-
-    async fn exchange(&self, method: &str, message: Vec<u8>) -> Result<Bytes, BoxError> {
         let path = self.endpoint.trim_start_matches("unix://");
         let path =
             path.strip_prefix("/@").map_or_else(|| path.to_owned(), |name| format!("\0{name}"));
-        let stream = TokioIo::new(UnixStream::connect(path).await?);
-        let (mut sender, connection) =
-            hyper::client::conn::http2::handshake(TokioExecutor::new(), stream).await?;
-        // Ends when the sender is dropped.
-        tokio::spawn(connection);
-        let request =
-            http::Request::post(format!("http://localhost/v2.KeyManagementService/{method}"))
-                .header("content-type", "application/grpc")
-                .header("te", "trailers")
-                .body(Body::from(frame(&message)))?;
-        let (head, body) = sender.send_request(request).await?.into_parts();
-        let body = Body::new(Limited::new(body, MAX_RESPONSE_BYTES)).collect().await?;
-        let trailers = body.trailers().unwrap_or(&head.headers);
-        if trailers.get("grpc-status").is_some_and(|code| code == "0") {
-            return Ok(body.to_bytes());
-        }
-        let reason =
-            trailers.get("grpc-message").map_or(&b"it gave no reason"[..], |text| text.as_bytes());
-        Err(percent_decode(reason).decode_utf8_lossy().into_owned().into())
+        let mut client = Client::new(path);
+        client.max_message_bytes = MAX_RESPONSE_BYTES;
+        let name = format!("/v2.KeyManagementService/{method}");
+        client.unary(&name, request, self.timeout).await.map_err(|status| {
+            let has_message = !status.message.is_empty();
+            self.error(method, if has_message { status.message } else { status.to_string() })
+        })
     }
 
     fn error(&self, method: &'static str, reason: String) -> Error {
         Error { endpoint: self.endpoint.clone(), method, reason }
     }
-}
-
-pub fn frame(message: &[u8]) -> Vec<u8> {
-    [&[0], &(message.len() as u32).to_be_bytes()[..], message].concat()
 }
 
 fn uid() -> String {

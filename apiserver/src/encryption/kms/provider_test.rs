@@ -11,7 +11,10 @@ use serde_json::json;
 use tokio::net::UnixListener;
 
 use super::Kms;
-use super::plugin::{FRAME_HEAD, Request, Response, StatusResponse, frame};
+use super::plugin::{Request, Response, StatusResponse};
+
+/// Length of the compression flag and the size before a gRPC message.
+const FRAME_HEAD: usize = 5;
 
 /// A plug-in that encrypts by XOR with the number of its key. With key 0 it refuses every call.
 async fn answer(call: http::Request<Incoming>, key: u8) -> http::Result<http::Response<Body>> {
@@ -29,10 +32,11 @@ async fn answer(call: http::Request<Incoming>, key: u8) -> http::Result<http::Re
             .encode_to_vec(),
     };
     let (code, reason) = if key == 0 { ("14", "vault%20sealed") } else { ("0", "") };
-    http::Response::builder()
-        .header("grpc-status", code)
-        .header("grpc-message", reason)
-        .body(frame(&message).into())
+    let status = [("grpc-status", code), ("grpc-message", reason)];
+    let trailers = status.map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()));
+    let frame = [&[0], &(message.len() as u32).to_be_bytes()[..], &message].concat();
+    let body = Body::from(frame).with_trailers(async { Some(Ok(trailers.into_iter().collect())) });
+    http::Response::builder().body(Body::new(body))
 }
 
 async fn serve(listener: UnixListener, key: Arc<AtomicU8>) {
