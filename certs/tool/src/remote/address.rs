@@ -29,10 +29,7 @@ impl Address {
 
     /// Host and port for the `Host` header.
     pub fn authority(&self) -> String {
-        match self.host.contains(':') {
-            true => format!("[{}]:{}", self.host, self.port),
-            false => format!("{}:{}", self.host, self.port),
-        }
+        http_client::authority(&self.host, self.port)
     }
 }
 

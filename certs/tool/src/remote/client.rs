@@ -1,16 +1,20 @@
 //! Client of CFSSL's API.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::time::Duration;
 
 use certs::{Authorities, ClientConfigFiles, PairFiles, Protocol, TlsVersion, Trust};
-use rustls::ClientConfig;
+use http::header::CONTENT_TYPE;
+use http_client::{Client, Connector, Limits, Proxy, Versions};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 
-use super::{Address, AddressError, AuthKey, AuthenticatedRequest, http};
+use super::{Address, AddressError, AuthKey, AuthenticatedRequest};
 use crate::flag::{Flags, catalog};
+
+/// The server may generate an RSA key of 8192 bits. A bundle with all its roots is far smaller.
+const LIMITS: Limits = Limits { timeout: Duration::from_secs(120), response_bytes: 16 << 20 };
 
 #[derive(Debug, thiserror::Error)]
 pub enum RemoteError {
@@ -42,7 +46,7 @@ pub struct Info {
 #[derive(Clone)]
 pub struct Remote {
     addresses: Vec<Address>,
-    tls: Arc<ClientConfig>,
+    connector: Connector,
 }
 
 /// TLS files for connections to remote servers.
@@ -83,7 +87,8 @@ impl Remote {
         let protocol = Protocol::new(TlsVersion::Tls12, None, &[]).map_err(RemoteError::Tls)?;
         let tls = ClientConfigFiles::open("the remote CA server", pair, trust, protocol)
             .map_err(RemoteError::Tls)?;
-        Ok(Self { addresses, tls: tls.current() })
+        let connector = Connector::new(Proxy::PublicHosts).tls(&tls.current(), Versions::Http1);
+        Ok(Self { addresses, connector })
     }
 
     /// Sends `request` (the JSON of CFSSL's sign endpoint) to `sign`, or with a key to `authsign`.
@@ -147,9 +152,19 @@ impl Remote {
         body: Vec<u8>,
     ) -> Result<Value, RemoteError> {
         let address = address.clone();
-        let (status, body) = match http::post(&address, &self.tls, path, body).await {
-            Ok(answer) => answer,
-            Err(reason) => return Err(RemoteError::Unreachable { address, reason }),
+        let exchange = async {
+            let request = http::Request::post(format!("{address}{path}"));
+            let request = request.header(CONTENT_TYPE, "application/json").body(body.into());
+            let request = request.map_err(|_| http_client::Error::Url(address.to_string()))?;
+            // A new connection: a request that fails on a stale one cannot be repeated safely.
+            Client::new(self.connector.clone()).fetch(request, LIMITS).await
+        };
+        let (status, body) = match exchange.await {
+            Ok(response) => (response.status(), response.into_body()),
+            Err(error) => {
+                let reason = base::error::chain(&error);
+                return Err(RemoteError::Unreachable { address, reason });
+            }
         };
         let answer: Answer = match serde_json::from_slice(&body) {
             Ok(answer) => answer,

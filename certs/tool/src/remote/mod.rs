@@ -3,7 +3,6 @@
 mod address;
 mod auth;
 mod client;
-mod http;
 
 pub use address::{Address, AddressError};
 pub use auth::{AuthKey, AuthenticatedRequest};

@@ -12,8 +12,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use http::{HeaderName, Uri};
-use hyper_rustls::HttpsConnector;
-use hyper_util::client::legacy::connect::HttpConnector;
+use http_client::Connector;
 use tower::{BoxError, Service, ServiceExt};
 
 /// In a request, asks for the list. In an answer, has `host:port` of each server, separated by commas.
@@ -79,17 +78,15 @@ impl Servers {
     }
 }
 
-type Direct = HttpsConnector<HttpConnector>;
-
 /// Connects to any server. Each is verified under its own address.
 #[derive(Clone)]
 pub(super) struct AnyServer {
-    pub direct: Direct,
+    pub direct: Connector,
     pub servers: Arc<Servers>,
 }
 
 impl Service<Uri> for AnyServer {
-    type Response = <Direct as Service<Uri>>::Response;
+    type Response = <Connector as Service<Uri>>::Response;
     type Error = BoxError;
     type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
 
@@ -106,7 +103,7 @@ impl Service<Uri> for AnyServer {
                 attempts.extend(waiting.next().map(|server| direct.clone().oneshot(server)));
                 match tokio::time::timeout(HEAD_START, attempts.next()).await {
                     Ok(Some(Ok(stream))) => return Ok(stream),
-                    Ok(Some(Err(error))) => failure = failure.or(Some(error)),
+                    Ok(Some(Err(error))) => failure = failure.or(Some(error.into())),
                     Ok(None) => return Err(failure.expect("the configured server was tried")),
                     Err(_) => {}
                 }

@@ -10,10 +10,9 @@ use futures::future::BoxFuture;
 use http::header::{AUTHORIZATION, HeaderValue, USER_AGENT};
 use http::uri::{Authority, Scheme};
 use http::{Request, Response, Uri};
+use http_client::{Connector, Proxy, Versions};
 use hyper::body::Incoming;
-use hyper_rustls::HttpsConnectorBuilder;
 use hyper_util::client::legacy::Client as Pool;
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioTimer;
 use kube::client::Body;
 use rustls::ClientConfig;
@@ -132,25 +131,13 @@ fn pool(tls: &ClientConfig, servers: Arc<Servers>) -> Connections {
     } else {
         (FAILOVER_PING, FAILOVER_PING)
     };
-    let mut tcp = HttpConnector::new();
-    tcp.enforce_http(false);
-    tcp.set_nodelay(true);
-    tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
-    let mut tls = tls.clone();
-    // The builder sets them by what is enabled.
-    tls.alpn_protocols.clear();
-    let https = HttpsConnectorBuilder::new()
-        .with_tls_config(tls)
-        .https_only()
-        .enable_http1()
-        .enable_http2()
-        .wrap_connector(tcp);
+    let direct = Connector::new(Proxy::Never).timeout(CONNECT_TIMEOUT).tls(tls, Versions::Both);
     Pool::builder(Executor)
         .timer(TokioTimer::new())
         .http2_keep_alive_interval(interval)
         .http2_keep_alive_timeout(timeout)
         .http2_keep_alive_while_idle(true)
-        .build(AnyServer { direct: https, servers })
+        .build(AnyServer { direct, servers })
 }
 
 impl Service<Request<Body>> for Https {

@@ -1,25 +1,19 @@
 //! Client of a server other than the API that takes and answers JSON, such as a scheduler extender.
-//! It shares the connection code of the API's client.
 
 use std::path::PathBuf;
-use std::pin::Pin;
+use std::time::Duration;
 
 use certs::kubeconfig::decode_pem;
 use certs::{Pair, ServerTrust, client_config_trusting};
 use http::header::CONTENT_TYPE;
 use http::{Request, StatusCode};
-use http_body::Body as _;
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
-use kube::client::Body;
+use http_client::{Client, Connector, Limits, Proxy, Versions};
 use serde::Deserialize;
 use serde_json::Value;
 use tower::BoxError;
 
 /// Largest response: an extender may return thousands of whole Nodes.
-const MAX_RESPONSE_BYTES: usize = 128 << 20;
+const LIMITS: Limits = Limits { timeout: Duration::MAX, response_bytes: 128 << 20 };
 
 /// client-go's `TLSClientConfig`.
 #[derive(Default, Deserialize)]
@@ -35,7 +29,7 @@ pub struct WebhookTls {
 }
 
 #[derive(Debug)]
-pub struct Webhook(Client<HttpsConnector<HttpConnector>, Body>);
+pub struct Webhook(Client);
 
 impl Webhook {
     /// The error names the field.
@@ -55,40 +49,22 @@ impl Webhook {
         };
         let tls =
             client_config_trusting(trust, pair.as_ref()).map_err(|error| error.to_string())?;
-        let mut tcp = HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
-        let https = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
-        let https = https.enable_http1().wrap_connector(tcp);
-        Ok(Self(Client::builder(TokioExecutor::new()).pool_timer(TokioTimer::new()).build(https)))
+        Ok(Self(Client::new(Connector::new(Proxy::PublicHosts).tls(&tls, Versions::Http1))))
     }
 
-    /// Has no timeout of its own. The error is the innermost cause.
+    /// Has no timeout of its own.
     pub async fn post(&self, url: &str, body: &Value) -> Result<Value, String> {
-        self.exchange(url, body).await.map_err(|error| {
-            let mut cause: &dyn std::error::Error = &*error;
-            while let Some(inner) = cause.source() {
-                cause = inner;
-            }
-            cause.to_string()
-        })
+        self.exchange(url, body).await.map_err(|error| base::error::chain(&*error))
     }
 
     async fn exchange(&self, url: &str, body: &Value) -> Result<Value, BoxError> {
         let request = Request::post(url).header(CONTENT_TYPE, "application/json");
-        let response = self.0.request(request.body(serde_json::to_vec(body)?.into())?).await?;
+        let response =
+            self.0.fetch(request.body(serde_json::to_vec(body)?.into())?, LIMITS).await?;
         if response.status() != StatusCode::OK {
             return Err(format!("it answered with status {}", response.status()).into());
         }
-        let (mut body, mut bytes) = (response.into_body(), Vec::new());
-        while let Some(frame) = std::future::poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await
-        {
-            bytes.extend_from_slice(&frame?.into_data().unwrap_or_default());
-            if bytes.len() > MAX_RESPONSE_BYTES {
-                return Err(format!("its answer exceeds {MAX_RESPONSE_BYTES} bytes").into());
-            }
-        }
-        serde_json::from_slice(&bytes)
+        serde_json::from_slice(response.body())
             .map_err(|error| format!("its answer is no JSON: {error}").into())
     }
 }

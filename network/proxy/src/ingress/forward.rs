@@ -2,21 +2,19 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use axum::response::IntoResponse;
 use http::header::{CONNECTION, COOKIE, HOST, UPGRADE};
 use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, Version};
+use http_client::{Client, Connector, Proxy};
 use http_server::Upgrade;
 use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::TokioIo;
 use network::Protocol;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -50,7 +48,7 @@ struct Forwarder {
     scheme: &'static str,
     routes: watch::Receiver<Routes<Backend>>,
     gate: Gate,
-    client: Client<Connector, Incoming>,
+    client: Client<Incoming>,
 }
 
 type Refusal = (StatusCode, &'static str);
@@ -67,11 +65,8 @@ pub fn handler(
     routes: watch::Receiver<Routes<Backend>>,
     gate: Gate,
 ) -> Handler {
-    let client = Client::builder(TokioExecutor::new())
-        .pool_timer(TokioTimer::new())
-        .pool_idle_timeout(IDLE_TIMEOUT)
-        .pool_max_idle_per_host(MAX_IDLE_PER_ENDPOINT)
-        .build(Connector);
+    let connector = Connector::new(Proxy::Never).dial(|ip, port| Box::pin(dial(ip, port)));
+    let client = Client::with_pool(connector, IDLE_TIMEOUT, MAX_IDLE_PER_ENDPOINT);
     let forwarder = Arc::new(Forwarder { scheme, routes, gate, client });
     Arc::new(move |request, from| {
         let forwarder = forwarder.clone();
@@ -103,7 +98,7 @@ impl Forwarder {
             request.headers_mut().insert(CONNECTION, HeaderValue::from_static("upgrade"));
             request.headers_mut().insert(UPGRADE, HeaderValue::from_static("websocket"));
         }
-        let answer = tokio::time::timeout(ANSWER_TIMEOUT, self.client.request(request)).await;
+        let answer = tokio::time::timeout(ANSWER_TIMEOUT, self.client.send(request)).await;
         let mut answer = answer.map_err(|_| TIMED_OUT)?.map_err(|_| FAILED)?;
         *answer.version_mut() = Version::HTTP_11;
         if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
@@ -172,24 +167,8 @@ async fn tunnel(mut upgrade: Upgrade, backend: OnUpgrade) -> hyper::Result<()> {
 }
 
 /// Connects from the pods' network, which without root is not the process's.
-#[derive(Clone)]
-struct Connector;
-
-impl tower::Service<Uri> for Connector {
-    type Response = TokioIo<TcpStream>;
-    type Error = io::Error;
-    type Future = Pin<Box<dyn Future<Output = io::Result<Self::Response>> + Send>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, uri: Uri) -> Self::Future {
-        Box::pin(async move {
-            let endpoint = uri.authority().map_or("", Authority::as_str).parse();
-            crate::userspace::connect(endpoint.map_err(io::Error::other)?).await.map(TokioIo::new)
-        })
-    }
+async fn dial(ip: &str, port: u16) -> io::Result<TcpStream> {
+    crate::userspace::connect(SocketAddr::new(ip.parse().map_err(io::Error::other)?, port)).await
 }
 
 #[cfg(test)]

@@ -61,17 +61,8 @@ impl Address {
     /// The `:authority` header of requests.
     pub fn authority(&self) -> String {
         match &self.transport {
-            Transport::Tcp { host, port } if host.contains(':') => format!("[{host}]:{port}"),
-            Transport::Tcp { host, port } => format!("{host}:{port}"),
+            Transport::Tcp { host, port } => http_client::authority(host, *port),
             Transport::Unix { .. } => "localhost".to_owned(),
-        }
-    }
-
-    /// The name expected in the server's certificate.
-    pub fn server_name(&self) -> &str {
-        match &self.transport {
-            Transport::Tcp { host, .. } => host,
-            Transport::Unix { .. } => "localhost",
         }
     }
 }

@@ -19,7 +19,7 @@ pub struct Tls {
 }
 
 impl Tls {
-    /// Reads the files and builds a client configuration for HTTP/2.
+    /// Reads the files and builds a client configuration.
     pub fn client(&self) -> anyhow::Result<Arc<ClientConfig>> {
         let trust = match &self.authority {
             _ if self.skip_verification => Trust::Anyone,
@@ -28,9 +28,7 @@ impl Tls {
         };
         let files =
             ClientConfigFiles::open("this client", self.pair()?, trust, Protocol::default())?;
-        let mut config = Arc::unwrap_or_clone(files.current());
-        config.alpn_protocols = vec![b"h2".to_vec()];
-        Ok(Arc::new(config))
+        Ok(files.current())
     }
 
     fn pair(&self) -> Result<Option<PairFiles>, Usage> {

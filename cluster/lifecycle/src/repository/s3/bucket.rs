@@ -7,11 +7,7 @@ use anyhow::{Context, anyhow, ensure};
 use bytes::Bytes;
 use certs::ServerTrust;
 use http::{Method, StatusCode};
-use http_body_util::{BodyExt, Full, Limited};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use http_client::{Client, Connector, Limits, Proxy, Versions};
 
 use super::credentials::Credentials;
 use super::signature::{encode, sign};
@@ -19,7 +15,8 @@ use crate::repository::storage::{MAX_OBJECT_BYTES, Storage};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time for the largest chunk at 35 kB/s.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
+const LIMITS: Limits =
+    Limits { timeout: Duration::from_secs(120), response_bytes: MAX_OBJECT_BYTES };
 /// Pauses before the repetitions of a call that failed in the network or the server.
 const RETRY_PAUSES: [Duration; 3] =
     [Duration::from_millis(200), Duration::from_secs(1), Duration::from_secs(4)];
@@ -45,15 +42,13 @@ pub struct Options {
     s3_ca_file: Option<PathBuf>,
 }
 
-type Connections = Client<HttpsConnector<HttpConnector>, Full<Bytes>>;
-
 pub struct Bucket {
     url: String,
     /// Empty, or with a slash at its end.
     prefix: String,
     region: String,
     credentials: Credentials,
-    connections: Connections,
+    connections: Client,
     runtime: tokio::runtime::Runtime,
 }
 
@@ -84,27 +79,20 @@ impl Bucket {
             let mut request =
                 http::Request::builder().method(&method).uri(url).body(body.clone())?;
             sign(&mut request, &self.credentials, &self.region, jiff::Timestamp::now())?;
-            let exchange =
-                async { tokio::time::timeout(REQUEST_TIMEOUT, self.send(request)).await? };
-            let (error, may_pass) = match self.runtime.block_on(exchange) {
+            let response = self.runtime.block_on(self.connections.fetch(request, LIMITS));
+            let (error, may_pass) = match response.map(|it| (it.status(), it.into_body())) {
                 Ok((status, body)) if status.is_success() => return Ok(body),
                 Ok((status, body)) => {
                     let is_busy = status == StatusCode::TOO_MANY_REQUESTS;
                     (refusal(status, &body), status.is_server_error() || is_busy)
                 }
-                Err(error) => (error, true),
+                Err(error) => (error.into(), true),
             };
             match pauses.next().filter(|_| may_pass) {
                 Some(pause) => std::thread::sleep(*pause),
                 None => return Err(error.context(format!("{method} {url}"))),
             }
         }
-    }
-
-    async fn send(&self, request: http::Request<Bytes>) -> anyhow::Result<(StatusCode, Bytes)> {
-        let (head, body) = self.connections.request(request.map(Full::new)).await?.into_parts();
-        let body = Limited::new(body, MAX_OBJECT_BYTES).collect().await;
-        Ok((head.status, body.map_err(|error| anyhow!(error))?.to_bytes()))
     }
 }
 
@@ -155,17 +143,12 @@ fn endpoint(options: &Options) -> anyhow::Result<&str> {
     Ok(text)
 }
 
-fn connections(options: &Options) -> anyhow::Result<Connections> {
+fn connections(options: &Options) -> anyhow::Result<Client> {
     let authorities = options.s3_ca_file.as_deref().map(base::textfile::read).transpose()?;
     let trust = authorities.as_deref().map_or(ServerTrust::System, ServerTrust::Pem);
-    let mut tls = certs::client_config_trusting(trust, None).context("--s3-ca-file")?;
-    tls.alpn_protocols.clear();
-    let mut tcp = HttpConnector::new();
-    tcp.enforce_http(false);
-    tcp.set_nodelay(true);
-    tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
-    let https = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http().enable_http1();
-    Ok(Client::builder(TokioExecutor::new()).build(https.wrap_connector(tcp)))
+    let tls = certs::client_config_trusting(trust, None).context("--s3-ca-file")?;
+    let connector = Connector::new(Proxy::PublicHosts).timeout(CONNECT_TIMEOUT);
+    Ok(Client::new(connector.tls(&tls, Versions::Http1)))
 }
 
 fn refusal(status: StatusCode, body: &[u8]) -> anyhow::Error {
