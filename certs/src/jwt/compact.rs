@@ -35,7 +35,7 @@ fn parts(key: &SigningKey, id: Option<&str>, payload: &[u8]) -> Result<[String; 
         kid: id.unwrap_or_default().to_owned(),
         typ: id.is_none().then_some("JWT"),
     };
-    let [header, payload] = [&json(&header), payload].map(|part| URL_SAFE_NO_PAD.encode(part));
+    let [header, payload] = [&json(&header)[..], payload].map(|part| URL_SAFE_NO_PAD.encode(part));
     let signature = key.sign(format!("{header}.{payload}").as_bytes())?;
     Ok([header, payload, URL_SAFE_NO_PAD.encode(signature)])
 }

@@ -3,23 +3,15 @@
 use std::time::{Duration, SystemTime};
 
 use ::base64::Engine as _;
-use ::base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use aws_lc_rs::encoding::{AsDer, EcPrivateKeyRfc5915Der, Pkcs8V1Der, PublicKeyX509Der};
-use aws_lc_rs::rsa::KeySize;
-use aws_lc_rs::signature::{
-    self, EcdsaKeyPair, EcdsaSigningAlgorithm, Ed25519KeyPair, KeyPair, RsaKeyPair,
-};
+use ::base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use certs::jwt::{Algorithm, SigningKey};
+use certs::x509::KeyAlgorithm::{self, EcdsaP256, EcdsaP384, EcdsaP521, Ed25519, Rsa};
+use certs::x509::{PrivateKey, encode_pem};
 
 use super::keys::{KeyError, Keys};
 use super::*;
 
 const TTL: Duration = Duration::from_secs(300);
-
-fn pem(label: &str, der: &[u8]) -> Vec<u8> {
-    let text = STANDARD.encode(der);
-    format!("-----BEGIN {label}-----\n{text}\n-----END {label}-----\n").into_bytes()
-}
 
 /// A private key and its public key in each accepted encoding.
 struct Files {
@@ -27,38 +19,15 @@ struct Files {
     public: Vec<Vec<u8>>,
 }
 
-fn spki<K: AsDer<PublicKeyX509Der<'static>>>(key: &K) -> Vec<u8> {
-    pem("PUBLIC KEY", key.as_der().expect("a public key is written").as_ref())
-}
-
-fn rsa() -> Files {
-    let pair = RsaKeyPair::generate(KeySize::Rsa2048).expect("a key is made");
-    let der: Pkcs8V1Der<'_> = pair.as_der().expect("a key is written");
-    // PKCS#8 contains the PKCS#1 key at its end.
-    let pkcs1 = &der.as_ref()[26..];
-    Files {
-        private: vec![pem("PRIVATE KEY", der.as_ref()), pem("RSA PRIVATE KEY", pkcs1)],
-        public: vec![spki(pair.public_key()), pem("RSA PUBLIC KEY", pair.public_key().as_ref())],
+fn files(algorithm: KeyAlgorithm) -> Files {
+    let key = PrivateKey::generate(algorithm).expect("a key is made");
+    let private = [key.to_pkcs8_pem(), key.to_pem()].map(|pem| pem.expect("written").into());
+    let mut public = vec![key.public_key_pem().into()];
+    if let Rsa(_) = algorithm {
+        // A SubjectPublicKeyInfo has the PKCS#1 key at its end.
+        public.push(encode_pem("RSA PUBLIC KEY", &key.public_key_der()[24..]).into());
     }
-}
-
-fn ecdsa(algorithm: &'static EcdsaSigningAlgorithm) -> Files {
-    let pair = EcdsaKeyPair::generate(algorithm).expect("a key is made");
-    let pkcs8 = pair.to_pkcs8v1().expect("a key is written");
-    let sec1: EcPrivateKeyRfc5915Der<'_> = pair.private_key().as_der().expect("a key is written");
-    Files {
-        private: vec![pem("PRIVATE KEY", pkcs8.as_ref()), pem("EC PRIVATE KEY", sec1.as_ref())],
-        public: vec![spki(pair.public_key())],
-    }
-}
-
-fn ed25519() -> Files {
-    let pair = Ed25519KeyPair::generate().expect("a key is made");
-    let pkcs8 = pair.to_pkcs8v1().expect("a key is written");
-    Files {
-        private: vec![pem("PRIVATE KEY", pkcs8.as_ref())],
-        public: vec![spki(pair.public_key())],
-    }
+    Files { private: private.into(), public }
 }
 
 fn jwt(method: &str, private: Option<&[u8]>, public: Option<&[u8]>) -> Result<Jwt, KeyError> {
@@ -88,14 +57,14 @@ fn agrees(method: &str, files: &Files) {
 
 #[test]
 fn every_method_signs_what_it_verifies() {
-    let rsa = rsa();
+    let rsa = files(Rsa(2048));
     for method in ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"] {
         agrees(method, &rsa);
     }
-    agrees("ES256", &ecdsa(&signature::ECDSA_P256_SHA256_FIXED_SIGNING));
-    agrees("ES384", &ecdsa(&signature::ECDSA_P384_SHA384_FIXED_SIGNING));
-    agrees("ES512", &ecdsa(&signature::ECDSA_P521_SHA512_FIXED_SIGNING));
-    agrees("EdDSA", &ed25519());
+    agrees("ES256", &files(EcdsaP256));
+    agrees("ES384", &files(EcdsaP384));
+    agrees("ES512", &files(EcdsaP521));
+    agrees("EdDSA", &files(Ed25519));
     for method in ["HS256", "HS384", "HS512"] {
         agrees(method, &Files { private: vec![b"a secret".to_vec()], public: vec![] });
     }
@@ -116,8 +85,8 @@ fn a_certificate_holds_a_public_key() {
 
 #[test]
 fn keys_of_another_kind_are_refused() {
-    let (ec, ed) = (ecdsa(&signature::ECDSA_P256_SHA256_FIXED_SIGNING), ed25519());
-    let other = ecdsa(&signature::ECDSA_P256_SHA256_FIXED_SIGNING);
+    let (ec, ed) = (files(EcdsaP256), files(Ed25519));
+    let other = files(EcdsaP256);
     let (private, public) = (&*ec.private[0], &*ec.public[0]);
     let refused = |method: &str, private: Option<&[u8]>, public: Option<&[u8]>| {
         jwt(method, private, public).expect_err("the keys do not fit")

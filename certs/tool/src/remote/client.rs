@@ -126,20 +126,16 @@ impl Remote {
         body: Vec<u8>,
         read: impl Fn(Value) -> Result<T, String>,
     ) -> Result<T, RemoteError> {
-        let path = format!("/api/v1/cfssl/{endpoint}");
-        let mut last = None;
+        let (path, mut last) = (format!("/api/v1/cfssl/{endpoint}"), None);
         for address in &self.addresses {
-            match self.post(address, &path, body.clone()).await {
-                Ok(result) => match read(result) {
-                    Ok(read) => return Ok(read),
-                    Err(reason) => {
-                        last = Some(RemoteError::Answer { address: address.clone(), reason });
-                    }
-                },
-                Err(error) => last = Some(error),
-            }
-            if let Some(error) = &last {
-                crate::log::debug!("{error}");
+            let unread = |reason| RemoteError::Answer { address: address.clone(), reason };
+            let result = self.post(address, &path, body.clone()).await;
+            match result.and_then(|result| read(result).map_err(unread)) {
+                Ok(read) => return Ok(read),
+                Err(error) => {
+                    crate::log::debug!("{error}");
+                    last = Some(error);
+                }
             }
         }
         Err(last.expect("a list of addresses has at least one"))

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use base::error::chain;
 use certs::kubeconfig::{CurrentContext, User, decode_pem};
 use certs::{Authorities, ClientConfigFiles, LiveClient, Pair, PairFiles, Protocol, Trust};
 
@@ -176,7 +177,7 @@ fn credentials(user: User, directory: &Path) -> Result<Credentials, String> {
     }
     let Some(file) = user.token_file else { return Ok(Credentials::Nobody) };
     let token = base::textfile::read(&directory.join(file))
-        .map_err(|error| with_cause("tokenFile", error))?;
+        .map_err(|error| format!("tokenFile: {}", chain(&error)))?;
     Ok(Credentials::Token(token.trim().to_owned()))
 }
 
@@ -196,16 +197,9 @@ impl Source {
         match self {
             Self::Data(data) => decode_pem(field, &data),
             Self::File(path) => {
-                base::textfile::read(&path).map_err(|error| with_cause(field, error))
+                base::textfile::read(&path).map_err(|error| format!("{field}: {}", chain(&error)))
             }
         }
-    }
-}
-
-fn with_cause(field: &str, error: base::textfile::Error) -> String {
-    match std::error::Error::source(&error) {
-        Some(source) => format!("{field}: {error}: {source}"),
-        None => format!("{field}: {error}"),
     }
 }
 

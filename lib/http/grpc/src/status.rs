@@ -8,7 +8,7 @@ use tonic::Code;
 const TOO_LARGE: &str = "Error, decoded message length too large";
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("rpc error: code = {} desc = {message}", format!("{code:?}").replace("Cancelled", "Canceled"))]
+#[error("rpc error: code = {} desc = {message}", format!("{:?}", .code).replace("Cancelled", "Canceled"))]
 pub struct Status {
     pub code: Code,
     pub message: String,
