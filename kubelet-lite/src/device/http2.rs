@@ -10,11 +10,13 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 
-use crate::runtime::grpc::{Code, frame as message};
+use crate::runtime::grpc::Code;
 
 const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// The protocol's default for a frame, and here the limit of a request too.
 const MAX_BYTES: usize = 16 << 10;
+/// Compression flag and length before a message.
+const PREFIX: usize = 5;
 /// The longest header value whose length takes one byte.
 const MAX_VALUE_BYTES: usize = 126;
 /// The setting MAX_CONCURRENT_STREAMS = 1.
@@ -51,10 +53,14 @@ pub async fn serve(
             (PING, 0) => frame(PING, ACK, 0, &payload),
             (DATA, _) => {
                 request.extend(payload);
-                match message::decode(&mut request).map_err(io::Error::other)? {
-                    Some(message) => response(stream, handle(message)),
-                    None => continue,
+                let Some(&[flag, length @ ..]) = request.first_chunk::<PREFIX>() else { continue };
+                if flag != 0 {
+                    return Err(io::Error::other("compressed messages are not supported"));
                 }
+                if request.len() - PREFIX < u32::from_be_bytes(length) as usize {
+                    continue;
+                }
+                response(stream, handle(request.split().freeze().slice(PREFIX..)))
             }
             _ => continue,
         };
@@ -67,7 +73,7 @@ fn response(stream: u32, result: Result<(), String>) -> Vec<u8> {
     let head = [header(":status", "200"), header("content-type", "application/grpc")].concat();
     let last = |headers: &[u8]| frame(HEADERS, END_HEADERS | END_STREAM, stream, headers);
     let Err(error) = result else {
-        let body = frame(DATA, 0, stream, &message::encode(&[]));
+        let body = frame(DATA, 0, stream, &[0; PREFIX]);
         return [
             frame(HEADERS, END_HEADERS, stream, &head),
             body,

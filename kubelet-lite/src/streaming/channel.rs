@@ -15,7 +15,7 @@ use crate::runtime::spdy::headers::Headers;
 /// Chunks that wait for a slow reader, in each queue.
 pub const QUEUE: usize = 4;
 
-/// Queue of a connection's outgoing frames. An empty one ends the connection.
+/// Queue of a connection's outgoing SPDY frames or WebSocket messages. An empty one ends the connection.
 pub type Frames = mpsc::Sender<Vec<u8>>;
 
 /// The channels of a connection, as they are opened.

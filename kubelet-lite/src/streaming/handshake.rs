@@ -1,19 +1,13 @@
 //! Negotiation of transport and protocol version. Pure.
 
-use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use http::header::{
-    CONNECTION, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, UPGRADE,
-};
+use http::header::{CONNECTION, SEC_WEBSOCKET_PROTOCOL, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use websocket_server::words;
 
 use super::websocket::Encoding::{self, Base64, Binary};
 use Transport::{Spdy, Tunnel, WebSocket};
 
 const SPDY_PROTOCOL: HeaderName = HeaderName::from_static("x-stream-protocol-version");
-/// Appended to the client's key, by RFC 6455.
-const KEY_SUFFIX: &[u8] = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transport {
@@ -61,23 +55,20 @@ pub fn negotiate(
     request: &HeaderMap,
     known: &[Protocol],
 ) -> Result<Agreement, (StatusCode, String)> {
-    let asks_for =
-        |name| words(request, &UPGRADE).iter().any(|word| word.eq_ignore_ascii_case(name));
-    let mut headers = HeaderMap::new();
-    let (upgrade, header) = match request.get(SEC_WEBSOCKET_KEY) {
-        Some(key) if asks_for("websocket") => {
-            let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, &[key.as_bytes(), KEY_SUFFIX].concat());
-            let accept = STANDARD.encode(hash).try_into().expect("base64 is a header value");
-            headers.insert(SEC_WEBSOCKET_ACCEPT, accept);
-            ("websocket", SEC_WEBSOCKET_PROTOCOL)
+    let asks_for = |name| words(request, UPGRADE).any(|word| word.eq_ignore_ascii_case(name));
+    let (mut headers, header) = match websocket_server::accept(request) {
+        Some(headers) if asks_for("websocket") => (headers, SEC_WEBSOCKET_PROTOCOL),
+        _ if asks_for("SPDY/3.1") => {
+            let headers = [(CONNECTION, "Upgrade"), (UPGRADE, "SPDY/3.1")];
+            let headers = headers.map(|(name, value)| (name, HeaderValue::from_static(value)));
+            (HeaderMap::from_iter(headers), SPDY_PROTOCOL)
         }
-        _ if asks_for("SPDY/3.1") => ("SPDY/3.1", SPDY_PROTOCOL),
         _ => return Err((StatusCode::BAD_REQUEST, "Upgrade request required".to_owned())),
     };
     let known: Vec<_> =
         known.iter().filter(|row| (row.1 == Spdy) == (header == SPDY_PROTOCOL)).collect();
-    let offers =
-        Some(words(request, &header)).filter(|offers| !offers.is_empty()).unwrap_or(vec![""]);
+    let offers: Vec<_> = words(request, header.clone()).collect();
+    let offers = if offers.is_empty() { vec![""] } else { offers };
     let chosen = offers.iter().find_map(|offer| known.iter().find(|row| row.0 == *offer));
     let Some(&&(name, transport, version)) = chosen else {
         let names: Vec<_> = known.iter().map(|row| row.0).collect();
@@ -86,21 +77,16 @@ pub fn negotiate(
         );
         return Err((StatusCode::FORBIDDEN, message));
     };
-    headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
-    headers.insert(UPGRADE, HeaderValue::from_static(upgrade));
     if !name.is_empty() {
         headers.insert(header, HeaderValue::from_static(name));
     }
     Ok(Agreement { transport, version, headers })
 }
 
-fn words<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Vec<&'a str> {
-    let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
-    values.flat_map(|value| value.split(',')).map(str::trim).collect()
-}
-
 #[cfg(test)]
 mod tests {
+    use http::header::SEC_WEBSOCKET_KEY;
+
     use super::*;
 
     #[test]

@@ -8,12 +8,13 @@ use futures::future::BoxFuture;
 use http_server::Upgrade;
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::mpsc;
+use websocket_server::{Kind, Socket};
 
 use super::channel::{CHUNK_BYTES, Channels, Frames, QUEUE};
 use super::handshake::Transport;
 use super::spdy;
-use super::websocket::{self, Planned};
-pub(super) use crate::runtime::spdy::{Reader, malformed, read_payload};
+use super::websocket::{self, Encoding, MAX_MESSAGE_BYTES, Planned};
+use crate::runtime::spdy::Reader;
 
 /// Time for the client to read the last frames and leave. Closing a socket with unread input would
 /// discard output that is still on its way.
@@ -29,14 +30,19 @@ pub struct Service {
 
 /// Runs until the service has ended, the client has left, or the listener ends the connection.
 pub async fn run(mut upgrade: Upgrade, transport: Transport, service: Service) {
-    let Ok(socket) = upgrade.stream().await else { return };
-    let (reader, writer) = tokio::io::split(socket);
-    let (reader, writer) = (Box::new(BufReader::new(reader)), Box::new(writer));
+    let Ok(stream) = upgrade.stream().await else { return };
     let session = async {
         match transport {
-            Transport::Tunnel => tunnel(reader, writer, service).await,
-            Transport::Spdy | Transport::WebSocket(_) => {
-                direct(reader, writer, transport, service).await
+            Transport::Spdy => {
+                let (reader, writer) = tokio::io::split(stream);
+                over_spdy(Box::new(BufReader::new(reader)), Box::new(writer), service).await;
+            }
+            Transport::WebSocket(encoding) => {
+                let socket = Socket::new(stream, MAX_MESSAGE_BYTES).await;
+                over_websocket(&socket, encoding, service).await;
+            }
+            Transport::Tunnel => {
+                tunnel(&Socket::new(stream, MAX_MESSAGE_BYTES).await, service).await
             }
         }
     };
@@ -46,29 +52,27 @@ pub async fn run(mut upgrade: Upgrade, transport: Transport, service: Service) {
     }
 }
 
-async fn direct(reader: Reader, writer: Writer, transport: Transport, service: Service) {
-    let (frames, queue) = mpsc::channel(QUEUE);
-    let (opened, channels) = mpsc::channel(QUEUE);
-    let (receiving, last): (BoxFuture<'_, _>, _) = match transport {
-        Transport::WebSocket(encoding) => (
-            Box::pin(websocket::receive(reader, &frames, opened, encoding, service.planned)),
-            websocket::close_frame(),
-        ),
-        Transport::Spdy | Transport::Tunnel => {
-            (Box::pin(spdy::receive(reader, &frames, opened)), Vec::new())
-        }
-    };
-    drive(receiving, (service.serve)(channels), &frames, Box::pin(write(queue, writer, last)))
-        .await;
+async fn over_spdy(reader: Reader, writer: Writer, service: Service) {
+    let ((frames, queue), (opened, channels)) = (mpsc::channel(QUEUE), mpsc::channel(QUEUE));
+    let receiving = Box::pin(spdy::receive(reader, &frames, opened));
+    drive(receiving, (service.serve)(channels), &frames, Box::pin(write(queue, writer))).await;
+}
+
+async fn over_websocket(socket: &Socket, encoding: Encoding, service: Service) {
+    let ((frames, queue), (opened, channels)) = (mpsc::channel(QUEUE), mpsc::channel(QUEUE));
+    let receiving =
+        Box::pin(websocket::receive(socket, &frames, opened, encoding, service.planned));
+    let writing = Box::pin(websocket::send(socket, encoding.kind(), queue));
+    drive(receiving, (service.serve)(channels), &frames, writing).await;
 }
 
 /// SPDY whose bytes travel in WebSocket messages.
-async fn tunnel(mut reader: Reader, writer: Writer, service: Service) {
+async fn tunnel(socket: &Socket, service: Service) {
     let (frames, queue) = mpsc::channel(QUEUE);
     let (inner_reader, mut inward) = tokio::io::duplex(CHUNK_BYTES);
     let (mut outward, inner_writer) = tokio::io::duplex(2 * CHUNK_BYTES);
     let receiving = async {
-        while let Some(message) = websocket::next_message(&mut reader, &frames).await? {
+        while let Some(message) = socket.receive().await? {
             inward.write_all(&message).await?;
         }
         Ok(())
@@ -76,12 +80,12 @@ async fn tunnel(mut reader: Reader, writer: Writer, service: Service) {
     let sending = async {
         let mut chunk = vec![0; 2 * CHUNK_BYTES];
         while let Ok(read @ 1..) = outward.read(&mut chunk).await {
-            let _ = frames.send(websocket::frame(websocket::BINARY, &[], &chunk[..read])).await;
+            let _ = frames.send(chunk[..read].to_vec()).await;
         }
     };
-    let inner = direct(Box::new(inner_reader), Box::new(inner_writer), Transport::Spdy, service);
+    let inner = over_spdy(Box::new(inner_reader), Box::new(inner_writer), service);
     let serving = async { tokio::join!(inner, sending).0 };
-    let writing = write(queue, writer, websocket::close_frame());
+    let writing = websocket::send(socket, Kind::Binary, queue);
     drive(Box::pin(receiving), Box::pin(serving), &frames, Box::pin(writing)).await;
 }
 
@@ -113,17 +117,12 @@ async fn drive(
     let _ = tokio::time::timeout(LINGER, rest).await;
 }
 
-async fn write(
-    mut queue: mpsc::Receiver<Vec<u8>>,
-    mut writer: Writer,
-    last: Vec<u8>,
-) -> io::Result<()> {
+async fn write(mut queue: mpsc::Receiver<Vec<u8>>, mut writer: Writer) -> io::Result<()> {
     while let Some(frame) = queue.recv().await.filter(|frame| !frame.is_empty()) {
         writer.write_all(&frame).await?;
         if queue.is_empty() {
             writer.flush().await?;
         }
     }
-    writer.write_all(&last).await?;
     writer.shutdown().await
 }

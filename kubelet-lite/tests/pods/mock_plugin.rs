@@ -13,7 +13,6 @@ use bytes::Bytes;
 use http::{HeaderMap, Uri};
 use http_body_util::{BodyExt, Full};
 use http_server::{Limits, Listener, Security};
-use kubelet_lite::runtime::grpc::frame;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -77,7 +76,9 @@ impl Plugin {
         self.calls.send_modify(|calls| calls.push((method.clone(), request)));
         let mut trailers = HeaderMap::new();
         trailers.insert("grpc-status", if answer == Some(None) { UNAVAILABLE } else { 0 }.into());
-        let message = Full::new(frame::encode(&answer.flatten().unwrap_or_default()));
+        let message = answer.flatten().unwrap_or_default();
+        let frame = [&[0][..], &(message.len() as u32).to_be_bytes(), &message].concat();
+        let message = Full::new(Bytes::from(frame));
         // Without a known length, or the body would end with the first message.
         Body::new(http_body_util::StreamBody::new(http_body_util::BodyStream::new(
             message.with_trailers(async move {

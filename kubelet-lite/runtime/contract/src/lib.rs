@@ -5,7 +5,6 @@
 //! `container-runtime`, and the kubelet's own `hollow` (simulated pods).
 
 pub mod events;
-pub mod grpc;
 pub mod host;
 mod interface;
 mod isolation;
@@ -16,6 +15,7 @@ mod process;
 mod reference;
 pub mod spdy;
 
+pub use grpc_client as grpc;
 pub use interface::*;
 pub use isolation::{AppArmorProfile, Features, IdRange, MASKED_PATHS, READONLY_PATHS};
 pub use kind::RuntimeKind;

@@ -3,28 +3,30 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
+use base::error::chain;
 use bytes::Bytes;
-use http::header::{ACCEPT, AUTHORIZATION, HeaderMap, HeaderValue, LOCATION, USER_AGENT};
-use http::{Request, Response, StatusCode, Uri};
-use http_body_util::{BodyExt, Empty};
+use certs::{ServerTrust, client_config_trusting};
+use http::header::{ACCEPT, AUTHORIZATION, HeaderMap, HeaderValue, USER_AGENT};
+use http::{Response, StatusCode, Uri};
+use http_body_util::BodyExt;
+use http_client::{Client, Connector, Get, Proxy, Redirects, Versions, is_loopback};
 use hyper::body::Incoming;
 use serde::Deserialize;
 
 use super::auth::{self, Challenge, Credentials};
-use super::connect::{Connections, connections, is_loopback};
 use super::retry::{self, Failure, Retry};
 use crate::image::config::{INDEX_TYPES, MANIFEST_TYPES};
 use crate::image::digest;
 use crate::image::error::Error;
 use runtime_contract::Reference;
 
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longest silence of a registry before it counts as stalled.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The distribution specification's limit for manifests.
 const MANIFEST_LIMIT: usize = 4 * 1024 * 1024;
 /// Enough for a message or a token.
 const ANSWER_LIMIT: usize = 64 * 1024;
-const REDIRECT_LIMIT: usize = 10;
 /// Docker Hub's registry has another name than its images.
 const DOCKER_HUB: (&str, &str) = ("docker.io", "registry-1.docker.io");
 const AGENT: &str = concat!("coracle/", env!("CARGO_PKG_VERSION"));
@@ -34,7 +36,7 @@ pub(in crate::image) struct Registry<'a> {
     reference: &'a Reference,
     scheme: &'static str,
     credentials: Option<Credentials>,
-    connections: Connections,
+    connections: Client,
     /// The credentials that the registry accepted last, and whether it has answered at all.
     session: Mutex<Session>,
     idle_timeout: Duration,
@@ -53,11 +55,14 @@ impl<'a> Registry<'a> {
         scheme: &'static str,
         credentials: Option<Credentials>,
     ) -> Self {
+        // The system's authorities and the environment are read anew, so that a later pull follows a change.
+        let tls = client_config_trusting(ServerTrust::System, None).expect("no PEM can be wrong");
+        let connector = Connector::new(Proxy::AllHosts).timeout(CONNECT_TIMEOUT);
         Self {
             reference,
             scheme,
             credentials,
-            connections: connections(),
+            connections: Client::new(connector.tls(&tls, Versions::Http1)),
             session: Mutex::default(),
             idle_timeout: IDLE_TIMEOUT,
         }
@@ -148,39 +153,24 @@ impl<'a> Registry<'a> {
         &self,
         address: &Uri,
         headers: &HeaderMap,
-        mut authorization: Option<HeaderValue>,
+        authorization: Option<HeaderValue>,
     ) -> Result<(Uri, Response<Incoming>), Failure> {
-        let mut target = address.clone();
-        for _ in 0..REDIRECT_LIMIT {
-            let response = self.send(&target, headers, authorization.as_ref()).await?;
-            let Some(next) = redirect(&target, &response) else {
-                return Ok((target, response));
-            };
-            let next = self.parse(&next)?;
-            if (next.scheme(), next.authority()) != (target.scheme(), target.authority()) {
-                authorization = None;
+        let mut headers = headers.clone();
+        headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
+        headers.extend(authorization.map(|value| (AUTHORIZATION, value)));
+        let mut get = Get::new(address.clone(), headers, Redirects::Secure);
+        loop {
+            let response = self.send(&get).await?;
+            if !get.follow(&response).map_err(|error| self.failed(chain(&error)))? {
+                return Ok((get.url, response));
             }
-            target = next;
         }
-        Err(self.failed(format!("more than {REDIRECT_LIMIT} redirects from {address}")).into())
     }
 
-    async fn send(
-        &self,
-        target: &Uri,
-        headers: &HeaderMap,
-        authorization: Option<&HeaderValue>,
-    ) -> Result<Response<Incoming>, Failure> {
-        let mut request = Request::new(Empty::new());
-        *request.uri_mut() = target.clone();
-        *request.headers_mut() = headers.clone();
-        request.headers_mut().insert(USER_AGENT, HeaderValue::from_static(AGENT));
-        if let Some(authorization) = authorization {
-            request.headers_mut().insert(AUTHORIZATION, authorization.clone());
-        }
-        let answer =
-            tokio::time::timeout(self.idle_timeout, self.connections.request(request)).await;
-        let host = target.authority().map_or("", |authority| authority.as_str());
+    async fn send(&self, get: &Get) -> Result<Response<Incoming>, Failure> {
+        let answer = self.connections.send(get.request());
+        let answer = tokio::time::timeout(self.idle_timeout, answer).await;
+        let host = get.url.authority().map_or("", |authority| authority.as_str());
         match answer.map_err(|_| self.stalled(host))? {
             Ok(response) => {
                 self.session().has_answered = true;
@@ -192,7 +182,7 @@ impl<'a> Registry<'a> {
                     true => Retry::After(None),
                     false => Retry::Never,
                 },
-                error: Error::Unreachable { registry: host.to_owned(), reason: innermost(&error) },
+                error: Error::Unreachable { registry: host.to_owned(), reason: chain(&error) },
             }),
         }
     }
@@ -208,7 +198,7 @@ impl<'a> Registry<'a> {
                         return Ok(Some(data));
                     }
                 }
-                Some(Err(error)) => return Err(self.broken_off(innermost(&error))),
+                Some(Err(error)) => return Err(self.broken_off(chain(&error))),
             }
         }
     }
@@ -327,54 +317,9 @@ fn reason(status: StatusCode, body: &[u8]) -> String {
     }
 }
 
-/// The address that an answer redirects to.
-fn redirect(from: &Uri, response: &Response<Incoming>) -> Option<String> {
-    let is_redirect = matches!(response.status().as_u16(), 301 | 302 | 303 | 307 | 308);
-    let location = response.headers().get(LOCATION).filter(|_| is_redirect)?;
-    Some(resolve(from, location.to_str().ok()?))
-}
-
-fn resolve(from: &Uri, location: &str) -> String {
-    let scheme = from.scheme_str().unwrap_or("https");
-    let authority = from.authority().map_or("", |authority| authority.as_str());
-    if location.contains("://") {
-        location.to_owned()
-    } else if location.starts_with("//") {
-        format!("{scheme}:{location}")
-    } else if location.starts_with('/') {
-        format!("{scheme}://{authority}{location}")
-    } else {
-        let directory = from.path().rsplit_once('/').map_or("", |(directory, _)| directory);
-        format!("{scheme}://{authority}{directory}/{location}")
-    }
-}
-
-/// The cause that tells most: `dns error`, `connection refused`.
-pub(super) fn innermost(error: &dyn std::error::Error) -> String {
-    let mut cause = error;
-    while let Some(source) = cause.source() {
-        cause = source;
-    }
-    cause.to_string()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn locations_are_resolved() {
-        let from: Uri = "https://a:1/v2/x/blobs/y?z".parse().unwrap();
-        for (location, expected) in [
-            ("http://b/c", "http://b/c"),
-            ("//b/c", "https://b/c"),
-            ("/c?d=://", "/c?d=://"),
-            ("/c", "https://a:1/c"),
-            ("c", "https://a:1/v2/x/blobs/c"),
-        ] {
-            assert_eq!(resolve(&from, location), expected, "{location}");
-        }
-    }
 
     /// Answers nothing, or the beginning of an answer.
     #[tokio::test]

@@ -2,7 +2,6 @@
 
 mod auth;
 mod client;
-mod connect;
 mod download;
 mod retry;
 
