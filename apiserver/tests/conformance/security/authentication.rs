@@ -39,7 +39,7 @@ async fn user(world: &World, token: &str) -> Value {
 #[tokio::test]
 async fn id_tokens_are_verified_with_the_keys_of_their_provider() {
     let (site, keys) = (Site::new(), TokenKeys::generate().unwrap());
-    let key: Value = keys.signing().members().iter().cloned().collect();
+    let key = keys.signing().jwk().clone();
     let url =
         site.serve(move |url, _| json!({"issuer": url, "jwks_uri": url, "keys": [key]})).await;
     let issuer = json!({"url": url, "audiences": ["k"], "certificateAuthority": site.authority.certificate_pem()});
