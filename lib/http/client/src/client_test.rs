@@ -86,6 +86,6 @@ async fn failures_are_told_apart() {
     assert!(matches!(results, (Ok(_), Err(Error::Stale(_)))), "{results:?}");
 
     drop(listener);
-    let refused = chain(&get(&client, &url).await.unwrap_err());
+    let refused = chain(&get(&client.fresh(), &url).await.unwrap_err());
     assert_eq!(refused, format!("dial tcp {address}: connect: connection refused"));
 }
