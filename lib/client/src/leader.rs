@@ -5,9 +5,12 @@
 
 use std::time::Duration;
 
+use base::time;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Client;
 use kube::api::{GetParams, PostParams, Request};
+use objects::view::view;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -23,6 +26,15 @@ pub struct Config {
     pub lease_duration: Duration,
     pub renew_deadline: Duration,
     pub retry_period: Duration,
+}
+
+/// The fields of a Lease that decide. The object is written back whole, so the rest of it stays JSON.
+#[view("coordination.v1.LeaseSpec")]
+#[derive(Default, Deserialize)]
+struct Held {
+    holder_identity: String,
+    lease_duration_seconds: i32,
+    lease_transitions: _,
 }
 
 pub struct Candidate {
@@ -54,7 +66,7 @@ impl Candidate {
     pub async fn hold(&mut self) {
         let mut awake = self.renewed;
         loop {
-            let deadline = self.renewed.max(awake) + self.config.renew_deadline;
+            let deadline = time::deadline(self.renewed.max(awake), self.config.renew_deadline);
             let renewal = async {
                 sleep(self.config.retry_period).await;
                 self.attempt().await
@@ -79,9 +91,12 @@ impl Candidate {
             lease["spec"]["holderIdentity"] = "".into();
             self.write(&lease).await
         };
-        if !matches!(timeout(self.config.renew_deadline, release).await, Ok(Ok(()))) {
-            tracing::warn!(lease = self.config.name, "cannot release the Lease; it will expire");
-        }
+        let cause = match timeout(self.config.renew_deadline, release).await {
+            Ok(Ok(())) => return,
+            Ok(Err(error)) => base::error::chain(&error),
+            Err(elapsed) => elapsed.to_string(),
+        };
+        tracing::warn!(lease = self.config.name, cause, "cannot release the Lease; it will expire");
     }
 
     /// True if this candidate leads; `None` if that is unknown.
@@ -141,18 +156,19 @@ impl Candidate {
 
 /// The spec to write; `None` while another candidate holds the Lease.
 fn claim(config: &Config, spec: &Value, unchanged_for: Duration, now: Value) -> Option<Value> {
-    let holder = spec["holderIdentity"].as_str().unwrap_or_default();
+    let held = Held::deserialize(spec).unwrap_or_default();
+    let holder = held.holder_identity;
     let mut new = spec.clone();
     if holder != config.identity {
-        let duration = Duration::from_secs(spec["leaseDurationSeconds"].as_u64().unwrap_or(0));
+        let duration = time::seconds(held.lease_duration_seconds);
         if !holder.is_empty() && unchanged_for < duration {
             return None;
         }
         new["holderIdentity"] = config.identity.as_str().into();
         new["acquireTime"] = now.clone();
-        new["leaseTransitions"] = spec["leaseTransitions"].as_u64().map_or(0, |n| n + 1).into();
+        new["leaseTransitions"] = held.lease_transitions.map_or(0, |n| n.saturating_add(1)).into();
     }
-    new["leaseDurationSeconds"] = (config.lease_duration.as_secs_f64().ceil() as u64).into();
+    new["leaseDurationSeconds"] = (config.lease_duration.as_secs_f64().ceil() as i32).into();
     new["renewTime"] = now;
     Some(new)
 }

@@ -1,14 +1,20 @@
 //! Task that feeds a cache: list, watch from there, resume, and list again after a 410.
+//!
+//! The task is compiled once. Only parsing and storing, behind [`Sink`], are compiled for each kind.
 
-use std::fmt::Debug;
+use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::{StreamExt, TryStreamExt};
-use kube::api::{ListParams, WatchEvent, WatchParams};
-use kube::{Api, Resource};
+use base::task::{Panic, catch_panic};
+use futures::{AsyncBufReadExt, StreamExt};
+use http::header::{ACCEPT_ENCODING, HeaderValue};
+use kube::api::{ListParams, ObjectList, WatchEvent, WatchParams};
+use kube::core::{ListMeta, Request, Status};
+use kube::{Client, Resource};
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::handle::Cache;
 use crate::backoff::{Backoff, Bounds};
@@ -46,145 +52,187 @@ impl Config {
 
 #[derive(Debug, thiserror::Error)]
 enum FeedError {
-    #[error("the server no longer has the history to go on from resourceVersion {0}")]
-    Gone(String),
     #[error("the server gave an object without a resourceVersion")]
     NoResourceVersion,
-    #[error("the server ended the watch: {0}")]
-    Ended(Box<kube::core::Status>),
+    #[error("the server refused or ended the request: {0}")]
+    Status(Box<Status>),
+    #[error("the server gave an object that does not parse: {0}")]
+    Parse(#[from] serde_json::Error),
+    #[error("the watch broke off: {0}")]
+    Read(#[from] std::io::Error),
     #[error(transparent)]
-    Request(#[from] kube::Error),
+    Build(#[from] kube::core::request::Error),
+    #[error(transparent)]
+    Request(kube::Error),
+    #[error(transparent)]
+    Panic(#[from] Panic),
 }
 
-struct Source<K> {
-    api: Api<K>,
-    config: Config,
-    prune: fn(&mut K),
-}
-
-/// Never returns.
-pub(super) async fn feed<K>(api: Api<K>, config: Config, prune: fn(&mut K), cache: Cache<K>)
-where
-    K: Resource + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
-{
-    let source = Source { api, config, prune };
-    let mut backoff = Backoff::new(BACKOFF);
-    let mut position = None;
-    loop {
-        let started = Instant::now();
-        if let Err(error) = step(&source, &cache, &mut position).await {
-            tracing::debug!(resource = source.api.resource_url(), %error, "cache feed interrupted");
-            if let FeedError::Gone(_) = error {
-                position = None;
-            }
-        }
-        if started.elapsed() >= MIN_STABLE_STEP {
-            backoff.reset();
-        } else {
-            tokio::time::sleep(backoff.next(rand::random())).await;
+impl From<kube::Error> for FeedError {
+    fn from(error: kube::Error) -> Self {
+        match error {
+            kube::Error::Api(status) => Self::Status(status),
+            error => Self::Request(error),
         }
     }
 }
 
-/// Lists if there is no position to watch from, then watches until the watch ends. `position` is
-/// the resourceVersion up to which the cache is complete.
-async fn step<K>(
-    source: &Source<K>,
-    cache: &Cache<K>,
-    position: &mut Option<String>,
-) -> Result<(), FeedError>
-where
-    K: Resource + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
-{
-    let version = match position {
-        Some(version) => version,
-        None => {
-            let (objects, version) = list(source).await?;
-            cache.replace(objects);
-            cache.advance(&version);
-            position.insert(version)
-        }
-    };
-    watch(source, cache, version).await
+type Listed = Vec<Arc<dyn Any + Send + Sync>>;
+
+/// A cache of any kind.
+trait Sink: Send + Sync {
+    /// Adds the objects of one page of a list to `listed`.
+    fn read_page(&self, json: &str, listed: &mut Listed) -> Result<ListMeta, FeedError>;
+    fn replace(&self, listed: Listed, version: &str);
+    /// Applies one line of a watch, and returns the resourceVersion that the cache then has.
+    fn apply(&self, line: &str) -> Result<String, FeedError>;
 }
 
-async fn list<K>(source: &Source<K>) -> Result<(Vec<Arc<K>>, String), FeedError>
-where
-    K: Resource + Clone + Debug + DeserializeOwned,
-{
-    let Source { api, config, prune } = source;
-    let mut params = ListParams {
-        label_selector: config.label_selector.clone(),
-        field_selector: config.field_selector.clone(),
-        limit: Some(PAGE),
-        ..ListParams::default()
-    };
-    let mut objects = Vec::new();
-    loop {
-        let page = api.list(&params).await.map_err(gone_or_failed("the list"))?;
-        objects.extend(page.items.into_iter().map(|mut object| {
+struct Pruning<K>(Cache<K>, fn(&mut K));
+
+impl<K: Resource + Clone + DeserializeOwned + Send + Sync + 'static> Sink for Pruning<K> {
+    fn read_page(&self, json: &str, listed: &mut Listed) -> Result<ListMeta, FeedError> {
+        let page: ObjectList<K> = serde_json::from_str(json)?;
+        for mut object in page.items {
+            self.1(&mut object);
+            listed.push(Arc::new(object));
+        }
+        Ok(page.metadata)
+    }
+
+    fn replace(&self, listed: Listed, version: &str) {
+        let objects = listed.into_iter().map(|one| one.downcast().expect("this sink has read it"));
+        self.0.replace(objects.collect());
+        self.0.advance(version);
+    }
+
+    fn apply(&self, line: &str) -> Result<String, FeedError> {
+        let Self(cache, prune) = self;
+        let store = |mut object: K, change: fn(&Cache<K>, K)| {
+            let version =
+                object.meta().resource_version.clone().ok_or(FeedError::NoResourceVersion)?;
             prune(&mut object);
-            Arc::new(object)
-        }));
-        params.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
-        if params.continue_token.is_none() {
-            let version = page.metadata.resource_version.filter(|version| !version.is_empty());
-            return Ok((objects, version.ok_or(FeedError::NoResourceVersion)?));
-        }
+            change(cache, object);
+            Ok::<_, FeedError>(version)
+        };
+        let version = match serde_json::from_str(line)? {
+            WatchEvent::Added(object) | WatchEvent::Modified(object) => {
+                store(object, Cache::upsert)?
+            }
+            WatchEvent::Deleted(object) => store(object, Cache::remove)?,
+            WatchEvent::Bookmark(bookmark) => bookmark.metadata.resource_version,
+            WatchEvent::Error(status) => return Err(FeedError::Status(status)),
+        };
+        cache.advance(&version);
+        Ok(version)
     }
 }
 
-async fn watch<K>(
-    source: &Source<K>,
-    cache: &Cache<K>,
-    version: &mut String,
-) -> Result<(), FeedError>
-where
-    K: Resource + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
-{
-    let Source { api, config, prune } = source;
-    let params = WatchParams {
-        label_selector: config.label_selector.clone(),
-        field_selector: config.field_selector.clone(),
-        bookmarks: true,
-        ..WatchParams::default()
-    };
-    let events = api.watch(&params, version).await.map_err(gone_or_failed(version))?;
-    let mut events = events.map_err(FeedError::from).boxed();
-    while let Ok(Some(event)) = tokio::time::timeout(IDLE_TIMEOUT, events.next()).await {
-        match event? {
-            WatchEvent::Added(mut object) | WatchEvent::Modified(mut object) => {
-                *version = version_of(&object)?;
-                prune(&mut object);
-                cache.upsert(object);
-            }
-            WatchEvent::Deleted(mut object) => {
-                *version = version_of(&object)?;
-                prune(&mut object);
-                cache.remove(object);
-            }
-            WatchEvent::Bookmark(bookmark) => *version = bookmark.metadata.resource_version,
-            WatchEvent::Error(status) if is_gone(status.code) => {
-                return Err(FeedError::Gone(version.clone()));
-            }
-            WatchEvent::Error(status) => return Err(FeedError::Ended(status)),
+pub(super) struct Feed {
+    client: Client,
+    requests: Request,
+    is_metadata_only: bool,
+    config: Config,
+    sink: Box<dyn Sink>,
+}
+
+impl Feed {
+    pub fn new<K>(api: kube::Api<K>, config: Config, prune: fn(&mut K), cache: Cache<K>) -> Self
+    where
+        K: Resource + Clone + DeserializeOwned + Send + Sync + 'static,
+    {
+        let (requests, sink) = (Request::new(api.resource_url()), Box::new(Pruning(cache, prune)));
+        Self {
+            client: api.into_client(),
+            requests,
+            is_metadata_only: K::metadata_api(),
+            config,
+            sink,
         }
-        cache.advance(version);
     }
-    Ok(())
-}
 
-fn version_of(object: &impl Resource) -> Result<String, FeedError> {
-    object.meta().resource_version.clone().ok_or(FeedError::NoResourceVersion)
-}
+    /// Starts the task. Only `cancel` ends it: after a panic it lists again.
+    pub fn spawn(self, cancel: CancellationToken) {
+        tokio::spawn(cancel.run_until_cancelled_owned(self.run()));
+    }
 
-fn is_gone(code: u16) -> bool {
-    code == http::StatusCode::GONE.as_u16()
-}
+    async fn run(self) {
+        let (mut backoff, mut position) = (Backoff::new(BACKOFF), None);
+        loop {
+            let started = Instant::now();
+            let ended = catch_panic(self.step(&mut position)).await;
+            if let Err(error) = ended.unwrap_or_else(|panic| Err(panic.into())) {
+                let resource = &self.requests.url_path;
+                let is_fault = match &error {
+                    FeedError::Parse(error) => !error.is_eof(),
+                    error => matches!(error, FeedError::Panic(_)),
+                };
+                match is_fault {
+                    true => tracing::warn!(resource, %error, "cache feed interrupted"),
+                    false => tracing::debug!(resource, %error, "cache feed interrupted"),
+                }
+                // After a 410 the server no longer has the history to go on from there.
+                if is_fault || matches!(&error, FeedError::Status(status) if status.code == 410) {
+                    position = None;
+                }
+            }
+            if started.elapsed() >= MIN_STABLE_STEP {
+                backoff.reset();
+            } else {
+                tokio::time::sleep(backoff.next(rand::random())).await;
+            }
+        }
+    }
 
-fn gone_or_failed(version: &str) -> impl Fn(kube::Error) -> FeedError + '_ {
-    move |error| match error {
-        kube::Error::Api(status) if is_gone(status.code) => FeedError::Gone(version.to_owned()),
-        error => FeedError::Request(error),
+    /// Lists if there is no position to watch from, then watches until the watch ends. `position` is
+    /// the resourceVersion up to which the cache is complete.
+    async fn step(&self, position: &mut Option<String>) -> Result<(), FeedError> {
+        let version = match position {
+            Some(version) => version,
+            None => position.insert(self.list().await?),
+        };
+        let Config { label_selector, field_selector } = self.config.clone();
+        let params = WatchParams {
+            label_selector,
+            field_selector,
+            bookmarks: true,
+            ..WatchParams::default()
+        };
+        let watch = if self.is_metadata_only { Request::watch_metadata } else { Request::watch };
+        let mut request = watch(&self.requests, &params, version)?;
+        request.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
+        let mut lines = self.client.request_stream(request).await?.lines().boxed();
+        while let Ok(Some(line)) = tokio::time::timeout(IDLE_TIMEOUT, lines.next()).await {
+            match line?.as_str() {
+                "" => {}
+                line => *version = self.sink.apply(line)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Fills the cache, and returns the list's resourceVersion.
+    async fn list(&self) -> Result<String, FeedError> {
+        let Config { label_selector, field_selector } = self.config.clone();
+        let mut params = ListParams {
+            label_selector,
+            field_selector,
+            limit: Some(PAGE),
+            ..ListParams::default()
+        };
+        let list = if self.is_metadata_only { Request::list_metadata } else { Request::list };
+        let mut listed = Listed::new();
+        loop {
+            let json = self.client.request_text(list(&self.requests, &params)?).await?;
+            let page = self.sink.read_page(&json, &mut listed)?;
+            params.continue_token = page.continue_.filter(|token| !token.is_empty());
+            if params.continue_token.is_none() {
+                drop(json);
+                let version = page.resource_version.filter(|version| !version.is_empty());
+                let version = version.ok_or(FeedError::NoResourceVersion)?;
+                self.sink.replace(listed, &version);
+                return Ok(version);
+            }
+        }
     }
 }

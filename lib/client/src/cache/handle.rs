@@ -1,6 +1,7 @@
 //! Cache handle: reads, and registration of change handlers.
 
 use std::fmt::Debug;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use kube::{Api, Resource};
@@ -8,7 +9,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::feed::{self, Config};
+use super::feed::{Config, Feed};
 use super::index::{Delta, Index};
 use crate::ObjectKey;
 
@@ -60,10 +61,7 @@ impl<K: Resource> Cache<K> {
         K: Clone + Debug + DeserializeOwned + Send + Sync + 'static,
     {
         let cache = Self::empty();
-        let fed = cache.clone();
-        tokio::spawn(async move {
-            cancel.run_until_cancelled(feed::feed(api, config, prune, fed)).await;
-        });
+        Feed::new(api, config, prune, cache.clone()).spawn(cancel);
         cache
     }
 
@@ -139,7 +137,7 @@ impl<K: Resource> Cache<K> {
     /// Calls `handler` for every object now in the cache (as `Added`), then for every change, in
     /// order. Handlers run on the feeding task: they must be quick and must not block. They may
     /// read caches, including this one, which then contains at least the reported change. They must
-    /// not register handlers on this cache.
+    /// not register handlers on this cache. One that panics misses that change; the others get it.
     pub fn on_change(&self, handler: impl Fn(&Delta<K>) + Send + Sync + 'static) {
         let mut handlers = self.0.handlers.lock().unwrap_or_else(PoisonError::into_inner);
         for object in self.list() {
@@ -170,7 +168,10 @@ impl<K: Resource> Cache<K> {
         let deltas = apply(&mut self.0.index.write().unwrap_or_else(PoisonError::into_inner));
         for delta in deltas {
             for handler in handlers.iter() {
-                handler(&delta);
+                if catch_unwind(AssertUnwindSafe(|| handler(&delta))).is_err() {
+                    let object = ObjectKey::of(&**delta.object());
+                    tracing::error!(%object, "a handler has panicked, and misses this change");
+                }
             }
         }
     }

@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use http::Request;
-use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use kube::api::{Patch, PatchParams, PostParams};
 use kube::core::request;
 use kube::{Client, Resource};
+use serde_json::json;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -56,10 +57,8 @@ impl EventRecorder {
         let (queue, occurrences) = mpsc::channel(QUEUE);
         let writer = Writer {
             client,
-            source: EventSource {
-                component: Some(component.to_owned()),
-                host: (!host.is_empty()).then(|| host.to_owned()),
-            },
+            component: component.to_owned(),
+            host: (!host.is_empty()).then(|| host.to_owned()),
             correlator: Correlator::default(),
         };
         tokio::spawn(async move {
@@ -109,7 +108,8 @@ impl EventRecorder {
 
 struct Writer {
     client: Client,
-    source: EventSource,
+    component: String,
+    host: Option<String>,
     correlator: Correlator,
 }
 
@@ -148,31 +148,30 @@ impl Writer {
 
     async fn create(&self, occurrence: &Occurrence, series: &Series) -> kube::Result<()> {
         let namespace = namespace_of(&occurrence.regarding);
-        let event = Event {
-            metadata: ObjectMeta {
-                name: Some(series.event_name.clone()),
-                namespace: Some(namespace.to_owned()),
-                ..ObjectMeta::default()
-            },
-            involved_object: occurrence.regarding.clone(),
-            type_: Some(occurrence.kind.as_str().to_owned()),
-            reason: Some(occurrence.reason.clone()),
-            message: Some(series.message.clone()),
-            count: Some(series.count),
-            first_timestamp: Some(Time(series.first)),
-            last_timestamp: Some(Time(occurrence.at)),
-            reporting_component: self.source.component.clone(),
-            reporting_instance: self.source.host.clone(),
-            source: Some(self.source.clone()),
-            ..Event::default()
-        };
-        let body = serde_json::to_vec(&event).map_err(kube::Error::SerdeError)?;
+        let mut event = json!({
+            "apiVersion": "v1",
+            "kind": "Event",
+            "metadata": {"name": series.event_name, "namespace": namespace},
+            "involvedObject": occurrence.regarding,
+            "type": occurrence.kind.as_str(),
+            "reason": occurrence.reason,
+            "message": series.message,
+            "count": series.count,
+            "firstTimestamp": Time(series.first),
+            "lastTimestamp": Time(occurrence.at),
+            "reportingComponent": self.component,
+            "source": {"component": self.component},
+        });
+        if let Some(host) = &self.host {
+            (event["source"]["host"], event["reportingInstance"]) = (json!(host), json!(host));
+        }
+        let body = event.to_string().into_bytes();
         self.send(requests(namespace).create(&PostParams::default(), body)).await
     }
 
     async fn count(&self, occurrence: &Occurrence, series: &Series) -> kube::Result<()> {
         let namespace = namespace_of(&occurrence.regarding);
-        let patch = serde_json::json!({
+        let patch = json!({
             "count": series.count,
             "message": series.message,
             "lastTimestamp": Time(occurrence.at),
@@ -189,7 +188,7 @@ impl Writer {
 }
 
 fn requests(namespace: &str) -> request::Request {
-    request::Request::new(Event::url_path(&(), Some(namespace)))
+    request::Request::new(format!("/api/v1/namespaces/{namespace}/events"))
 }
 
 /// Events about cluster-scoped objects are in namespace `default`, as upstream.

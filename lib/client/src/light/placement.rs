@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, Time};
 use objects::view::view;
 use serde::{Deserialize, Serialize};
 
-#[view("core.v1.Taint", omit_empty)]
+#[view("core.v1.Taint", "resource.v1.DeviceTaint", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct Taint {
     pub effect: _,
@@ -13,7 +13,7 @@ pub struct Taint {
     pub value: Option<String>,
 }
 
-#[view("core.v1.Toleration", omit_empty)]
+#[view("core.v1.Toleration", "resource.v1.DeviceToleration", omit_empty)]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct Toleration {
     pub effect: Option<String>,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::device_claim::DeviceClaim;
 use super::meta;
-use super::placement::{Affinity, PodSchedulingGate, Toleration};
+use super::placement::{Affinity, PodSchedulingGate, Toleration, TopologySpreadConstraint};
 use super::resources::{Requirements, ResourceList};
 use super::storage::{self, ClaimVolume};
 
@@ -32,8 +32,7 @@ pub struct PodSpec {
     /// Required value of each label. A ResourceList, because both are maps of strings in JSON.
     #[serde(skip_serializing_if = "ResourceList::is_empty")]
     pub node_selector: ResourceList,
-    /// Unparsed, because only some components read it.
-    pub topology_spread_constraints: Vec<serde_json::Value>,
+    pub topology_spread_constraints: Vec<TopologySpreadConstraint>,
     pub scheduling_gates: Vec<PodSchedulingGate>,
     pub readiness_gates: Vec<PodReadinessGate>,
     pub resource_claims: Vec<DeviceClaim>,

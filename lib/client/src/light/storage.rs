@@ -165,7 +165,7 @@ pub struct StorageClass {
     pub mount_options: Vec<String>,
     pub reclaim_policy: String,
     volume_binding_mode: String,
-    allowed_topologies: Vec<Value>,
+    allowed_topologies: Vec<Topology>,
 }
 light_resource!(
     StorageClass,
@@ -175,6 +175,19 @@ light_resource!(
     "storageclasses",
     ClusterResourceScope
 );
+
+#[view("core.v1.TopologySelectorTerm")]
+#[derive(Clone, Debug, Deserialize)]
+struct Topology {
+    match_label_expressions: Vec<TopologyRule>,
+}
+
+#[view("core.v1.TopologySelectorLabelRequirement")]
+#[derive(Clone, Debug, Deserialize)]
+struct TopologyRule {
+    key: _,
+    values: _,
+}
 
 impl StorageClass {
     /// True if claims are bound only once a pod is being scheduled.
@@ -188,15 +201,11 @@ impl StorageClass {
 
     /// True if `allowedTopologies` includes the node.
     pub fn allows(&self, node: &Node) -> bool {
-        let holds = |rule: &Value| {
-            let value = rule["key"].as_str().and_then(|key| label(node, key));
-            rule["values"].as_array().into_iter().flatten().any(|allowed| allowed.as_str() == value)
-        };
-        let mut terms = self
-            .allowed_topologies
-            .iter()
-            .filter_map(|term| term["matchLabelExpressions"].as_array());
-        self.allowed_topologies.is_empty() || terms.any(|rules| rules.iter().all(holds))
+        let holds =
+            |rule: &TopologyRule| rule.values.iter().any(|one| label(node, &rule.key) == Some(one));
+        let mut terms = self.allowed_topologies.iter().map(|term| &term.match_label_expressions);
+        self.allowed_topologies.is_empty()
+            || terms.any(|rules| !rules.is_empty() && rules.iter().all(holds))
     }
 }
 

@@ -3,9 +3,11 @@
 
 mod affinity;
 pub mod devices;
+mod selector;
 mod taints;
 mod volumes;
 
 pub use affinity::{NodeAffinity, Term, label};
+pub use selector::label_selector;
 pub use taints::tolerated;
 pub use volumes::{best_volume, mismatch};

@@ -191,3 +191,12 @@ async fn pruned_objects_are_cached_and_reported_pruned() {
     assert_eq!((told.recv().await, told.recv().await), (Some(Some(7)), Some(Some(7))));
     assert!(cache.list().iter().all(|pod| pod.spec.priority == Some(7)));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_handler_that_panics_does_not_stop_the_cache() {
+    let changes = [event("ADDED", pod("ns", "b", "6")), event("DELETED", pod("ns", "a", "7"))];
+    let world = start(vec![page("5", "", &[pod("ns", "a", "1")]), open_watch(&changes)]);
+    world.cache.on_change(|_| panic!("in a handler"));
+    world.expect_changes(&["+a", "+b", "-a"]).await;
+    assert_eq!(world.script.seen().len(), 2);
+}
