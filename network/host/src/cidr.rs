@@ -6,7 +6,6 @@ use std::net::{IpAddr, Ipv4Addr};
 use ipnet::Ipv4Net;
 use nix::libc;
 use nix::net::if_::if_indextoname;
-use nix::sys::socket::SockProtocol;
 
 use crate::netlink::{self, DUMP, Message, Socket};
 use crate::{Error, Names};
@@ -40,9 +39,7 @@ fn routes() -> io::Result<Vec<(Route, u8)>> {
         (header[1] >= WIDEST_NETWORK).then_some((destination, link, header[7]))
     };
     let header = [libc::AF_INET as u8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
-    let (request, mut all) = (Message::new(libc::RTM_GETROUTE, DUMP, &header).finish(), Vec::new());
-    let socket = Socket::open(SockProtocol::NetlinkRoute)?;
-    socket.exchange(&request, &mut |answer| all.extend(read(answer)))?;
+    let all = Socket::route()?.list(Message::new(libc::RTM_GETROUTE, DUMP, &header), read)?;
     let mut names = std::collections::HashMap::new();
     let named = all.into_iter().map(|(destination, link, kind)| {
         let name = || link.and_then(|index| if_indextoname(index).ok()?.into_string().ok());

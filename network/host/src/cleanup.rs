@@ -30,10 +30,11 @@ pub fn clusters() -> BTreeSet<String> {
 
 /// Lists a cluster's interfaces and namespaces.
 pub async fn leftovers(names: &Names) -> Result<Leftovers, Error> {
-    let netlink = Netlink::open()?;
-    let mut links = netlink.names(&names.veth_prefix()).await?;
-    let bridge = names.bridge();
-    links.extend(netlink.names(&bridge).await?.into_iter().filter(|name| *name == bridge));
+    let all = Netlink::open()?.links()?.into_iter().map(|link| link.name);
+    let (veth_prefix, bridge) = (names.veth_prefix(), names.bridge());
+    let mut links: Vec<_> =
+        all.filter(|name| name.starts_with(&veth_prefix) || *name == bridge).collect();
+    links.sort_by_key(|name| *name == bridge);
     Ok(Leftovers { links, namespaces: netns::list(&names.netns_prefix()) })
 }
 
@@ -48,10 +49,10 @@ pub async fn cleanup(names: &Names) -> Result<(), Error> {
             first_failure = result;
         }
     };
-    note(crate::overlay::remove_tunnels(&names.bridge(), None).await);
+    note(crate::overlay::remove_tunnels(&names.bridge(), None));
     note(crate::overlay::remove_routes(&names.bridge()));
     for link in &found.links {
-        note(netlink.delete(link).await);
+        note(netlink.delete(link));
     }
     for namespace in &found.namespaces {
         note(netns::delete(namespace));
@@ -63,5 +64,5 @@ pub async fn cleanup(names: &Names) -> Result<(), Error> {
 
 /// Removes one interface by its name. Idempotent.
 pub async fn delete_link(name: &str) -> Result<(), Error> {
-    Netlink::open()?.delete(name).await
+    Netlink::open()?.delete(name)
 }

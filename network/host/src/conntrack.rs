@@ -36,10 +36,8 @@ pub fn remove_udp(family: Family, is_stale: impl Fn(UdpFlow) -> bool) -> io::Res
             .then(|| Message::new(DELETE, 0, &header).nested(ORIGINAL, |m| m.raw(original)))
     };
     let socket = Socket::open(SockProtocol::NetlinkNetFilter)?;
-    let mut stale = vec![];
-    socket.exchange(&Message::new(GET, DUMP, &header).finish(), &mut |answer| {
-        stale.extend(answer.get(header.len()..).and_then(deletion));
-    })?;
+    let request = Message::new(GET, DUMP, &header);
+    let stale = socket.list(request, |answer| deletion(answer.get(header.len()..)?))?;
     stale.into_iter().try_for_each(|flow| tolerate(&[Errno::ENOENT], socket.execute(flow)))
 }
 

@@ -7,8 +7,6 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("{operation} {subject}: {source}")]
-    Netlink { operation: &'static str, subject: String, source: rtnetlink::Error },
-    #[error("{operation} {subject}: {source}")]
     Io { operation: &'static str, subject: String, source: std::io::Error },
     #[error("no interface is named {name}")]
     NoSuchLink { name: String },
@@ -20,8 +18,8 @@ pub enum Error {
     ForeignTunnel { name: String, owner: String },
     #[error("no free address is left in {cidr}")]
     PoolExhausted { cidr: ipnet::Ipv4Net },
-    #[error("address file {path:?} is not readable as such: {reason}")]
-    CorruptPool { path: PathBuf, reason: String },
+    #[error("address file {path:?} is not readable as such: {source}")]
+    CorruptPool { path: PathBuf, source: serde_json::Error },
     #[error("address {address} belongs to {holder}")]
     AddressTaken { address: Ipv4Addr, holder: String },
     #[error(
@@ -37,33 +35,17 @@ pub enum Error {
     #[error("hostPort {port} is taken by another pod of this node")]
     HostPortTaken { port: crate::HostPort },
     #[error("hostPort needs a kernel with nf_tables (try `modprobe nf_tables`)")]
-    HostPortNeedsNft,
+    HostPortNeedsNftables,
     #[error("the thread that works in namespace {name} ended early")]
     WorkerLost { name: String },
 }
 
 impl Error {
-    pub(crate) fn netlink(
-        operation: &'static str,
-        subject: impl Into<String>,
-    ) -> impl FnOnce(rtnetlink::Error) -> Self {
-        let subject = subject.into();
-        move |source| Self::Netlink { operation, subject, source }
-    }
-
     pub(crate) fn io(
         operation: &'static str,
         subject: impl Into<String>,
     ) -> impl FnOnce(std::io::Error) -> Self {
         let subject = subject.into();
         move |source| Self::Io { operation, subject, source }
-    }
-}
-
-/// True if the kernel answered with this errno.
-pub(crate) fn is_errno(error: &rtnetlink::Error, errno: nix::errno::Errno) -> bool {
-    match error {
-        rtnetlink::Error::NetlinkError(message) => message.raw_code() == -(errno as i32),
-        _ => false,
     }
 }

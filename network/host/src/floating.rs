@@ -8,7 +8,6 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV6};
 use std::os::fd::AsRawFd;
 use std::time::Duration;
 
-use ipnet::IpNet;
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::{
@@ -16,7 +15,8 @@ use nix::sys::socket::{
     setsockopt, socket, sockopt,
 };
 
-use crate::netlink::{CREATE, EXCLUSIVE, Message, REPLACE, Socket, family};
+use crate::interfaces;
+use crate::netlink::{CREATE, EXCLUSIVE, REPLACE, Socket};
 
 const FLAGS: SockFlag = SockFlag::SOCK_CLOEXEC.union(SockFlag::SOCK_NONBLOCK);
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
@@ -48,7 +48,10 @@ impl Floating {
 
 impl Drop for Floating {
     fn drop(&mut self) {
-        let _ = change(libc::RTM_DELADDR, 0, self.address, self.interface, self.lifetime);
+        let Self { address, interface, lifetime } = *self;
+        if let Err(error) = change(libc::RTM_DELADDR, 0, address, interface, lifetime) {
+            tracing::debug!(%error, "{address} stays until its lifetime ends");
+        }
     }
 }
 
@@ -59,13 +62,10 @@ fn change(
     interface: u32,
     lifetime: Duration,
 ) -> io::Result<()> {
-    let start = [family(address), IpNet::from(address).prefix_len(), libc::IFA_F_NODAD as u8, 0];
     let valid = u32::try_from(lifetime.as_secs()).unwrap_or(u32::MAX).max(1);
-    let message = Message::new(kind, flags, &[start, interface.to_ne_bytes()].concat())
-        .address(libc::IFA_LOCAL, address)
-        .address(libc::IFA_ADDRESS, address)
+    let message = interfaces::message(kind, flags, interface, address.into())
         .bytes(libc::IFA_CACHEINFO, &[0, valid, 0, 0].map(u32::to_ne_bytes).concat());
-    Socket::open(SockProtocol::NetlinkRoute)?.execute(message)
+    Socket::route()?.execute(message)
 }
 
 fn announce(address: IpAddr, interface: u32) -> nix::Result<usize> {

@@ -1,11 +1,10 @@
-//! The lasting addresses of this host's interfaces.
+//! The addresses of this host's interfaces.
 
 use std::io;
 use std::net::{IpAddr, Ipv6Addr};
 
 use ipnet::IpNet;
 use nix::libc;
-use nix::sys::socket::SockProtocol;
 
 use crate::netlink::{self, DUMP, Message, Socket};
 
@@ -14,21 +13,35 @@ pub struct Address {
     pub interface: u32,
     /// The address with the prefix length of its link.
     pub range: IpNet,
+    /// False for deprecated addresses, as floating ones are, and for secondary and temporary ones.
+    pub is_lasting: bool,
 }
 
-/// Leaves out deprecated addresses, as floating ones are, and secondary and temporary ones.
-pub fn addresses() -> io::Result<Vec<Address>> {
+/// All addresses of the calling thread's network namespace.
+pub fn all() -> io::Result<Vec<Address>> {
     let read = |answer: &[u8]| {
         let (&[_, length, flags, _, index @ ..], rest) = answer.split_first_chunk::<8>()?;
         let own = netlink::address(rest, libc::IFA_LOCAL);
         let range = IpNet::new(own.or(netlink::address(rest, libc::IFA_ADDRESS))?, length).ok()?;
-        let lasts = u32::from(flags) & (libc::IFA_F_DEPRECATED | libc::IFA_F_TEMPORARY) == 0;
-        lasts.then_some(Address { interface: u32::from_ne_bytes(index), range })
+        let is_lasting = u32::from(flags) & (libc::IFA_F_DEPRECATED | libc::IFA_F_TEMPORARY) == 0;
+        Some(Address { interface: u32::from_ne_bytes(index), range, is_lasting })
     };
-    let (request, mut all) = (Message::new(libc::RTM_GETADDR, DUMP, &[0; 8]).finish(), Vec::new());
-    let socket = Socket::open(SockProtocol::NetlinkRoute)?;
-    socket.exchange(&request, &mut |answer| all.extend(read(answer)))?;
-    Ok(all)
+    Socket::route()?.list(Message::new(libc::RTM_GETADDR, DUMP, &[0; 8]), read)
+}
+
+/// The lasting ones of [`all`].
+pub fn addresses() -> io::Result<Vec<Address>> {
+    Ok(all()?.into_iter().filter(|own| own.is_lasting).collect())
+}
+
+/// A request to add or delete an address. It skips IPv6's second of duplicate address detection.
+pub fn message(kind: u16, flags: u16, interface: u32, range: IpNet) -> Message {
+    let start = [netlink::family(range.addr()), range.prefix_len(), libc::IFA_F_NODAD as u8, 0];
+    let broadcast = (range.addr().is_ipv4() && range.prefix_len() < 31).then(|| range.broadcast());
+    Message::new(kind, flags, &[start, interface.to_ne_bytes()].concat())
+        .address(libc::IFA_LOCAL, range.addr())
+        .address(libc::IFA_ADDRESS, range.addr())
+        .optional(libc::IFA_BROADCAST, broadcast, Message::address)
 }
 
 /// The index of the interface whose link has an address.

@@ -9,10 +9,10 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::ErrorKind;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
+use base::file::{self, Survives};
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
 
@@ -138,21 +138,15 @@ pub fn gateway(cidr: Ipv4Net) -> Ipv4Addr {
 }
 
 fn read(path: &Path) -> Result<Option<Pool>, Error> {
-    match fs::read(path) {
-        Ok(bytes) => serde_json::from_slice(&bytes).map(Some).map_err(|error| Error::CorruptPool {
-            path: path.to_owned(),
-            reason: error.to_string(),
-        }),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(Error::io("read", path.display().to_string())(error)),
-    }
+    let bytes =
+        file::optional(fs::read(path)).map_err(Error::io("read", path.display().to_string()))?;
+    let pool = bytes.map(|bytes| serde_json::from_slice(&bytes)).transpose();
+    pool.map_err(|source| Error::CorruptPool { path: path.to_owned(), source })
 }
 
 pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), Error> {
     let bytes = serde_json::to_vec(value).expect("addresses and strings always encode");
-    let temporary = path.with_extension("new");
-    fs::write(&temporary, bytes)
-        .and_then(|()| fs::rename(&temporary, path))
+    file::replace(path, &bytes, file::PUBLIC, Survives::ProcessCrash)
         .map_err(Error::io("write", path.display().to_string()))
 }
 

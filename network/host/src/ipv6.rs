@@ -6,7 +6,7 @@
 use std::fs;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use ipnet::{Ipv4Net, Ipv6Net};
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 
 use crate::link::Netlink;
@@ -46,6 +46,11 @@ pub fn gateway(node: Ipv6Net) -> Ipv6Addr {
 
 /// Makes a bridge the IPv6 router of a node's pods. Idempotent.
 pub async fn prepare_bridge(bridge: &str, node: Ipv6Net) -> Result<(), Error> {
+    route_on(bridge, node)
+}
+
+/// [`prepare_bridge`] for a caller without a runtime.
+pub(crate) fn route_on(bridge: &str, node: Ipv6Net) -> Result<(), Error> {
     let name = bridge.to_owned();
     let configure = move || {
         let set = |sysctl| nat::set(&format!("{SYSCTLS}/{name}/{sysctl}"), "0");
@@ -53,9 +58,9 @@ pub async fn prepare_bridge(bridge: &str, node: Ipv6Net) -> Result<(), Error> {
     };
     node_netns::open(configure).map_err(Error::io("configure", bridge))??;
     let netlink = Netlink::open()?;
-    let index = netlink.index(bridge).await?;
-    netlink.address6(index, LINK_LOCAL, NODE_PREFIX_LEN).await?;
-    netlink.address6(index, gateway(node), node.prefix_len()).await
+    let index = netlink.index(bridge)?;
+    netlink.address(index, IpNet::new_assert(LINK_LOCAL.into(), NODE_PREFIX_LEN))?;
+    netlink.address(index, IpNet::new_assert(gateway(node).into(), node.prefix_len()))
 }
 
 /// A router ignores advertisements unless told otherwise, and the host would lose its default route.

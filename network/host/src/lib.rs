@@ -24,7 +24,7 @@ pub mod interfaces;
 pub mod ipam;
 pub mod ipv6;
 mod keeper;
-mod link;
+pub mod link;
 pub mod mtu;
 mod names;
 pub mod nat;
@@ -36,6 +36,7 @@ pub mod overlay;
 mod pod;
 mod pod_settings;
 mod program;
+pub mod route;
 
 pub use cidr::{choose_cluster_cidr, free_node_cidr, host_routes};
 pub use cleanup::{Leftovers, cleanup, clusters, delete_link, leftovers};

@@ -1,19 +1,14 @@
-//! Links and addresses by netlink.
+//! Links by netlink. Numbers that libc lacks are those of `linux/if_link.h` and `linux/veth.h`.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::os::fd::RawFd;
+use std::net::Ipv4Addr;
 
-use futures::TryStreamExt;
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use nix::errno::Errno;
-use rtnetlink::packet_route::address::AddressHeaderFlags;
-use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute, LinkMessage};
-use rtnetlink::packet_route::route::RouteMessage;
-use rtnetlink::{Handle, LinkBridge, LinkBridgePort, LinkMessageBuilder, LinkUnspec, LinkVeth};
+use nix::libc::{self, RTM_DELLINK, RTM_GETLINK, RTM_NEWADDR, RTM_NEWLINK, RTM_SETLINK};
 
-use crate::error::is_errno;
-use crate::{Error, Names, ipam, mtu, netns, node_netns};
+use crate::netlink::{self, CREATE, DUMP, EXCLUSIVE, Message, REPLACE, Socket, tolerate};
+use crate::{Error, Names, interfaces, ipam, mtu, netns, node_netns};
 
 /// Interface of a namespace to itself.
 pub(crate) const LOOPBACK: &str = "lo";
@@ -21,198 +16,161 @@ pub(crate) const LOOPBACK: &str = "lo";
 /// Hardware address of the host's end of a pair that is on no bridge, as in Calico.
 pub(crate) const ROUTER_MAC: [u8; 6] = [0xee; 6];
 
-/// A netlink socket of one namespace. Its driver ends with the value.
-pub(crate) struct Netlink {
-    pub(crate) handle: Handle,
-    driver: tokio::task::JoinHandle<()>,
+pub(crate) const UP: u32 = libc::IFF_UP as u32;
+const VETH_PEER: u16 = 1;
+const PORT_HAIRPIN: u16 = 4;
+
+/// A link as the kernel reports it.
+#[derive(Debug)]
+pub struct Link {
+    pub index: u32,
+    pub name: String,
+    pub alias: Option<String>,
+    pub mtu: u32,
+    pub(crate) attributes: Vec<u8>,
 }
+
+impl Link {
+    pub fn find(socket: &Socket, name: &str) -> io::Result<Option<Self>> {
+        match socket.list(named(RTM_GETLINK, 0, name), Self::read) {
+            Err(error) if error.raw_os_error() == Some(libc::ENODEV) => Ok(None),
+            found => Ok(found?.pop()),
+        }
+    }
+
+    pub(crate) fn at(socket: &Socket, index: u32) -> io::Result<Self> {
+        let request = Message::new(RTM_GETLINK, 0, &header(index, 0));
+        Ok(socket.list(request, Self::read)?.pop().ok_or(Errno::ENODEV)?)
+    }
+
+    fn read(answer: &[u8]) -> Option<Self> {
+        let (header, attributes) = answer.split_first_chunk::<16>()?;
+        Some(Self {
+            index: u32::from_ne_bytes(*header[4..].first_chunk()?),
+            name: netlink::string(attributes, libc::IFLA_IFNAME)?.to_owned(),
+            alias: netlink::string(attributes, libc::IFLA_IFALIAS).map(str::to_owned),
+            mtu: netlink::number(attributes, libc::IFLA_MTU).unwrap_or(mtu::ETHERNET),
+            attributes: attributes.to_vec(),
+        })
+    }
+}
+
+/// An `ifinfomsg` that sets `flags` and leaves the others. With index 0, the link is chosen by its name.
+fn header(index: u32, flags: u32) -> Vec<u8> {
+    [0, index, flags, flags].map(u32::to_ne_bytes).concat()
+}
+
+/// A message about the link of this name.
+pub fn named(kind: u16, flags: u16, name: &str) -> Message {
+    Message::new(kind, flags, &header(0, 0)).string(libc::IFLA_IFNAME, name)
+}
+
+/// A request for a new link with interface `flags`. `data` adds the attributes of its `kind`.
+pub fn new(name: &str, flags: u32, kind: &str, data: impl FnOnce(Message) -> Message) -> Message {
+    Message::new(RTM_NEWLINK, CREATE | EXCLUSIVE, &header(0, flags))
+        .string(libc::IFLA_IFNAME, name)
+        .nested(libc::IFLA_LINKINFO, |info| {
+            info.string(libc::IFLA_INFO_KIND, kind).nested(libc::IFLA_INFO_DATA, data)
+        })
+}
+
+/// A request for a new pair. `peer` adds the attributes of the other end.
+pub(crate) fn new_pair(name: &str, flags: u32, peer: impl FnOnce(Message) -> Message) -> Message {
+    new(name, flags, "veth", |data| data.nested(VETH_PEER, |end| peer(end.raw(&header(0, 0)))))
+}
+
+/// A request that sets interface `flags` of a link, and the attributes that the caller adds.
+pub(crate) fn change(index: u32, flags: u32) -> Message {
+    Message::new(RTM_SETLINK, 0, &header(index, flags))
+}
+
+/// A netlink socket of one namespace, whose errors name the operation and its subject.
+pub(crate) struct Netlink(pub Socket);
 
 impl Netlink {
     /// In the node's namespace.
-    pub(crate) fn open() -> Result<Self, Error> {
-        let runtime = tokio::runtime::Handle::current();
-        let opened = node_netns::open(move || {
-            let _context = runtime.enter();
-            Self::connect()
-        });
-        opened.map_err(Error::io("open", "netlink"))
+    pub fn open() -> Result<Self, Error> {
+        node_netns::open(Socket::route).map(Self).map_err(Error::io("open", "netlink"))
     }
 
     /// In a named namespace.
-    pub(crate) fn open_in(name: &str) -> Result<Self, Error> {
-        let runtime = tokio::runtime::Handle::current();
-        netns::within(name, move || {
-            let _context = runtime.enter();
-            Self::open_here()
-        })?
+    pub fn open_in(name: &str) -> Result<Self, Error> {
+        netns::within(name, Self::open_here)?
     }
 
     /// In the calling thread's namespace.
-    pub(crate) fn open_here() -> Result<Self, Error> {
-        Self::connect().map_err(Error::io("open", "netlink"))
+    pub fn open_here() -> Result<Self, Error> {
+        Socket::route().map(Self).map_err(Error::io("open", "netlink"))
     }
 
-    fn connect() -> io::Result<Self> {
-        let (connection, handle, _) = rtnetlink::new_connection()?;
-        Ok(Self { handle, driver: tokio::spawn(connection) })
+    pub fn execute(
+        &self,
+        operation: &'static str,
+        subject: &str,
+        request: Message,
+    ) -> Result<(), Error> {
+        self.0.execute(request).map_err(Error::io(operation, subject))
     }
 
     /// The index of the link with this name.
-    pub(crate) async fn index(&self, name: &str) -> Result<u32, Error> {
-        self.find(name)
-            .await?
-            .map(|link| link.header.index)
-            .ok_or_else(|| Error::NoSuchLink { name: name.to_owned() })
+    pub fn index(&self, name: &str) -> Result<u32, Error> {
+        let index = self.find(name)?.map(|link| link.index);
+        index.ok_or_else(|| Error::NoSuchLink { name: name.to_owned() })
     }
 
-    pub(crate) async fn find(&self, name: &str) -> Result<Option<LinkMessage>, Error> {
-        let mut links = self.handle.link().get().match_name(name).execute();
-        match links.try_next().await {
-            Ok(link) => Ok(link),
-            Err(error) if is_errno(&error, Errno::ENODEV) => Ok(None),
-            Err(error) => Err(Error::netlink("look up link", name)(error)),
-        }
+    pub fn find(&self, name: &str) -> Result<Option<Link>, Error> {
+        Link::find(&self.0, name).map_err(Error::io("look up link", name))
+    }
+
+    pub fn at(&self, index: u32) -> Result<Link, Error> {
+        Link::at(&self.0, index).map_err(Error::io("look up link", index.to_string()))
+    }
+
+    pub fn links(&self) -> Result<Vec<Link>, Error> {
+        let request = Message::new(RTM_GETLINK, DUMP, &header(0, 0));
+        self.0.list(request, Link::read).map_err(Error::io("list", "links"))
     }
 
     /// Deletes a link. Idempotent.
-    pub(crate) async fn delete(&self, name: &str) -> Result<(), Error> {
-        let message = LinkUnspec::new_with_name(name).build();
-        match self.handle.link().del_with_message(message).execute().await {
-            Err(error) if !is_errno(&error, Errno::ENODEV) => {
-                Err(Error::netlink("delete link", name)(error))
-            }
-            _ => Ok(()),
-        }
+    pub fn delete(&self, name: &str) -> Result<(), Error> {
+        let deleted = self.0.execute(named(RTM_DELLINK, 0, name));
+        tolerate(&[Errno::ENODEV], deleted).map_err(Error::io("delete link", name))
     }
 
-    /// Names of all links that begin with `prefix`.
-    pub(crate) async fn names(&self, prefix: &str) -> Result<Vec<String>, Error> {
-        let links: Vec<LinkMessage> = self
-            .handle
-            .link()
-            .get()
-            .execute()
-            .try_collect()
-            .await
-            .map_err(Error::netlink("list", "links"))?;
-        Ok(links.iter().filter_map(name_of).filter(|name| name.starts_with(prefix)).collect())
+    pub fn up(&self, name: &str) -> Result<(), Error> {
+        self.execute("bring up", name, change(0, UP).string(libc::IFLA_IFNAME, name))
     }
 
-    pub(crate) async fn up(&self, index: u32, name: &str) -> Result<(), Error> {
-        let message = LinkUnspec::new_with_index(index).up().build();
-        let set = self.handle.link().set(message).execute().await;
-        set.map_err(Error::netlink("bring up", name))
-    }
-
-    pub(crate) async fn address(
-        &self,
-        index: u32,
-        address: Ipv4Addr,
-        prefix_len: u8,
-    ) -> Result<(), Error> {
-        self.handle
-            .address()
-            .add(index, IpAddr::V4(address), prefix_len)
-            .replace()
-            .execute()
-            .await
-            .map_err(Error::netlink("add address", format!("{address}/{prefix_len}")))
-    }
-
-    /// Without the second of duplicate address detection.
-    pub(crate) async fn address6(
-        &self,
-        index: u32,
-        address: Ipv6Addr,
-        prefix_len: u8,
-    ) -> Result<(), Error> {
-        let mut request = self.handle.address().add(index, address.into(), prefix_len).replace();
-        request.message_mut().header.flags = AddressHeaderFlags::Nodad;
-        request.execute().await.map_err(Error::netlink("add address", address.to_string()))
-    }
-
-    pub(crate) async fn route(&self, route: RouteMessage, link: &str) -> Result<(), Error> {
-        self.handle
-            .route()
-            .add(route)
-            .execute()
-            .await
-            .map_err(Error::netlink("add a route on", link))
+    /// Adds an address with the prefix length of its link. Idempotent.
+    pub fn address(&self, index: u32, range: IpNet) -> Result<(), Error> {
+        let request = interfaces::message(RTM_NEWADDR, CREATE | REPLACE, index, range);
+        self.execute("add address", &range.to_string(), request)
     }
 
     /// See [`ensure_bridge`].
-    pub(crate) async fn bridge(&self, name: &str, cidr: Ipv4Net) -> Result<u32, Error> {
+    pub fn bridge(&self, name: &str, cidr: Ipv4Net) -> Result<u32, Error> {
         let gateway = ipam::gateway(cidr);
-        let message = LinkBridge::new(name).address(mac_of(gateway).to_vec()).build();
-        match self.handle.link().add(message).execute().await {
-            Err(error) if !is_errno(&error, Errno::EEXIST) => {
-                return Err(Error::netlink("create bridge", name)(error));
-            }
-            _ => {}
-        }
-        let index = self.index(name).await?;
-        self.address(index, gateway, cidr.prefix_len()).await?;
-        self.up(index, name).await?;
-        Ok(index)
+        let request =
+            new(name, 0, "bridge", |data| data).bytes(libc::IFLA_ADDRESS, &mac_of(gateway));
+        tolerate(&[Errno::EEXIST], self.0.execute(request))
+            .map_err(Error::io("create bridge", name))?;
+        let index = self.index(name)?;
+        self.address(index, IpNet::new_assert(gateway.into(), cidr.prefix_len()))?;
+        self.up(name).map(|()| index)
     }
 
-    pub(crate) async fn mtu(&self, index: u32) -> Result<u32, Error> {
-        let found = self.handle.link().get().match_index(index).execute().try_next().await;
-        let found = found.map_err(Error::netlink("look up link", index.to_string()))?;
-        let mut attributes = found.into_iter().flat_map(|link| link.attributes);
-        let mtu = attributes.find_map(|attribute| match attribute {
-            LinkAttribute::Mtu(mtu) => Some(mtu),
-            _ => None,
-        });
-        Ok(mtu.unwrap_or(mtu::ETHERNET))
-    }
-
-    pub(crate) async fn set_mtu(&self, index: u32, name: &str, mtu: u32) -> Result<(), Error> {
-        let message = LinkUnspec::new_with_index(index).mtu(mtu).build();
-        self.handle
-            .link()
-            .set(message)
-            .execute()
-            .await
-            .map_err(Error::netlink("set the MTU of", name))
-    }
-
-    /// Creates a pair: `name` here, up, on `bridge` if any, and `peer` in the namespace behind `netns`.
-    pub(crate) async fn veth(
-        &self,
-        name: &str,
-        bridge: Option<u32>,
-        peer: &str,
-        peer_mac: [u8; 6],
-        netns: RawFd,
-    ) -> Result<(), Error> {
-        let peer = LinkMessageBuilder::<LinkUnspec>::new()
-            .name(peer)
-            .address(peer_mac.to_vec())
-            .setns_by_fd(netns)
-            .build();
-        let message =
-            LinkVeth::new(name, "").set_info_data(InfoData::Veth(InfoVeth::Peer(peer))).up();
-        let message = match bridge {
-            Some(bridge) => message.controller(bridge).build(),
-            None => message.address(ROUTER_MAC.to_vec()).build(),
-        };
-        let added = self.handle.link().add(message).execute().await;
-        added.map_err(Error::netlink("create link", name))
+    pub fn set_mtu(&self, index: u32, name: &str, mtu: u32) -> Result<(), Error> {
+        self.execute("set the MTU of", name, change(index, 0).number(libc::IFLA_MTU, mtu))
     }
 
     /// Lets the bridge send a frame back through the port it came in by: a pod that calls itself
     /// through its Service needs it.
-    pub(crate) async fn hairpin(&self, index: u32, name: &str) -> Result<(), Error> {
-        let message = LinkBridgePort::new(index).hairpin(true).build();
-        let set = self.handle.link().set_port(message).execute().await;
-        set.map_err(Error::netlink("set hairpin on", name))
-    }
-}
-
-impl Drop for Netlink {
-    fn drop(&mut self) {
-        self.driver.abort();
+    pub fn hairpin(&self, name: &str) -> Result<(), Error> {
+        let request = named(RTM_NEWLINK, 0, name).nested(libc::IFLA_LINKINFO, |info| {
+            info.string(libc::IFLA_INFO_SLAVE_KIND, "bridge")
+                .nested(libc::IFLA_INFO_SLAVE_DATA, |port| port.bytes(PORT_HAIRPIN, &[1]))
+        });
+        self.execute("set hairpin on", name, request)
     }
 }
 
@@ -225,14 +183,14 @@ pub async fn ensure_bridge(names: &Names, cidr: Ipv4Net) -> Result<u32, Error> {
     let netlink = Netlink::open()?;
     if node_netns::is_separate() {
         // A new namespace's own addresses answer only then.
-        netlink.up(netlink.index(LOOPBACK).await?, LOOPBACK).await?;
+        netlink.up(LOOPBACK)?;
         node_netns::has_pods(cidr);
     }
-    let (name, is_new) = (names.bridge(), netlink.find(&names.bridge()).await?.is_none());
-    let index = netlink.bridge(&name, cidr).await?;
+    let (name, is_new) = (names.bridge(), netlink.find(&names.bridge())?.is_none());
+    let index = netlink.bridge(&name, cidr)?;
     // Only a new one: its pods have to agree on the MTU.
     if let Some(mtu) = mtu::of_default_route().filter(|mtu| is_new && *mtu < mtu::ETHERNET) {
-        netlink.set_mtu(index, &name, mtu.max(mtu::LEAST_FOR_IPV6)).await?;
+        netlink.set_mtu(index, &name, mtu.max(mtu::LEAST_FOR_IPV6))?;
     }
     Ok(index)
 }
@@ -242,11 +200,4 @@ pub async fn ensure_bridge(names: &Names, cidr: Ipv4Net) -> Result<u32, Error> {
 pub(crate) fn mac_of(address: Ipv4Addr) -> [u8; 6] {
     let [a, b, c, d] = address.octets();
     [0x0a, 0x58, a, b, c, d]
-}
-
-pub(crate) fn name_of(link: &LinkMessage) -> Option<String> {
-    link.attributes.iter().find_map(|attribute| match attribute {
-        LinkAttribute::IfName(name) => Some(name.clone()),
-        _ => None,
-    })
 }

@@ -3,8 +3,8 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use nix::libc;
-use nix::sys::socket::SockProtocol;
 
+use crate::link::Link;
 use crate::netlink::{self, Message, Socket};
 
 pub(crate) const ETHERNET: u32 = 1500;
@@ -16,11 +16,11 @@ const FAR_AWAY: [IpAddr; 2] = [
     IpAddr::V4(Ipv4Addr::new(192, 88, 99, 1)),
     IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 1)),
 ];
-const METRIC_MTU: u16 = 2;
+pub(crate) const METRIC_MTU: u16 = 2;
 
 /// The smaller of the two families'. `None` on a host without a default route.
 pub fn of_default_route() -> Option<u32> {
-    let socket = Socket::open(SockProtocol::NetlinkRoute).ok()?;
+    let socket = Socket::route().ok()?;
     FAR_AWAY.into_iter().filter_map(|address| towards(&socket, address)).min()
 }
 
@@ -29,20 +29,8 @@ fn towards(socket: &Socket, address: IpAddr) -> Option<u32> {
     header[..2]
         .copy_from_slice(&[netlink::family(address), if address.is_ipv4() { 32 } else { 128 }]);
     let request = Message::new(libc::RTM_GETROUTE, 0, &header).address(libc::RTA_DST, address);
-    let route = ask(socket, request, header.len())?;
-    let mut header = [0; 16];
-    header[4..8].copy_from_slice(&netlink::number(&route, libc::RTA_OIF)?.to_ne_bytes());
-    let link = ask(socket, Message::new(libc::RTM_GETLINK, 0, &header), header.len())?;
+    let route = socket.list(request, |all| all.get(header.len()..).map(Vec::from)).ok()?.pop()?;
+    let link = Link::at(socket, netlink::number(&route, libc::RTA_OIF)?).ok()?;
     let metrics = netlink::attribute(&route, libc::RTA_METRICS).unwrap_or_default();
-    netlink::number(metrics, METRIC_MTU)
-        .into_iter()
-        .chain(netlink::number(&link, libc::IFLA_MTU))
-        .min()
-}
-
-/// The attributes of the answer.
-fn ask(socket: &Socket, request: Message, header: usize) -> Option<Vec<u8>> {
-    let mut found = None;
-    socket.exchange(&request.finish(), &mut |all| found = all.get(header..).map(Vec::from)).ok()?;
-    found
+    Some(netlink::number(metrics, METRIC_MTU).unwrap_or(u32::MAX).min(link.mtu))
 }

@@ -1,8 +1,10 @@
-//! Netlink's framing. The kernel answers within `send`, so nothing here waits.
+//! Netlink's framing, for all its families. The kernel answers within `send`, so nothing here waits.
+//!
+//! Rejected: rtnetlink. It covers links, addresses and routes only, and needs a task for each socket.
 
 use std::io;
 use std::net::IpAddr;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 
 use nix::errno::Errno;
 use nix::sys::socket::{
@@ -52,6 +54,11 @@ impl Message {
         }
     }
 
+    /// Adds an attribute by `add`, such as [`Self::number`], if it has a value.
+    pub fn optional<T>(self, kind: u16, value: Option<T>, add: fn(Self, u16, T) -> Self) -> Self {
+        value.into_iter().fold(self, |message, value| add(message, kind, value))
+    }
+
     pub fn nested(self, kind: u16, fill: impl FnOnce(Self) -> Self) -> Self {
         self.attribute(kind | NESTED, fill)
     }
@@ -79,10 +86,21 @@ impl Message {
 
 pub struct Socket(OwnedFd);
 
+impl AsRawFd for Socket {
+    fn as_raw_fd(&self) -> RawFd {
+        self.0.as_raw_fd()
+    }
+}
+
 impl Socket {
     /// In the calling thread's network namespace.
     pub fn open(protocol: SockProtocol) -> io::Result<Self> {
         Ok(Self(socket(AddressFamily::Netlink, SockType::Raw, SockFlag::SOCK_CLOEXEC, protocol)?))
+    }
+
+    /// A socket for links, addresses, routes and neighbours.
+    pub fn route() -> io::Result<Self> {
+        Self::open(SockProtocol::NetlinkRoute)
     }
 
     /// A socket of generic netlink, and the message type of a family. The kernel loads the family's module.
@@ -91,12 +109,11 @@ impl Socket {
         const GET_FAMILY: u8 = 3;
         const ID: u16 = 1;
         const NAME: u16 = 2;
-        let (socket, mut id) = (Self::open(SockProtocol::NetlinkGeneric)?, None);
+        let socket = Self::open(SockProtocol::NetlinkGeneric)?;
         let request = Message::new(CONTROLLER, 0, &[GET_FAMILY, 1, 0, 0]).string(NAME, family);
-        socket.exchange(&request.finish(), &mut |answer| {
-            id = answer.get(4..).and_then(|all| attribute(all, ID)?.try_into().ok());
-        })?;
-        Ok((socket, u16::from_ne_bytes(id.ok_or(Errno::ENOENT)?)))
+        let read = |answer: &[u8]| attribute(answer.get(4..)?, ID)?.try_into().ok();
+        let id = socket.list(request, read)?.pop().ok_or(Errno::ENOENT)?;
+        Ok((socket, u16::from_ne_bytes(id)))
     }
 
     /// Asks for room to send `size` bytes at once, and returns the room granted. Only the host's root gets
@@ -111,6 +128,17 @@ impl Socket {
 
     pub fn execute(&self, message: Message) -> io::Result<()> {
         self.exchange(&message.finish(), &mut |_| {})
+    }
+
+    /// The answers to a request that `read` accepts.
+    pub fn list<T>(
+        &self,
+        request: Message,
+        read: impl Fn(&[u8]) -> Option<T>,
+    ) -> io::Result<Vec<T>> {
+        let mut all = Vec::new();
+        self.exchange(&request.finish(), &mut |answer| all.extend(read(answer)))?;
+        Ok(all)
     }
 
     /// Sends messages and passes each answer, without netlink's header, to `each`. Returns the first error.

@@ -76,22 +76,18 @@ pub fn delete(name: &str) -> Result<(), Error> {
         Err(Errno::ENOENT) => return Ok(()),
         Err(errno) => return Err(Error::io("unbind namespace", name)(errno.into())),
     }
-    match fs::remove_file(&path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(Error::io("remove namespace", name)(error))
-        }
-        _ => Ok(()),
-    }
+    base::file::remove(&path, base::file::Survives::ProcessCrash)
+        .map_err(Error::io("remove namespace", name))
 }
 
 /// Names that begin with `prefix`.
 pub fn list(prefix: &str) -> Vec<String> {
-    let Ok(entries) = fs::read_dir(directory()) else {
-        return vec![]; // Nobody has made a namespace on this machine.
-    };
-    entries
-        .flatten()
-        .filter_map(|entry| entry.file_name().into_string().ok())
+    let all = base::file::list(directory()).unwrap_or_else(|error| {
+        tracing::warn!(%error, "cannot list the network namespaces in {}", directory().display());
+        Vec::new()
+    });
+    all.into_iter()
+        .flat_map(|name| name.into_string())
         .filter(|name| name.starts_with(prefix))
         .collect()
 }

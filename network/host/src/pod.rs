@@ -5,11 +5,13 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 
-use rtnetlink::RouteMessageBuilder;
-use rtnetlink::packet_route::route::{RouteAttribute, RouteMessage, RouteMetric, RouteScope};
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use nix::libc;
 
-use crate::link::{LOOPBACK, Netlink, ROUTER_MAC, mac_of};
-use crate::{Error, ipv6, mtu, nat, netns};
+use crate::link::{self, LOOPBACK, Netlink, ROUTER_MAC, UP, mac_of};
+use crate::netlink::{CREATE, EXCLUSIVE, Message};
+use crate::overlay::Neighbour;
+use crate::{Error, ipv6, mtu, nat, netns, route};
 
 /// Gateway of routed pods, as in Calico. No interface has it: the pod has a fixed neighbour entry.
 const ROUTER: Ipv4Addr = Ipv4Addr::new(169, 254, 1, 1);
@@ -45,32 +47,28 @@ pub struct LinkOptions {
 ///
 /// Blocks the calling thread for a few milliseconds. On failure nothing is left behind.
 pub fn attach_pod(link: PodLink) -> Result<(), Error> {
-    let undo = link.clone();
     let name = link.netns.clone();
-    let attached = netns::on_thread(&name, move || {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_io()
-            .build()
-            .map_err(Error::io("start a runtime for", link.netns.as_str()))?;
-        runtime.block_on(attach(link))
-    });
-    if attached.is_err() {
-        let _ = netns::delete(&undo.netns); // The interfaces go with it.
+    let attached = netns::on_thread(&name, move || attach(link));
+    // The interfaces go with the namespace.
+    if attached.is_err()
+        && let Err(error) = netns::delete(&name)
+    {
+        tracing::warn!(%error, "the namespace of a pod that could not be attached stays");
     }
     attached
 }
 
 /// Runs on a thread of its own: it stays in the pod's namespace. A socket belongs to the namespace
 /// that it was opened in, so the node's is opened before.
-async fn attach(link: PodLink) -> Result<(), Error> {
+fn attach(link: PodLink) -> Result<(), Error> {
     let host = Netlink::open()?;
     link.prepare_bridge()?;
     netns::enter_or_create(&link.netns)?;
     let here = File::open("/proc/thread-self/ns/net")
         .map_err(Error::io("open namespace", link.netns.as_str()))?;
     let pod = Netlink::open_here()?;
-    pod.up(pod.index(LOOPBACK).await?, LOOPBACK).await?;
-    link.connect(&host, &pod, &here, POD_INTERFACE).await.map(drop)
+    pod.up(LOOPBACK)?;
+    link.connect(&host, &pod, &here, POD_INTERFACE).map(drop)
 }
 
 /// One end of a pair of interfaces, with its index.
@@ -90,33 +88,41 @@ impl PodLink {
     }
 
     /// Creates and configures the pair. Returns the host's end and the pod's.
-    pub(crate) async fn connect<'a>(
+    pub(crate) fn connect<'a>(
         &self,
         host: &'a Netlink,
         pod: &'a Netlink,
         namespace: &File,
         interface: &str,
     ) -> Result<[End<'a>; 2], Error> {
-        let bridge = (!self.options.routed).then_some(self.bridge);
-        host.veth(&self.veth, bridge, interface, mac_of(self.address), namespace.as_raw_fd())
-            .await?;
-        let (outer, inner) = (host.index(&self.veth).await?, pod.index(interface).await?);
+        let pair = link::new_pair(&self.veth, UP, |peer| {
+            peer.string(libc::IFLA_IFNAME, interface)
+                .bytes(libc::IFLA_ADDRESS, &mac_of(self.address))
+                .number(libc::IFLA_NET_NS_FD, namespace.as_raw_fd().cast_unsigned())
+        });
+        let pair = match self.options.routed {
+            true => pair.bytes(libc::IFLA_ADDRESS, &ROUTER_MAC),
+            false => pair.number(libc::IFLA_MASTER, self.bridge),
+        };
+        host.execute("create link", &self.veth, pair)?;
+        let (outer, inner) = (host.index(&self.veth)?, pod.index(interface)?);
         let ends = [(host, outer), (pod, inner)];
-        let link_mtu = host.mtu(self.bridge).await?.min(mtu::ETHERNET);
+        let link_mtu = host.at(self.bridge)?.mtu.min(mtu::ETHERNET);
         if link_mtu < mtu::ETHERNET {
-            host.set_mtu(outer, &self.veth, link_mtu).await?;
-            pod.set_mtu(inner, interface, link_mtu).await?;
+            host.set_mtu(outer, &self.veth, link_mtu)?;
+            pod.set_mtu(inner, interface, link_mtu)?;
         }
         let (prefix_len, gateway) = self.ipv4();
-        pod.address(inner, self.address, prefix_len).await?;
-        pod.up(inner, interface).await?;
+        pod.address(inner, IpNet::new_assert(self.address.into(), prefix_len))?;
+        pod.up(interface)?;
         match self.options.routed {
-            true => self.add_host_route(ends).await?,
-            false => host.hairpin(outer, &self.veth).await?,
+            true => self.add_host_route(ends)?,
+            false => host.hairpin(&self.veth)?,
         }
-        let default = RouteMessageBuilder::<Ipv4Addr>::new().gateway(gateway);
-        pod.route(self.with_mtu(default.build(), 0..link_mtu), interface).await?;
-        self.add_ipv6(ends, link_mtu).await?;
+        let default = route::through(Ipv4Net::default().into(), inner, 0);
+        let default = default.address(libc::RTA_GATEWAY, gateway.into());
+        self.add_route(pod, self.with_mtu(default, 0..link_mtu))?;
+        self.add_ipv6(ends, link_mtu)?;
         Ok(ends)
     }
 
@@ -131,45 +137,51 @@ impl PodLink {
         Some((address, if self.options.routed { ipv6::LINK_LOCAL } else { bridge }))
     }
 
-    async fn add_host_route(
-        &self,
-        [(host, outer), (pod, inner)]: [End<'_>; 2],
-    ) -> Result<(), Error> {
-        let to = |address, index| {
-            let route = RouteMessageBuilder::<Ipv4Addr>::new().destination_prefix(address, 32);
-            route.output_interface(index).scope(RouteScope::Link)
+    fn add_host_route(&self, [(host, outer), (pod, inner)]: [End<'_>; 2]) -> Result<(), Error> {
+        let to = |address: Ipv4Addr, index| {
+            route::to_link(Ipv4Net::from(address).into(), index, CREATE | EXCLUSIVE)
         };
-        host.route(to(self.address, outer).pref_source(self.gateway).build(), &self.veth).await?;
-        pod.route(to(ROUTER, inner).build(), &self.veth).await?;
-        let entry =
-            pod.handle.neighbours().add(inner, ROUTER.into()).link_layer_address(&ROUTER_MAC);
-        entry.execute().await.map_err(Error::netlink("add neighbour", ROUTER.to_string()))
+        self.add_route(
+            host,
+            to(self.address, outer).address(libc::RTA_PREFSRC, self.gateway.into()),
+        )?;
+        self.add_route(pod, to(ROUTER, inner))?;
+        let table = libc::AF_INET as u8;
+        let router = Neighbour { table, interface: inner, address: ROUTER.into(), mac: ROUTER_MAC };
+        pod.execute(
+            "add neighbour",
+            &ROUTER.to_string(),
+            router.message(libc::RTM_NEWNEIGH, CREATE | EXCLUSIVE),
+        )
     }
 
-    async fn add_ipv6(
+    fn add_ipv6(
         &self,
         [(host, outer), (pod, inner)]: [End<'_>; 2],
         link_mtu: u32,
     ) -> Result<(), Error> {
         let Some((address, gateway)) = self.ipv6() else { return Ok(()) };
-        let on = |index| RouteMessageBuilder::<Ipv6Addr>::new().output_interface(index);
-        pod.address6(inner, address, 128).await?;
+        let own = Ipv6Net::from(address).into();
+        pod.address(inner, own)?;
         if self.options.routed {
-            host.address6(outer, gateway, ipv6::NODE_PREFIX_LEN).await?;
-            host.route(on(outer).destination_prefix(address, 128).build(), &self.veth).await?;
+            host.address(outer, IpNet::new_assert(gateway.into(), ipv6::NODE_PREFIX_LEN))?;
+            self.add_route(host, route::through(own, outer, 0))?;
         }
-        let default = on(inner).gateway(gateway).onlink().build();
-        pod.route(self.with_mtu(default, mtu::LEAST_FOR_IPV6..link_mtu), &self.veth).await
+        let default = route::through(Ipv6Net::default().into(), inner, route::ON_LINK);
+        let default = default.address(libc::RTA_GATEWAY, gateway.into());
+        self.add_route(pod, self.with_mtu(default, mtu::LEAST_FOR_IPV6..link_mtu))
+    }
+
+    fn add_route(&self, netlink: &Netlink, route: Message) -> Result<(), Error> {
+        netlink.execute("add a route on", &self.veth, route)
     }
 
     /// `possible` ends at the MTU of the interface.
-    fn with_mtu(&self, mut route: RouteMessage, possible: Range<u32>) -> RouteMessage {
+    fn with_mtu(&self, route: Message, possible: Range<u32>) -> Message {
         let mtu =
             self.options.mtu.map(|mtu| mtu.max(possible.start)).filter(|mtu| *mtu < possible.end);
-        route
-            .attributes
-            .extend(mtu.map(|mtu| RouteAttribute::Metrics(vec![RouteMetric::Mtu(mtu)])));
-        route
+        let Some(mtu) = mtu else { return route };
+        route.nested(libc::RTA_METRICS, |metrics| metrics.number(mtu::METRIC_MTU, mtu))
     }
 }
 
@@ -177,7 +189,7 @@ impl PodLink {
 ///
 /// The pair is deleted by name, because the namespace itself lives on while a process is in it.
 pub async fn detach_pod(netns: &str, veth: &str) -> Result<(), Error> {
-    let deleted = Netlink::open()?.delete(veth).await;
+    let deleted = Netlink::open()?.delete(veth);
     netns::delete(netns)?;
     deleted
 }

@@ -25,8 +25,18 @@ pub struct PodSettings {
 impl PodSettings {
     /// The defaults, unless the runtime's directory has the file.
     pub fn read(directory: &Path) -> Self {
-        serde_json::from_slice(&fs::read(directory.join(FILE)).unwrap_or_default())
-            .unwrap_or_default()
+        Self::load(directory).unwrap_or_else(|error| {
+            tracing::warn!(%error, "pods get the default network settings");
+            Self::default()
+        })
+    }
+
+    /// The file is not synced, so a power loss may leave one that does not parse.
+    fn load(directory: &Path) -> Result<Self, Error> {
+        let path = directory.join(FILE);
+        let bytes = base::file::optional(fs::read(&path))
+            .map_err(Error::io("read", path.to_string_lossy()))?;
+        Ok(serde_json::from_slice(&bytes.unwrap_or_default()).unwrap_or_default())
     }
 
     /// The MTU of a new pod's default route: the smaller of those to other hosts and to the world.
@@ -36,7 +46,7 @@ impl PodSettings {
 
     /// Replaces the file atomically, if `change` changes anything.
     pub fn update(directory: &Path, change: impl FnOnce(&mut Self)) -> Result<(), Error> {
-        let former = Self::read(directory);
+        let former = Self::load(directory)?;
         let mut settings = former.clone();
         change(&mut settings);
         if settings == former {

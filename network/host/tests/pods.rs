@@ -4,7 +4,8 @@ use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
 
-use network::{Error, HostPort, Ipam, Names, NatTable, PodLink, PodPorts};
+use network::overlay::{RouteChanges, Tunnel, Underlay, Vxlan, remove_tunnels};
+use network::{Error, HostPort, Ipam, LinkOptions, Names, NatTable, PodLink, PodPorts};
 use network::{attach_pod, cleanup, detach_pod, ensure_bridge, leftovers, nat, netns, nftables};
 
 fn require_root() {
@@ -73,6 +74,7 @@ async fn pods_reach_each_other_and_nothing_stays() {
 #[tokio::test]
 async fn a_failed_attachment_leaves_nothing() {
     require_root();
+    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
     let names = Names::of(&format!("network-fail-{}", std::process::id()));
     let link = PodLink {
         netns: names.netns("cccccccc"),
@@ -114,10 +116,7 @@ fn a_host_port_leads_to_its_pod() {
         nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
-            let (connection, handle, _) = rtnetlink::new_connection().unwrap();
-            tokio::spawn(connection);
-            let loopback = rtnetlink::LinkUnspec::new_with_index(1).up().build();
-            handle.link().set(loopback).execute().await.unwrap();
+            ip("link set lo up");
             nat::enable_forwarding().unwrap();
             host_port_leads_to_its_pod().await;
         });
@@ -181,6 +180,71 @@ async fn host_port_leads_to_its_pod() {
     NatTable::new(names.clone(), cidr, cidr).restore([].into()).unwrap();
     assert!(!is_open(), "the port of a pod that is gone is closed");
     cleanup(&names).await.unwrap();
+}
+
+/// `ip` reads back what our netlink messages have made.
+#[tokio::test]
+async fn links_addresses_and_routes_are_as_asked() {
+    require_root();
+    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
+    let names = Names::of(&format!("network-links-{}", std::process::id()));
+    let (cidr, range6) = (CIDR.parse().unwrap(), "fd00::/64".parse().unwrap());
+    let (changes, changed) = (RouteChanges::open().unwrap(), tokio::sync::Notify::new());
+    let bridge = ensure_bridge(&names, cidr).await.unwrap();
+    tokio::select! {
+        failed = changes.follow(&changed) => panic!("{failed:?}"),
+        () = changed.notified() => {}
+    }
+    network::ipv6::prepare_bridge(&names.bridge(), range6).await.unwrap();
+    let mut shown = String::new();
+    for (id, host, routed) in [("ffffffff", 2, false), ("99999999", 3, true)] {
+        let address = Ipv4Addr::new(198, 51, 100, host);
+        let ipv6 = (network::ipv6::address(range6, cidr, address), network::ipv6::gateway(range6));
+        let options = LinkOptions { routed, mtu: Some(1400), ipv6: Some(ipv6) };
+        let (netns, veth, gateway) =
+            (names.netns(id), names.veth(id), network::ipam::gateway(cidr));
+        attach_pod(PodLink { netns, veth, bridge, address, prefix_len: 24, gateway, options })
+            .unwrap();
+        let show = || ["address", "route", "-6 route", "neighbour"].map(ip).concat();
+        shown += &netns::within(&names.netns(id), show).unwrap();
+    }
+    let underlay = Underlay::find(&["absent".into(), names.bridge()]).await.unwrap();
+    let tunnel = Tunnel { owner: &names.bridge(), takes_over: false, subnet: cidr, mtu: 1450 };
+    let index = |port| tunnel.vxlan(Vxlan { vni: 7, port }, &underlay).unwrap();
+    let [first, adopted, replaced] = [8472, 8472, 4789].map(index);
+    let stranger = Tunnel { owner: "other", ..tunnel }.vxlan(Vxlan { vni: 7, port: 1 }, &underlay);
+    shown += &["-d address", "route", "-6 route"].map(ip).concat();
+    remove_tunnels(&names.bridge(), None).unwrap();
+    let rest = ip("link");
+    cleanup(&names).await.unwrap();
+
+    assert!(first == adopted && first != replaced && !rest.contains("flannel.7"));
+    assert!(matches!(stranger, Err(Error::ForeignTunnel { .. })));
+    for expected in [
+        "link/ether 0a:58:c6:33:64:02",
+        "inet 198.51.100.2/24 brd 198.51.100.255",
+        "default via 198.51.100.1 dev eth0 proto static mtu 1400",
+        "default via fd00::1 dev eth0 proto static metric 1024 mtu 1400 onlink",
+        "default via fe80::1 dev eth0",
+        "169.254.1.1 dev eth0 lladdr ee:ee:ee:ee:ee:ee PERMANENT",
+        "scope link src 198.51.100.1",
+        "fd00::3 dev",
+        "hairpin on",
+        "vxlan id 7 local 198.51.100.1",
+        "dstport 4789",
+        "nolearning",
+        "mtu 1450",
+        "inet 198.51.100.0/32",
+    ] {
+        assert!(shown.contains(expected), "{expected} in {shown}");
+    }
+}
+
+/// The output of `ip` in the calling thread's namespace.
+fn ip(arguments: &str) -> String {
+    let output = std::process::Command::new("ip").args(arguments.split(' ')).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
 }
 
 fn ask(address: Ipv4Addr) -> String {

@@ -66,8 +66,7 @@ impl Attachment {
         if !netns::path(netns).exists() {
             netns::create(netns)?;
         }
-        let pod = Netlink::open_in(netns)?;
-        pod.up(pod.index(LOOPBACK).await?, LOOPBACK).await?;
+        Netlink::open_in(netns)?.up(LOOPBACK)?;
         for plugin in &self.list.plugins {
             self.result = self.call(plugin, "ADD", netns).await?;
         }

@@ -95,15 +95,12 @@ fn answer() -> Result<Option<Value>, Failure> {
         .read_to_end(&mut input)
         .map_err(Error::io("read", "standard input"))?;
     let call = Call::new(serde_json::from_slice(&input)?)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
-    runtime.map_err(Error::io("start", "a runtime"))?.block_on(async {
-        match command.as_str() {
-            "ADD" => call.add().await.map(Some),
-            "DEL" => call.delete().await.map(|()| None),
-            "CHECK" => call.check().await.map(|()| None),
-            _ => Err(Failure::Variable("CNI_COMMAND")),
-        }
-    })
+    match command.as_str() {
+        "ADD" => call.add().map(Some),
+        "DEL" => call.delete().map(|()| None),
+        "CHECK" => call.check().map(|()| None),
+        _ => Err(Failure::Variable("CNI_COMMAND")),
+    }
 }
 
 fn variable(name: &'static str) -> Result<String, Failure> {
@@ -183,14 +180,14 @@ impl Call {
         })
     }
 
-    async fn add(&self) -> Result<Value, Failure> {
+    fn add(&self) -> Result<Value, Failure> {
         let (node, sandbox) = (self.node()?, sandbox()?);
         let mut addresses = Ipam::open(&self.addresses, node.subnet)?;
         let is_new = addresses.of(&self.holder).is_none();
         let address = addresses.assign_with(&self.holder, &self.settings.blocks)?;
-        let attached = self.attach(sandbox, node, address).await;
+        let attached = self.attach(sandbox, node, address);
         if attached.is_err() && is_new {
-            let _ = self.delete().await; // The first failure is the one to report.
+            let _ = self.delete(); // The first failure is the one to report.
         }
         Ok(self.result(&attached?))
     }
@@ -218,7 +215,7 @@ impl Call {
         })
     }
 
-    async fn attach(&self, netns: String, node: Node, address: Ipv4Addr) -> Result<PodLink, Error> {
+    fn attach(&self, netns: String, node: Node, address: Ipv4Addr) -> Result<PodLink, Error> {
         let Node { subnet, subnet6, routed, mtu } = node;
         let (host, pod) = (Netlink::open()?, Netlink::open_in(&netns)?);
         let namespace = File::open(&netns).map_err(Error::io("open namespace", netns.as_str()))?;
@@ -228,7 +225,7 @@ impl Call {
         let link = PodLink {
             netns,
             veth: self.veth.clone(),
-            bridge: host.bridge(name, subnet).await?,
+            bridge: host.bridge(name, subnet)?,
             address,
             prefix_len: subnet.prefix_len(),
             gateway: ipam::gateway(subnet),
@@ -236,31 +233,31 @@ impl Call {
         };
         link.prepare_bridge()?;
         if let Some(node) = subnet6 {
-            ipv6::prepare_bridge(name, node).await?;
+            ipv6::route_on(name, node)?;
         }
-        for (netlink, index) in link.connect(&host, &pod, &namespace, &self.interface).await? {
+        for (netlink, index) in link.connect(&host, &pod, &namespace, &self.interface)? {
             let Some(mtu) = mtu else { break };
-            netlink.set_mtu(index, &self.veth, mtu).await?;
+            netlink.set_mtu(index, &self.veth, mtu)?;
         }
         nat::enable_forwarding().map(|()| link)
     }
 
     /// Needs neither the namespace nor `subnet.env`, which a reboot takes away.
-    async fn delete(&self) -> Result<(), Failure> {
+    fn delete(&self) -> Result<(), Failure> {
         let netlink = Netlink::open()?;
-        netlink.delete(&self.veth).await?;
-        netlink.delete(&self.plain_veth).await?;
+        netlink.delete(&self.veth)?;
+        netlink.delete(&self.plain_veth)?;
         Ok(Ipam::existing(&self.addresses)?
             .map_or(Ok(()), |mut addresses| addresses.release(&self.holder))?)
     }
 
-    async fn check(&self) -> Result<(), Failure> {
+    fn check(&self) -> Result<(), Failure> {
         let address =
             Ipam::existing(&self.addresses)?.and_then(|addresses| addresses.of(&self.holder));
         let address = address.ok_or(Failure::Detached)?;
         let netlink = Netlink::open()?;
-        if netlink.find(&self.plain_veth).await?.is_none() {
-            netlink.index(&self.veth).await?;
+        if netlink.find(&self.plain_veth)?.is_none() {
+            netlink.index(&self.veth)?;
         }
         // Only an address of the namespace can be bound there.
         let bound = netns::within(&sandbox()?, move || std::net::UdpSocket::bind((address, 0)))?;

@@ -14,14 +14,13 @@ use nix::libc;
 use nix::sys::socket::{
     self, AddressFamily, Backlog, MsgFlags, SockFlag, SockType, SockaddrIn, setsockopt, sockopt,
 };
-use rtnetlink::{LinkUnspec, LinkVeth, RouteMessageBuilder};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
 use super::packet::{MAC, Unreachable};
-use crate::link::Netlink;
+use crate::link::{self, Netlink, UP};
 use crate::netlink::{self, Message};
-use crate::{Error, node_netns};
+use crate::{Error, node_netns, route};
 
 const NEAR_END: &str = "egress0";
 const FAR_END: &str = "egress1";
@@ -46,18 +45,24 @@ pub(super) struct Sockets {
 }
 
 /// Creates the pair, in place of one that an earlier process has left, and routes everything to it.
-pub(super) async fn create() -> Result<Sockets, Error> {
+pub(super) fn create() -> Result<Sockets, Error> {
     let netlink = Netlink::open()?;
-    netlink.delete(NEAR_END).await?;
-    let pair = LinkVeth::new(NEAR_END, FAR_END).address(MAC.to_vec()).mtu(MTU).arp(false).up();
-    let added = netlink.handle.link().add(pair.build()).execute().await;
-    added.map_err(Error::netlink("create link", NEAR_END))?;
-    let (near, far) = (netlink.index(NEAR_END).await?, netlink.index(FAR_END).await?);
-    let up = LinkUnspec::new_with_index(far).mtu(MTU).arp(false).up().build();
-    netlink.handle.link().set(up).execute().await.map_err(Error::netlink("bring up", FAR_END))?;
-    netlink.address(near, RANGE.addr(), RANGE.prefix_len()).await?;
-    let default = RouteMessageBuilder::<Ipv4Addr>::new().output_interface(near);
-    netlink.route(default.build(), NEAR_END).await?;
+    netlink.delete(NEAR_END)?;
+    let flags = UP | libc::IFF_NOARP as u32;
+    let pair = link::new_pair(NEAR_END, flags, |peer| peer.string(libc::IFLA_IFNAME, FAR_END));
+    netlink.execute(
+        "create link",
+        NEAR_END,
+        pair.bytes(libc::IFLA_ADDRESS, &MAC).number(libc::IFLA_MTU, MTU),
+    )?;
+    let (near, far) = (netlink.index(NEAR_END)?, netlink.index(FAR_END)?);
+    netlink.execute("bring up", FAR_END, link::change(far, flags).number(libc::IFLA_MTU, MTU))?;
+    netlink.address(near, RANGE.into())?;
+    netlink.execute(
+        "add a route on",
+        NEAR_END,
+        route::through(Ipv4Net::default().into(), near, 0),
+    )?;
     let sockets = node_netns::open(move || {
         crate::nat::enable_forwarding().map_err(io::Error::other)?;
         if let Err(error) = split_datagrams(near) {

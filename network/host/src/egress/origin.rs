@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::Protocol;
+use crate::{Protocol, interfaces};
 
 /// Time for which a closed socket is remembered: its last bytes may be read after its end.
 const AFTERLIFE: Duration = Duration::from_secs(5);
@@ -74,13 +74,9 @@ pub(super) fn local_end(destination: Ipv4Addr) -> Option<SocketAddr> {
     let local = SocketAddrV4::new(destination, 0);
     // Quick for the rest of the world. With `ip_nonlocal_bind` it proves nothing.
     UdpSocket::bind(local).ok()?;
-    let is_listed = |mut all: nix::ifaddrs::InterfaceAddressIterator| {
-        all.any(|own| {
-            own.address
-                .is_some_and(|own| own.as_sockaddr_in().map(|own| own.ip()) == Some(destination))
-        })
-    };
-    nix::ifaddrs::getifaddrs().map_or(true, is_listed).then_some(local.into())
+    let is_listed =
+        interfaces::all().map(|all| all.iter().any(|own| own.range.addr() == destination));
+    is_listed.unwrap_or(true).then_some(local.into())
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Lets the pods of a separate node ([`crate::node_netns`]) reach what the user reaches, but for the host's
 /// loopback and the rest of their own range `cluster`. Serves until the process ends.
 pub async fn start(cluster: Ipv4Net) -> Result<(), Error> {
-    let sockets = link::create().await?;
+    let sockets = link::create()?;
     let spawn = || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let opened = {
@@ -54,6 +54,8 @@ struct Egress {
     connections: Connections,
     flows: Flows,
     cluster: Ipv4Net,
+    /// Logged by the next sweep, because it recurs after each pause.
+    failed_accept: Option<io::Error>,
 }
 
 impl Egress {
@@ -66,6 +68,7 @@ impl Egress {
             flows: Flows::new(link.clone(), within_files(MAX_FLOWS)),
             link,
             cluster,
+            failed_accept: None,
         })
     }
 
@@ -82,7 +85,10 @@ impl Egress {
                 },
                 accepted = self.listener.accept() => match accepted {
                     Ok((stream, alias)) => self.connections.accept(stream, alias),
-                    Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
+                    Err(error) => {
+                        self.failed_accept = Some(error);
+                        tokio::time::sleep(ACCEPT_PAUSE).await;
+                    }
                 },
                 _ = sweeps.tick(), if !is_idle => self.sweep(),
             }
@@ -107,6 +113,9 @@ impl Egress {
         let now = Instant::now();
         self.flows.sweep(now);
         super::origin::sweep(now);
+        if let Some(error) = self.failed_accept.take() {
+            tracing::warn!(%error, "cannot accept the connections of pods to the outside");
+        }
         let refused = self.connections.sweep(now);
         if refused > 0 {
             let limit = within_files(MAX_CONNECTIONS);

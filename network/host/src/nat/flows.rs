@@ -1,14 +1,14 @@
 //! The UDP flows that a change of the table makes stale.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
 use ipnet::IpNet;
 
 use super::rules::Forward;
-use crate::Protocol;
 use crate::conntrack::{self, UdpFlow};
 use crate::nftables::Family;
+use crate::{Protocol, interfaces};
 
 /// Deletes the flows to UDP ports that have opened or closed. `former` is `None` if the table was missing:
 /// flows that have left the cluster without masquerading then go too.
@@ -22,10 +22,10 @@ pub fn remove_stale(cluster: IpNet, former: Option<&[Forward]>, now: &[Forward])
     if former.is_some() && opened.is_empty() && closed.is_empty() {
         return Ok(());
     }
-    let own = own_addresses()?;
+    let own = interfaces::all()?;
     conntrack::remove_udp(Family::of(cluster.addr()), |flow| {
         let to = flow.destination.ip();
-        match to.is_loopback() || own.contains(&to) {
+        match to.is_loopback() || own.iter().any(|own| own.range.addr() == to) {
             true => is_misled(flow, &opened, &closed),
             false => former.is_none() && lacks_masquerade(flow, cluster),
         }
@@ -45,15 +45,6 @@ fn is_misled(flow: UdpFlow, opened: &[Forward], closed: &[Forward]) -> bool {
 
 fn lacks_masquerade(flow: UdpFlow, cluster: IpNet) -> bool {
     cluster.contains(&flow.translated_client.ip()) && !cluster.contains(&flow.server.ip())
-}
-
-fn own_addresses() -> io::Result<Vec<IpAddr>> {
-    let all = nix::ifaddrs::getifaddrs()?.filter_map(|one| {
-        let address = one.address?;
-        let v4 = address.as_sockaddr_in().map(|it| it.ip().into());
-        v4.or_else(|| address.as_sockaddr_in6().map(|it| it.ip().into()))
-    });
-    Ok(all.collect())
 }
 
 #[cfg(test)]

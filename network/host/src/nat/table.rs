@@ -99,7 +99,7 @@ impl NatTable {
         wanted.insert(sandbox_id.to_owned(), ports);
         match state.write(&self.layout, wanted) {
             Ok(Masquerade::Installed) => Ok(()),
-            Ok(Masquerade::NoNft) => Err(Error::HostPortNeedsNft),
+            Ok(Masquerade::NoNft) => Err(Error::HostPortNeedsNftables),
             Err(error) => {
                 let _ = state.rewrite(&self.layout); // The first failure is the one to report.
                 Err(error)

@@ -1,40 +1,40 @@
-//! Notice of changes in the host's network.
+//! Notice of changes of the host's routes, which follow those of its links and addresses.
 
-use std::sync::Arc;
+use std::io;
+use std::os::fd::AsRawFd;
 
-use futures::StreamExt;
-use rtnetlink::MulticastGroup;
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::socket::{MsgFlags, NetlinkAddr, bind, recv};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
 use tokio::sync::Notify;
-use tokio::task::JoinHandle;
 
-use crate::Error;
+use crate::netlink::Socket;
 
-/// Notice of changes of the host's routes, which follow those of its links and addresses.
-#[derive(Debug)]
-pub struct RouteChanges(JoinHandle<()>);
+pub struct RouteChanges(AsyncFd<Socket>);
 
 impl RouteChanges {
-    /// Notifies `changed` until the value is dropped.
-    pub fn watch(changed: Arc<Notify>) -> Result<Self, Error> {
-        let opened = rtnetlink::new_multicast_connection(&[
-            MulticastGroup::Ipv4Route,
-            MulticastGroup::Ipv6Route,
-        ]);
-        let (connection, handle, mut messages) = opened.map_err(Error::io("open", "netlink"))?;
-        Ok(Self(tokio::spawn(async move {
-            let _open = handle;
-            let notify = async {
-                while messages.next().await.is_some() {
-                    changed.notify_one();
-                }
-            };
-            tokio::join!(connection, notify);
-        })))
+    /// Subscribes to the changes from now on.
+    pub fn open() -> io::Result<Self> {
+        let (socket, groups) =
+            (Socket::route()?, libc::RTMGRP_IPV4_ROUTE | libc::RTMGRP_IPV6_ROUTE);
+        bind(socket.as_raw_fd(), &NetlinkAddr::new(0, groups.cast_unsigned()))?;
+        // SAFETY: a `Socket` keeps its descriptor until it is dropped.
+        Ok(Self(unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE) }?))
     }
-}
 
-impl Drop for RouteChanges {
-    fn drop(&mut self) {
-        self.0.abort();
+    /// Notifies `changed` of each. Returns only if the socket fails.
+    pub async fn follow(&self, changed: &Notify) -> io::Result<()> {
+        // The notice itself is not read, and an overflow of the queue tells of changes too.
+        let discard =
+            |socket: &Socket| match recv(socket.as_raw_fd(), &mut [0], MsgFlags::MSG_DONTWAIT) {
+                Ok(_) | Err(Errno::ENOBUFS) => Ok(()),
+                Err(errno) => Err(errno.into()),
+            };
+        loop {
+            self.0.async_io(Interest::READABLE, discard).await?;
+            changed.notify_one();
+        }
     }
 }

@@ -7,10 +7,10 @@ use ipnet::IpNet;
 use nix::libc;
 
 use crate::netlink::{DUMP, Message, Socket, address, attribute, family, number};
+use crate::route::ON_LINK;
 
 /// Marks our routes, as `ip route show proto 67` lists them. No routing daemon has this number.
 const PROTOCOL: u8 = 67;
-const ON_LINK: u32 = 4;
 /// Size of `rtmsg`, and of `ndmsg`.
 const HEADER: usize = 12;
 pub const FORWARDING: u8 = libc::AF_BRIDGE as u8;
@@ -40,10 +40,7 @@ pub struct Neighbour {
 impl Route {
     /// All routes with our protocol number.
     pub fn list(socket: &Socket) -> io::Result<Vec<Self>> {
-        let mut all = Vec::new();
-        let request = Message::new(libc::RTM_GETROUTE, DUMP, &[0; HEADER]).finish();
-        socket.exchange(&request, &mut |answer| all.extend(Self::read(answer)))?;
-        Ok(all)
+        socket.list(Message::new(libc::RTM_GETROUTE, DUMP, &[0; HEADER]), Self::read)
     }
 
     fn read(answer: &[u8]) -> Option<Self> {
@@ -61,23 +58,19 @@ impl Route {
         })
     }
 
-    pub fn message(&self, command: u16, flags: u16) -> Vec<u8> {
+    pub fn message(&self, command: u16, flags: u16) -> Message {
         let kind = if self.interface.is_some() { libc::RTN_UNICAST } else { libc::RTN_BLACKHOLE };
         let header = [
             [family(self.range.addr()), self.range.prefix_len(), 0, 0],
             [libc::RT_TABLE_MAIN, PROTOCOL, libc::RT_SCOPE_UNIVERSE, kind],
             (ON_LINK * u32::from(self.on_link)).to_ne_bytes(),
         ];
-        let mut message = Message::new(command, flags, header.as_flattened())
+        Message::new(command, flags, header.as_flattened())
             .address(libc::RTA_DST, self.range.network())
             .number(libc::RTA_PRIORITY, self.metric)
-            .number(libc::RTA_OIF, self.interface.unwrap_or(0));
-        for (kind, value) in [(libc::RTA_GATEWAY, self.gateway), (libc::RTA_PREFSRC, self.source)] {
-            if let Some(value) = value {
-                message = message.address(kind, value);
-            }
-        }
-        message.finish()
+            .number(libc::RTA_OIF, self.interface.unwrap_or(0))
+            .optional(libc::RTA_GATEWAY, self.gateway, Message::address)
+            .optional(libc::RTA_PREFSRC, self.source, Message::address)
     }
 }
 
@@ -86,8 +79,7 @@ impl Neighbour {
         let (mut all, mut header) = (Vec::new(), [0; HEADER]);
         for table in [libc::AF_UNSPEC as u8, FORWARDING] {
             header[0] = table;
-            let request = Message::new(libc::RTM_GETNEIGH, DUMP, &header).finish();
-            socket.exchange(&request, &mut |answer| all.extend(Self::read(answer)))?;
+            all.extend(socket.list(Message::new(libc::RTM_GETNEIGH, DUMP, &header), Self::read)?);
         }
         all.retain(|one: &Self| one.interface == interface);
         Ok(all)
@@ -104,13 +96,12 @@ impl Neighbour {
         })
     }
 
-    pub fn message(&self, command: u16, flags: u16) -> Vec<u8> {
+    pub fn message(&self, command: u16, flags: u16) -> Message {
         let [a, b] = libc::NUD_PERMANENT.to_ne_bytes();
         let own = if self.table == FORWARDING { libc::NTF_SELF } else { 0 };
         let header = [[self.table, 0, 0, 0], self.interface.to_ne_bytes(), [a, b, own, 0]];
         Message::new(command, flags, header.as_flattened())
             .address(libc::NDA_DST, self.address)
             .bytes(libc::NDA_LLADDR, &self.mac)
-            .finish()
     }
 }

@@ -14,6 +14,7 @@ mod underlay;
 pub mod wireguard;
 
 pub use changes::RouteChanges;
+pub(crate) use entries::Neighbour;
 pub use routes::{NextHop, Routes, remove_routes};
 pub use subnet_env::SubnetEnv;
 pub use tunnel::{Tun, Tunnel, Vxlan, remove_tunnels, vtep_mac};

@@ -6,7 +6,6 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::IpNet;
 use nix::libc::{RTM_DELNEIGH, RTM_DELROUTE, RTM_NEWNEIGH, RTM_NEWROUTE};
-use nix::sys::socket::SockProtocol;
 
 use super::entries::{FORWARDING, Neighbour, Route};
 use super::wireguard::Key;
@@ -81,12 +80,17 @@ impl Routes<'_> {
             let is_own = (route.source, route.metric) == self.mark(route.range);
             let is_decided = !self.is_partial || self.hops.contains_key(&route.range);
             if is_own && is_decided && !missing.remove(&route) {
-                steps.push(("delete the route to", route.range, route.message(RTM_DELROUTE, 0)));
+                steps.push((
+                    "delete the route to",
+                    route.range,
+                    route.message(RTM_DELROUTE, 0).finish(),
+                ));
             }
         }
         let flags = CREATE | if self.source.is_none() { REPLACE } else { EXCLUSIVE };
-        let add =
-            |route: Route| ("add a route to", route.range, route.message(RTM_NEWROUTE, flags));
+        let add = |route: Route| {
+            ("add a route to", route.range, route.message(RTM_NEWROUTE, flags).finish())
+        };
         steps.extend(missing.into_iter().map(add));
         Ok(steps)
     }
@@ -106,12 +110,12 @@ impl Routes<'_> {
                 steps.push((
                     "delete neighbour",
                     entry.address.into(),
-                    entry.message(RTM_DELNEIGH, 0),
+                    entry.message(RTM_DELNEIGH, 0).finish(),
                 ));
             }
         }
         for entry in missing {
-            let message = entry.message(RTM_NEWNEIGH, CREATE | REPLACE);
+            let message = entry.message(RTM_NEWNEIGH, CREATE | REPLACE).finish();
             steps.push(("add neighbour", entry.address.into(), message));
         }
         Ok(steps)
@@ -142,7 +146,7 @@ pub fn remove_routes(owner: &str) -> Result<(), Error> {
     let socket = open()?;
     let all = Route::list(&socket).map_err(Error::io("list", "routes"))?;
     all.iter().filter(|route| route.metric == metric(owner)).try_for_each(|route| {
-        let deleted = socket.exchange(&route.message(RTM_DELROUTE, 0), &mut |_| {});
+        let deleted = socket.execute(route.message(RTM_DELROUTE, 0));
         deleted.map_err(Error::io("delete the route to", route.range.to_string()))
     })
 }
@@ -152,6 +156,5 @@ fn metric(owner: &str) -> u32 {
 }
 
 fn open() -> Result<Socket, Error> {
-    node_netns::open(|| Socket::open(SockProtocol::NetlinkRoute))
-        .map_err(Error::io("open", "netlink"))
+    node_netns::open(Socket::route).map_err(Error::io("open", "netlink"))
 }

@@ -2,23 +2,26 @@
 
 use std::fs::File;
 use std::io;
-use std::net::Ipv4Addr;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::OpenOptionsExt;
 
-use futures::TryStreamExt;
 use ipnet::Ipv4Net;
 use nix::errno::Errno;
 use nix::libc;
-use rtnetlink::packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkInfo, LinkMessage};
-use rtnetlink::{LinkUnspec, LinkVxlan, LinkWireguard};
 
 use super::Underlay;
 use crate::Error;
-use crate::link::{Netlink, mac_of, name_of};
+use crate::link::{self, Link, Netlink, UP, mac_of};
+use crate::netlink::attribute;
 
 const TUN_DEVICE: &str = "/dev/net/tun";
 const TUN_NAME: &str = "flannel0";
+
+const VXLAN_ID: u16 = 1;
+const VXLAN_LINK: u16 = 3;
+const VXLAN_LOCAL: u16 = 4;
+const VXLAN_LEARNING: u16 = 7;
+const VXLAN_PORT: u16 = 15;
 
 /// Properties of a tunnel of any kind.
 #[derive(Clone, Copy, Debug)]
@@ -53,86 +56,83 @@ pub fn vtep_mac(subnet: Ipv4Net) -> [u8; 6] {
 
 impl Tunnel<'_> {
     /// Creates or adopts `flannel.<VNI>`. Returns its index.
-    pub async fn vxlan(
-        &self,
-        Vxlan { vni, port }: Vxlan,
-        underlay: &Underlay,
-    ) -> Result<u32, Error> {
+    pub fn vxlan(&self, Vxlan { vni, port }: Vxlan, underlay: &Underlay) -> Result<u32, Error> {
         let (netlink, name) = (Netlink::open()?, format!("flannel.{vni}"));
-        let mac = vtep_mac(self.subnet).to_vec();
-        let wanted = [
-            InfoVxlan::Port(port),
-            InfoVxlan::Link(underlay.index),
-            InfoVxlan::Local(underlay.address),
+        let mac = vtep_mac(self.subnet);
+        let wanted: [(u16, &[u8]); 3] = [
+            (VXLAN_PORT, &port.to_be_bytes()),
+            (VXLAN_LINK, &underlay.index.to_ne_bytes()),
+            (VXLAN_LOCAL, &underlay.address.octets()),
         ];
-        if let Some(link) = netlink.find(&name).await? {
+        if let Some(link) = netlink.find(&name)? {
             self.check_owner(&link)?;
-            let has_mac = link.attributes.contains(&LinkAttribute::Address(mac.clone()));
-            if has_mac && wanted.iter().all(|info| has_info(&link, info)) {
-                return self.configure(&netlink, &name).await;
+            let info = attribute(&link.attributes, libc::IFLA_LINKINFO);
+            let data =
+                info.and_then(|info| attribute(info, libc::IFLA_INFO_DATA)).unwrap_or_default();
+            let has_mac = attribute(&link.attributes, libc::IFLA_ADDRESS) == Some(&mac);
+            if has_mac && wanted.iter().all(|(kind, value)| attribute(data, *kind) == Some(value)) {
+                return self.configure(&netlink, &name);
             }
-            netlink.delete(&name).await?;
+            netlink.delete(&name)?;
         }
-        let link = LinkVxlan::new(&name, vni).learning(false).address(mac);
-        let link = wanted.into_iter().fold(link, |link, info| link.append_info_data(info));
-        let added = netlink.handle.link().add(link.build()).execute().await;
-        added.map_err(Error::netlink("create link", name.as_str()))?;
-        self.configure(&netlink, &name).await
+        let request = link::new(&name, 0, "vxlan", |data| {
+            let data = data.number(VXLAN_ID, vni).bytes(VXLAN_LEARNING, &[0]);
+            wanted.into_iter().fold(data, |data, (kind, value)| data.bytes(kind, value))
+        });
+        netlink.execute("create link", &name, request.bytes(libc::IFLA_ADDRESS, &mac))?;
+        self.configure(&netlink, &name)
     }
 
     /// Creates or adopts `flannel-wg`. Returns its index.
-    pub async fn wireguard(&self) -> Result<u32, Error> {
+    pub fn wireguard(&self) -> Result<u32, Error> {
         let (netlink, name) = (Netlink::open()?, super::wireguard::NAME);
-        if let Some(link) = netlink.find(name).await? {
+        if let Some(link) = netlink.find(name)? {
             self.check_owner(&link)?;
         } else {
-            let added = netlink.handle.link().add(LinkWireguard::new(name).build()).execute().await;
-            added.map_err(Error::netlink("create link", name))?;
+            netlink.execute("create link", name, link::new(name, 0, "wireguard", |data| data))?;
         }
-        self.configure(&netlink, name).await
+        self.configure(&netlink, name)
     }
 
-    fn check_owner(&self, link: &LinkMessage) -> Result<(), Error> {
-        if alias(link).map_or(self.takes_over, |alias| alias == self.owner) {
+    fn check_owner(&self, link: &Link) -> Result<(), Error> {
+        if link.alias.as_ref().map_or(self.takes_over, |alias| alias == self.owner) {
             return Ok(());
         }
-        let owner = alias(link).unwrap_or("another program").to_owned();
-        Err(Error::ForeignTunnel { name: name_of(link).unwrap_or_default(), owner })
+        let owner = link.alias.as_deref().unwrap_or("another program").to_owned();
+        Err(Error::ForeignTunnel { name: link.name.clone(), owner })
     }
 
     /// Creates `flannel0`.
-    pub async fn tun(&self) -> Result<Tun, Error> {
+    pub fn tun(&self) -> Result<Tun, Error> {
         let file =
             open_tun().map_err(Error::io("create", format!("{TUN_NAME} by {TUN_DEVICE}")))?;
-        Ok(Tun { file, index: self.configure(&Netlink::open()?, TUN_NAME).await? })
+        Ok(Tun { file, index: self.configure(&Netlink::open()?, TUN_NAME)? })
     }
 
-    async fn configure(&self, netlink: &Netlink, name: &str) -> Result<u32, Error> {
-        let index = netlink.index(name).await?;
-        let mut alias = LinkUnspec::new_with_index(index).build();
-        alias.attributes.push(LinkAttribute::IfAlias(self.owner.to_owned()));
+    fn configure(&self, netlink: &Netlink, name: &str) -> Result<u32, Error> {
+        let index = netlink.index(name)?;
         // The alias first: an interface that cannot be brought up must still be found and removed.
-        for change in [alias, LinkUnspec::new_with_index(index).mtu(self.mtu).up().build()] {
-            netlink
-                .handle
-                .link()
-                .set(change)
-                .execute()
-                .await
-                .map_err(Error::netlink("set up", name))?;
-        }
-        netlink.address(index, self.subnet.network(), Ipv4Addr::BITS as u8).await?;
+        netlink.execute(
+            "set up",
+            name,
+            link::change(index, 0).string(libc::IFLA_IFALIAS, self.owner),
+        )?;
+        netlink.execute(
+            "set up",
+            name,
+            link::change(index, UP).number(libc::IFLA_MTU, self.mtu),
+        )?;
+        netlink.address(index, Ipv4Net::from(self.subnet.network()).into())?;
         Ok(index)
     }
 }
 
 /// Deletes an owner's tunnels, except the one with the index `keep`.
-pub async fn remove_tunnels(owner: &str, keep: Option<u32>) -> Result<(), Error> {
+pub fn remove_tunnels(owner: &str, keep: Option<u32>) -> Result<(), Error> {
     let netlink = Netlink::open()?;
-    let links: Result<Vec<_>, _> = netlink.handle.link().get().execute().try_collect().await;
-    for link in links.map_err(Error::netlink("list", "links"))? {
-        if alias(&link) == Some(owner) && Some(link.header.index) != keep {
-            netlink.delete(&name_of(&link).unwrap_or_default()).await?;
+    for link in netlink.links()? {
+        if link.alias.as_deref() == Some(owner) && Some(link.index) != keep {
+            netlink.delete(&link.name)?;
         }
     }
     Ok(())
@@ -150,18 +150,4 @@ fn open_tun() -> io::Result<File> {
     // SAFETY: TUNSETIFF reads and writes one `ifreq`, which outlives the call.
     Errno::result(unsafe { libc::ioctl(file.as_raw_fd(), libc::TUNSETIFF, &raw mut request) })?;
     Ok(file)
-}
-
-fn alias(link: &LinkMessage) -> Option<&str> {
-    link.attributes.iter().find_map(|attribute| match attribute {
-        LinkAttribute::IfAlias(alias) => Some(alias.as_str()),
-        _ => None,
-    })
-}
-
-fn has_info(link: &LinkMessage, wanted: &InfoVxlan) -> bool {
-    let has = |info: &LinkInfo| matches!(info, LinkInfo::Data(InfoData::Vxlan(all)) if all.contains(wanted));
-    link.attributes
-        .iter()
-        .any(|one| matches!(one, LinkAttribute::LinkInfo(infos) if infos.iter().any(has)))
 }

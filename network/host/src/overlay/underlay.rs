@@ -1,12 +1,12 @@
 //! The interface through which other hosts are reached.
 
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use ipnet::{IpNet, Ipv4Net};
-use rtnetlink::packet_route::link::LinkAttribute;
+use ipnet::IpNet;
+use nix::net::if_::if_nametoindex;
 
-use crate::Error;
 use crate::link::Netlink;
+use crate::{Error, interfaces};
 
 #[derive(Clone, Debug)]
 pub struct Underlay {
@@ -24,40 +24,25 @@ pub struct Underlay {
 impl Underlay {
     /// The first of `wanted`, names or addresses, that is an interface with an IPv4 address.
     pub async fn find(wanted: &[String]) -> Result<Self, Error> {
-        let all = addresses()?;
-        let missing = || Error::NoUnderlay { wanted: wanted.join(" or ") };
-        let matching = |word: &String| {
-            all.iter().find(|(name, own)| name == word || word.parse() == Ok(own.addr()))
-        };
-        let (name, own) = wanted.iter().find_map(matching).ok_or_else(missing)?;
-        let link = Netlink::open()?.find(name).await?.ok_or_else(missing)?;
-        let mtu = link.attributes.iter().find_map(|attribute| match attribute {
-            LinkAttribute::Mtu(mtu) => Some(*mtu),
-            _ => None,
+        let all = interfaces::all().map_err(Error::io("list", "addresses"))?;
+        let ipv4 = all.iter().filter_map(|one| match one.range.addr() {
+            IpAddr::V4(address) => Some((one.interface, address)),
+            IpAddr::V6(_) => None,
         });
-        let lasting = crate::interfaces::addresses().map_err(Error::io("list", "addresses"))?;
-        let on_link = lasting.iter().filter(|one| one.interface == link.header.index);
+        let matching = |word: &String| {
+            let named = if_nametoindex(word.as_str());
+            ipv4.clone().find(|(index, own)| named == Ok(*index) || word.parse() == Ok(*own))
+        };
+        let missing = || Error::NoUnderlay { wanted: wanted.join(" or ") };
+        let (index, address) = wanted.iter().find_map(matching).ok_or_else(missing)?;
+        let on_link = all.iter().filter(|one| one.is_lasting && one.interface == index);
         Ok(Self {
-            index: link.header.index,
-            address: own.addr(),
-            ipv6: crate::interfaces::ipv6_of(link.header.index),
-            mtu: mtu.ok_or_else(missing)?,
+            index,
+            address,
+            ipv6: interfaces::ipv6_of(index),
+            mtu: Netlink::open()?.at(index)?.mtu,
             on_link: on_link.map(|one| one.range).collect(),
-            local: all.iter().map(|(_, range)| range.addr()).collect(),
+            local: ipv4.map(|(_, address)| address).collect(),
         })
     }
-}
-
-fn addresses() -> Result<Vec<(String, Ipv4Net)>, Error> {
-    let all =
-        nix::ifaddrs::getifaddrs().map_err(|errno| Error::io("list", "addresses")(errno.into()))?;
-    let v4 = all.filter_map(|one| {
-        let range = Ipv4Net::with_netmask(
-            one.address?.as_sockaddr_in()?.ip(),
-            one.netmask?.as_sockaddr_in()?.ip(),
-        );
-        // `eth0:1` is a label of an address of eth0.
-        Some((one.interface_name.split(':').next()?.to_owned(), range.ok()?))
-    });
-    Ok(v4.collect())
 }
