@@ -96,7 +96,14 @@ impl Dataplane {
         let mut mode = wanted;
         if let Err(error) = self.install(wanted) {
             let mut others = FALLBACKS.into_iter().filter(|other| *other != wanted);
-            let Some(other) = others.find(|other| self.install(*other).is_ok()) else {
+            let works = |other: &Mode| {
+                self.install(*other)
+                    .inspect_err(
+                        |error| tracing::debug!(%error, "proxy mode {other} does not work"),
+                    )
+                    .is_ok()
+            };
+            let Some(other) = others.find(works) else {
                 return Err(error);
             };
             mode = other;

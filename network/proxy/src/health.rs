@@ -24,8 +24,6 @@ use crate::http_listener::{self, Handler, Response};
 use crate::model::HealthCheck;
 use crate::{Notices, Settings};
 
-const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-
 #[derive(Default)]
 pub struct Health {
     state: Arc<Mutex<State>>,
@@ -62,8 +60,8 @@ impl Health {
         let addresses = self.state().plan_sites(settings);
         for address in addresses {
             let listener = match former.remove(&address) {
-                Some(Some(listener)) => Some(listener),
-                Some(None) => self.open(address).await.ok(),
+                Some(Some(listener)) if !listener.token().is_cancelled() => Some(listener),
+                Some(_) => self.open(address).await.ok(),
                 None => {
                     let report = |error| {
                         let message =
@@ -84,7 +82,11 @@ impl Health {
             Box::pin(std::future::ready(state.answer(address, request.uri().path())))
         });
         let stop = CancellationToken::new();
-        tokio::spawn(http_listener::serve(listener, Security::Plain, handler, stop.clone()));
+        let (ended, served) = (stop.clone().drop_guard(), stop.clone());
+        tokio::spawn(async move {
+            let _ended = ended; // Has the next sync open it again.
+            http_listener::serve(listener, Security::Plain, handler, served).await;
+        });
         Ok(stop.drop_guard())
     }
 }
@@ -139,7 +141,7 @@ impl State {
             (Some(Site::Metrics), "/healthz") => "ok".into_response(),
             (Some(Site::Metrics), "/proxyMode") => self.mode.map_or("", Mode::name).into_response(),
             (Some(Site::Metrics), "/metrics") => {
-                ([("content-type", OPEN_METRICS)], self.metrics()).into_response()
+                ([("content-type", base::metrics::CONTENT_TYPE)], self.metrics()).into_response()
             }
             (Some(Site::Service(service, endpoints)), _) => {
                 let body = json!({
@@ -160,8 +162,6 @@ impl State {
         registry.register("duration_seconds", "Time of a sync", self.durations.clone());
         registry.register("last_timestamp_seconds", "End of the latest good sync", updated);
         registry.register("failures", "Syncs that failed", self.failures.clone());
-        let mut text = String::new();
-        let _ = prometheus_client::encoding::text::encode(&mut text, &registry);
-        text
+        base::metrics::page(&registry)
     }
 }

@@ -32,6 +32,7 @@ mod traces;
 #[cfg(test)]
 mod traffic_test;
 mod userspace;
+mod views;
 
 pub use dataplane::Dataplane;
 pub use error::Error;

@@ -8,11 +8,9 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Resource;
 use tokio_util::sync::CancellationToken;
 
-use crate::objects::{Kind, Object};
-
 /// A fault of an object, with its reason for an event.
-pub struct Fault {
-    pub object: Arc<Object>,
+pub struct Fault<K> {
+    pub object: Arc<K>,
     pub reason: &'static str,
     pub message: String,
 }
@@ -22,12 +20,16 @@ pub struct Fault {
 pub struct Reported(HashSet<(Option<String>, String)>);
 
 impl Reported {
-    pub fn update(&mut self, notices: &Notices, kind: Kind, faults: Vec<Fault>) {
+    pub fn update<K: Resource<DynamicType = ()>>(
+        &mut self,
+        notices: &Notices,
+        faults: Vec<Fault<K>>,
+    ) {
         let known = std::mem::take(&mut self.0);
         for Fault { object, reason, message } in faults {
-            let id = (object.metadata.uid.clone(), message.clone());
+            let id = (object.meta().uid.clone(), message.clone());
             if self.0.insert(id.clone()) && !known.contains(&id) {
-                notices.about(kind, &object, reason, message);
+                notices.about(&*object, reason, message);
             }
         }
     }
@@ -58,8 +60,13 @@ impl Notices {
         self.events.event_about(node, EventType::Warning, reason, message);
     }
 
-    pub(crate) fn about(&self, kind: Kind, object: &Object, reason: &str, message: String) {
-        tracing::warn!("{} {}: {message}", kind.name, ObjectKey::of(object));
-        self.events.event_about(object.object_ref(&kind), EventType::Warning, reason, message);
+    pub(crate) fn about<K: Resource<DynamicType = ()>>(
+        &self,
+        object: &K,
+        reason: &str,
+        message: String,
+    ) {
+        tracing::warn!("{} {}: {message}", K::kind(&()), ObjectKey::of(object));
+        self.events.event_about(object.object_ref(&()), EventType::Warning, reason, message);
     }
 }

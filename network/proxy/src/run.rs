@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use client::backoff::{Backoff, Bounds};
 use client::cache::Config as Selectors;
+use client::light::Node;
 use client::{Cache, ObjectKey};
 use network::firewall::Changes;
 use tokio::sync::{Notify, watch};
@@ -16,9 +17,10 @@ use tokio_util::sync::CancellationToken;
 use crate::config::{Config, Mode};
 use crate::health::Health;
 use crate::model::{Claims, Endpoint, Frontend, Locality, Plan};
-use crate::objects::{NODE, Object, SERVICE, SERVICE_CIDR, addresses, items, parsed};
+use crate::objects::{self, addresses, label};
 use crate::sources::Sources;
 use crate::userspace::Listeners;
+use crate::views::ServiceCidr;
 use crate::{Dataplane, Embedding, Error, Notices, Settings, program};
 
 /// The user that the proxy acts as.
@@ -41,8 +43,8 @@ pub struct Options {
 struct Proxy {
     options: Options,
     sources: Sources,
-    node: Cache<Object>,
-    service_ranges: Cache<Object>,
+    node: Cache<Node>,
+    service_ranges: Cache<ServiceCidr>,
     settings: Settings,
     here: Locality,
     claims: Claims,
@@ -77,6 +79,9 @@ impl Firewalls {
 /// Serves the cluster's Services on this node until `stop`. The rules stay, so that traffic flows
 /// during a restart.
 pub async fn run(options: Options, stop: CancellationToken) {
+    // Its caches end with this call, also after a panic.
+    let stop = stop.child_token();
+    let _caches = stop.clone().drop_guard();
     let (services_changed, node_changed) = (Arc::default(), Arc::default());
     let mut proxy = Proxy::new(options, &services_changed, &node_changed, &stop);
     if stop.run_until_cancelled(proxy.listed()).await.is_none() {
@@ -123,10 +128,10 @@ impl Proxy {
         let own = Selectors::fields(&format!("metadata.name={}", options.notices.node_name()));
         Self {
             sources: Sources::start(client, Selectors::labels(PROXIED), services_changed, stop),
-            node: NODE.watch(client, own, node_changed, stop),
+            node: objects::watch(client, own, node_changed, stop),
             service_ranges: match options.embedding {
                 Some(_) => Cache::default(),
-                None => SERVICE_CIDR.watch(client, Selectors::default(), node_changed, stop),
+                None => objects::watch(client, Selectors::default(), node_changed, stop),
             },
             options,
             settings: Settings::default(),
@@ -163,10 +168,10 @@ impl Proxy {
         let node = self.node.list().pop();
         let node = node.as_deref();
         self.health.state().node_eligible = !node.is_some_and(is_leaving);
-        let zone = node.and_then(|node| node.label("topology.kubernetes.io/zone")).unwrap_or("");
+        let zone = node.and_then(|node| label(node, "topology.kubernetes.io/zone")).unwrap_or("");
         let here = Locality { node: self.options.notices.node_name().into(), zone: zone.into() };
         let ranges = self.service_ranges.list();
-        let ranges = ranges.iter().flat_map(|one| addresses(&parsed(&one.spec)["cidrs"])).collect();
+        let ranges = ranges.iter().flat_map(|one| addresses(&one.spec.cidrs)).collect();
         let config = self.options.config.borrow_and_update().clone();
         let settings = Settings::new(config, self.options.embedding.clone(), node, ranges);
         if (&settings, &here) != (&self.settings, &self.here) {
@@ -261,13 +266,12 @@ impl Proxy {
         let owner = self.claims.get(&frontend).and_then(|(key, _)| self.sources.services.get(key));
         if let Some(service) = owner {
             let message = format!("cannot listen on {frontend}: {error}{advice}");
-            self.options.notices.about(SERVICE, &service, "FailedToListen", message);
+            self.options.notices.about(&*service, "FailedToListen", message);
         }
     }
 }
 
-fn is_leaving(node: &Object) -> bool {
-    let spec = parsed(&node.spec);
+fn is_leaving(node: &Node) -> bool {
     node.metadata.deletion_timestamp.is_some()
-        || items(&spec["taints"]).iter().any(|one| one["key"] == "ToBeDeletedByClusterAutoscaler")
+        || node.spec.taints.iter().any(|one| one.key == "ToBeDeletedByClusterAutoscaler")
 }

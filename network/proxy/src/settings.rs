@@ -4,14 +4,17 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use client::light::Node;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use kube::api::{Api, ListParams};
 use network::{Names, PodSettings};
 
 use crate::config::{Config, Mode};
 use crate::model::Family;
 use crate::netlink::link;
-use crate::objects::{Object, SERVICE_CIDR, addresses, items, parsed, text};
+use crate::objects::{addresses, internal_addresses};
 use crate::policy::Gate;
+use crate::views::ServiceCidr;
 use crate::{Error, ipvs, program, userspace};
 
 /// Name of the table of a proxy that has the host to itself.
@@ -62,11 +65,16 @@ impl Embedding {
 
     /// With the ranges of the ServiceCIDR `kubernetes`, if this user may read one. Waits for the API.
     pub async fn with_service_ranges(mut self, client: &kube::Client) -> Self {
+        // It is listed, because kube-proxy's role may not get it.
+        let own = ListParams::default().fields("metadata.name=kubernetes");
         let ranges = loop {
-            match SERVICE_CIDR.named(client, "kubernetes").await {
-                Ok(found) => break found["spec"]["cidrs"].clone(),
+            match Api::<ServiceCidr>::all(client.clone()).list(&own).await {
+                Ok(mut found) => break found.items.pop().unwrap_or_default().spec.cidrs,
                 Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => return self,
-                Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
+                Err(error) => {
+                    tracing::debug!(%error, "cannot list ServiceCIDRs yet");
+                    tokio::time::sleep(RETRY_PAUSE).await;
+                }
             }
         };
         self.service_range = addresses(&ranges).pop().unwrap_or(self.service_range);
@@ -91,11 +99,11 @@ impl Settings {
     pub(crate) fn new(
         config: Config,
         embedding: Option<Embedding>,
-        node: Option<&Object>,
+        node: Option<&Node>,
         mut service_ranges: Vec<IpNet>,
     ) -> Self {
         let mut pod_ranges = match (config.detects_by_node, node) {
-            (true, Some(node)) => addresses(&parsed(&node.spec)["podCIDRs"]),
+            (true, Some(node)) => addresses(&node.spec.pod_cidrs),
             (true, None) => vec![],
             (false, _) => config.cluster_ranges.clone(),
         };
@@ -145,7 +153,7 @@ pub fn service_table(names: &Names) -> String {
     format!("{}-services", names.nft_table())
 }
 
-fn node_addresses(config: &Config, node: Option<&Object>) -> Option<Vec<IpAddr>> {
+fn node_addresses(config: &Config, node: Option<&Node>) -> Option<Vec<IpAddr>> {
     let is_limited = config.node_ports_on_primary || !config.node_port_ranges.is_empty();
     // IPVS has no wildcard address.
     if !is_limited && config.mode != Mode::Ipvs && config.localhost_node_ports {
@@ -153,12 +161,12 @@ fn node_addresses(config: &Config, node: Option<&Object>) -> Option<Vec<IpAddr>>
     }
     let mut ranges = config.node_port_ranges.clone();
     if let (true, Some(node)) = (config.node_ports_on_primary, node) {
-        let status = parsed(&node.status);
-        let internal = items(&status["addresses"]).iter().filter(|one| one["type"] == "InternalIP");
-        let internal = internal.filter_map(|one| text(&one["address"]).parse::<IpAddr>().ok());
-        ranges.extend(internal.map(IpNet::from));
+        ranges.extend(internal_addresses(node).into_iter().map(IpNet::from));
     }
-    let mut all = link::addresses(|link| link != ipvs::LINK && link != userspace::LINK);
+    let mut all = link::addresses_except(&[ipvs::LINK, userspace::LINK]).unwrap_or_else(|error| {
+        tracing::warn!(%error, "node ports are closed: cannot list the addresses of this host");
+        Default::default()
+    });
     all.retain(|ip| !is_limited || ranges.iter().any(|range| range.contains(ip)));
     all.retain(|ip| config.localhost_node_ports || !ip.is_loopback());
     Some(all.into_iter().collect())

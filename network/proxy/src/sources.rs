@@ -9,23 +9,39 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::model::{Endpoint, Locality};
-use crate::objects::{ENDPOINT_SLICE, Object, SERVICE, SERVICE_NAME, items, parsed, text};
+use crate::objects::{label, namespace, watch};
+use crate::views::{EndpointSlice, Service};
+
+/// Label of an EndpointSlice with the name of its Service.
+const SERVICE_NAME: &str = "kubernetes.io/service-name";
 
 pub struct Sources {
-    pub services: Cache<Object>,
-    slices: Cache<Object>,
+    pub services: Cache<Service>,
+    slices: Cache<EndpointSlice>,
     index: Arc<Mutex<Index>>,
 }
 
 #[derive(Default)]
 struct Index {
     /// By Service, then by their own key.
-    slices: HashMap<ObjectKey, BTreeMap<ObjectKey, Arc<Object>>>,
+    slices: HashMap<ObjectKey, BTreeMap<ObjectKey, Arc<EndpointSlice>>>,
     changed: HashSet<ObjectKey>,
 }
 
 fn lock(index: &Mutex<Index>) -> MutexGuard<'_, Index> {
     index.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn noting<K>(
+    index: &Arc<Mutex<Index>>,
+    wake: &Arc<Notify>,
+    note: fn(&mut Index, &Delta<K>),
+) -> impl Fn(&Delta<K>) + use<K> {
+    let (index, wake) = (index.clone(), wake.clone());
+    move |delta| {
+        note(&mut lock(&index), delta);
+        wake.notify_one();
+    }
 }
 
 impl Sources {
@@ -36,18 +52,11 @@ impl Sources {
         stop: &CancellationToken,
     ) -> Self {
         let index = Arc::<Mutex<Index>>::default();
-        let follow = |kind: crate::objects::Kind, note: fn(&mut Index, &Delta<Object>)| {
-            // `wake` is notified below, once the index has the change.
-            let cache = kind.watch(client, selectors.clone(), &Arc::default(), stop);
-            let (index, wake) = (index.clone(), wake.clone());
-            cache.on_change(move |delta| {
-                note(&mut lock(&index), delta);
-                wake.notify_one();
-            });
-            cache
-        };
-        let services = follow(SERVICE, Index::note_service);
-        let slices = follow(ENDPOINT_SLICE, Index::note_slice);
+        // `wake` is notified once the index has the change.
+        let services = watch(client, selectors.clone(), &Arc::default(), stop);
+        services.on_change(noting(&index, wake, Index::note_service));
+        let slices = watch(client, selectors, &Arc::default(), stop);
+        slices.on_change(noting(&index, wake, Index::note_slice));
         Self { services, slices, index }
     }
 
@@ -67,26 +76,26 @@ impl Sources {
     }
 
     /// The nodes with a ready endpoint of a Service.
-    pub fn nodes_of(&self, service: &Object) -> BTreeSet<String> {
+    pub fn nodes_of(&self, service: &Service) -> BTreeSet<String> {
         let slices =
             lock(&self.index).slices.get(&ObjectKey::of(service)).cloned().unwrap_or_default();
-        let lists: Vec<_> = slices.values().map(|slice| parsed(&slice.endpoints)).collect();
-        let ready = lists.iter().flat_map(items).filter(|one| one["conditions"]["ready"] != false);
-        ready.map(|one| text(&one["nodeName"]).to_owned()).collect()
+        let all = slices.values().flat_map(|slice| &slice.endpoints);
+        let ready = all.filter(|one| one.conditions.ready != Some(false));
+        ready.filter_map(|one| one.node_name.as_deref()).map(str::to_owned).collect()
     }
 
-    pub fn endpoints(&self, service: &ObjectKey, here: &Locality) -> Vec<Endpoint> {
+    pub fn endpoints(&self, service: &ServiceKey, here: &Locality) -> Vec<Endpoint> {
         let slices = lock(&self.index).slices.get(service).cloned().unwrap_or_default();
         slices.values().flat_map(|slice| Endpoint::of_slice(slice, here)).collect()
     }
 }
 
 impl Index {
-    fn note_service(&mut self, delta: &Delta<Object>) {
+    fn note_service(&mut self, delta: &Delta<Service>) {
         self.changed.insert(ObjectKey::of(&**delta.object()));
     }
 
-    fn note_slice(&mut self, delta: &Delta<Object>) {
+    fn note_slice(&mut self, delta: &Delta<EndpointSlice>) {
         if let Delta::Updated { old, .. } | Delta::Deleted(old) = delta {
             self.replace(old, None);
         }
@@ -95,9 +104,9 @@ impl Index {
         }
     }
 
-    fn replace(&mut self, slice: &Object, with: Option<Arc<Object>>) {
-        let Some(name) = slice.label(SERVICE_NAME) else { return };
-        let service = ObjectKey::new(slice.namespace(), name);
+    fn replace(&mut self, slice: &EndpointSlice, with: Option<Arc<EndpointSlice>>) {
+        let Some(name) = label(slice, SERVICE_NAME) else { return };
+        let service = ObjectKey::new(namespace(slice), name);
         let slices = self.slices.entry(service.clone()).or_default();
         match with {
             Some(new) => slices.insert(ObjectKey::of(slice), new),

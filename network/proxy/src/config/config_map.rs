@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use client::Cache;
+use client::{Cache, light};
 use serde_json::json;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::{Config, Invalid};
 use crate::Notices;
-use crate::objects::{CONFIG_MAP, Object, parsed, text};
+use crate::objects::{ensure, waking};
 
 const KEY: &str = "config.conf";
 const INITIAL: &str = "\
@@ -23,7 +23,7 @@ ipvs:
 ";
 
 pub struct ConfigMap {
-    cache: Cache<Object>,
+    cache: Cache<light::ConfigMap>,
     changed: Arc<Notify>,
     notices: Notices,
     config: watch::Sender<Config>,
@@ -38,19 +38,19 @@ impl ConfigMap {
             "metadata": {"namespace": "kube-system", "name": "kube-proxy"},
             "data": {KEY: INITIAL},
         });
-        if let Err(error) = CONFIG_MAP.ensure(client, &initial).await {
+        if let Err(error) =
+            ensure(client, "/api/v1/namespaces/kube-system/configmaps", &initial).await
+        {
             tracing::warn!(%error, "cannot create the ConfigMap kube-proxy");
         }
     }
 
     /// Waits until the ConfigMap is read or known to be missing. Does not return after `stop`.
     pub async fn open(client: &kube::Client, notices: Notices, stop: &CancellationToken) -> Self {
-        let api = kube::Api::namespaced_with(client.clone(), "kube-system", &CONFIG_MAP);
+        let api = kube::Api::namespaced(client.clone(), "kube-system");
         let own = client::cache::Config::fields("metadata.name=kube-proxy");
-        let cache = Cache::<Object>::start(api, own, stop.clone());
-        let changed = Arc::new(Notify::new());
-        let wake = changed.clone();
-        cache.on_change(move |_| wake.notify_one());
+        let changed = Arc::default();
+        let cache = waking(Cache::start(api, own, stop.clone()), &changed);
         cache.synced().await;
         let config = cache.list().pop().and_then(|object| read(&object).ok()).unwrap_or_default();
         Self { cache, changed, notices, config: watch::Sender::new(config) }
@@ -69,15 +69,16 @@ impl ConfigMap {
                 Ok(config) => _ = self.config.send_replace(config),
                 Err(error) => {
                     let message = format!("{KEY} is not applied: {error}");
-                    self.notices.about(CONFIG_MAP, &object, "InvalidConfiguration", message);
+                    self.notices.about(&*object, "InvalidConfiguration", message);
                 }
             }
         }
     }
 }
 
-fn read(object: &Object) -> Result<Config, Invalid> {
-    let config = Config::default().with_document(text(&parsed(&object.data)[KEY]))?;
+fn read(object: &light::ConfigMap) -> Result<Config, Invalid> {
+    let config =
+        Config::default().with_document(object.data.get(KEY).map_or("", String::as_str))?;
     // The process has its node and its way to the API already.
     match (&config.node_name, &config.kubeconfig) {
         (Some(_), _) => Err(Invalid::Unsupported("hostnameOverride".to_owned())),

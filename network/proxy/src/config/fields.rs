@@ -247,8 +247,7 @@ fn number(text: &str) -> Parsed<u32> {
 }
 
 fn duration(text: &str) -> Parsed<Duration> {
-    let signed = if text == "0" { "0s" } else { text }.parse::<jiff::SignedDuration>().ok();
-    let duration = signed.and_then(|signed| Duration::try_from(signed).ok());
+    let duration = base::duration::parse(text).ok();
     duration.filter(|one| *one <= MAX_DURATION).ok_or("use a duration such as 30s, up to a year")
 }
 

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use client::light::Secret;
 use rustls::ServerConfig;
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::pem::PemObject;
@@ -12,7 +13,6 @@ use rustls::sign::CertifiedKey;
 use tokio::sync::watch;
 
 use super::routes::for_host;
-use crate::objects::{Object, parsed, text};
 
 /// By host, which is empty for the certificate of all other hosts.
 pub type Certificates = HashMap<String, Arc<CertifiedKey>>;
@@ -37,14 +37,13 @@ pub fn server(certificates: watch::Receiver<Certificates>) -> certs::LiveServer 
 }
 
 /// The error quotes nothing of the Secret.
-pub fn read(secret: &Object) -> Result<Arc<CertifiedKey>, &'static str> {
-    let data = parsed(&secret.data);
-    let [chain, key] = ["tls.crt", "tls.key"]
-        .map(|name| data_encoding::BASE64.decode(text(&data[name]).as_bytes()).unwrap_or_default());
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&chain).collect();
+pub fn read(secret: &Secret) -> Result<Arc<CertifiedKey>, &'static str> {
+    let [chain, key] =
+        ["tls.crt", "tls.key"].map(|name| secret.data.get(name).map_or(&[][..], |bytes| &bytes.0));
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain).collect();
     let chain =
         chain.ok().filter(|all| !all.is_empty()).ok_or("has no PEM certificate in tls.crt")?;
-    let key = PrivateKeyDer::from_pem_slice(&key).map_err(|_| "has no PEM key in tls.key")?;
+    let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "has no PEM key in tls.key")?;
     let pair = CertifiedKey::from_der(chain, key, &default_provider());
     pair.map(Arc::new).map_err(|_| "has a key that is not supported or not the certificate's")
 }

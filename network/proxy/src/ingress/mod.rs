@@ -7,5 +7,6 @@ mod certificates;
 mod forward;
 mod routes;
 mod run;
+mod views;
 
 pub use run::{Listeners, run};

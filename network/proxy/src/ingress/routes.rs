@@ -3,9 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-use serde_json::Value;
-
-use crate::objects::{items, text};
+use super::views::{Spec, Target};
 
 #[derive(Default)]
 pub struct Routes<B> {
@@ -33,19 +31,24 @@ pub fn for_host<'a, T>(
 
 impl<B> Routes<B> {
     /// Adds the spec of an Ingress. Among equal rules the earlier wins.
-    pub fn add(&mut self, spec: &Value, mut resolve: impl FnMut(&Value) -> B) {
+    pub fn insert(&mut self, spec: &Spec, mut resolve: impl FnMut(&Target) -> B) {
         if self.default.is_none() {
-            self.default = spec.get("defaultBackend").map(&mut resolve);
+            self.default = spec.default_backend.as_ref().map(&mut resolve);
         }
-        for rule in items(&spec["rules"]) {
-            let paths = self.hosts.entry(text(&rule["host"]).to_owned()).or_default();
-            for path in items(&rule["http"]["paths"]) {
-                let (text, is_exact) = (text(&path["path"]), path["pathType"] == "Exact");
+        for rule in &spec.rules {
+            let paths = self.hosts.entry(rule.host.clone()).or_default();
+            for path in &rule.http.paths {
+                let (text, is_exact) = (path.path.as_str(), path.path_type == "Exact");
                 let text = if is_exact { text } else { text.trim_end_matches('/') }.to_owned();
-                paths.push(Path { text, is_exact, backend: resolve(&path["backend"]) });
+                paths.push(Path { text, is_exact, backend: resolve(&path.backend) });
             }
             paths.sort_by_key(|path| Reverse((path.is_exact, path.text.len())));
         }
+    }
+
+    #[cfg(test)]
+    pub fn add(&mut self, spec: &serde_json::Value, resolve: impl FnMut(&Target) -> B) {
+        self.insert(&crate::objects::of(spec.clone()), resolve);
     }
 
     pub fn find(&self, host: &str, path: &str) -> Option<&B> {
@@ -80,10 +83,11 @@ mod tests {
             ("*.test", "Prefix", "/", "wildcard"),
             ("", "ImplementationSpecific", "/any", "any"),
         ] {
+            let [backend, default] =
+                [backend, "default"].map(|name| json!({"service": {"name": name}}));
             let http = json!({"paths": [{"pathType": kind, "path": path, "backend": backend}]});
-            let spec =
-                json!({"defaultBackend": "default", "rules": [{"host": host, "http": http}]});
-            routes.add(&spec, |backend| text(backend).to_owned());
+            let spec = json!({"defaultBackend": default, "rules": [{"host": host, "http": http}]});
+            routes.add(&spec, |backend| backend.service.clone().unwrap().name);
         }
         for (host, path, backend) in [
             ("A.test.", "/apis", "root"),

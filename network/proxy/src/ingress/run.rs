@@ -5,10 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::cache::Config as Selectors;
+use client::light::Secret;
 use client::{Cache, ObjectKey};
 use http_server::Security;
 use network::Protocol;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
@@ -16,13 +17,12 @@ use tokio_util::sync::CancellationToken;
 use super::certificates::{self, Certificates};
 use super::forward::{Backend, handler};
 use super::routes::Routes;
+use super::views::{Ingress, ServiceTarget, Target, Tls};
 use crate::Notices;
 use crate::http_listener::serve;
 use crate::model::{Endpoint, Locality, Policy, protocol};
 use crate::notices::{Fault, Reported};
-use crate::objects::{
-    INGRESS, INGRESS_CLASS, Object, SECRET, by_age, items, parsed, publication, text,
-};
+use crate::objects::{self, by_age, ensure, namespace, patch_status, publication};
 use crate::policy::Gate;
 use crate::sources::Sources;
 
@@ -39,8 +39,8 @@ pub struct Listeners {
 }
 
 struct Controller {
-    ingresses: Cache<Object>,
-    secrets: Cache<Object>,
+    ingresses: Cache<Ingress>,
+    secrets: Cache<Secret>,
     sources: Sources,
     wake: Arc<Notify>,
     routes: watch::Sender<Routes<Backend>>,
@@ -55,10 +55,13 @@ pub async fn run(
     gate: Gate,
     stop: CancellationToken,
 ) {
+    // Its caches end with this call, also after a panic.
+    let stop = stop.child_token();
+    let _caches = stop.clone().drop_guard();
     let wake = Arc::default();
     let controller = Controller {
-        ingresses: INGRESS.watch(&client, Selectors::default(), &wake, &stop),
-        secrets: SECRET.watch(&client, Selectors::fields("type=kubernetes.io/tls"), &wake, &stop),
+        ingresses: objects::watch(&client, Selectors::default(), &wake, &stop),
+        secrets: objects::watch(&client, Selectors::fields("type=kubernetes.io/tls"), &wake, &stop),
         sources: Sources::start(&client, Selectors::default(), &wake, &stop),
         wake,
         routes: watch::Sender::default(),
@@ -75,10 +78,9 @@ pub async fn run(
     );
 }
 
-fn is_ours(ingress: &Arc<Object>) -> bool {
-    let spec = parsed(&ingress.spec);
+fn is_ours(ingress: &Arc<Ingress>) -> bool {
     let annotated = || ingress.metadata.annotations.as_ref()?.get("kubernetes.io/ingress.class");
-    let class = spec["ingressClassName"].as_str().or(annotated().map(String::as_str));
+    let class = ingress.spec.ingress_class_name.as_ref().or_else(annotated);
     class.is_none_or(|class| class == CLASS)
 }
 
@@ -90,7 +92,9 @@ impl Controller {
             "metadata": {"name": CLASS},
             "spec": {"controller": "coracle.local/ingress"},
         });
-        if let Err(error) = INGRESS_CLASS.ensure(client, &class).await {
+        if let Err(error) =
+            ensure(client, "/apis/networking.k8s.io/v1/ingressclasses", &class).await
+        {
             tracing::warn!(%error, "cannot create the IngressClass {CLASS}");
         }
         tokio::join!(self.ingresses.synced(), self.secrets.synced(), self.sources.synced());
@@ -101,21 +105,21 @@ impl Controller {
         loop {
             self.sources.take_changed();
             let ingresses: Vec<_> = by_age(&self.ingresses).into_iter().filter(is_ours).collect();
-            reported.update(notices, INGRESS, self.build(&ingresses));
+            reported.update(notices, self.build(&ingresses));
             let mut is_done = true;
             // Each server of a cluster adds its own address, and removes those of servers that are gone.
             let servers = self
                 .sources
                 .endpoints(&ObjectKey::new("default", "kubernetes"), &Locality::default());
             for ingress in &ingresses {
-                let published = ingress.published();
+                let published = ingress.status.published();
                 let mut all = published.clone();
                 all.extend((!published.contains(&address)).then_some(address));
                 all.retain(|ip| {
                     *ip == address || servers.iter().any(|one| one.address.ip() == *ip)
                 });
-                is_done &= all == published
-                    || INGRESS.patch_status(client, ingress, publication(&all)).await.is_ok();
+                is_done &=
+                    all == published || patch_status(client, &**ingress, publication(&all)).await;
             }
             tokio::time::sleep(PASS_PAUSE).await;
             tokio::select! {
@@ -125,19 +129,19 @@ impl Controller {
         }
     }
 
-    fn build(&self, ingresses: &[Arc<Object>]) -> Vec<Fault> {
+    fn build(&self, ingresses: &[Arc<Ingress>]) -> Vec<Fault<Ingress>> {
         let (mut routes, mut keys, mut faults) = (Routes::default(), Certificates::new(), vec![]);
         for ingress in ingresses {
-            let (spec, namespace) = (parsed(&ingress.spec), ingress.namespace());
+            let (spec, namespace) = (&ingress.spec, namespace(&**ingress));
             let mut fault =
                 |reason, message| faults.push(Fault { object: ingress.clone(), reason, message });
-            routes.add(&spec, |backend| {
-                let backend = self.backend(namespace, &backend["service"]);
+            routes.insert(spec, |backend| {
+                let backend = self.backend(namespace, backend);
                 backend.map_err(|message| fault("InvalidBackend", message)).unwrap_or_default()
             });
-            for tls in items(&spec["tls"]) {
+            for tls in &spec.tls {
                 if let Err(why) = self.add_certificate(&mut keys, namespace, tls) {
-                    fault("InvalidCertificate", format!("Secret {} {why}", tls["secretName"]));
+                    fault("InvalidCertificate", format!("Secret {:?} {why}", tls.secret_name));
                 }
             }
         }
@@ -150,34 +154,35 @@ impl Controller {
         &self,
         keys: &mut Certificates,
         namespace: &str,
-        tls: &Value,
+        tls: &Tls,
     ) -> Result<(), &'static str> {
-        let secret = self.secrets.find(namespace, text(&tls["secretName"]));
+        let secret = self.secrets.find(namespace, &tls.secret_name);
         let secret = secret.ok_or("is missing, or not of the type kubernetes.io/tls")?;
-        let (key, hosts) = (certificates::read(&secret)?, items(&tls["hosts"]));
-        for host in hosts.iter().map(text).chain(hosts.is_empty().then_some("")) {
+        let (key, hosts) = (certificates::read(&secret)?, &tls.hosts);
+        for host in hosts.iter().map(String::as_str).chain(hosts.is_empty().then_some("")) {
             keys.entry(host.to_owned()).or_insert_with(|| key.clone());
         }
         Ok(())
     }
 
-    fn backend(&self, namespace: &str, reference: &Value) -> Result<Backend, String> {
-        let name = reference["name"].as_str().ok_or("only Services are supported as backends")?;
-        let (key, wanted) = (ObjectKey::new(namespace, name), &reference["port"]);
+    fn backend(&self, namespace: &str, target: &Target) -> Result<Backend, String> {
+        let ServiceTarget { name, port: wanted } =
+            target.service.as_ref().ok_or("only Services are supported as backends")?;
+        let key = ObjectKey::new(namespace, name);
         let service = self.sources.services.get(&key);
-        let spec = parsed(&service.ok_or_else(|| format!("Service {name} does not exist"))?.spec);
-        if spec["type"] == "ExternalName" {
+        let spec = &service.ok_or_else(|| format!("Service {name} does not exist"))?.spec;
+        if &*spec.type_ == "ExternalName" {
             return Err(format!("Service {name} is an ExternalName, which is not supported"));
         }
-        let mut ports = items(&spec["ports"]).iter().filter(|port| protocol(port) == Protocol::Tcp);
-        let port = ports.find(|port| match text(&wanted["name"]) {
-            "" => port["port"] == wanted["number"],
-            name => port["name"] == name,
+        let mut ports = spec.ports.iter().filter(|port| protocol(&port.protocol) == Protocol::Tcp);
+        let port = ports.find(|port| match wanted.name.as_str() {
+            "" => Some(port.port) == wanted.number,
+            name => *port.name == *name,
         });
-        let port = port.ok_or_else(|| format!("Service {name} has no TCP port {wanted}"))?;
+        let port =
+            port.ok_or_else(|| format!("Service {name} has no TCP port {}", json!(wanted)))?;
         let all = self.sources.endpoints(&key, &Locality::default());
-        let of_port: Vec<_> =
-            all.iter().filter(|one| one.port_name == text(&port["name"])).collect();
+        let of_port: Vec<_> = all.iter().filter(|one| *one.port_name == *port.name).collect();
         Ok(Backend { endpoints: Endpoint::choose(&of_port, Policy::Cluster), ..Backend::default() })
     }
 }

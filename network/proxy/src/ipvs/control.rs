@@ -4,10 +4,10 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 
 use network::Protocol;
+use network::netlink::{DUMP, Message, Socket, attribute, tolerate};
 use nix::errno::Errno;
 
 use crate::model::{Family, Frontend, octets};
-use crate::netlink::{DUMP, Message, Socket, attribute, tolerate};
 
 const NEW_SERVICE: u8 = 1;
 const SET_SERVICE: u8 = 2;
@@ -68,15 +68,12 @@ impl Control {
         Message::new(self.id, flags, &[command, 1, 0, 0])
     }
 
-    fn about(&self, command: u8, flags: u16, server: Frontend) -> Message {
+    fn service_message(&self, command: u8, flags: u16, server: Frontend) -> Message {
         self.message(command, flags).nested(SERVICE, |fields| identify(fields, server))
     }
 
     fn list<T>(&self, request: Message, read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
-        let mut all = vec![];
-        let mut each = |answer: &[u8]| all.extend(answer.get(4..).and_then(&read));
-        self.socket.exchange(&request.finish(), &mut each)?;
-        Ok(all)
+        self.socket.list(request, |answer| read(answer.get(4..)?))
     }
 
     fn upsert(&self, [new, set]: [Message; 2]) -> io::Result<()> {
@@ -88,7 +85,7 @@ impl Control {
 
     /// Seconds for TCP, TCP after FIN, and UDP; 0 keeps one as it is.
     pub fn set_timeouts(&self, seconds: [u32; 3]) -> io::Result<()> {
-        let add = |message: Message, (kind, value): (u16, u32)| number(message, kind, value);
+        let add = |message: Message, (kind, value): (u16, u32)| message.number(kind, value);
         self.socket.execute((FIRST_TIMEOUT..).zip(seconds).fold(self.message(SET_CONFIG, 0), add))
     }
 
@@ -114,19 +111,22 @@ impl Control {
                 let fields = identify(fields, server)
                     .string(service::SCHEDULER, scheduler)
                     .bytes(service::FLAGS, &[flags.to_ne_bytes(), [0xff; 4]].concat());
-                let fields = number(fields, service::TIMEOUT, affinity.unwrap_or(0));
-                number(fields, service::NETMASK, server.family().either(u32::MAX, 128))
+                let fields = fields.number(service::TIMEOUT, affinity.unwrap_or(0));
+                fields.number(service::NETMASK, server.family().either(u32::MAX, 128))
             })
         }))
     }
 
     /// Idempotent.
     pub fn delete(&self, server: Frontend) -> io::Result<()> {
-        tolerate(&[Errno::ESRCH], self.socket.execute(self.about(DELETE_SERVICE, 0, server)))
+        tolerate(
+            &[Errno::ESRCH],
+            self.socket.execute(self.service_message(DELETE_SERVICE, 0, server)),
+        )
     }
 
     pub fn real_servers(&self, server: Frontend) -> io::Result<Vec<RealServer>> {
-        self.list(self.about(GET_DESTINATION, DUMP, server), |answer| {
+        self.list(self.service_message(GET_DESTINATION, DUMP, server), |answer| {
             let fields = attribute(answer, DESTINATION)?;
             let number = |kind| field(fields, kind).map(u32::from_ne_bytes);
             let ip = server.family().read(attribute(fields, destination::ADDRESS)?)?;
@@ -140,16 +140,23 @@ impl Control {
 
     pub fn put_real(&self, server: Frontend, real: SocketAddr, weight: u32) -> io::Result<()> {
         let commands = [NEW_DESTINATION, SET_DESTINATION];
-        self.upsert(commands.map(|command| self.real(command, server, real, weight)))
+        self.upsert(commands.map(|command| self.destination_message(command, server, real, weight)))
     }
 
     pub fn delete_real(&self, server: Frontend, real: SocketAddr) -> io::Result<()> {
-        self.socket.execute(self.real(DELETE_DESTINATION, server, real, 0))
+        self.socket.execute(self.destination_message(DELETE_DESTINATION, server, real, 0))
     }
 
-    fn real(&self, command: u8, server: Frontend, real: SocketAddr, weight: u32) -> Message {
-        self.about(command, 0, server).nested(DESTINATION, |fields| {
-            number(fields, destination::WEIGHT, weight)
+    fn destination_message(
+        &self,
+        command: u8,
+        server: Frontend,
+        real: SocketAddr,
+        weight: u32,
+    ) -> Message {
+        self.service_message(command, 0, server).nested(DESTINATION, |fields| {
+            fields
+                .number(destination::WEIGHT, weight)
                 .bytes(destination::ADDRESS, &padded(real.ip()))
                 .bytes(destination::PORT, &real.port().to_be_bytes())
                 .bytes(destination::METHOD, &[0; 4]) // NAT
@@ -165,10 +172,6 @@ fn identify(fields: Message, server: Frontend) -> Message {
         .bytes(service::PROTOCOL, &(server.protocol as u16).to_ne_bytes())
         .bytes(service::ADDRESS, &padded(server.address.ip()))
         .bytes(service::PORT, &server.address.port().to_be_bytes())
-}
-
-fn number(fields: Message, kind: u16, value: u32) -> Message {
-    fields.bytes(kind, &value.to_ne_bytes())
 }
 
 fn padded(address: IpAddr) -> Vec<u8> {

@@ -13,7 +13,8 @@ use tokio_util::sync::CancellationToken;
 use super::pool::{Assigned, Pool};
 use crate::Notices;
 use crate::notices::Reported;
-use crate::objects::{Object, SERVICE, by_age, items, parsed, publication};
+use crate::objects::{self, by_age, patch_status, publication};
+use crate::views::{Condition, Service};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Tells nodes that the addresses are theirs to announce, not those of another load balancer.
@@ -21,22 +22,24 @@ const CONDITION: &str = "coracle.io/AddressFromPool";
 
 /// Serves the Services without a `loadBalancerClass` until `stop`.
 pub async fn allocate(client: kube::Client, notices: Notices, pool: Pool, stop: CancellationToken) {
+    // Its caches end with this call, also after a panic.
+    let stop = stop.child_token();
+    let _caches = stop.clone().drop_guard();
     let wake = Arc::default();
     let cache = watch(&client, &wake, &stop);
     stop.run_until_cancelled(cache.synced()).await;
     let (mut assigned, mut reported) = (Assigned::new(), Reported::default());
     while !stop.is_cancelled() {
         let mut services = by_age(&cache);
-        services.retain(|service| parsed(&service.spec)["loadBalancerClass"].is_null());
+        services.retain(|service| service.spec.load_balancer_class.is_none());
         let faults;
         (assigned, faults) = pool.assign(&services, &assigned);
-        reported.update(&notices, SERVICE, faults);
+        reported.update(&notices, faults);
         let mut is_done = true;
         for service in &services {
             let addresses = assigned.get(&service.metadata.uid).map_or(&[][..], Vec::as_slice);
-            if service.published() != addresses || allocated(service) != addresses {
-                is_done &=
-                    SERVICE.patch_status(&client, service, patch(service, addresses)).await.is_ok();
+            if service.status.published() != addresses || allocated(service) != addresses {
+                is_done &= patch_status(&client, &**service, patch(service, addresses)).await;
             }
         }
         tokio::select! {
@@ -51,25 +54,25 @@ pub(super) fn watch(
     client: &kube::Client,
     wake: &Arc<Notify>,
     stop: &CancellationToken,
-) -> Cache<Object> {
-    SERVICE.watch(client, Selectors::fields("spec.type=LoadBalancer"), wake, stop)
+) -> Cache<Service> {
+    objects::watch(client, Selectors::fields("spec.type=LoadBalancer"), wake, stop)
 }
 
 /// The addresses that a Service has from the pool.
-pub(super) fn allocated(service: &Object) -> Vec<IpAddr> {
-    let (status, addresses) = (parsed(&service.status), service.published());
+pub(super) fn allocated(service: &Service) -> Vec<IpAddr> {
+    let addresses = service.status.published();
     let names_them =
-        |one: &Value| one["type"] == CONDITION && one["message"] == message(&addresses);
-    if items(&status["conditions"]).iter().any(names_them) { addresses } else { Vec::new() }
+        |one: &Condition| one.type_ == CONDITION && one.message == Some(message(&addresses));
+    if service.status.conditions.iter().any(names_them) { addresses } else { Vec::new() }
 }
 
 fn message(addresses: &[IpAddr]) -> String {
     Vec::from_iter(addresses.iter().map(IpAddr::to_string)).join(", ")
 }
 
-fn patch(service: &Object, addresses: &[IpAddr]) -> Value {
-    let mut conditions = items(&parsed(&service.status)["conditions"]).to_vec();
-    conditions.retain(|one| one["type"] != CONDITION);
+fn patch(service: &Service, addresses: &[IpAddr]) -> Value {
+    let others = service.status.conditions.iter().filter(|one| one.type_ != CONDITION);
+    let mut conditions = Vec::from_iter(others.map(|one| json!(one)));
     if !addresses.is_empty() {
         conditions.push(json!({
             "type": CONDITION,

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use client::Cache;
 use client::cache::Config as Selectors;
+use client::light::Node;
 use network::floating::Floating;
 use network::interfaces;
 use serde_json::json;
@@ -20,8 +21,9 @@ use tokio_util::sync::CancellationToken;
 use super::allocator::{self, allocated};
 use super::election::{Candidate, LINKS, links_of, rank};
 use crate::Notices;
-use crate::objects::{NODE, Object, parsed};
+use crate::objects::{patch_status, watch};
 use crate::sources::Sources;
+use crate::views::Service;
 
 const PROBE_PERIOD: Duration = Duration::from_secs(1);
 /// Long enough for one repetition of a lost SYN.
@@ -39,8 +41,8 @@ struct Announcer<'a> {
     notices: &'a Notices,
     /// The interface for addresses that are on no link of this host.
     bridge: &'a str,
-    services: &'a Cache<Object>,
-    nodes: Cache<Object>,
+    services: &'a Cache<Service>,
+    nodes: Cache<Node>,
     sources: Sources,
     /// With the time of their last renewal.
     held: BTreeMap<IpAddr, (Floating, Instant)>,
@@ -54,6 +56,9 @@ pub async fn announce(
     bridge: String,
     stop: CancellationToken,
 ) {
+    // Its caches end with this call, also after a panic.
+    let stop = stop.child_token();
+    let _caches = stop.clone().drop_guard();
     let wake = Arc::<Notify>::default();
     let services = allocator::watch(&client, &wake, &stop);
     let rounds = async {
@@ -67,7 +72,7 @@ pub async fn announce(
                 notices: &notices,
                 bridge: &bridge,
                 services: &services,
-                nodes: NODE.watch(&client, Selectors::default(), &wake, &caches),
+                nodes: watch(&client, Selectors::default(), &wake, &caches),
                 sources: Sources::start(&client, Selectors::default(), &Arc::default(), &caches),
                 held: BTreeMap::new(),
                 failed: BTreeSet::new(),
@@ -79,9 +84,10 @@ pub async fn announce(
     stop.run_until_cancelled(rounds).await;
 }
 
-fn addresses(services: &Cache<Object>) -> BTreeMap<IpAddr, Arc<Object>> {
-    let of =
-        |service: Arc<Object>| allocated(&service).into_iter().map(move |ip| (ip, service.clone()));
+fn addresses(services: &Cache<Service>) -> BTreeMap<IpAddr, Arc<Service>> {
+    let of = |service: Arc<Service>| {
+        allocated(&service).into_iter().map(move |ip| (ip, service.clone()))
+    };
     services.list().into_iter().flat_map(of).collect()
 }
 
@@ -111,7 +117,7 @@ impl Announcer<'_> {
         }
     }
 
-    async fn publish_links(&self, all: &BTreeMap<IpAddr, Arc<Object>>) -> Option<()> {
+    async fn publish_links(&self, all: &BTreeMap<IpAddr, Arc<Service>>) -> Option<()> {
         let node = self.nodes.find("", self.notices.node_name())?;
         let links = interfaces::addresses().ok()?.into_iter().map(|own| own.range.trunc());
         let links = links.filter(|link| link.prefix_len() < link.max_prefix_len());
@@ -119,19 +125,19 @@ impl Announcer<'_> {
         let links = Vec::from_iter(links.map(|link| link.to_string())).join(",");
         let is_new = links_of(&node) != Some(&links);
         let patch = is_new.then(|| json!({"metadata": {"annotations": {LINKS: links}}}))?;
-        NODE.patch_status(self.client, &node, patch).await.ok()
+        patch_status(self.client, &*node, patch).await.then_some(())
     }
 
     /// The addresses for which this node is a candidate, with the nodes that come before it.
     fn predecessors(
         &self,
-        all: &BTreeMap<IpAddr, Arc<Object>>,
+        all: &BTreeMap<IpAddr, Arc<Service>>,
     ) -> BTreeMap<IpAddr, BTreeSet<SocketAddr>> {
         self.sources.take_changed();
         let nodes: Vec<_> =
             self.nodes.list().iter().filter_map(|node| Candidate::of(node)).collect();
-        let of_address = |(address, service): (&IpAddr, &Arc<Object>)| {
-            let is_local = parsed(&service.spec)["externalTrafficPolicy"] == "Local";
+        let of_address = |(address, service): (&IpAddr, &Arc<Service>)| {
+            let is_local = &*service.spec.external_traffic_policy == "Local";
             let preferred = if is_local { self.sources.nodes_of(service) } else { BTreeSet::new() };
             let ranked = rank(&nodes, *address, &preferred);
             let own = ranked.iter().position(|node| node.name == self.notices.node_name())?;

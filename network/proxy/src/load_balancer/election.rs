@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
+use client::light::Node;
 use ipnet::IpNet;
 use sha2::{Digest, Sha256};
 
-use crate::objects::{Object, items, parsed, port_number, text};
+use crate::objects::{internal_addresses, label, port_number};
 
 /// Annotation of a node that announces addresses: its networks that have some, separated by commas.
 pub const LINKS: &str = "coracle.io/load-balancer-links";
@@ -23,26 +24,20 @@ pub struct Candidate {
     is_excluded: bool,
 }
 
-pub fn links_of(node: &Object) -> Option<&String> {
+pub fn links_of(node: &Node) -> Option<&String> {
     node.metadata.annotations.as_ref()?.get(LINKS)
 }
 
 impl Candidate {
-    pub fn of(node: &Object) -> Option<Self> {
+    pub fn of(node: &Node) -> Option<Self> {
         let links = links_of(node)?.split(',').flat_map(str::parse).collect();
-        let status = parsed(&node.status);
-        let find =
-            |list: &str, kind: &str| items(&status[list]).iter().find(|one| one["type"] == kind);
-        let address = text(&find("addresses", "InternalIP")?["address"]).parse().ok()?;
+        let port = port_number(node.status.daemon_endpoints.as_ref()?.kubelet_endpoint.port)?;
         Some(Self {
             name: node.metadata.name.clone()?,
-            probe: SocketAddr::new(
-                address,
-                port_number(&status["daemonEndpoints"]["kubeletEndpoint"]["Port"])?,
-            ),
+            probe: SocketAddr::new(*internal_addresses(node).first()?, port),
             links,
-            is_ready: find("conditions", "Ready").is_some_and(|ready| ready["status"] == "True"),
-            is_excluded: node.label(EXCLUDED).is_some(),
+            is_ready: node.is_ready(),
+            is_excluded: label(node, EXCLUDED).is_some(),
         })
     }
 }

@@ -8,7 +8,7 @@ use ipnet::{IpAddrRange, IpNet, Ipv4AddrRange, Ipv6AddrRange};
 
 use crate::model::Family;
 use crate::notices::Fault;
-use crate::objects::{Object, items, parsed, text};
+use crate::views::Service;
 
 /// Unspecified, loopback, link-local in IPv6, and multicast.
 const SPECIAL: [&str; 5] = ["0.0.0.0/8", "127.0.0.0/8", "224.0.0.0/3", "::/8", "fe00::/7"];
@@ -66,12 +66,12 @@ impl Pool {
     /// the lowest free ones. A status wins over `former`, so several servers come to agree.
     pub(super) fn assign(
         &self,
-        services: &[Arc<Object>],
+        services: &[Arc<Service>],
         former: &Assigned,
-    ) -> (Assigned, Vec<Fault>) {
+    ) -> (Assigned, Vec<Fault<Service>>) {
         let (mut assigned, mut used, mut faults) = (Assigned::new(), BTreeSet::new(), vec![]);
         for family in Family::ALL {
-            let mut give = |service: &Object, ip: IpAddr| {
+            let mut give = |service: &Service, ip: IpAddr| {
                 let is_free =
                     Family::of(ip) == family && self.overlaps(ip.into()) && used.insert(ip);
                 assigned
@@ -84,7 +84,7 @@ impl Pool {
                 services.iter().filter_map(|one| Some((one, request(one, family)?))).collect();
             waiting.retain(|(service, requested)| {
                 let kept = former.get(&service.metadata.uid).into_iter().flatten().copied();
-                let mut held = service.published().into_iter().chain(kept);
+                let mut held = service.status.published().into_iter().chain(kept);
                 !held.any(|ip| {
                     (requested.is_empty() || requested.parse() == Ok(ip)) && give(service, ip)
                 })
@@ -115,13 +115,12 @@ fn name(family: Family) -> &'static str {
 }
 
 /// The address that a Service asks for in a family: empty for any, `None` if it lacks the family.
-fn request(service: &Object, family: Family) -> Option<String> {
-    let spec = parsed(&service.spec);
-    let (families, requested) = (items(&spec["ipFamilies"]), text(&spec["loadBalancerIP"]));
+fn request(service: &Service, family: Family) -> Option<String> {
+    let (families, requested) = (&service.spec.ip_families, &*service.spec.load_balancer_ip);
     let is_for_the_other =
         families.len() > 1 && requested.parse().is_ok_and(|ip| Family::of(ip) != family);
     let requested = if is_for_the_other { "" } else { requested };
-    families.iter().any(|one| one == name(family)).then(|| requested.to_owned())
+    families.iter().any(|one| &**one == name(family)).then(|| requested.to_owned())
 }
 
 #[cfg(test)]
@@ -143,7 +142,7 @@ mod tests {
             ("six", "IPv6", "", "", "[2001:db8::11]"),
         ];
         let services = cases.map(|(uid, families, requested, held, _)| {
-            Object::of(json!({
+            crate::objects::of(json!({
                 "metadata": {"uid": uid},
                 "spec": {"loadBalancerIP": requested, "ipFamilies": Vec::from_iter(families.split(' '))},
                 "status": {"loadBalancer": {"ingress": [{"ip": held}]}},

@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 
 use network::Protocol;
-use serde_json::Value;
 
 use super::{Policy, protocol};
-use crate::objects::{Object, items, parsed, port_number, text};
+use crate::objects::port_number;
+use crate::views::{self, EndpointSlice, Hint, Port};
 
 /// This node's place in the topology.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,30 +36,25 @@ impl Endpoint {
         Self { address, port_name, protocol, ready: true, local: true, draining: false, hints }
     }
 
-    pub fn of_slice(slice: &Object, here: &Locality) -> Vec<Self> {
-        let (ports, endpoints) = (parsed(&slice.ports), parsed(&slice.endpoints));
-        let mut all = vec![];
-        for port in items(&ports) {
-            all.extend(items(&endpoints).iter().filter_map(|one| Self::read(one, port, here)));
-        }
-        all
+    pub fn of_slice(slice: &EndpointSlice, here: &Locality) -> Vec<Self> {
+        let of_port =
+            |port| slice.endpoints.iter().filter_map(move |one| Self::read(one, port, here));
+        slice.ports.iter().flat_map(of_port).collect()
     }
 
-    fn read(endpoint: &Value, port: &Value, here: &Locality) -> Option<Self> {
-        let conditions = &endpoint["conditions"];
-        let hint = |kind: &str, ours: &str| {
-            let hints = items(&endpoint["hints"][kind]);
-            (!hints.is_empty()).then(|| hints.iter().any(|hint| hint["name"] == ours))
+    fn read(endpoint: &views::Endpoint, port: &Port, here: &Locality) -> Option<Self> {
+        let views::Endpoint { addresses, conditions, node_name, hints } = endpoint;
+        let hint = |hints: &[Hint], ours: &str| {
+            (!hints.is_empty()).then(|| hints.iter().any(|hint| *hint.name == *ours))
         };
-        let ip = text(&endpoint["addresses"][0]).parse().ok()?;
         Some(Self {
-            address: SocketAddr::new(ip, port_number(&port["port"])?),
-            port_name: text(&port["name"]).to_owned(),
-            protocol: protocol(port),
-            ready: conditions["ready"] != false,
-            local: endpoint["nodeName"] == here.node,
-            draining: conditions["serving"] != false && conditions["terminating"] == true,
-            hints: [hint("forNodes", &here.node), hint("forZones", &here.zone)],
+            address: SocketAddr::new(addresses.first()?.parse().ok()?, port_number(port.port)?),
+            port_name: port.name.to_string(),
+            protocol: protocol(&port.protocol),
+            ready: conditions.ready != Some(false),
+            local: node_name.as_deref() == Some(&here.node),
+            draining: conditions.serving != Some(false) && conditions.terminating == Some(true),
+            hints: [hint(&hints.for_nodes, &here.node), hint(&hints.for_zones, &here.zone)],
         })
     }
 
@@ -89,6 +84,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::objects::of;
 
     #[test]
     fn readiness_hints_and_policy_choose() {
@@ -114,8 +110,9 @@ mod tests {
             first["nodeName"] = json!("n");
             first["addresses"] = json!(["10.0.0.1"]);
             second["addresses"] = json!(["10.0.0.2"]);
-            let read = |one, port| Endpoint::read(one, &json!({"port": port}), &here).unwrap();
-            let all = [&read(&first, 1), &read(&second, 2)];
+            let read =
+                |one, port| Endpoint::read(&of(one), &of(json!({"port": port})), &here).unwrap();
+            let all = [&read(first.clone(), 1), &read(second.clone(), 2)];
             for (policy, expected) in [(Policy::Cluster, cluster), (Policy::Local, local)] {
                 let chosen = Endpoint::choose(&all, policy);
                 let chosen: Vec<u16> = chosen.iter().map(SocketAddr::port).collect();

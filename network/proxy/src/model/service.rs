@@ -7,10 +7,10 @@ use std::sync::Arc;
 use client::ObjectKey;
 use ipnet::IpNet;
 use network::Protocol;
-use serde_json::Value;
 
 use super::{Endpoint, Exposure, Family, Frontend, Policy, Route, ServicePort};
-use crate::objects::{Object, addresses, items, parsed, port_number, text};
+use crate::objects::{addresses, port_number};
+use crate::views::{Port, Service, ServiceSpec};
 
 const DEFAULT_AFFINITY_SECONDS: u32 = 10_800;
 
@@ -29,54 +29,54 @@ pub struct HealthCheck {
 
 impl Plan {
     /// Empty for headless and ExternalName Services, which exist in DNS only.
-    pub fn of(service: &Object, endpoints: &[Endpoint]) -> Self {
-        let (spec, key) = (parsed(&service.spec), ObjectKey::of(service));
-        let external = external_addresses(&spec, &parsed(&service.status));
+    pub fn of(service: &Service, endpoints: &[Endpoint]) -> Self {
+        let (spec, key) = (&service.spec, ObjectKey::of(service));
+        let external = external_addresses(service);
         let mut routes = vec![];
-        for cluster_ip in addresses::<IpAddr>(&spec["clusterIPs"]) {
+        for cluster_ip in addresses::<IpAddr>(&spec.cluster_ips) {
             let family = Family::of(cluster_ip);
-            for entry in items(&spec["ports"]) {
-                let port = Arc::new(service_port(&key, &spec, entry, family, endpoints));
-                let mut add = |exposure, address, field: &str| {
-                    let Some(number) = port_number(&entry[field]) else { return };
-                    let policy = policy(&spec, exposure);
+            for entry in &spec.ports {
+                let port = Arc::new(service_port(&key, spec, entry, family, endpoints));
+                let mut add = |exposure, address, number| {
+                    let Some(number) = port_number(number) else { return };
+                    let policy = policy(spec, exposure);
                     let route = Route { exposure, policy, port: port.clone() };
-                    routes.push((Frontend::new(address, number, protocol(entry)), route));
+                    routes.push((Frontend::new(address, number, protocol(&entry.protocol)), route));
                 };
-                add(Exposure::ClusterIp, cluster_ip, "port");
-                add(Exposure::NodePort, family.unspecified(), "nodePort");
+                add(Exposure::ClusterIp, cluster_ip, entry.port);
+                add(Exposure::NodePort, family.unspecified(), entry.node_port);
                 for (exposure, ip) in external.iter().filter(|(_, ip)| Family::of(*ip) == family) {
-                    add(*exposure, *ip, "port");
+                    add(*exposure, *ip, entry.port);
                 }
             }
         }
-        let health_check = port_number(&spec["healthCheckNodePort"])
+        let health_check = port_number(spec.health_check_node_port)
             .map(|port| HealthCheck { port, local_endpoints: local_pods(endpoints) });
         Self { routes, health_check }
     }
 }
 
 /// The protocol of a port of any kind of object.
-pub fn protocol(port: &Value) -> Protocol {
-    match text(&port["protocol"]) {
+pub fn protocol(name: &Option<Box<str>>) -> Protocol {
+    match name.as_deref().unwrap_or_default() {
         "UDP" => Protocol::Udp,
         "SCTP" => Protocol::Sctp,
         _ => Protocol::Tcp,
     }
 }
 
-fn policy(spec: &Value, exposure: Exposure) -> Policy {
+fn policy(spec: &ServiceSpec, exposure: Exposure) -> Policy {
     let is_internal = exposure == Exposure::ClusterIp;
-    let field = if is_internal { "internalTrafficPolicy" } else { "externalTrafficPolicy" };
-    if spec[field] == "Local" { Policy::Local } else { Policy::Cluster }
+    let policy =
+        if is_internal { &spec.internal_traffic_policy } else { &spec.external_traffic_policy };
+    if &**policy == "Local" { Policy::Local } else { Policy::Cluster }
 }
 
-fn external_addresses(spec: &Value, status: &Value) -> Vec<(Exposure, IpAddr)> {
-    let balanced = items(&status["loadBalancer"]["ingress"])
-        .iter()
-        .filter(|ingress| ingress["ipMode"] != "Proxy")
-        .filter_map(|ingress| Some((Exposure::LoadBalancer, text(&ingress["ip"]).parse().ok()?)));
-    let external = addresses::<IpAddr>(&spec["externalIPs"]).into_iter();
+fn external_addresses(service: &Service) -> Vec<(Exposure, IpAddr)> {
+    let balanced = (service.status.load_balancer.ingress.iter())
+        .filter(|ingress| &*ingress.ip_mode != "Proxy")
+        .filter_map(|ingress| Some((Exposure::LoadBalancer, ingress.ip.parse().ok()?)));
+    let external = addresses::<IpAddr>(&service.spec.external_ips).into_iter();
     let all = external.map(|ip| (Exposure::ExternalIp, ip)).chain(balanced);
     // A status may hold any address, and the unspecified one would pass for a node port.
     all.filter(|(_, ip)| !ip.is_unspecified() && !ip.is_loopback() && !ip.is_multicast()).collect()
@@ -84,25 +84,25 @@ fn external_addresses(spec: &Value, status: &Value) -> Vec<(Exposure, IpAddr)> {
 
 fn service_port(
     service: &ObjectKey,
-    spec: &Value,
-    port: &Value,
+    spec: &ServiceSpec,
+    port: &Port,
     family: Family,
     endpoints: &[Endpoint],
 ) -> ServicePort {
-    let name = text(&port["name"]);
+    let name = &*port.name;
     let endpoints: Vec<_> = endpoints
         .iter()
-        .filter(|one| one.port_name == name && one.protocol == protocol(port))
+        .filter(|one| one.port_name == name && one.protocol == protocol(&port.protocol))
         .filter(|one| Family::of(one.address.ip()) == family)
         .collect();
-    let timeout = spec["sessionAffinityConfig"]["clientIP"]["timeoutSeconds"].as_u64();
+    let timeout = spec.session_affinity_config.client_ip.timeout_seconds;
     let timeout = timeout.and_then(|seconds| u32::try_from(seconds).ok());
-    let ranges: Vec<IpNet> = addresses(&spec["loadBalancerSourceRanges"]);
+    let ranges: Vec<IpNet> = addresses(&spec.load_balancer_source_ranges);
     ServicePort {
         name: if name.is_empty() { service.to_string() } else { format!("{service}:{name}") },
         cluster: Endpoint::choose(&endpoints, Policy::Cluster),
         local: Endpoint::choose(&endpoints, Policy::Local),
-        affinity: (spec["sessionAffinity"] == "ClientIP")
+        affinity: (&*spec.session_affinity == "ClientIP")
             .then_some(timeout.unwrap_or(DEFAULT_AFFINITY_SECONDS)),
         source_ranges: (!ranges.is_empty())
             .then(|| IpNet::aggregate(&family.ranges(&ranges).collect())),
@@ -139,7 +139,7 @@ mod tests {
         });
         let endpoints = [("http", "10.0.0.1:1"), ("other", "10.0.0.1:2"), ("http", "[fd01::1]:1")]
             .map(|(name, address)| Endpoint::on_node(name, address.parse().unwrap()));
-        let plan = Plan::of(&Object::of(service.clone()), &endpoints);
+        let plan = Plan::of(&crate::objects::of(service.clone()), &endpoints);
         let line =
             |(to, by): &(Frontend, Route)| format!("{to} {:?} {:?}", by.policy, by.port.local);
         assert_eq!(
@@ -155,6 +155,6 @@ mod tests {
         );
         assert_eq!(plan.health_check, Some(HealthCheck { port: 32000, local_endpoints: 1 }));
         service["spec"]["clusterIPs"] = json!(["None"]);
-        assert!(Plan::of(&Object::of(service), &endpoints).routes.is_empty());
+        assert!(Plan::of(&crate::objects::of(service), &endpoints).routes.is_empty());
     }
 }

@@ -5,23 +5,17 @@ use std::io;
 use std::net::IpAddr;
 
 use ipnet::{IpNet, Ipv4Net};
+use network::link::{self, Link, named};
+use network::netlink::{APPEND, CREATE, Message, Socket, tolerate};
+use network::{interfaces, route};
 use nix::errno::Errno;
 use nix::libc;
 use nix::net::if_::if_nametoindex;
-use nix::sys::socket::SockProtocol;
 
-use super::{APPEND, CREATE, Message, Socket, string, tolerate};
-use crate::model::{Change, Counted, Family, octets};
-
-/// An `ifinfomsg` that leaves the choice of the link to its name.
-const LINK_HEADER: [u8; 16] = [0; 16];
+use crate::model::{Change, Counted, Family};
 
 fn execute(message: Message) -> io::Result<()> {
-    Socket::open(SockProtocol::NetlinkRoute)?.execute(message)
-}
-
-fn named(kind: u16, flags: u16, link: &str) -> Message {
-    Message::new(kind, flags, &LINK_HEADER).string(libc::IFLA_IFNAME, link)
+    Socket::route()?.execute(message)
 }
 
 pub fn exists(link: &str) -> bool {
@@ -35,12 +29,7 @@ pub fn delete(link: &str) -> io::Result<()> {
 
 /// Empty if the link is missing.
 pub fn alias(link: &str) -> io::Result<String> {
-    let (request, mut alias) = (named(libc::RTM_GETLINK, 0, link).finish(), String::new());
-    let asked = Socket::open(SockProtocol::NetlinkRoute)?.exchange(&request, &mut |answer| {
-        let attributes = answer.get(LINK_HEADER.len()..).unwrap_or_default();
-        alias.extend(string(attributes, libc::IFLA_IFALIAS));
-    });
-    tolerate(&[Errno::ENODEV], asked).map(|()| alias)
+    Ok(Link::find(&Socket::route()?, link)?.and_then(|link| link.alias).unwrap_or_default())
 }
 
 pub fn set_alias(link: &str, alias: &str) -> io::Result<()> {
@@ -49,12 +38,7 @@ pub fn set_alias(link: &str, alias: &str) -> io::Result<()> {
 
 /// Routes a range to a link, behind the routes that it has already. Idempotent.
 pub fn append_route(range: IpNet, link: &str) -> io::Result<()> {
-    let destination = [Family::of(range.addr()) as u8, range.prefix_len(), 0, 0];
-    let kind = [libc::RT_TABLE_MAIN, libc::RTPROT_STATIC, libc::RT_SCOPE_LINK, libc::RTN_UNICAST];
-    let header = [destination, kind, [0; 4]].concat();
-    let route = Message::new(libc::RTM_NEWROUTE, CREATE | APPEND, &header)
-        .address(libc::RTA_DST, range.network())
-        .bytes(libc::RTA_OIF, &if_nametoindex(link)?.to_ne_bytes());
+    let route = route::to_link(range, if_nametoindex(link)?, CREATE | APPEND);
     tolerate(&[Errno::EEXIST], execute(route))
 }
 
@@ -69,17 +53,16 @@ pub fn route_of(range: Ipv4Net) -> Option<String> {
     })
 }
 
-/// The addresses of the links whose names pass `is_wanted`, without IPv6's link-local ones.
-pub fn addresses(is_wanted: impl Fn(&str) -> bool) -> BTreeSet<IpAddr> {
-    let all = nix::ifaddrs::getifaddrs().into_iter().flatten();
-    all.filter(|one| is_wanted(&one.interface_name))
-        .filter_map(|one| {
-            let address = one.address?;
-            let v6 = address.as_sockaddr_in6().map(|v6| v6.ip());
-            let v6 = v6.filter(|ip| !ip.is_unicast_link_local()).map(IpAddr::V6);
-            v6.or(address.as_sockaddr_in().map(|v4| v4.ip().into()))
-        })
-        .collect()
+/// The addresses of all links but those named, without IPv6's link-local ones.
+pub fn addresses_except(links: &[&str]) -> io::Result<BTreeSet<IpAddr>> {
+    let others: Vec<u32> = links.iter().flat_map(|link| if_nametoindex(*link)).collect();
+    addresses(|index| !others.contains(&index))
+}
+
+fn addresses(is_wanted: impl Fn(u32) -> bool) -> io::Result<BTreeSet<IpAddr>> {
+    let wanted = interfaces::all()?.into_iter().filter(|own| is_wanted(own.interface));
+    let is_link_local = |ip: &IpAddr| matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local());
+    Ok(wanted.map(|own| own.range.addr()).filter(|ip| !is_link_local(ip)).collect())
 }
 
 /// Idempotent.
@@ -93,10 +76,7 @@ fn remove_address(link: &str, address: IpAddr) -> io::Result<()> {
 }
 
 fn change_address(kind: u16, flags: u16, link: &str, address: IpAddr) -> io::Result<()> {
-    let family = Family::of(address);
-    let start = [family as u8, family.either(32, 128), libc::IFA_F_NODAD as u8, 0];
-    let header = [start, if_nametoindex(link)?.to_ne_bytes()].concat();
-    execute(Message::new(kind, flags, &header).bytes(libc::IFA_LOCAL, &octets(address)))
+    execute(interfaces::message(kind, flags, if_nametoindex(link)?, address.into()))
 }
 
 /// A link that is down and makes the addresses of frontends the node's own.
@@ -109,15 +89,13 @@ pub struct AddressLink {
 
 impl AddressLink {
     pub fn open(name: &'static str, family: Family) -> io::Result<Self> {
-        let create = |kind| {
-            let link = named(libc::RTM_NEWLINK, CREATE, name);
-            execute(link.nested(libc::IFLA_LINKINFO, |m| m.string(libc::IFLA_INFO_KIND, kind)))
-        };
+        let create = |kind| execute(link::new(name, 0, kind, |data| data));
         if !exists(name) {
             // Some kernels lack dummy links; a bridge without ports does as well.
             create("dummy").or_else(|_| create("bridge"))?;
         }
-        let mut inherited = addresses(|link| link == name);
+        let index = if_nametoindex(name)?;
+        let mut inherited = addresses(|other| other == index)?;
         inherited.retain(|address| Family::of(*address) == family);
         Ok(Self { name, used: Counted::default(), inherited })
     }

@@ -5,10 +5,10 @@
 //! table, and pods are not watched.
 
 mod gate;
-mod pod;
 mod rules;
 mod run;
 mod table;
+mod views;
 mod world;
 
 pub use gate::Gate;

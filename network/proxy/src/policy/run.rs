@@ -1,24 +1,24 @@
 //! The task that keeps the policy table current.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use client::Cache;
 use client::cache::Config as Selectors;
-use client::{Cache, Delta, ObjectKey};
+use client::light::{Namespace, Pod};
 use serde_json::json;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::gate::Verdicts;
-use super::pod::Pod;
 use super::rules::{Chain, Direction};
 use super::table::{self, remove};
-use super::world::World;
+use super::views::Policy;
+use super::world::{World, prune};
 use crate::netlink::link;
 use crate::notices::{Fault, Reported};
-use crate::objects::{CLUSTER_ROLE_BINDING, NAMESPACE, NETWORK_POLICY, Object, POD, by_age};
+use crate::objects::{by_age, ensure, waking, watch};
 use crate::{Embedding, Error, Notices, program};
 
 /// Time between checks that the table is still there, and between attempts after a failure.
@@ -28,14 +28,12 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(30);
 /// The ClusterRole that shows all pods and namespaces.
 const ROLE: &str = "coracle:network-policy";
 
-type Pods = Arc<Mutex<HashMap<ObjectKey, Pod>>>;
-
 struct Enforcer {
     client: kube::Client,
     admin: Option<kube::Client>,
     notices: Notices,
     cluster: Embedding,
-    policies: Cache<Object>,
+    policies: Cache<Policy>,
     wake: Arc<Notify>,
     reported: Reported,
 }
@@ -50,8 +48,11 @@ pub async fn run(
     cluster: Embedding,
     stop: CancellationToken,
 ) {
+    // Its caches end with this call, also after a panic.
+    let stop = stop.child_token();
+    let _caches = stop.clone().drop_guard();
     let wake = Arc::default();
-    let policies = NETWORK_POLICY.watch(&client, Selectors::default(), &wake, &stop);
+    let policies = watch(&client, Selectors::default(), &wake, &stop);
     stop.run_until_cancelled(policies.synced()).await;
     let reported = Reported::default();
     let mut enforcer = Enforcer { client, admin, notices, cluster, policies, wake, reported };
@@ -73,12 +74,14 @@ impl Enforcer {
     /// Returns when there is no policy any more.
     async fn enforce(&mut self, stop: CancellationToken) {
         let _ends_the_caches = stop.clone().drop_guard();
-        let namespaces = NAMESPACE.watch(&self.client, Selectors::default(), &self.wake, &stop);
-        let (cache, pods) = self.watch_pods(&stop);
+        let namespaces = watch(&self.client, Selectors::default(), &self.wake, &stop);
+        let api = kube::Api::all(self.client.clone());
+        let pods =
+            waking(Cache::start_pruned(api, Selectors::default(), stop.clone(), prune), &self.wake);
         let mut written = None;
         while !stop.is_cancelled() && !self.policies.is_empty() {
             stop.run_until_cancelled(self.bind_role()).await;
-            let listed = async { tokio::join!(cache.synced(), namespaces.synced()) };
+            let listed = async { tokio::join!(pods.synced(), namespaces.synced()) };
             match stop.run_until_cancelled(timeout(LIST_TIMEOUT, listed)).await {
                 None => return,
                 Some(Err(_)) => {
@@ -91,9 +94,12 @@ impl Enforcer {
                     let (chains, cluster) = (self.chains(&pods, &namespaces), self.cluster.clone());
                     let (content, former) = (table::content(&chains), written.take());
                     // Without root, the host's addresses are in another namespace than the bridge's.
-                    let mut node = link::addresses(|_| true);
+                    let host = link::addresses_except(&[]);
                     let write = move || {
-                        node.extend(link::addresses(|_| true));
+                        let listed = [host, link::addresses_except(&[])].into_iter().filter_map(|all| {
+                            all.inspect_err(|error| tracing::warn!(%error, "cannot list the node's addresses")).ok()
+                        });
+                        let node = listed.flatten().collect();
                         cluster.gate.set(Verdicts { chains, node });
                         table::write(&cluster.names, content, former)
                     };
@@ -116,26 +122,12 @@ impl Enforcer {
             "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": ROLE},
             "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": "system:nodes"}],
         });
-        match CLUSTER_ROLE_BINDING.ensure(admin, &binding).await {
+        match ensure(admin, "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", &binding)
+            .await
+        {
             Ok(()) => self.admin = None,
             Err(error) => tracing::warn!(%error, "other nodes cannot enforce network policies yet"),
         }
-    }
-
-    fn watch_pods(&self, stop: &CancellationToken) -> (Cache<Object>, Pods) {
-        let cache = POD.watch(&self.client, Selectors::default(), &Arc::default(), stop);
-        let (pods, node) = (Pods::default(), self.notices.node_name().to_owned());
-        let (shared, wake) = (pods.clone(), self.wake.clone());
-        cache.on_change(move |delta| {
-            let key = ObjectKey::of(&**delta.object());
-            let mut pods = shared.lock().unwrap_or_else(PoisonError::into_inner);
-            match (delta, Pod::of(delta.object(), &node)) {
-                (Delta::Deleted(_), _) | (_, None) => pods.remove(&key),
-                (_, Some(pod)) => pods.insert(key, pod),
-            };
-            wake.notify_one();
-        });
-        (cache, pods)
     }
 
     fn report(&mut self, failure: Option<String>) {
@@ -145,13 +137,18 @@ impl Enforcer {
             Some(Fault { object, reason: "NotEnforced", message })
         };
         let faults = self.policies.list().into_iter().filter_map(fault).collect();
-        self.reported.update(&self.notices, NETWORK_POLICY, faults);
+        self.reported.update(&self.notices, faults);
     }
 
-    fn chains(&self, pods: &Pods, namespaces: &Cache<Object>) -> Vec<Chain> {
+    fn chains(&self, pods: &Cache<Pod>, namespaces: &Cache<Namespace>) -> Vec<Chain> {
         let (policies, ranges) = (&by_age(&self.policies), self.cluster.node_ranges());
-        let pods = pods.lock().unwrap_or_else(PoisonError::into_inner);
-        let world = World { policies, pods: pods.values().collect(), namespaces, ranges };
+        let world = World {
+            policies,
+            pods: &pods.list(),
+            namespaces,
+            node: self.notices.node_name(),
+            ranges,
+        };
         Direction::ALL.map(|direction| world.chain(direction)).into()
     }
 }

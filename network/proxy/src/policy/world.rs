@@ -1,123 +1,154 @@
 //! The rules for a set of policies, pods and namespaces.
 
-use std::net::SocketAddr;
+use std::mem::take;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use client::Cache;
+use client::light::{Container, Namespace, Pod, PodSpec, PodStatus};
+use client::placement::label_selector;
 use ipnet::IpNet;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1 as meta;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use objects::selector::LabelSelector;
-use serde_json::Value;
 
-use super::pod::Pod;
 use super::rules::{Addresses, Chain, Direction, Peer, Port, Rule};
+use super::views::{self, Policy};
 use crate::model::protocol;
-use crate::objects::{Object, addresses, items, parsed, port_number, text};
+use crate::objects::{addresses, label, namespace, port_number};
 
 pub struct World<'a> {
-    pub policies: &'a [Arc<Object>],
-    pub pods: Vec<&'a Pod>,
-    pub namespaces: &'a Cache<Object>,
+    pub policies: &'a [Arc<Policy>],
+    /// After [`prune`].
+    pub pods: &'a [Arc<Pod>],
+    pub namespaces: &'a Cache<Namespace>,
+    pub node: &'a str,
     /// The ranges of this node's pods.
     pub ranges: Vec<IpNet>,
+}
+
+/// Keeps what policies read of a pod, with the named ports of all containers in one.
+pub fn prune(pod: &mut Pod) {
+    let PodSpec { node_name, host_network, containers, init_containers, .. } = take(&mut pod.spec);
+    let PodStatus { phase, pod_ip, pod_ips, .. } = take(&mut pod.status);
+    let ports = containers.into_iter().chain(init_containers).flat_map(|one| one.ports);
+    let ports = Vec::from_iter(ports.filter(|port| port.name.is_some()));
+    let containers = vec![Container { ports, ..Container::default() }];
+    pod.spec = PodSpec { node_name, host_network, containers, ..PodSpec::default() };
+    pod.status = PodStatus { phase, pod_ip, pod_ips, ..PodStatus::default() };
+    pod.metadata.annotations = None;
 }
 
 impl World<'_> {
     pub fn chain(&self, direction: Direction) -> Chain {
         let (mut allowed, mut isolated) = (vec![], Vec::<&Pod>::new());
+        let is_local = |pod: &&Pod| pod.spec.node_name.as_deref() == Some(self.node);
         for policy in self.policies {
-            let spec = parsed(&policy.spec);
-            if !items(&spec["policyTypes"])
-                .iter()
-                .any(|one| one == direction.either("Egress", "Ingress"))
-            {
+            let spec = &policy.spec;
+            if !spec.policy_types.iter().any(|one| one == direction.either("Egress", "Ingress")) {
                 continue;
             }
-            let mut subjects = self.select(policy, &spec);
-            subjects.retain(|pod| pod.is_local);
+            let mut subjects = self.select(policy, [&spec.pod_selector, &None]);
+            subjects.retain(is_local);
             isolated.extend(&subjects);
-            let rules = items(&spec[direction.name()]).iter().filter(|_| !subjects.is_empty());
+            let rules = direction
+                .either(&spec.egress, &spec.ingress)
+                .iter()
+                .filter(|_| !subjects.is_empty());
             allowed.extend(rules.map(|rule| Rule {
                 subjects: addresses_of(&subjects),
-                peers: any_of(&rule[direction.either("to", "from")], Peer::Any, |one| {
+                peers: any_of(direction.either(&rule.to, &rule.from), Peer::Any, |one| {
                     self.peer(policy, one)
                 }),
-                ports: any_of(&rule["ports"], Port::Any, |one| self.port(one)),
+                ports: any_of(&rule.ports, Port::Any, |one| self.port(one)),
             }));
         }
-        let unknown = isolated.iter().any(|pod| pod.addresses.is_empty()).then(|| {
-            let local: Vec<_> = self.pods.iter().copied().filter(|pod| pod.is_local).collect();
+        let unknown = isolated.iter().any(|pod| ips(pod).is_empty()).then(|| {
+            let local: Vec<_> = self.attached().filter(is_local).collect();
             (self.ranges.clone(), addresses_of(&local))
         });
         Chain { direction, allowed, isolated: addresses_of(&isolated), unknown }
     }
 
-    /// The pods that `podSelector` and `namespaceSelector` of a spec or a peer select.
-    fn select(&self, policy: &Object, selectors: &Value) -> Vec<&Pod> {
-        let [pods, namespaces] = ["podSelector", "namespaceSelector"].map(|field| {
-            let given = Some(&selectors[field]).filter(|selector| !selector.is_null())?;
-            Some(LabelSelector::from_object(Some(given)).unwrap_or(LabelSelector::nothing()))
-        });
-        let is_in_scope = |name: &str| match &namespaces {
-            None => name == policy.namespace(),
-            Some(selector) => (self.namespaces.find("", name))
-                .is_some_and(|namespace| selector.matches(|key| namespace.label(key))),
-        };
-        let matching = (self.pods.iter().copied()).filter(|pod| {
-            pods.iter().all(|selector| selector.matches(|key| pod.object.label(key)))
-        });
-        matching.filter(|pod| is_in_scope(pod.object.namespace())).collect()
+    /// Leaves out pods on the host's network, and those that have ended: their address may be another's.
+    fn attached(&self) -> impl Iterator<Item = &Pod> {
+        self.pods
+            .iter()
+            .map(|pod| &**pod)
+            .filter(|pod| !pod.spec.host_network && !pod.is_finished())
     }
 
-    fn peer(&self, policy: &Object, peer: &Value) -> Option<Peer> {
-        Some(match &peer["ipBlock"] {
-            Value::Null => Peer::Pods(addresses_of(&self.select(policy, peer))),
-            block => Peer::Block {
-                range: text(&block["cidr"]).parse().ok()?,
-                except: IpNet::aggregate(&addresses(&block["except"])),
+    /// The pods that a `podSelector` and a `namespaceSelector` select.
+    fn select(&self, policy: &Policy, selectors: [&Option<meta::LabelSelector>; 2]) -> Vec<&Pod> {
+        let compile = |given| label_selector(Some(given)).unwrap_or(LabelSelector::nothing());
+        let [pods, namespaces] = selectors.map(|given| given.as_ref().map(compile));
+        let is_in_scope = |name: &str| match &namespaces {
+            None => name == namespace(policy),
+            Some(selector) => (self.namespaces.find("", name))
+                .is_some_and(|namespace| selector.matches(|key| label(&*namespace, key))),
+        };
+        let matching = self
+            .attached()
+            .filter(|pod| pods.iter().all(|selector| selector.matches(|key| label(*pod, key))));
+        matching.filter(|pod| is_in_scope(namespace(*pod))).collect()
+    }
+
+    fn peer(&self, policy: &Policy, peer: &views::Peer) -> Option<Peer> {
+        let selectors = [&peer.pod_selector, &peer.namespace_selector];
+        Some(match &peer.ip_block {
+            None => Peer::Pods(addresses_of(&self.select(policy, selectors))),
+            Some(block) => Peer::Block {
+                range: block.cidr.parse().ok()?,
+                except: IpNet::aggregate(&addresses(&block.except)),
             },
         })
     }
 
-    fn port(&self, port: &Value) -> Option<Port> {
-        let protocol = protocol(port);
-        Some(match &port["port"] {
-            Value::Null => Port::Numbers(protocol, 0..=u16::MAX),
-            Value::String(name) => {
-                let pods =
-                    self.pods.iter().filter_map(|pod| Some((pod, pod.port(name, protocol)?)));
-                let servers = pods.flat_map(|(pod, port)| {
-                    pod.addresses.iter().map(move |ip| SocketAddr::new(*ip, port))
+    fn port(&self, port: &views::Port) -> Option<Port> {
+        let wanted = protocol(&port.protocol);
+        Some(match &port.port {
+            None => Port::Numbers(wanted, 0..=u16::MAX),
+            Some(IntOrString::String(name)) => {
+                let servers = self.attached().filter_map(|pod| {
+                    let mut ports = pod.spec.containers.iter().flat_map(|one| &one.ports);
+                    let named = ports.find(|one| {
+                        one.name.as_deref() == Some(name) && protocol(&one.protocol) == wanted
+                    });
+                    let number = port_number(named?.container_port)?;
+                    Some(ips(pod).into_iter().map(move |ip| SocketAddr::new(ip, number)))
                 });
-                Port::Named(protocol, servers.collect())
+                Port::Named(wanted, servers.flatten().collect())
             }
-            number => {
-                let first = port_number(number)?;
-                Port::Numbers(
-                    protocol,
-                    first..=port_number(&port["endPort"]).unwrap_or(0).max(first),
-                )
+            Some(IntOrString::Int(number)) => {
+                let first = port_number(*number)?;
+                Port::Numbers(wanted, first..=port_number(port.end_port).unwrap_or(0).max(first))
             }
         })
     }
 }
 
 /// Alternatives. An empty list allows everything.
-fn any_of<T>(list: &Value, everything: T, read: impl Fn(&Value) -> Option<T>) -> Vec<T> {
-    match items(list) {
+fn any_of<I, T>(list: impl AsRef<[I]>, everything: T, read: impl Fn(&I) -> Option<T>) -> Vec<T> {
+    match list.as_ref() {
         [] => vec![everything],
         items => items.iter().filter_map(read).collect(),
     }
 }
 
+fn ips(pod: &Pod) -> Vec<IpAddr> {
+    addresses(pod.status.pod_ips.iter().map(|one| &one.ip).chain(&pod.status.pod_ip))
+}
+
 fn addresses_of(pods: &[&Pod]) -> Addresses {
-    pods.iter().flat_map(|pod| &pod.addresses).copied().collect()
+    pods.iter().flat_map(|pod| ips(pod)).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::objects::of;
     use crate::policy::{Connection, table};
 
     fn rules(app: &str, rule: Value) -> Vec<String> {
@@ -128,21 +159,22 @@ mod tests {
     fn chain(app: &str, rule: Value) -> Chain {
         let pods = [("a", "db", "1"), ("a", "web", "2"), ("b", "web", "3"), ("a", "new", "")];
         let pods = pods.map(|(namespace, app, host)| {
-            let pod = json!({
+            let mut pod = of(json!({
                 "metadata": {"namespace": namespace, "labels": {"app": app}},
                 "spec": {"nodeName": "n", "containers": [{"ports": [{"name": app, "containerPort": 7}]}]},
                 "status": {"podIP": format!("10.0.0.{host}")},
-            });
-            Pod::of(&Object::of(pod), "n").unwrap()
+            }));
+            prune(&mut pod);
+            Arc::new(pod)
         });
-        let namespace =
-            |name| Object::of(json!({"metadata": {"name": name, "labels": {"is": name}}}));
+        let namespace = |name| of(json!({"metadata": {"name": name, "labels": {"is": name}}}));
         let subjects = json!({"matchLabels": {"app": app}});
         let spec = json!({"podSelector": subjects, "policyTypes": ["Ingress"], "ingress": [rule]});
         let world = World {
-            policies: &[Object::of(json!({"metadata": {"namespace": "a"}, "spec": spec}))],
-            pods: pods.iter().collect(),
-            namespaces: &Cache::of(["a", "b"].map(namespace).map(Arc::unwrap_or_clone)),
+            policies: &[of(json!({"metadata": {"namespace": "a"}, "spec": spec}))],
+            pods: &pods,
+            node: "n",
+            namespaces: &Cache::of(["a", "b"].map(namespace)),
             ranges: vec!["10.0.0.0/24".parse().unwrap()],
         };
         assert!(world.chain(Direction::Egress).isolated.is_empty());

@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::time::{Duration, Instant};
+use std::time::Instant;
+
+use base::time;
 
 use ipnet::IpNet;
 
@@ -43,7 +45,7 @@ impl Balancer {
             self.clients.retain(|_, (_, expiry)| now < *expiry);
         }
         if self.clients.len() < MAX_CLIENTS {
-            self.clients.insert(client, (chosen, now + Duration::from_secs(seconds.into())));
+            self.clients.insert(client, (chosen, time::deadline(now, time::seconds(seconds))));
         }
         Some(chosen)
     }
@@ -66,7 +68,7 @@ mod tests {
         let route = Route { exposure: Exposure::NodePort, policy: Policy::Cluster, port };
         let (mut balancer, start) = (Balancer::new(route, None), Instant::now());
         let chosen = [0, 9, 18, 28].map(|second| {
-            let now = start + Duration::from_secs(second);
+            let now = start + time::seconds(second);
             balancer.choose([192, 0, 2, 1].into(), now).unwrap().port()
         });
         assert_eq!(chosen, [1, 1, 1, 4]);

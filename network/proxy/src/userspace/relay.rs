@@ -63,7 +63,11 @@ impl Relay {
     pub async fn serve_tcp(self, listener: TcpListener) {
         let mut connections = JoinSet::new();
         loop {
-            let Ok((client, from)) = listener.accept().await else {
+            let accepted = listener
+                .accept()
+                .await
+                .inspect_err(|error| tracing::debug!(%error, "cannot accept a client"));
+            let Ok((client, from)) = accepted else {
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;
             };
