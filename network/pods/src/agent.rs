@@ -65,12 +65,29 @@ pub trait Registry {
 /// Runs until `cancel`. Routes and a VXLAN interface stay, so that pods keep talking during a restart.
 pub async fn run(
     config: &Config,
+    registry: impl Registry,
+    changed: Arc<Notify>,
+    cancel: &CancellationToken,
+) {
+    let routes = async {
+        if let Err(error) = async { RouteChanges::open()?.follow(&changed).await }.await {
+            tracing::warn!(%error, "routes that others delete are not restored");
+        }
+        std::future::pending().await
+    };
+    tokio::select! {
+        biased;
+        () = routes => {}
+        () = rounds(config, registry, changed.clone(), cancel) => {}
+    }
+}
+
+async fn rounds(
+    config: &Config,
     mut registry: impl Registry,
     changed: Arc<Notify>,
     cancel: &CancellationToken,
 ) {
-    let _routes = RouteChanges::watch(changed.clone())
-        .inspect_err(|error| tracing::warn!(%error, "routes that others delete are not restored"));
     let (mut datapath, mut backoff, mut told) =
         (Datapath::new(config), Backoff::new(RETRY), Vec::new());
     let mut speaker = Speaker::new(config.bgp_password_file.clone(), changed.clone());
@@ -96,7 +113,9 @@ pub async fn run(
         }
         told = problems;
         let wait = async {
-            if registry.report(result.is_ok(), &told).await.is_err() || result.is_err() {
+            let reported = registry.report(result.is_ok(), &told).await;
+            let reported = reported.inspect_err(|error| tracing::debug!("pod network: {error}"));
+            if reported.is_err() || result.is_err() {
                 // Deaf to changes: a failing round may cause some itself.
                 return tokio::time::sleep(backoff.next(rand::random())).await;
             }

@@ -2,7 +2,7 @@
 
 use client::Cache;
 use client::cache::Config as Selection;
-use k8s_openapi::api::core::v1::ConfigMap;
+use client::light::ConfigMap;
 use kube::api::{GetParams, Request};
 use kube::{Api, Client};
 use tokio_util::sync::CancellationToken;
@@ -42,5 +42,5 @@ impl std::fmt::Display for Place {
 
 /// `None` also for the ConfigMap of a stock Calico.
 pub fn text(map: &ConfigMap) -> Option<String> {
-    map.data.as_ref()?.get(KEY).cloned()
+    map.data.get(KEY).cloned()
 }

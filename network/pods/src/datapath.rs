@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 
+use base::file::{self, Survives};
 use network::firewall::{self, Admission, Peers, Traffic};
 use network::nat::{self, Masquerade};
 use network::overlay::{Routes, SubnetEnv, Tunnel, Underlay, remove_tunnels, wireguard};
@@ -61,7 +62,7 @@ impl<'a> Datapath<'a> {
         }
         let tunnel = Tunnel { owner, takes_over: is_daemon, subnet, mtu };
         let tunnel = self.tunnel(backend, tunnel, underlay).await?;
-        remove_tunnels(owner, tunnel).await?;
+        remove_tunnels(owner, tunnel)?;
         if let Some(relay) = &self.relay {
             relay.set_peers(&hops, view.ranges().collect());
         }
@@ -107,8 +108,7 @@ impl<'a> Datapath<'a> {
             drop(former);
             Admission::start(&names, &traffic).map(|admission| (traffic, admission))
         };
-        let started = tokio::task::spawn_blocking(replace).await;
-        self.admitted = started.ok().transpose()?;
+        self.admitted = Some(tokio::task::spawn_blocking(replace).await??);
         Ok(())
     }
 
@@ -122,8 +122,8 @@ impl<'a> Datapath<'a> {
         let Some(Backend::Udp { port }) = backend else {
             self.stop_relay().await;
             return Ok(match backend {
-                Some(Backend::Vxlan { vxlan, .. }) => Some(tunnel.vxlan(vxlan, underlay).await?),
-                Some(Backend::Wireguard(_)) => Some(tunnel.wireguard().await?),
+                Some(Backend::Vxlan { vxlan, .. }) => Some(tunnel.vxlan(vxlan, underlay)?),
+                Some(Backend::Wireguard(_)) => Some(tunnel.wireguard()?),
                 _ => None,
             });
         };
@@ -132,8 +132,8 @@ impl<'a> Datapath<'a> {
         if !self.relay.as_ref().is_some_and(|relay| relay.serves(endpoint)) {
             self.stop_relay().await;
             // A VXLAN interface may hold the same port.
-            remove_tunnels(tunnel.owner, None).await?;
-            let started = Relay::start(tunnel.tun().await?, endpoint).await;
+            remove_tunnels(tunnel.owner, None)?;
+            let started = Relay::start(tunnel.tun()?, endpoint).await;
             self.relay = Some(started.map_err(|error| Error::Relay(address, error))?);
         }
         Ok(self.relay.as_ref().map(|relay| relay.index))
@@ -162,11 +162,12 @@ impl<'a> Datapath<'a> {
             Role::Daemon { masquerades: false } => nat::remove_table(&Names::of(DAEMON))?,
             Role::Kubelet { .. } => {}
         }
-        // A bare file name has no directory to sync.
-        certs::write_public(
-            &std::path::Path::new(".").join(&self.config.subnet_file),
-            env.to_string().as_bytes(),
-        )?;
+        let path = &self.config.subnet_file;
+        std::fs::create_dir_all(file::parent(path))
+            .and_then(|()| {
+                file::replace(path, env.to_string().as_bytes(), file::PUBLIC, Survives::PowerLoss)
+            })
+            .map_err(|error| Error::File(path.clone(), error))?;
         self.written = Some(env);
         tracing::info!("pod network: {} of {} is up, MTU {}", env.subnet, env.network, env.mtu);
         Ok(())
@@ -180,8 +181,11 @@ impl<'a> Datapath<'a> {
 
     pub async fn stop(mut self) {
         self.stop_relay().await;
-        if matches!(self.config.role, Role::Kubelet { .. }) && self.written.is_some() {
-            let _ = std::fs::remove_file(&self.config.subnet_file);
+        if matches!(self.config.role, Role::Kubelet { .. })
+            && self.written.is_some()
+            && let Err(error) = file::remove(&self.config.subnet_file, Survives::ProcessCrash)
+        {
+            tracing::warn!(%error, "{} stays", self.config.subnet_file.display());
         }
         // A node's rules go with its bridge. Nothing else would remove the daemon's.
         if matches!(self.config.role, Role::Daemon { .. })

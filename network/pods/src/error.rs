@@ -29,8 +29,10 @@ pub enum Error {
         "cannot listen for BGP on port 179: {0}; stop the routing daemon of this host, or use vxlan"
     )]
     Listen(std::io::Error),
-    #[error("{0}: choose another --subnet-file")]
-    File(#[from] certs::Error),
+    #[error("cannot write {0}: {1}; choose another --subnet-file")]
+    File(std::path::PathBuf, std::io::Error),
+    #[error("cannot open the host's firewall: {0}")]
+    Firewall(#[from] tokio::task::JoinError),
     #[error(transparent)]
     Kernel(#[from] network::Error),
     #[error("cannot write the Node: {0}")]

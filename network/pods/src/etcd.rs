@@ -54,6 +54,7 @@ async fn watch(store: &dyn Store, prefix: &str, changed: &Notify) {
         let request =
             WatchRequest { range: KeyRange::prefix(prefix.to_owned()), start_revision: 0 };
         let watcher = store.watch(request).await;
+        let watcher = watcher.inspect_err(|error| tracing::debug!(%error, "cannot watch {prefix}"));
         changed.notify_one();
         if let Ok(mut watcher) = watcher {
             while let Ok(Some(_)) = tokio::time::timeout(RENEW_INTERVAL, watcher.items.recv()).await

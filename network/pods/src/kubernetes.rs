@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::cache::Config as Selection;
-use client::light::Node;
+use client::light::{ConfigMap, Node};
 use client::{Cache, Delta};
 use ipnet::{Ipv4Net, Ipv6Net};
-use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client};
 use network::ipv6;
@@ -50,6 +49,9 @@ struct Nodes<'a> {
 
 /// Runs until `cancel`.
 pub async fn run(config: Config, cluster: Cluster, cancel: CancellationToken) {
+    // Its caches end with this call, also after a panic.
+    let cancel = cancel.child_token();
+    let _caches = cancel.clone().drop_guard();
     let nodes = watch_nodes(&cluster.client, &cancel);
     let [flannel, calico] = [FLANNEL, CALICO].map(|place| match cluster.file {
         Some(_) => Cache::of([]),
@@ -151,7 +153,9 @@ impl Nodes<'_> {
     ) -> Result<NetConf, Error> {
         let calico = self.calico.list().pop().filter(|map| config_maps::text(map).is_some());
         let text = match (&self.cluster.file, calico.or(self.flannel.list().pop()), &self.conf.0) {
-            (Some(path), ..) => base::textfile::read(path).map_err(|error| error.to_string()),
+            (Some(path), ..) => {
+                base::textfile::read(path).map_err(|error| base::error::chain(&error))
+            }
             (None, None, Some(kept)) => return Ok(kept.clone()),
             (None, map, _) => map
                 .and_then(|map| config_maps::text(&map))

@@ -11,7 +11,7 @@ use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::net::UdpSocket;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::plan::Hops;
 
@@ -28,7 +28,7 @@ pub struct Relay {
     pub index: u32,
     endpoint: Endpoint,
     peers: watch::Sender<Peers>,
-    task: JoinHandle<io::Result<()>>,
+    task: AbortOnDropHandle<io::Result<()>>,
 }
 
 #[derive(Default)]
@@ -55,7 +55,7 @@ impl Relay {
         let pump = Pump { tun, socket, endpoint, peers: peers.subscribe() };
         let task =
             tokio::spawn(async move { tokio::try_join!(pump.send(), pump.receive()).map(drop) });
-        Ok(Self { index, endpoint, peers, task })
+        Ok(Self { index, endpoint, peers, task: AbortOnDropHandle::new(task) })
     }
 
     /// False too after a failure, as when the interface was deleted.
@@ -70,7 +70,9 @@ impl Relay {
     /// Returns when the interface and the port are free.
     pub async fn stop(self) {
         self.task.abort();
-        let _ = self.task.await;
+        if let Ok(Err(error)) = self.task.await {
+            tracing::warn!(%error, "the relay of packets to other hosts had failed");
+        }
     }
 }
 

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::catch_panic;
 use network::overlay::Underlay;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, mpsc, watch};
@@ -71,7 +72,9 @@ impl Speaker {
         }
         self.meet(&local, neighbours(view, underlay, asn, problems));
         let plan = self.decide(view, underlay, problems);
-        if self.listener.is_none() && !self.callers.borrow().is_empty() {
+        if self.listener.as_ref().is_none_or(|task| task.is_finished())
+            && !self.callers.borrow().is_empty()
+        {
             let accept = accept(local.listen().map_err(Error::Listen)?, self.callers.subscribe());
             self.listener = Some(AbortOnDropHandle::new(tokio::spawn(accept)));
         }
@@ -91,7 +94,10 @@ impl Speaker {
     fn meet(&mut self, local: &Local, wanted: Vec<Neighbour>) {
         let mut former = std::mem::take(&mut self.running);
         for neighbour in wanted {
-            let kept = former.remove(&neighbour.address).filter(|kept| kept.neighbour == neighbour);
+            let is_alive = |kept: &Running| kept.learned.has_changed().is_ok();
+            let kept = former
+                .remove(&neighbour.address)
+                .filter(|kept| kept.neighbour == neighbour && is_alive(kept));
             let running = kept.unwrap_or_else(|| self.start(local, neighbour));
             self.running.insert(running.neighbour.address, running);
         }
@@ -119,7 +125,16 @@ impl Speaker {
             tokio::time::sleep_until(deadline).await;
             changed.notify_one();
         };
-        let task = tokio::spawn(async move { tokio::join!(session.keep(incoming), settle).0 });
+        let changed = self.changed.clone();
+        let task = tokio::spawn(async move {
+            // The next round starts a session anew that has panicked.
+            if catch_panic(async move { tokio::join!(session.keep(incoming), settle) })
+                .await
+                .is_err()
+            {
+                changed.notify_one();
+            }
+        });
         Running { neighbour, learned, deadline, _task: AbortOnDropHandle::new(task) }
     }
 
@@ -143,7 +158,10 @@ impl Speaker {
 /// Hands each connection to the session of its address, and closes those of strangers.
 async fn accept(listener: TcpListener, callers: watch::Receiver<Callers>) {
     loop {
-        let Ok((stream, from)) = listener.accept().await else {
+        let accepted = listener.accept().await;
+        let Ok((stream, from)) =
+            accepted.inspect_err(|error| tracing::debug!(%error, "cannot accept a BGP peer"))
+        else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
