@@ -33,14 +33,10 @@ impl Files {
             Self::ConfigMap(_) | Self::Host => match base::textfile::read(Path::new(path)) {
                 // A host without a network may lack them; the cluster's names must resolve there too.
                 Err(error) if is_resolver_file && error.is_not_found() => Ok(String::new()),
-                read => read.map_err(|error| with_cause(&error)),
+                read => read.map_err(|error| base::error::chain(&error)),
             },
         }
     }
-}
-
-pub fn with_cause(error: &dyn std::error::Error) -> String {
-    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
 }
 
 type Parse<T> = Box<dyn Fn(&str) -> Result<T, String> + Send + Sync>;

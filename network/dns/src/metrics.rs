@@ -4,8 +4,12 @@
 //! therefore hashes and allocates nothing, and no client can add series.
 
 use std::collections::BTreeMap;
-use std::fmt::Write;
+use std::fmt;
 use std::sync::{Arc, Mutex, Weak};
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
+use prometheus_client::metrics::MetricType;
 
 use crate::sync::lock;
 
@@ -43,25 +47,16 @@ impl Metric {
     pub const fn histogram(name: &'static str, help: &'static str, bounds: &'static [f64]) -> Self {
         Self { name, help, kind: Kind::Histogram(bounds) }
     }
-
-    fn heading(&self) -> String {
-        let Self { name, help, kind } = self;
-        let kind = match kind {
-            Kind::Counter => "counter",
-            Kind::Gauge => "gauge",
-            Kind::Histogram(_) => "histogram",
-        };
-        format!("# HELP coredns_{name} {help}\n# TYPE coredns_{name} {kind}\n")
-    }
 }
 
 /// Scopes by their labels. One that the next Corefile has too keeps its counts.
-#[derive(Default)]
-pub struct Registry(Mutex<BTreeMap<Vec<String>, Weak<Scope>>>);
+#[derive(Debug, Default)]
+pub struct Registry(Mutex<BTreeMap<Vec<(String, String)>, Weak<Scope>>>);
 
 #[derive(Default)]
 pub struct Scope(Mutex<Vec<Series>>);
 
+#[derive(Clone)]
 struct Series {
     metric: &'static Metric,
     labels: Box<Labels>,
@@ -79,17 +74,42 @@ impl Registry {
         scope
     }
 
-    /// Prometheus' text format.
-    pub fn text(&self) -> String {
-        let mut families = BTreeMap::new();
-        for (labels, scope) in lock(&self.0).iter() {
+    /// The text of `/metrics`.
+    pub fn page(self: &Arc<Self>) -> String {
+        let mut registry = prometheus_client::registry::Registry::with_prefix("coredns");
+        registry.register_collector(Box::new(self.clone()));
+        base::metrics::page(&registry)
+    }
+}
+
+impl Collector for Registry {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let mut families = BTreeMap::<_, Vec<_>>::new();
+        for (fixed, scope) in lock(&self.0).iter() {
             let Some(scope) = scope.upgrade() else { continue };
             for series in lock(&scope.0).iter() {
-                let family = families.entry(series.metric.name);
-                series.write(labels, family.or_insert_with(|| series.metric.heading()));
+                let mut labels: Vec<_> =
+                    series.labels.iter().map(label).chain(fixed.clone()).collect();
+                labels.sort();
+                families.entry(series.metric.name).or_default().push((labels, series.clone()));
             }
         }
-        families.into_values().collect()
+        for (name, all) in families {
+            let Metric { help, kind, .. } = all[0].1.metric;
+            let (name, kind) = match kind {
+                Kind::Counter => (name.trim_end_matches("_total"), MetricType::Counter),
+                Kind::Gauge => (name, MetricType::Gauge),
+                Kind::Histogram(_) => (name, MetricType::Histogram),
+            };
+            let mut family = encoder.encode_descriptor(name, help, None, kind)?;
+            for (labels, series) in &all {
+                match labels.is_empty() {
+                    true => series.encode(&mut family)?,
+                    false => series.encode(&mut family.encode_family(labels)?)?,
+                }
+            }
+        }
+        Ok(())
     }
 }
 
@@ -121,26 +141,24 @@ impl Scope {
 }
 
 impl Series {
-    fn write(&self, fixed: &[String], text: &mut String) {
-        let mut labels: Vec<_> = self.labels.iter().map(label).chain(fixed.to_vec()).collect();
-        labels.sort();
-        let mut line = |suffix: &str, bound: &[String], value: f64| {
-            let labels = [&labels, bound].concat().join(",");
-            let labels = if labels.is_empty() { labels } else { format!("{{{labels}}}") };
-            let _ = writeln!(text, "coredns_{}{suffix}{labels} {value}", self.metric.name);
-        };
-        let Kind::Histogram(bounds) = self.metric.kind else { return line("", &[], self.sum) };
-        let mut count = 0.;
-        for (at, samples) in self.buckets.iter().enumerate() {
-            count += *samples as f64;
-            let bound = bounds.get(at).map_or("+Inf".to_owned(), f64::to_string);
-            line("_bucket", &[label(&("le", &bound))], count);
+    fn encode(&self, encoder: &mut MetricEncoder<'_>) -> fmt::Result {
+        match self.metric.kind {
+            Kind::Counter => encoder.encode_counter::<NoLabelSet, _, f64>(&(self.sum as u64), None),
+            Kind::Gauge => encoder.encode_gauge(&(self.sum as i64)),
+            Kind::Histogram(bounds) => {
+                let bounds = bounds.iter().copied().chain([f64::INFINITY]);
+                let buckets: Vec<_> = bounds.zip(self.buckets.iter().copied()).collect();
+                encoder.encode_histogram::<NoLabelSet>(
+                    self.sum,
+                    self.buckets.iter().sum(),
+                    &buckets,
+                    None,
+                )
+            }
         }
-        line("_sum", &[], self.sum);
-        line("_count", &[], count);
     }
 }
 
-fn label((name, value): &(&str, &str)) -> String {
-    format!("{name}={value:?}")
+fn label(&(name, value): &(&str, &str)) -> (String, String) {
+    (name.to_owned(), value.to_owned())
 }

@@ -7,7 +7,7 @@ use tokio::signal::unix::Signal;
 
 use crate::Fault;
 use crate::corefile::expand_variables;
-use crate::files::{Files, with_cause};
+use crate::files::Files;
 use crate::server::{Environment, Reload, Server};
 
 #[derive(Debug, thiserror::Error)]
@@ -38,15 +38,20 @@ impl Standalone {
         self.server.addresses()
     }
 
-    /// Takes up changes of the Corefile as its `reload` says, and at each signal. Never returns.
+    /// Takes up changes of the Corefile as its `reload` says, and at each signal. Returns only if a listener
+    /// has failed.
     pub async fn follow(&mut self, signal: &mut Signal) {
         loop {
             tokio::select! {
                 () = next_check(self.server.reload()) => {}
                 _ = signal.recv() => self.tried = None,
+                () = self.server.failed() => return,
             }
             if let Err(error) = self.load() {
-                tracing::error!("{}; the former Corefile stays in force", with_cause(&error));
+                tracing::error!(
+                    "{}; the former Corefile stays in force",
+                    base::error::chain(&error)
+                );
             }
         }
     }

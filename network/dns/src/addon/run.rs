@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::backoff::{Backoff, Bounds};
+use client::light::ConfigMap;
 use client::{Cache, EventRecorder, EventType};
 use kube::{Api, Client, Resource};
 use serde_json::Value;
@@ -14,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::objects::{self, CONFIG_MAP_NAME, COREFILE, KEY, NAMESPACE, SERVICE_NAME};
 use crate::files::Files;
-use crate::plugin::kubernetes::object::{CONFIG_MAP, Kind, Object, SERVICE, SLICE};
+use crate::plugin::kubernetes::object::{Named, Service, Slice};
 use crate::plugin::kubernetes::{Cluster, Clusters};
 use crate::server::{Environment, OpenSocket, Page, Server};
 
@@ -46,14 +47,17 @@ struct Addon {
     config: Config,
     server: Server,
     cluster: Arc<Cluster>,
-    config_maps: Cache<Object>,
+    config_maps: Cache<ConfigMap>,
     events: EventRecorder,
     /// The ConfigMap's data that was tried last.
     tried: Arc<BTreeMap<String, String>>,
 }
 
-/// Serves until `cancel`.
+/// Serves until `cancel`, or until a listener fails.
 pub async fn run(config: Config, cancel: CancellationToken) {
+    // Its caches end with this call, also after a panic.
+    let cancel = cancel.child_token();
+    let _caches = cancel.clone().drop_guard();
     let cluster = Arc::new(Cluster::watch(config.reader.clone()));
     let server = Server::new(Environment {
         only_address: Some(config.address.into()),
@@ -61,31 +65,39 @@ pub async fn run(config: Config, cancel: CancellationToken) {
         clusters: Clusters::Own(cluster.clone()),
         ..Environment::of_host(53)
     });
-    let api = Api::namespaced_with(config.reader.clone(), NAMESPACE, &CONFIG_MAP);
+    let api = Api::namespaced(config.reader.clone(), NAMESPACE);
     let selector = client::cache::Config::fields(&format!("metadata.name={CONFIG_MAP_NAME}"));
     let config_maps = Cache::start(api, selector, cancel.clone());
     let events =
         EventRecorder::start(config.writer.clone(), "coredns", &config.node_name, cancel.clone());
     let mut addon = Addon { config, server, cluster, config_maps, events, tried: Arc::default() };
-    cancel.run_until_cancelled(addon.follow()).await;
+    tokio::select! {
+        () = cancel.cancelled() => {}
+        () = addon.server.failed() => {}
+        () = addon.follow() => {}
+    }
     addon.server.stop().await;
+}
+
+/// Notifies `changed` of the objects in our namespace. Returns once the cache has its first list.
+async fn subscribe<K: Resource>(cache: &Cache<K>, changed: Arc<Notify>) {
+    cache.on_change(move |delta| {
+        if delta.object().namespace() == NAMESPACE {
+            changed.notify_one();
+        }
+    });
+    if tokio::time::timeout(SYNC_NOTICE, cache.synced()).await.is_err() {
+        tracing::warn!("the cluster has no DNS yet: check the role system:coredns");
+        cache.synced().await;
+    }
 }
 
 impl Addon {
     async fn follow(&mut self) {
         let changed = Arc::new(Notify::new());
-        for cache in [&self.config_maps, &self.cluster.services, &self.cluster.slices] {
-            let changed = changed.clone();
-            cache.on_change(move |delta| {
-                if delta.object().namespace() == NAMESPACE {
-                    changed.notify_one();
-                }
-            });
-            if tokio::time::timeout(SYNC_NOTICE, cache.synced()).await.is_err() {
-                tracing::warn!("the cluster has no DNS yet: check the role system:coredns");
-                cache.synced().await;
-            }
-        }
+        subscribe(&self.config_maps, changed.clone()).await;
+        subscribe(&self.cluster.services, changed.clone()).await;
+        subscribe(&self.cluster.slices, changed.clone()).await;
         let mut backoff = Backoff::new(RETRY);
         loop {
             self.load();
@@ -110,7 +122,7 @@ impl Addon {
 
     fn load(&mut self) {
         if let Some(map) = self.config_maps.find(NAMESPACE, CONFIG_MAP_NAME) {
-            let data = Arc::new(map.data.clone().unwrap_or_default());
+            let data = Arc::new(map.data.clone());
             if std::mem::replace(&mut self.tried, data.clone()) != data {
                 let text = data.get(KEY).map_or("", String::as_str);
                 if let Err(fault) = self.server.load(text, &Files::ConfigMap(data.clone())) {
@@ -118,7 +130,7 @@ impl Addon {
                     let message = format!("{KEY}:{fault}; the {kept} Corefile is in force");
                     tracing::error!("ConfigMap {NAMESPACE}/{CONFIG_MAP_NAME}: {message}");
                     self.events.event_about(
-                        map.object_ref(&CONFIG_MAP),
+                        map.object_ref(&()),
                         EventType::Warning,
                         "InvalidCorefile",
                         message,
@@ -136,7 +148,7 @@ impl Addon {
     async fn ensure_config_map(&self) -> kube::Result<()> {
         match self.config_maps.find(NAMESPACE, CONFIG_MAP_NAME) {
             Some(_) => Ok(()),
-            None => self.write("POST", &CONFIG_MAP, &objects::config_map()).await,
+            None => self.write::<ConfigMap>("POST", &objects::config_map()).await,
         }
     }
 
@@ -145,10 +157,10 @@ impl Addon {
             return Ok(());
         }
         // The cache may lag, and a second create would be refused for its address.
-        let api = Api::<Object>::namespaced_with(self.config.writer.clone(), NAMESPACE, &SERVICE);
+        let api = Api::<Service>::namespaced(self.config.writer.clone(), NAMESPACE);
         match api.get_opt(SERVICE_NAME).await? {
             Some(_) => Ok(()),
-            None => self.write("POST", &SERVICE, &objects::service(&self.config)).await,
+            None => self.write::<Service>("POST", &objects::service(&self.config)).await,
         }
     }
 
@@ -167,22 +179,28 @@ impl Addon {
         let is_handed_over = service.is_some_and(|service| service.spec.selector.is_some());
         let slice =
             objects::slice(&self.config, self.server.port(), self.server.page_port(Page::Metrics));
-        let wanted: Object =
-            serde_json::from_str(&slice.to_string()).map_err(kube::Error::SerdeError)?;
+        let wanted: Slice =
+            serde_json::from_value(slice.clone()).map_err(kube::Error::SerdeError)?;
         match self.cluster.slices.find(NAMESPACE, SERVICE_NAME) {
             None if is_handed_over => Ok(()),
-            Some(_) if is_handed_over => self.write("DELETE", &SLICE, &serde_json::json!({})).await,
-            None => self.write("POST", &SLICE, &slice).await,
+            Some(_) if is_handed_over => {
+                self.write::<Slice>("DELETE", &serde_json::json!({})).await
+            }
+            None => self.write::<Slice>("POST", &slice).await,
             Some(found) if found.ports == wanted.ports && found.endpoints == wanted.endpoints => {
                 Ok(())
             }
-            Some(_) => self.write("PUT", &SLICE, &slice).await,
+            Some(_) => self.write::<Slice>("PUT", &slice).await,
         }
     }
 
     /// A conflict means that a cache lags; its next change brings another round.
-    async fn write(&self, method: &str, kind: &Kind, body: &Value) -> kube::Result<()> {
-        let list = Object::url_path(kind, Some(NAMESPACE));
+    async fn write<K: Resource<DynamicType = ()>>(
+        &self,
+        method: &str,
+        body: &Value,
+    ) -> kube::Result<()> {
+        let list = K::url_path(&(), Some(NAMESPACE));
         let path = if method == "POST" { list } else { format!("{list}/{SERVICE_NAME}") };
         let request = http::Request::builder()
             .method(method)

@@ -64,9 +64,7 @@ impl Directive {
     }
 
     pub fn duration(&self, word: &str) -> Result<Duration, Fault> {
-        let signed = word.parse::<jiff::SignedDuration>().ok();
-        let duration = signed.and_then(|signed| Duration::try_from(signed).ok());
-        let duration = duration.or((word == "0").then_some(Duration::ZERO));
+        let duration = base::duration::parse(word).ok();
         duration.filter(|duration| *duration <= MAX_DURATION).ok_or_else(|| {
             self.fault(format_args!("{word:?} is not a duration such as 5s, of a year at most"))
         })

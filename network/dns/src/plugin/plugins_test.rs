@@ -186,8 +186,11 @@ async fn pages_tell_health_and_counts_that_survive_a_reload() {
     server.ask("a A").await;
     server.configure(&plugins);
     let count = r#"coredns_dns_requests_total{family="1",proto="udp",server="dns://:0",type="A",view="",zone="."} 1"#;
+    let others =
+        ["\ncoredns_reload_failed_total 0\n", "coredns_dns_request_size_bytes_bucket{le=\"+Inf\""];
+    let metrics = others.into_iter().chain([count]).map(|line| ("metrics", line));
     for (path, expected) in
-        [("health", "\r\nOK"), ("ready", "\r\nOK"), ("metrics", count), ("x", " 404 ")]
+        metrics.chain([("health", "\r\nOK"), ("ready", "\r\nOK"), ("x", " 404 ")])
     {
         let port = server.server.page_port(Page::Health).expect("a listener");
         let mut stream = TcpStream::connect(("127.0.0.1", port)).await.expect("listening");
@@ -196,4 +199,13 @@ async fn pages_tell_health_and_counts_that_survive_a_reload() {
         stream.read_to_string(&mut page).await.expect("a page");
         assert!(page.contains(expected), "{page}");
     }
+}
+
+#[tokio::test]
+async fn a_stopped_server_has_freed_its_port() {
+    let (first, mut second) = (TestServer::new(&answering(1)), TestServer::new(""));
+    let corefile = format!(".:{} {{\n}}", first.address().port());
+    assert!(second.load(&corefile).is_err());
+    first.server.stop().await;
+    second.load(&corefile).expect("the port is free");
 }

@@ -5,7 +5,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use base::task::catch_panic;
 use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::TaskTracker;
 
 use super::config::Config;
 use super::socket::{Protocol, Sockets};
@@ -28,6 +30,9 @@ pub struct Shared {
     pub environment: Environment,
     pub config: ArcSwap<Config>,
     pub stopping: CancellationToken,
+    failed: CancellationToken,
+    /// The tasks that own the DNS sockets.
+    tasks: TaskTracker,
 }
 
 struct Listener {
@@ -46,14 +51,27 @@ impl Current {
     pub fn router(&self) -> Option<Arc<Router>> {
         self.shared.config.load().routers.get(&self.address).cloned()
     }
+
+    fn supervise(
+        &self,
+        serve: impl Future<Output: Send> + Send + 'static,
+        stop: &CancellationToken,
+    ) {
+        let (address, failed) = (self.address, self.shared.failed.clone());
+        self.shared.tasks.spawn(stop.clone().run_until_cancelled_owned(async move {
+            let panic = catch_panic(serve).await.err();
+            tracing::error!(?panic, "the DNS listener on {address} has ended");
+            failed.cancel();
+        }));
+    }
 }
 
 impl Server {
     pub fn new(environment: Environment) -> Self {
         let metrics = environment.metrics.scope(&[]);
         metrics.record(&FAILED_RELOADS, &[], 0.);
-        let shared =
-            Shared { environment, config: ArcSwap::default(), stopping: CancellationToken::new() };
+        let (config, stopping, failed, tasks) = Default::default();
+        let shared = Shared { environment, config, stopping, failed, tasks };
         Self { shared: Arc::new(shared), listeners: BTreeMap::new(), metrics }
     }
 
@@ -109,14 +127,22 @@ impl Server {
         self.shared.config.load().settings.reload
     }
 
-    /// Answers for the time of `lameduck`, not ready, and then stops.
-    pub async fn stop(self) {
+    /// Resolves once a DNS listener has ended unasked.
+    pub fn failed(&self) -> impl Future<Output = ()> + use<> {
+        self.shared.failed.clone().cancelled_owned()
+    }
+
+    /// Answers for the time of `lameduck`, not ready, and then stops. Returns when the DNS ports are free.
+    pub async fn stop(mut self) {
         self.shared.stopping.cancel();
         let lameduck = self.shared.config.load().settings.lameduck;
         if !lameduck.is_zero() {
             tracing::info!("answering DNS queries for another {lameduck:?} (lameduck)");
             tokio::time::sleep(lameduck).await;
         }
+        self.listeners.clear();
+        self.shared.tasks.close();
+        self.shared.tasks.wait().await;
     }
 }
 
@@ -124,8 +150,8 @@ impl Listener {
     fn start(Sockets { address, tcp, udp }: Sockets, current: Current) -> Self {
         let stop = CancellationToken::new();
         if let Some(udp) = udp {
-            tokio::spawn(stop.clone().run_until_cancelled_owned(udp::serve(udp, current.clone())));
-            tokio::spawn(stop.clone().run_until_cancelled_owned(tcp::serve(tcp, current)));
+            current.supervise(udp::serve(udp, current.clone()), &stop);
+            current.supervise(tcp::serve(tcp, current.clone()), &stop);
         } else {
             tokio::spawn(pages::serve(tcp, current, stop.clone()));
         }

@@ -14,4 +14,4 @@ pub use environment::Environment;
 pub use listeners::Server;
 pub use pages::Page;
 pub use router::Router;
-pub use socket::{OpenSocket, socket_address};
+pub use socket::OpenSocket;

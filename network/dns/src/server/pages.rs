@@ -41,7 +41,7 @@ fn page(current: &Current, path: &str) -> (StatusCode, String) {
     let page = PATHS.into_iter().find_map(|(own, page)| (own == path).then_some(page));
     let unready = |reason: &str| (StatusCode::SERVICE_UNAVAILABLE, reason.to_owned());
     match page.filter(|page| settings.pages.contains_key(&(current.address, *page))) {
-        Some(Page::Metrics) => (StatusCode::OK, shared.environment.metrics.text()),
+        Some(Page::Metrics) => (StatusCode::OK, shared.environment.metrics.page()),
         Some(Page::Ready) if shared.stopping.is_cancelled() => unready("Shutting down"),
         Some(Page::Ready) if !settings.clusters.iter().all(|one| one.is_synced()) => {
             unready("kubernetes")

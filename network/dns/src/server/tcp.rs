@@ -26,7 +26,10 @@ pub async fn serve(listener: TcpListener, current: Current) {
             Some(_) = connections.join_next() => {}
             accepted = listener.accept(), if connections.len() < MAX_CONNECTIONS => match accepted {
                 Ok((stream, client)) => drop(connections.spawn(converse(stream, client, current.clone()))),
-                Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
+                Err(error) => {
+                    tracing::debug!(%error, "cannot accept a DNS connection");
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                }
             },
         }
     }

@@ -14,7 +14,7 @@ use tokio::net::UdpSocket;
 use tokio::task::JoinSet;
 
 use super::listeners::Current;
-use super::socket_address;
+use super::socket::socket_address;
 use crate::plugin::Transport;
 
 /// Longer requests are cut, and so malformed.

@@ -8,7 +8,7 @@ use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 
 use crate::corefile::{Directive, Fault, Zones};
-use crate::files::{Files, with_cause};
+use crate::files::Files;
 use crate::plugin::Transport;
 
 /// Default of `max_concurrent`, as kubeadm sets it: each query holds a socket.
@@ -61,7 +61,7 @@ impl Options {
         let file = |path: &str| files.read(path).map_err(|reason| option.fault(reason));
         let tls = |authority: &str, pair: Option<Pair>| {
             let config = certs::client_config(&file(authority)?, pair.as_ref());
-            config.map(Some).map_err(|error| option.fault(with_cause(&error)))
+            config.map(Some).map_err(|error| option.fault(base::error::chain(&error)))
         };
         match option.words()[..] {
             ["except", _, ..] => {
@@ -101,7 +101,7 @@ impl Options {
             None => {
                 let files =
                     ClientConfigFiles::open("forward", None, Trust::System, Protocol::default());
-                LiveClient::from(files.map_err(|error| with_cause(&error))?).current()
+                LiveClient::from(files.map_err(|error| base::error::chain(&error))?).current()
             }
         });
         config.alpn_protocols.clear();

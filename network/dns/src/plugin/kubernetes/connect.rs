@@ -10,7 +10,7 @@ use http::header::{AUTHORIZATION, HeaderValue};
 use kube::Client;
 
 use super::Cluster;
-use crate::files::{Files, Followed, with_cause};
+use crate::files::{Files, Followed};
 use crate::sync::lock;
 
 const COMPONENT: &str = "coredns";
@@ -46,7 +46,7 @@ impl Clusters {
 
 fn of_kubeconfig(path: &str) -> Result<Client, String> {
     let client = Kubeconfig::read(Path::new(path)).and_then(|config| config.client(COMPONENT));
-    client.map_err(|error| with_cause(&error))
+    client.map_err(|error| base::error::chain(&error))
 }
 
 fn in_pod() -> Result<Client, String> {
@@ -57,7 +57,7 @@ fn in_pod() -> Result<Client, String> {
     let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
     let host = if host.contains(':') { format!("[{host}]") } else { host };
     let authority = Files::Host.read(&format!("{ACCOUNT}/ca.crt"))?;
-    let tls = certs::client_config(&authority, None).map_err(|error| with_cause(&error))?;
+    let tls = certs::client_config(&authority, None).map_err(|error| base::error::chain(&error))?;
     let anonymous =
         client::https::client(&format!("https://{host}:{port}"), tls.into(), None, COMPONENT)?;
     let token = Followed::open(

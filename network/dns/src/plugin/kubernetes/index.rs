@@ -6,30 +6,30 @@ use std::sync::{Arc, Mutex};
 
 use client::{Cache, Delta};
 
-use super::object::Object;
+use super::object::Named;
 use crate::sync::lock;
 
-type Objects<K> = HashMap<K, Vec<Arc<Object>>>;
+type Objects<K, O> = HashMap<K, Vec<Arc<O>>>;
 
-pub struct Index<K>(Arc<Mutex<Objects<K>>>);
+pub struct Index<K, O>(Arc<Mutex<Objects<K, O>>>);
 
-impl<K: Eq + Hash + Send + 'static> Index<K> {
-    pub fn of(cache: &Cache<Object>, keys: fn(&Object) -> Vec<K>) -> Self {
-        let objects = Arc::<Mutex<Objects<K>>>::default();
+impl<K: Eq + Hash + Send + 'static, O: Named + Send + Sync + 'static> Index<K, O> {
+    pub fn of(cache: &Cache<O>, keys: fn(&O) -> Vec<K>) -> Self {
+        let objects = Arc::<Mutex<Objects<K, O>>>::default();
         let index = Self(objects.clone());
         cache.on_change(move |delta| apply(&mut lock(&objects), delta, keys));
         index
     }
 
-    pub fn get(&self, key: &K) -> Vec<Arc<Object>> {
+    pub fn get(&self, key: &K) -> Vec<Arc<O>> {
         lock(&self.0).get(key).cloned().unwrap_or_default()
     }
 }
 
-fn apply<K: Eq + Hash>(
-    objects: &mut Objects<K>,
-    delta: &Delta<Object>,
-    keys: fn(&Object) -> Vec<K>,
+fn apply<K: Eq + Hash, O: Named>(
+    objects: &mut Objects<K, O>,
+    delta: &Delta<O>,
+    keys: fn(&O) -> Vec<K>,
 ) {
     if let Delta::Updated { old, .. } | Delta::Deleted(old) = delta {
         for key in keys(old) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use client::ObjectKey;
 
 use super::Cluster;
-use super::object::{Endpoint, Object, Port};
+use super::object::{Endpoint, Named, Port, Service};
 use super::options::{Options, Pods};
 use crate::wire::Name;
 
@@ -61,14 +61,23 @@ impl Lookup {
 
     /// Labels of the Service with this address, or else of the endpoints.
     pub fn names(&self, address: IpAddr) -> Vec<String> {
-        let is_exposed = |object: &&Arc<Object>| self.exposes(object.namespace());
-        if let Some(service) =
-            self.cluster.services_by_address.get(&address).iter().find(is_exposed)
+        if let Some(service) = self
+            .cluster
+            .services_by_address
+            .get(&address)
+            .iter()
+            .find(|one| self.exposes(one.namespace()))
         {
             return vec![format!("{}.{}.svc", service.name(), service.namespace())];
         }
         let mut names = Vec::new();
-        for slice in self.cluster.slices_by_address.get(&address).iter().filter(is_exposed) {
+        for slice in self
+            .cluster
+            .slices_by_address
+            .get(&address)
+            .iter()
+            .filter(|one| self.exposes(one.namespace()))
+        {
             for (_, endpoint) in slice.ready_endpoints().filter(|(own, _)| *own == address) {
                 let host = self.host(address, endpoint);
                 names.push(format!("{host}.{}.{}.svc", slice.service(), slice.namespace()));
@@ -99,7 +108,7 @@ impl Lookup {
 
     fn service<'a>(
         &self,
-        service: &Object,
+        service: &Service,
         selection: Selection<'_>,
         labels: &'a str,
     ) -> Option<Node<'a>> {
@@ -114,7 +123,7 @@ impl Lookup {
         } else if !self.options.ignore_empty_service
             || !self.endpoints(service, Selection::All).is_empty()
         {
-            let ports = selection.ports(service.spec.ports.as_deref());
+            let ports = selection.ports(&service.spec.ports);
             for address in addresses {
                 targets.extend(ports.iter().map(|&port| Target { address, port, host: None }));
             }
@@ -122,10 +131,10 @@ impl Lookup {
         (!targets.is_empty()).then_some(Node::Targets(targets, labels))
     }
 
-    fn endpoints(&self, service: &Object, selection: Selection<'_>) -> Vec<Target> {
+    fn endpoints(&self, service: &Service, selection: Selection<'_>) -> Vec<Target> {
         let mut targets = Vec::new();
         for slice in self.cluster.slices_by_service.get(&ObjectKey::of(service)) {
-            let ports = selection.ports(slice.ports.as_deref());
+            let ports = selection.ports(&slice.ports);
             for (address, endpoint) in slice.ready_endpoints() {
                 let host = self.host(address, endpoint);
                 if !matches!(selection, Selection::Host(wanted) if wanted != host) {
@@ -162,8 +171,7 @@ impl<'a> Selection<'a> {
     }
 
     /// The selected ports. A Service without any still has addresses, which one `None` stands for.
-    fn ports(self, ports: Option<&[Port]>) -> Vec<Option<u16>> {
-        let ports = ports.unwrap_or_default();
+    fn ports(self, ports: &[Port]) -> Vec<Option<u16>> {
         let number = |port: &Port| port.port?.try_into().ok();
         match self {
             Self::Port { name, protocol } => {

@@ -1,79 +1,58 @@
-//! The fields that DNS reads of Services, EndpointSlices, pods, namespaces and ConfigMaps.
-//!
-//! One type for all five, so that the binary has one copy of the cache's code.
+//! Views of Services, EndpointSlices and pods, with the fields that DNS reads.
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use client::light::{PodIp, light_metadata};
+use client::light_resource;
+use k8s_openapi::NamespaceResourceScope as Namespaced;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::Resource;
+use objects::view::view;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 pub const SERVICE_LABEL: &str = "kubernetes.io/service-name";
 
-/// A kind of version v1.
-pub struct Kind {
-    group: &'static str,
-    kind: &'static str,
-    plural: &'static str,
-}
-
-pub const SERVICE: Kind = Kind { group: "", kind: "Service", plural: "services" };
-pub const POD: Kind = Kind { group: "", kind: "Pod", plural: "pods" };
-pub const NAMESPACE: Kind = Kind { group: "", kind: "Namespace", plural: "namespaces" };
-pub const CONFIG_MAP: Kind = Kind { group: "", kind: "ConfigMap", plural: "configmaps" };
-pub const SLICE: Kind =
-    Kind { group: "discovery.k8s.io", kind: "EndpointSlice", plural: "endpointslices" };
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub struct Object {
-    #[serde(deserialize_with = "client::light::light_metadata")]
-    pub metadata: ObjectMeta,
-    /// Of a Service.
-    pub spec: Spec,
-    /// Of a pod.
-    status: Status,
-    /// Of an EndpointSlice.
-    pub ports: Option<Box<[Port]>>,
-    pub endpoints: Option<Box<[Endpoint]>>,
-    /// Of a ConfigMap.
-    pub data: Option<BTreeMap<String, String>>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Spec {
-    r#type: Option<Box<str>>,
-    #[serde(rename = "clusterIPs")]
-    cluster_ips: Option<Box<[Box<str>]>>,
-    external_name: Option<Box<str>>,
-    pub ports: Option<Box<[Port]>>,
-    pub selector: Option<serde::de::IgnoredAny>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-struct Status {
-    #[serde(rename = "podIPs")]
-    pod_ips: Option<Box<[PodIp]>>,
-}
-
+#[view("core.v1.Service")]
 #[derive(Clone, Debug, Deserialize)]
-struct PodIp {
-    ip: Box<str>,
+pub struct Service {
+    #[serde(deserialize_with = "light_metadata")]
+    pub metadata: ObjectMeta,
+    pub spec: ServiceSpec,
+}
+light_resource!(Service, "", "v1", "Service", "services", Namespaced);
+
+#[view("core.v1.ServiceSpec")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct ServiceSpec {
+    type_: Box<str>,
+    cluster_ips: Box<[Box<str>]>,
+    external_name: Option<Box<str>>,
+    pub ports: Box<[Port]>,
+    pub selector: Option<IgnoredAny>,
 }
 
-#[derive(Clone, Debug, Default, Deserialize, PartialEq)]
-#[serde(default)]
+#[view("core.v1.ServicePort", "discovery.v1.EndpointPort")]
+#[derive(Clone, Debug, Deserialize, PartialEq)]
 pub struct Port {
     pub name: Option<Box<str>>,
     pub protocol: Option<Box<str>>,
     /// Not a `u16`: the API does not check the range in an EndpointSlice.
-    pub port: Option<i64>,
+    pub port: Option<i32>,
 }
 
-#[derive(Clone, Debug, Default, Deserialize, PartialEq)]
-#[serde(default, rename_all = "camelCase")]
+#[view("discovery.v1.EndpointSlice")]
+#[derive(Clone, Debug, Deserialize)]
+pub struct Slice {
+    #[serde(deserialize_with = "light_metadata")]
+    pub metadata: ObjectMeta,
+    pub ports: Box<[Port]>,
+    pub endpoints: Box<[Endpoint]>,
+}
+light_resource!(Slice, "discovery.k8s.io", "v1", "EndpointSlice", "endpointslices", Namespaced);
+
+#[view("discovery.v1.Endpoint")]
+#[derive(Clone, Debug, Deserialize, PartialEq)]
 pub struct Endpoint {
     addresses: Box<[Box<str>]>,
     conditions: Conditions,
@@ -81,94 +60,83 @@ pub struct Endpoint {
     pub target_ref: Option<Reference>,
 }
 
+#[view("discovery.v1.EndpointConditions")]
 #[derive(Clone, Debug, Default, Deserialize, PartialEq)]
 struct Conditions {
-    ready: Option<bool>,
+    ready: _,
 }
 
+#[view("core.v1.ObjectReference")]
 #[derive(Clone, Debug, Deserialize, PartialEq)]
 pub struct Reference {
     pub name: Option<Box<str>>,
 }
 
-impl Object {
-    pub fn name(&self) -> &str {
-        self.metadata.name.as_deref().unwrap_or_default()
+/// Not the shared view, which is much larger even without its content.
+#[view("core.v1.Pod")]
+#[derive(Clone, Debug, Deserialize)]
+pub struct Pod {
+    #[serde(deserialize_with = "light_metadata")]
+    pub metadata: ObjectMeta,
+    status: PodStatus,
+}
+light_resource!(Pod, "", "v1", "Pod", "pods", Namespaced);
+
+#[view("core.v1.PodStatus")]
+#[derive(Clone, Debug, Default, Deserialize)]
+struct PodStatus {
+    pod_ips: Box<[PodIp]>,
+}
+
+impl Service {
+    pub fn external_name(&self) -> Option<&str> {
+        self.spec.external_name.as_deref().filter(|_| &*self.spec.type_ == "ExternalName")
     }
 
-    pub fn namespace(&self) -> &str {
-        self.metadata.namespace.as_deref().unwrap_or_default()
+    pub fn addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.spec.cluster_ips.iter().flat_map(|text| text.parse())
     }
+}
 
-    /// The Service of an EndpointSlice.
+impl Slice {
+    /// The name of its Service.
     pub fn service(&self) -> &str {
         let label = self.metadata.labels.as_ref().and_then(|labels| labels.get(SERVICE_LABEL));
         label.map_or("", String::as_str)
     }
 
-    pub fn external_name(&self) -> Option<&str> {
-        self.spec
-            .external_name
-            .as_deref()
-            .filter(|_| self.spec.r#type.as_deref() == Some("ExternalName"))
-    }
-
     pub fn ready_endpoints(&self) -> impl Iterator<Item = (IpAddr, &Endpoint)> {
-        let ready =
-            self.endpoints.iter().flatten().filter(|one| one.conditions.ready != Some(false));
+        let ready = self.endpoints.iter().filter(|one| one.conditions.ready != Some(false));
         ready.flat_map(|one| {
             one.addresses.iter().filter_map(move |text| Some((text.parse().ok()?, one)))
         })
     }
+}
 
-    /// Those of a Service, a pod, or the ready endpoints of a slice.
+impl Pod {
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> {
-        let of_pod = self.status.pod_ips.iter().flatten().map(|pod| &pod.ip);
-        let own = self
-            .spec
-            .cluster_ips
-            .iter()
-            .flatten()
-            .chain(of_pod)
-            .filter_map(|text| text.parse().ok());
-        own.chain(self.ready_endpoints().map(|(address, _)| address))
-    }
-
-    pub fn prune(&mut self) {
-        let metadata = &mut self.metadata;
-        metadata.annotations = None;
-        metadata.labels.take_if(|labels| {
-            labels.retain(|key, _| key == SERVICE_LABEL);
-            labels.is_empty()
-        });
+        self.status.pod_ips.iter().flat_map(|one| one.ip.parse())
     }
 }
 
-impl kube::Resource for Object {
-    type DynamicType = Kind;
-    type Scope = kube::core::DynamicResourceScope;
-
-    fn kind(kind: &Kind) -> Cow<'_, str> {
-        kind.kind.into()
+/// Name and namespace without a copy, unlike those of `kube::ResourceExt`.
+pub trait Named: Resource {
+    fn name(&self) -> &str {
+        self.meta().name.as_deref().unwrap_or_default()
     }
 
-    fn group(kind: &Kind) -> Cow<'_, str> {
-        kind.group.into()
+    fn namespace(&self) -> &str {
+        self.meta().namespace.as_deref().unwrap_or_default()
     }
+}
 
-    fn version(_: &Kind) -> Cow<'_, str> {
-        "v1".into()
-    }
+impl<K: Resource> Named for K {}
 
-    fn plural(kind: &Kind) -> Cow<'_, str> {
-        kind.plural.into()
-    }
-
-    fn meta(&self) -> &ObjectMeta {
-        &self.metadata
-    }
-
-    fn meta_mut(&mut self) -> &mut ObjectMeta {
-        &mut self.metadata
-    }
+pub fn prune(object: &mut impl Resource) {
+    let metadata = object.meta_mut();
+    metadata.annotations = None;
+    metadata.labels.take_if(|labels| {
+        labels.retain(|key, _| key == SERVICE_LABEL);
+        labels.is_empty()
+    });
 }

@@ -41,10 +41,11 @@ pub fn setup(directive: &Directive, setup: &mut Setup<'_>) -> Result<(), Fault> 
 }
 
 fn host_addresses() -> Vec<IpAddr> {
-    let interfaces = nix::ifaddrs::getifaddrs().into_iter().flatten();
-    let addresses =
-        interfaces.filter_map(|interface| crate::server::socket_address(&interface.address?));
-    addresses.map(|address| address.ip()).filter(|address| !address.is_loopback()).collect()
+    let all = network::interfaces::all().unwrap_or_else(|error| {
+        tracing::warn!(%error, "NS records lack addresses: cannot list those of this host");
+        Vec::new()
+    });
+    all.iter().map(|own| own.range.addr()).filter(|address| !address.is_loopback()).collect()
 }
 
 impl Plugin for Kubernetes {

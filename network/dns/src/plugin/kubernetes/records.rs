@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use super::lookup::{Lookup, Node, Target};
+use super::object::Named;
 use crate::plugin::Query;
 use crate::wire::{Data, Message, Name, Rcode, Record, Soa, Type};
 

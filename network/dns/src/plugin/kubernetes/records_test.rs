@@ -2,16 +2,17 @@ use std::sync::Arc;
 
 use client::Cache;
 use kube::Resource;
-use serde_json::{Value, json};
+use serde::de::DeserializeOwned;
+use serde_json::json;
 
-use super::object::{Object, SERVICE_LABEL};
+use super::object::SERVICE_LABEL;
 use super::{Cluster, Clusters};
 use crate::testing::TestServer;
 
-fn objects(kind: &str) -> Value {
+fn cache<K: Resource<DynamicType = ()> + DeserializeOwned>() -> Cache<K> {
     let meta = |name| json!({"name": name, "namespace": "n", "labels": {SERVICE_LABEL: name}});
     let alias = |name, to| json!({"metadata": meta(name), "spec": {"type": "ExternalName", "externalName": to}});
-    match kind {
+    let objects = match &*K::kind(&()) {
         "Namespace" => json!([{"metadata": {"name": "n"}}]),
         "Pod" => json!([{"metadata": meta("p"), "status": {"podIPs": [{"ip": "10.1.0.2"}]}}]),
         "Service" => json!([
@@ -31,16 +32,13 @@ fn objects(kind: &str) -> Value {
             {"metadata": meta("bare"), "ports": null, "endpoints": [{"addresses": ["10.1.0.9"]}]},
             {"metadata": meta("empty"), "ports": [{"port": 70000}], "endpoints": null},
         ]),
-    }
+    };
+    Cache::of(serde_json::from_value::<Vec<K>>(objects).expect("objects"))
 }
 
 #[tokio::test]
 async fn names_follow_the_specification() {
-    let cluster = Cluster::new(Box::new(|kind| {
-        Cache::of(
-            serde_json::from_value::<Vec<Object>>(objects(&Object::kind(kind))).expect("objects"),
-        )
-    }));
+    let cluster = Cluster::new(cache(), cache(), cache(), Box::new(cache));
     let mut server = TestServer::of(Clusters::Own(Arc::new(cluster)));
     let (no_data, no_name) = ("NOERROR; c. 5 SOA", "NXDOMAIN; c. 5 SOA");
     for (option, question, expected) in [
