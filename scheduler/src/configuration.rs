@@ -173,11 +173,9 @@ impl ProfileSettings {
     fn spread(&self) -> Result<SpreadDefaults, String> {
         let config = self.plugin_config.iter().find(|config| config.name == "PodTopologySpread");
         let args = config.map_or(&Value::Null, |config| &config.args);
-        let constraints = match &args["defaultConstraints"] {
-            Value::Null => &[][..],
-            given => given.as_array().ok_or("defaultConstraints: expected a list")?,
-        };
-        match (args["defaultingType"].as_str(), constraints) {
+        let constraints: Vec<_> = objects::view::nullable(&args["defaultConstraints"])
+            .map_err(|error| format!("defaultConstraints: {error}"))?;
+        match (args["defaultingType"].as_str(), &constraints[..]) {
             (None | Some("System"), []) => Ok(SpreadDefaults::system()),
             (Some("List"), all) => {
                 SpreadDefaults::list(all).map_err(|fault| format!("defaultConstraints: {fault}"))

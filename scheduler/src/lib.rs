@@ -17,6 +17,9 @@
 //! directly and wake the loop, so there is no queue of changes, and a decision always sees a
 //! consistent state without copying a snapshot. The mutex is held for one change or one decision
 //! (microseconds), and never across an await.
+//!
+//! Plug-ins only read that state, so a panic in one costs an attempt at its pod, which is retried
+//! after its backoff. A panic while the state is being changed ends `run`: the next one rebuilds it.
 
 pub mod cluster;
 pub mod configuration;
@@ -28,6 +31,7 @@ pub mod plugins;
 pub mod queue;
 mod run;
 pub mod verdict;
+pub mod views;
 
 pub use diagnosis::{Diagnosis, FitError};
 pub use run::{Config, Metrics, explain, run};

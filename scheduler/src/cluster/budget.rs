@@ -1,22 +1,25 @@
 //! PodDisruptionBudgets, as far as preemption reads them.
 
+use std::collections::BTreeMap;
+
 use client::light::light_metadata;
+use client::placement::label_selector;
 use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{self as meta, ObjectMeta};
 use objects::selector::LabelSelector;
+use objects::view::view;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
-use serde_json::Value;
 
 use super::PodInfo;
 
+#[view("policy.v1.PodDisruptionBudget")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct Budget {
     #[serde(deserialize_with = "light_metadata")]
     metadata: ObjectMeta,
-    #[serde(rename = "spec", deserialize_with = "selector")]
-    selector: Option<LabelSelector>,
-    status: Value,
+    spec: Spec,
+    status: Status,
 }
 client::light_resource!(
     Budget,
@@ -27,18 +30,35 @@ client::light_resource!(
     NamespaceResourceScope
 );
 
-fn selector<'de, D: Deserializer<'de>>(spec: D) -> Result<Option<LabelSelector>, D::Error> {
-    Ok(LabelSelector::from_object(Value::deserialize(spec)?.get("selector")).ok())
+#[view("policy.v1.PodDisruptionBudgetSpec")]
+#[derive(Clone, Debug, Default, Deserialize)]
+struct Spec {
+    #[serde(deserialize_with = "compiled")]
+    selector: Option<LabelSelector>,
+}
+
+#[view("policy.v1.PodDisruptionBudgetStatus")]
+#[derive(Clone, Debug, Default, Deserialize)]
+struct Status {
+    disruptions_allowed: i64,
+    disrupted_pods: BTreeMap<String, IgnoredAny>,
+}
+
+fn compiled<'de, D: Deserializer<'de>>(field: D) -> Result<Option<LabelSelector>, D::Error> {
+    Ok(label_selector(Option::<meta::LabelSelector>::deserialize(field)?.as_ref()).ok())
 }
 
 impl Budget {
     pub fn disruptions_allowed(&self) -> i64 {
-        self.status["disruptionsAllowed"].as_i64().unwrap_or(0)
+        self.status.disruptions_allowed
     }
 
     /// True if evicting a pod of the budget's namespace would use up a disruption.
     pub fn covers(&self, pod: &PodInfo) -> bool {
-        self.selector.as_ref().is_some_and(|selector| selector.matches(|key| pod.labels.get(key)))
-            && self.status["disruptedPods"].get(&*pod.key.name).is_none()
+        self.spec
+            .selector
+            .as_ref()
+            .is_some_and(|selector| selector.matches(|key| pod.labels.get(key)))
+            && !self.status.disrupted_pods.contains_key(&*pod.key.name)
     }
 }

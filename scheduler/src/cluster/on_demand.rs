@@ -1,5 +1,5 @@
 //! Caches that start when the first pod needs them, so that an idle cluster has no watches for
-//! features that it does not use. Their objects stay JSON: all kinds share one instance of the code.
+//! features that it does not use.
 
 use std::sync::OnceLock;
 
@@ -7,6 +7,9 @@ use client::Cache;
 use kube::core::DynamicObject;
 use tokio::sync::Notify;
 
+use crate::views::{claim, csi, device, owner};
+
+/// Objects that are passed on whole.
 pub type Objects = Cache<DynamicObject>;
 
 #[derive(Default)]
@@ -40,24 +43,24 @@ impl<T> OnDemand<T> {
 /// The kinds whose selectors tell which pods belong together.
 #[derive(Default)]
 pub struct Owners {
-    pub services: Objects,
-    pub replication_controllers: Objects,
-    pub replica_sets: Objects,
-    pub stateful_sets: Objects,
+    pub services: Cache<owner::Service>,
+    pub replication_controllers: Cache<owner::Controller>,
+    pub replica_sets: Cache<owner::ReplicaSet>,
+    pub stateful_sets: Cache<owner::StatefulSet>,
 }
 
 #[derive(Default)]
 pub struct Csi {
-    pub nodes: Objects,
-    pub drivers: Objects,
-    pub capacities: Objects,
-    pub attachments: Objects,
+    pub nodes: Cache<csi::CsiNode>,
+    pub drivers: Cache<csi::Driver>,
+    pub capacities: Cache<csi::Capacity>,
+    pub attachments: Cache<csi::Attachment>,
 }
 
 #[derive(Default)]
 pub struct Devices {
-    pub claims: Objects,
-    pub classes: Objects,
-    pub slices: Objects,
-    pub taint_rules: Objects,
+    pub claims: Cache<claim::Claim>,
+    pub classes: Cache<claim::Class>,
+    pub slices: Cache<device::Slice>,
+    pub taint_rules: Cache<device::TaintRule>,
 }

@@ -1,6 +1,7 @@
 //! One term of pod affinity or anti-affinity.
 
 use client::light::PodAffinityTerm;
+use client::placement::label_selector;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1 as meta;
 use objects::selector::{LabelSelector, LabelSelectorError, Operator, Requirement};
 
@@ -60,15 +61,7 @@ pub(super) fn selector(
     keys: &[(&[String], Operator)],
 ) -> Result<LabelSelector, LabelSelectorError> {
     let Some(selector) = selector else { return Ok(LabelSelector::nothing()) };
-    let mut requirements = Vec::new();
-    for (key, value) in selector.match_labels.iter().flatten() {
-        requirements.push(Requirement::new(key, Operator::Equals, vec![value.clone()])?);
-    }
-    for expression in selector.match_expressions.iter().flatten() {
-        let operator = operator(&expression.operator)?;
-        let values = expression.values.clone().unwrap_or_default();
-        requirements.push(Requirement::new(&expression.key, operator, values)?);
-    }
+    let mut requirements = label_selector(Some(selector))?.requirements().to_vec();
     for (keys, operator) in keys {
         for key in *keys {
             if let Some(value) = labels.get(key) {
@@ -77,14 +70,4 @@ pub(super) fn selector(
         }
     }
     Ok(LabelSelector::new(requirements))
-}
-
-fn operator(name: &str) -> Result<Operator, LabelSelectorError> {
-    match name {
-        "In" => Ok(Operator::In),
-        "NotIn" => Ok(Operator::NotIn),
-        "Exists" => Ok(Operator::Exists),
-        "DoesNotExist" => Ok(Operator::DoesNotExist),
-        other => Err(LabelSelectorError::Operator(other.to_owned())),
-    }
 }

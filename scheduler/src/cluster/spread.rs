@@ -2,7 +2,6 @@
 
 use client::light::TopologySpreadConstraint;
 use objects::selector::{LabelSelector, Operator};
-use serde_json::Value;
 
 use super::labels::Labels;
 use super::node::NodeInfo;
@@ -27,9 +26,10 @@ pub struct SpreadRule {
 
 impl SpreadRule {
     /// An error tells the user which part of the constraint is invalid.
-    pub(crate) fn of(constraint: &Value, labels: &Labels) -> Result<Self, String> {
-        let constraint: TopologySpreadConstraint = serde_json::from_value(constraint.clone())
-            .map_err(|error| format!("topologySpreadConstraints: {error}"))?;
+    pub(crate) fn of(
+        constraint: &TopologySpreadConstraint,
+        labels: &Labels,
+    ) -> Result<Self, String> {
         let keys = (constraint.match_label_keys.as_deref().unwrap_or_default(), Operator::In);
         let selector = selector(constraint.label_selector.as_ref(), labels, &[keys]);
         Ok(Self {
@@ -43,7 +43,7 @@ impl SpreadRule {
             honors_affinity: honors(constraint.node_affinity_policy.as_deref(), true)?,
             honors_taints: honors(constraint.node_taints_policy.as_deref(), false)?,
             selector: selector.map_err(|error| error.to_string())?,
-            topology_key: constraint.topology_key.into(),
+            topology_key: constraint.topology_key.as_str().into(),
         })
     }
 

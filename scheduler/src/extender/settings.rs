@@ -69,12 +69,10 @@ impl TryFrom<Settings> for Extender {
                 return Err(fault(text));
             }
         }
-        let timeout =
-            settings.http_timeout.as_deref().unwrap_or("0s").parse::<jiff::SignedDuration>();
-        let timeout = match timeout.and_then(Duration::try_from) {
+        let timeout = match base::duration::parse(settings.http_timeout.as_deref().unwrap_or("0")) {
             Ok(Duration::ZERO) => DEFAULT_TIMEOUT,
             Ok(timeout) => timeout,
-            Err(_) => return Err(fault("httpTimeout must be a duration, such as 30s")),
+            Err(error) => return Err(fault(&format!("httpTimeout {error}"))),
         };
         let webhook = Webhook::new(settings.tls_config.take().unwrap_or_default());
         let webhook = webhook.map_err(|error| fault(&format!("tlsConfig: {error}")))?;

@@ -155,6 +155,8 @@ pub enum BindError {
     Extender { url: String, reason: String },
     #[error("no plug-in bound the pod")]
     Unhandled,
+    #[error("the scheduler {0}")]
+    Panic(#[from] base::task::Panic),
 }
 
 /// Prepares the node for the pod.

@@ -2,8 +2,7 @@
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use k8s_openapi::api::core::v1::{Binding, ObjectReference};
-use kube::api::{ObjectMeta, PostParams};
+use kube::api::PostParams;
 use kube::{Api, Client};
 
 use crate::cluster::PodInfo;
@@ -31,19 +30,12 @@ impl Bind for DefaultBinder {
 impl DefaultBinder {
     /// Sends the pod's uid, so that a new pod of the same name is not bound instead.
     async fn post(&self, pod: &PodInfo, node: &str) -> Result<Bound, BindError> {
-        let binding = Binding {
-            metadata: ObjectMeta {
-                name: Some(pod.key.name.to_string()),
-                namespace: Some(pod.key.namespace.to_string()),
-                uid: Some(pod.uid.to_string()),
-                ..ObjectMeta::default()
-            },
-            target: ObjectReference {
-                kind: Some("Node".to_owned()),
-                name: Some(node.to_owned()),
-                ..ObjectReference::default()
-            },
-        };
+        let binding = serde_json::json!({
+            "apiVersion": "v1",
+            "kind": "Binding",
+            "metadata": {"name": pod.key.name, "namespace": pod.key.namespace, "uid": pod.uid},
+            "target": {"kind": "Node", "name": node},
+        });
         let pods = Api::<client::light::Pod>::namespaced(self.0.clone(), &pod.key.namespace);
         // The response is a Status of success.
         let _: serde_json::Value = pods

@@ -3,7 +3,6 @@
 use std::collections::{BTreeSet, HashMap};
 
 use client::ObjectKey;
-use objects::fields::{flag, items, text};
 
 use super::Storage;
 use crate::cluster::{Cluster, NodeInfo, PodInfo};
@@ -76,11 +75,11 @@ impl PreFilter for NodeVolumeLimits {
         };
         let mut attached = HashMap::<_, Vec<_>>::new();
         for attachment in csi.attachments.list() {
-            let field = |path| text(&attachment.data["spec"], path).to_owned();
+            let spec = &attachment.spec;
             attached
-                .entry(field("nodeName"))
+                .entry(spec.node_name.clone())
                 .or_default()
-                .push(field("source.persistentVolumeName"));
+                .push(spec.source.persistent_volume_name.clone());
         }
         state.insert(Attaching { wanted, attached });
         Ok((Relevance::Relevant, Nodes::All))
@@ -93,15 +92,15 @@ impl Filter for NodeVolumeLimits {
             return Ok(());
         };
         let csi_node = csi.nodes.find("", &node.name);
-        let installed = csi_node.as_ref().map_or(&[][..], |node| items(&node.data, "spec.drivers"));
+        let installed = csi_node.as_ref().map_or(&[][..], |node| &node.spec.drivers);
         for driver in attaching.wanted.iter().map(|id| &*id.driver).collect::<BTreeSet<_>>() {
-            if let Some(entry) = installed.iter().find(|entry| entry["name"] == driver) {
-                let limit = entry["allocatable"]["count"].as_u64();
+            if let Some(entry) = installed.iter().find(|entry| entry.name == driver) {
+                let limit = entry.allocatable.count.and_then(|count| count.try_into().ok());
                 if limit.is_some_and(|limit| self.exceeds(attaching, node, driver, limit)) {
                     return Err(Rejection::resolvable("node(s) exceed max volume count"));
                 }
             } else if let Some(object) = csi.drivers.find("", driver)
-                && flag(&object.data, "spec.preventPodSchedulingIfMissing")
+                && object.spec.prevent_pod_scheduling_if_missing
             {
                 return Err(Rejection::final_(format!(
                     "{driver} CSI driver is not installed on the node"

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::task::catch_panic;
 use tokio::time::{Instant, timeout_at};
 
 use super::core::Hold;
@@ -18,15 +19,16 @@ pub(super) async fn bind(
     holds: Vec<Hold>,
     started: Instant,
 ) {
-    let result = attempt(shared.profile.of(&pod), &pod, &node, holds).await;
+    let result = catch_panic(attempt(shared.profile.of(&pod), &pod, &node, holds)).await;
+    let result = result.unwrap_or_else(|panic| Err(panic.into()));
     shared.attempted(&pod, if result.is_ok() { "scheduled" } else { "error" }, started);
     match result {
         Ok(()) => {
+            shared.core().queue.remove(&pod.uid);
+            shared.report.scheduled(&pod, &node);
             for plugin in &shared.profile.post_bind {
                 plugin.post_bind(&pod, &node);
             }
-            shared.core().queue.remove(&pod.uid);
-            shared.report.scheduled(&pod, &node);
         }
         Err(error) => failed(&shared, &pod, &node, error).await,
     }
@@ -77,7 +79,7 @@ async fn failed(shared: &Shared, pod: &Arc<PodInfo>, node: &str, error: BindErro
     }
     shared.changed.notify_one();
     if shared.is_pending(pod) {
-        tracing::warn!(pod = %pod.key, node, %error, "binding failed");
+        tracing::warn!(node, %error, "binding failed");
         shared.report.not_bound(pod, &error).await;
     }
 }

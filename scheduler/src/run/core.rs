@@ -1,7 +1,9 @@
 //! The scheduler's state behind its mutex: cluster, queue, and the changes that concern both.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use base::task::Panic;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use tokio::time::Instant;
@@ -10,7 +12,9 @@ use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo};
 use crate::decide::{Cursor, Decision, Refusal, decide, feasible};
 use crate::diagnosis::{Diagnosis, FitError};
 use crate::extender::Advice;
-use crate::framework::{Events, Permission, PostFilterResult, Profile, Rejection, Waiting};
+use crate::framework::{
+    BindError, Events, Permission, PostFilterResult, Profile, Rejection, Waiting,
+};
 use crate::queue::{Popped, SchedulingQueue};
 
 /// The IO that one step of the loop requires.
@@ -32,6 +36,11 @@ pub(super) enum Step {
     Consult {
         popped: Popped,
         offered: Vec<Arc<str>>,
+    },
+    /// The pod is retried after its backoff.
+    Failed {
+        pod: Arc<PodInfo>,
+        error: BindError,
     },
     /// The pod was deleted, or bound by somebody else.
     Placed,
@@ -67,17 +76,22 @@ impl Core {
             return Step::Idle(self.queue.next_due());
         };
         let pod = &popped.pod;
+        let _span = span(pod).entered();
         if self.cluster.placed(&pod.uid).is_some() {
             self.queue.remove(&pod.uid);
             return Step::Placed;
         }
         let plugins = profile.of(pod);
         if plugins.extenders.iter().any(|extender| extender.is_interested(pod)) {
-            let nodes = feasible(plugins, &self.cluster, pod, &mut self.cursor);
+            let nodes = match guarded(|| feasible(plugins, &self.cluster, pod, &mut self.cursor)) {
+                Ok(nodes) => nodes,
+                Err(panic) => return self.fail(popped.pod, panic.into(), now),
+            };
             let offered = nodes.into_iter().map(|id| self.cluster.node(id).name.clone()).collect();
             return Step::Consult { popped, offered };
         }
-        let decided = decide(plugins, &self.cluster, pod, &mut self.cursor, &mut self.rng);
+        let decided =
+            guarded(|| decide(plugins, &self.cluster, pod, &mut self.cursor, &mut self.rng));
         self.settle(profile, popped, decided, now)
     }
 
@@ -96,8 +110,10 @@ impl Core {
         let (mut plugins, advice) = (profile.of(&pod).clone(), Arc::new(advice));
         plugins.filter.push(advice.clone());
         plugins.score.push((advice, 1));
-        match decide(&plugins, &self.cluster, &pod, &mut Cursor::new(100), &mut self.rng) {
-            Err(refusal) if Advice::was_partial(&refusal.error) => {
+        match guarded(|| {
+            decide(&plugins, &self.cluster, &pod, &mut Cursor::new(100), &mut self.rng)
+        }) {
+            Ok(Err(refusal)) if Advice::was_partial(&refusal.error) => {
                 self.queue.failed(&pod.uid, now);
                 Step::Refused { pod, refusal, evict: Vec::new(), node: None }
             }
@@ -105,16 +121,23 @@ impl Core {
         }
     }
 
+    /// Ends the attempt at a pod that has no reservation.
+    pub fn fail(&mut self, pod: Arc<PodInfo>, error: BindError, now: Instant) -> Step {
+        self.queue.failed(&pod.uid, now);
+        Step::Failed { pod, error }
+    }
+
     fn settle(
         &mut self,
         profile: &Profile,
         popped: Popped,
-        decided: Result<Decision, Box<Refusal>>,
+        decided: Result<Result<Decision, Box<Refusal>>, Panic>,
         now: Instant,
     ) -> Step {
         let pod = popped.pod.clone();
         match decided {
-            Ok(decision) => match self.reserve(profile, &pod, decision.node, now) {
+            Err(panic) => self.fail(pod, panic.into(), now),
+            Ok(Ok(decision)) => match self.reserve(profile, &pod, decision.node, now) {
                 Ok(step) => step,
                 Err(refusal) => {
                     let waits_for = refusal.error.waits_for();
@@ -122,7 +145,7 @@ impl Core {
                     Step::Refused { pod, refusal, evict: Vec::new(), node: None }
                 }
             },
-            Err(refusal) => {
+            Ok(Err(refusal)) => {
                 self.queue.unschedulable(&popped, refusal.error.waits_for(), profile, now);
                 let (node, evict) = self.victims(&refusal);
                 if node.as_ref() != self.cluster.nominations.node_of(&pod.uid) {
@@ -137,7 +160,7 @@ impl Core {
     }
 
     /// Assumes the pod on the node, then runs the Reserve and Permit plug-ins. All of it is
-    /// reverted if one of them rejects the pod.
+    /// reverted if one of them rejects the pod or panics.
     fn reserve(
         &mut self,
         profile: &Profile,
@@ -149,9 +172,13 @@ impl Core {
         self.end_nomination(profile, &pod.uid);
         let info = self.cluster.node(node);
         let name = info.name.clone();
-        match reserve_and_permit(profile.of(pod), pod, info, now) {
-            Ok(holds) => Ok(Step::Bind { pod: pod.clone(), node: name, holds }),
-            Err((waits_for, rejection)) => {
+        match guarded(|| reserve_and_permit(profile.of(pod), pod, info, now)) {
+            Err(panic) => {
+                self.release(profile, pod, &name);
+                Ok(self.fail(pod.clone(), panic.into(), now))
+            }
+            Ok(Ok(holds)) => Ok(Step::Bind { pod: pod.clone(), node: name, holds }),
+            Ok(Err((waits_for, rejection))) => {
                 self.release(profile, pod, &name);
                 let nodes = vec![(node, rejection)];
                 let diagnosis = Diagnosis { nodes, waits_for, ..Diagnosis::default() };
@@ -199,7 +226,9 @@ impl Core {
     /// pods that are counted by topology domain, is a separate event.
     pub fn on_node_event(&mut self, event: Events, profile: &Profile, node: NodeId) {
         let info = self.cluster.node(node);
-        self.queue.on_event(event, profile, |pod| profile.of(pod).fits(pod, info));
+        self.queue.on_event(event, profile, |pod| {
+            guarded(|| profile.of(pod).fits(pod, info)).unwrap_or(true)
+        });
     }
 
     /// Retries pods that a changed, new or removed pod may affect through affinity, anti-affinity
@@ -233,6 +262,16 @@ impl Core {
     }
 }
 
+/// The span of everything that is done for one pod.
+pub(super) fn span(pod: &PodInfo) -> tracing::Span {
+    tracing::info_span!("schedule", pod = %pod.key)
+}
+
+/// Runs plug-ins. They cannot change cluster or queue, which so stay consistent after a panic.
+pub(super) fn guarded<T>(plugins: impl FnOnce() -> T) -> Result<T, Panic> {
+    catch_unwind(AssertUnwindSafe(plugins)).map_err(Panic::from)
+}
+
 /// Runs every Reserve and Permit plug-in; returns those that hold the pod.
 fn reserve_and_permit(
     profile: &Profile,
@@ -250,7 +289,11 @@ fn reserve_and_permit(
             Permission::Denied(rejection) => return Err((plugin.events(), rejection)),
             Permission::Wait(at_most) => {
                 let waiting = profile.waiting.hold(pod.uid.clone(), plugin.name());
-                holds.push(Hold { plugin: plugin.name(), waiting, until: now + at_most });
+                holds.push(Hold {
+                    plugin: plugin.name(),
+                    waiting,
+                    until: base::time::deadline(now, at_most),
+                });
             }
         }
     }

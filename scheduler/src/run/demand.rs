@@ -1,11 +1,12 @@
 //! The start of the caches that only some pods need. Such pods stay out of the queue meanwhile.
 
+use std::fmt::Debug;
 use std::sync::Arc;
 
 use client::Cache;
-use kube::core::{ApiResource, DynamicObject, GroupVersionKind, ObjectMeta};
-use kube::{Api, Client};
-use serde_json::json;
+use kube::core::{ApiResource, ObjectMeta};
+use kube::{Api, Client, Resource};
+use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::{Csi, Devices, Labels, Objects, OnDemand, Owners, PodInfo};
@@ -36,49 +37,62 @@ impl Demand {
 
     pub async fn start_owners(&self) {
         self.owners.provide(Owners {
-            services: self.start("", "Service", keep_selector).await,
-            replication_controllers: self.start("", "ReplicationController", keep_selector).await,
-            replica_sets: self.start("apps", "ReplicaSet", keep_selector).await,
-            stateful_sets: self.start("apps", "StatefulSet", keep_selector).await,
+            services: self.start(keep_identity).await,
+            replication_controllers: self.start(keep_identity).await,
+            replica_sets: self.start(keep_identity).await,
+            stateful_sets: self.start(keep_identity).await,
         });
     }
 
     pub async fn start_csi(&self) -> &Csi {
-        let start = |kind| self.start("storage.k8s.io", kind, lighten);
         self.csi.provide(Csi {
-            nodes: start("CSINode").await,
-            drivers: start("CSIDriver").await,
-            capacities: start("CSIStorageCapacity").await,
-            attachments: start("VolumeAttachment").await,
+            nodes: self.start(lighten).await,
+            drivers: self.start(lighten).await,
+            capacities: self.start(lighten).await,
+            attachments: self.start(lighten).await,
         })
     }
 
     pub async fn start_devices(&self) -> &Devices {
-        let start = |kind| self.start("resource.k8s.io", kind, lighten);
         self.devices.caches.provide(Devices {
-            claims: start("ResourceClaim").await,
-            classes: start("DeviceClass").await,
-            slices: start("ResourceSlice").await,
-            taint_rules: start("DeviceTaintRule").await,
+            claims: self.start(lighten).await,
+            classes: self.start(lighten).await,
+            slices: self.start(lighten).await,
+            taint_rules: self.start(lighten).await,
         })
     }
 
     pub async fn start_whole_nodes(&self) -> Objects {
-        self.start("", "Node", |node| node.metadata.managed_fields = None).await
+        let api =
+            Api::all_with(self.client.clone(), &ApiResource::erase::<client::light::Node>(&()));
+        let stop = self.token.clone();
+        listed(
+            Objects::start_pruned(api, Default::default(), stop, |node| {
+                node.metadata.managed_fields = None
+            }),
+            "nodes",
+        )
+        .await
     }
 
-    async fn start(&self, group: &str, kind: &str, prune: fn(&mut DynamicObject)) -> Objects {
-        let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, "v1", kind));
-        let api = Api::all_with(self.client.clone(), &resource);
-        let cache = Cache::start_pruned(api, Default::default(), self.token.clone(), prune);
-        while tokio::time::timeout(SYNC_WARNING, cache.synced()).await.is_err() {
-            tracing::warn!(
-                "pods wait until {} can be listed; check this user's role",
-                resource.plural
-            );
-        }
-        cache
+    async fn start<K>(&self, prune: fn(&mut K)) -> Cache<K>
+    where
+        K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+    {
+        let api = Api::all(self.client.clone());
+        listed(
+            Cache::start_pruned(api, Default::default(), self.token.clone(), prune),
+            &K::plural(&()),
+        )
+        .await
     }
+}
+
+async fn listed<K: Resource>(cache: Cache<K>, plural: &str) -> Cache<K> {
+    while tokio::time::timeout(SYNC_WARNING, cache.synced()).await.is_err() {
+        tracing::warn!("pods wait until {plural} can be listed; check this user's role");
+    }
+    cache
 }
 
 /// Interval of warnings about a kind that cannot be listed.
@@ -88,17 +102,15 @@ fn is_spread_by_default(pod: &PodInfo) -> bool {
     pod.spread().is_empty() && pod.labels != Labels::default()
 }
 
-fn lighten(object: &mut DynamicObject) {
-    object.metadata.managed_fields = None;
-    object.metadata.annotations = None;
+pub(super) fn lighten(object: &mut impl Resource) {
+    object.meta_mut().annotations = None;
 }
 
-fn keep_selector(object: &mut DynamicObject) {
+fn keep_identity(object: &mut impl Resource) {
     let ObjectMeta { name, namespace, uid, resource_version, .. } =
-        std::mem::take(&mut object.metadata);
-    object.metadata =
+        std::mem::take(object.meta_mut());
+    *object.meta_mut() =
         ObjectMeta { name, namespace, uid, resource_version, ..ObjectMeta::default() };
-    object.data = json!({"selector": object.data["spec"]["selector"]});
 }
 
 impl Plugin for Demand {

@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use client::Delta;
-use client::light::{Node, Pod};
-use k8s_openapi::api::core::v1::Namespace;
+use client::light::{Namespace, Node, Pod};
+use client::{Delta, ObjectKey};
 use tokio::time::Instant;
 
-use super::core::Core;
+use super::core::{Core, guarded};
 use crate::cluster::{Labels, PodInfo};
 use crate::framework::{Events, Profile};
 
@@ -120,7 +119,12 @@ impl Core {
             self.queue.remove(uid);
             self.end_nomination(profile, uid);
         } else if self.cluster.placed(uid).is_none() {
-            self.queue.set(Arc::new(PodInfo::of(pod)), profile, now);
+            match guarded(|| PodInfo::of(pod)) {
+                Ok(info) => self.queue.set(Arc::new(info), profile, now),
+                Err(panic) => {
+                    tracing::error!(pod = %ObjectKey::of(pod), %panic, "cannot read a pod")
+                }
+            }
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The scheduler's metrics, under upstream's names.
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::Weak;
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -10,12 +10,15 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::service::Shared;
 
 type Labels = [(&'static str, String); 2];
 
+/// Clones share the series, so a scheduler that is started again counts on.
+#[derive(Clone)]
 pub struct Metrics {
     attempts: Family<Labels, Counter>,
     durations: Family<Labels, Histogram>,
@@ -26,7 +29,7 @@ pub struct Metrics {
 
 /// Reads the queue at each scrape, once this replica schedules.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Pending(pub Arc<OnceLock<Weak<Shared>>>);
+pub(super) struct Pending(pub watch::Sender<Weak<Shared>>);
 
 fn seconds() -> Histogram {
     Histogram::new(exponential_buckets(0.001, 2.0, 15))
@@ -67,8 +70,7 @@ impl Metrics {
     }
 
     pub(super) fn attempted(&self, profile: &str, result: &str, started: Instant) {
-        let labels =
-            [("profile", profile.escape_default().to_string()), ("result", result.to_owned())];
+        let labels = [("profile", profile.to_owned()), ("result", result.to_owned())];
         self.attempts.get_or_create(&labels).inc();
         self.durations.get_or_create(&labels).observe(started.elapsed().as_secs_f64());
     }
@@ -76,7 +78,7 @@ impl Metrics {
 
 impl Collector for Pending {
     fn encode(&self, mut encoder: DescriptorEncoder) -> std::fmt::Result {
-        let Some(shared) = self.0.get().and_then(Weak::upgrade) else { return Ok(()) };
+        let Some(shared) = self.0.borrow().upgrade() else { return Ok(()) };
         let lengths = shared.core().queue.lengths();
         let mut family = encoder.encode_descriptor(
             "pending_pods",

@@ -38,9 +38,10 @@ impl Report {
         self.event_failed(pod, &message);
         let reason = match error {
             BindError::Denied { .. } => "Unschedulable",
-            BindError::Api(_) | BindError::Extender { .. } | BindError::Unhandled => {
-                "SchedulerError"
-            }
+            BindError::Api(_)
+            | BindError::Extender { .. }
+            | BindError::Unhandled
+            | BindError::Panic(_) => "SchedulerError",
         };
         self.set_condition(pod, reason, &message, None).await;
     }

@@ -1,16 +1,19 @@
 //! The scheduler's configuration and main loop.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use base::task::catch_panic;
 use client::{Cache, Connector, Delta, EventRecorder};
 use kube::Resource;
 use objects::Identity;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+use tracing::Instrument;
 
 use super::bind;
-use super::core::{Core, Step};
+use super::core::{Core, Step, span};
 use super::demand::Demand;
 use super::metrics::Metrics;
 use super::report::Report;
@@ -96,7 +99,8 @@ impl Shared {
 }
 
 /// Schedules pods as `system:kube-scheduler` until `cancel` is cancelled, which aborts the bindings
-/// under way: the next scheduler reads from the API which of them succeeded.
+/// under way: the next scheduler reads from the API which of them succeeded. Also ends after a panic
+/// that may have left its state inconsistent.
 pub async fn run(config: Config, cancel: CancellationToken) {
     let token = cancel.child_token();
     // Stops caches and recorder however this function ends.
@@ -138,7 +142,7 @@ async fn schedule(config: Config, token: CancellationToken) {
         metrics: config.metrics,
     });
     if let Some(metrics) = &shared.metrics {
-        metrics.pending.0.get_or_init(|| Arc::downgrade(&shared));
+        metrics.pending.0.send_replace(Arc::downgrade(&shared));
     }
     subscribe(&shared, &sources.nodes, |shared, delta| {
         shared.core().node_changed(delta, &shared.profile)
@@ -155,10 +159,13 @@ async fn schedule(config: Config, token: CancellationToken) {
     // Scheduling before all assigned pods are known would overcommit nodes.
     sources.synced().await;
     tracing::info!(nodes = sources.nodes.len(), pods = sources.pods.len(), "scheduler ready");
-    tokio::join!(work(shared.clone()), meet_demand(&shared, &sources.demand));
+    tokio::select! {
+        () = work(shared.clone()) => tracing::error!("the scheduler ends: a panic has interrupted a change of its state"),
+        () = meet_demand(&shared, &sources.demand) => {}
+    }
 }
 
-/// Starts each group of caches when a pod asks for it.
+/// Starts each group of caches when a pod asks for it. Never returns.
 async fn meet_demand(shared: &Arc<Shared>, demand: &Demand) {
     let ungate = || {
         shared.core().queue.ungate(&shared.profile);
@@ -172,23 +179,27 @@ async fn meet_demand(shared: &Arc<Shared>, demand: &Demand) {
     let csi = async {
         demand.csi.requested().await;
         let csi = demand.start_csi().await;
-        for cache in [&csi.nodes, &csi.drivers, &csi.capacities, &csi.attachments] {
-            subscribe(shared, cache, storage_changed);
-        }
+        subscribe(shared, &csi.nodes, storage_changed);
+        subscribe(shared, &csi.drivers, storage_changed);
+        subscribe(shared, &csi.capacities, storage_changed);
+        subscribe(shared, &csi.attachments, storage_changed);
         ungate();
     };
     let devices = async {
         demand.devices.caches.requested().await;
         let devices = demand.start_devices().await;
-        for cache in [&devices.slices, &devices.taint_rules] {
-            subscribe(shared, cache, |shared, _| shared.devices.invalidate());
-        }
-        for cache in [&devices.slices, &devices.taint_rules, &devices.claims, &devices.classes] {
-            subscribe(shared, cache, |shared, _| devices_changed(shared));
-        }
+        subscribe(shared, &devices.slices, inventory_changed);
+        subscribe(shared, &devices.taint_rules, inventory_changed);
+        subscribe(shared, &devices.claims, |shared, _| devices_changed(shared));
+        subscribe(shared, &devices.classes, |shared, _| devices_changed(shared));
         ungate();
     };
-    tokio::join!(owners, csi, devices);
+    tokio::join!(owners, csi, devices, std::future::pending::<()>());
+}
+
+fn inventory_changed<K>(shared: &Shared, _: &Delta<K>) {
+    shared.devices.invalidate();
+    devices_changed(shared);
 }
 
 fn devices_changed(shared: &Shared) {
@@ -205,7 +216,8 @@ fn subscribe<K: Resource + 'static>(
     let weak = Arc::downgrade(shared);
     cache.on_change(move |delta| {
         let Some(shared) = weak.upgrade() else { return };
-        handler(&shared, delta);
+        // A panic under the mutex poisons it, which the loop has to see.
+        _ = catch_unwind(AssertUnwindSafe(|| handler(&shared, delta)));
         shared.changed.notify_one();
     });
 }
@@ -215,14 +227,17 @@ fn storage_changed<K>(shared: &Shared, _: &Delta<K>) {
     shared.core().retry_all(Events::STORAGE, &shared.profile);
 }
 
-/// Never returns. Schedules as long as there are pods and free write slots, then sleeps until
-/// something changes, becomes due, or is written.
+/// Schedules as long as there are pods and free write slots, then sleeps until something changes,
+/// becomes due, or is written. Returns once the mutex is poisoned.
 async fn work(shared: Arc<Shared>) {
     let mut writes = Writes::default();
     loop {
         let mut due = None;
         let mut idle = false;
         for _ in 0..BATCH {
+            if shared.core.is_poisoned() {
+                return;
+            }
             // A slow provisioner must not take the slots of other pods.
             if writes.count() >= MAX_WRITES + shared.volumes.waiting() + shared.devices.waiting() {
                 idle = true;
@@ -236,7 +251,9 @@ async fn work(shared: Arc<Shared>) {
                     break;
                 }
                 Step::Consult { popped, offered } => {
-                    ask_extenders(&shared, popped, offered, started, &mut writes).await
+                    let span = span(&popped.pod);
+                    let step = ask_extenders(&shared, popped, offered).instrument(span).await;
+                    perform(&shared, step, started, &mut writes);
                 }
                 step => perform(&shared, step, started, &mut writes),
             }
@@ -254,33 +271,21 @@ async fn work(shared: Arc<Shared>) {
 }
 
 /// One pod at a time, as upstream: extenders account for what their earlier answers gave away.
-async fn ask_extenders(
-    shared: &Arc<Shared>,
-    popped: Popped,
-    offered: Vec<Arc<str>>,
-    started: Instant,
-    writes: &mut Writes,
-) {
-    let (profile, pod) = (&shared.profile, popped.pod.clone());
-    match consult(&profile.extenders, &shared.report.client, &shared.whole_nodes, &pod, offered)
-        .await
-    {
-        Ok(advice) => {
-            let step = shared.core().conclude(profile, popped, advice, Instant::now());
-            perform(shared, step, started, writes);
-        }
-        Err(error) => {
-            shared.core().queue.failed(&pod.uid, Instant::now());
-            shared.attempted(&pod, "error", started);
-            let shared = shared.clone();
-            writes
-                .spawn(pod.uid.clone(), async move { shared.report.not_bound(&pod, &error).await });
-        }
+async fn ask_extenders(shared: &Shared, popped: Popped, offered: Vec<Arc<str>>) -> Step {
+    let (profile, client) = (&shared.profile, &shared.report.client);
+    let advice =
+        catch_panic(consult(&profile.extenders, client, &shared.whole_nodes, &popped.pod, offered))
+            .await;
+    match advice.unwrap_or_else(|panic| Err(panic.into())) {
+        Ok(advice) => shared.core().conclude(profile, popped, advice, Instant::now()),
+        Err(error) => shared.core().fail(popped.pod, error, Instant::now()),
     }
 }
 
 fn perform(shared: &Arc<Shared>, step: Step, started: Instant, writes: &mut Writes) {
-    if let Some(metrics) = &shared.metrics {
+    if let Some(metrics) = &shared.metrics
+        && !matches!(step, Step::Failed { .. })
+    {
         metrics.algorithm.observe(started.elapsed().as_secs_f64());
         if let Step::Refused { evict, .. } = &step
             && !evict.is_empty()
@@ -290,14 +295,22 @@ fn perform(shared: &Arc<Shared>, step: Step, started: Instant, writes: &mut Writ
     }
     match step {
         Step::Bind { pod, node, holds } => {
+            let _span = span(&pod).entered();
             writes.spawn(pod.uid.clone(), bind::bind(shared.clone(), pod, node, holds, started));
         }
+        Step::Failed { pod, error } => {
+            let (_span, shared) = (span(&pod).entered(), shared.clone());
+            shared.attempted(&pod, "error", started);
+            writes
+                .spawn(pod.uid.clone(), async move { shared.report.not_bound(&pod, &error).await });
+        }
         Step::Refused { pod, refusal, evict, node } => {
+            let _span = span(&pod).entered();
             shared.attempted(&pod, "unschedulable", started);
             let (shared, deallocation) = (shared.clone(), shared.devices.deallocate(&pod));
             writes.spawn(pod.uid.clone(), async move {
                 let message = refusal.error.to_string();
-                tracing::debug!(pod = %pod.key, message, "unschedulable");
+                tracing::debug!(message, "unschedulable");
                 for victim in &evict {
                     let node = node.as_deref().unwrap_or_default();
                     shared.report.preempt(victim, &pod, node).await;

@@ -3,15 +3,13 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use client::light::Affinity;
-use client::light::{Node, Pod};
+use client::light::{Affinity, Namespace, Node, Pod};
 use client::{Cache, cache};
-use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 
-use super::demand::Demand;
+use super::demand::{Demand, lighten};
 use crate::cluster::Budget;
 use crate::configuration::ProfileSettings;
 use crate::framework::Profile;
@@ -46,7 +44,7 @@ impl Sources {
                 Api::all(client.clone()),
                 every,
                 token.clone(),
-                prune_namespace,
+                lighten,
             ),
             budgets: all(client, token),
             volume_binding: Arc::new(VolumeBinding::new(client.clone(), storage.clone())),
@@ -126,12 +124,4 @@ fn prune(pod: &mut Pod) {
 fn without_node_affinity(mut affinity: Box<Affinity>) -> Option<Box<Affinity>> {
     affinity.node_affinity = None;
     (affinity.pod_affinity.is_some() || affinity.pod_anti_affinity.is_some()).then_some(affinity)
-}
-
-/// Keeps only the labels.
-fn prune_namespace(namespace: &mut Namespace) {
-    namespace.metadata.annotations = None;
-    namespace.metadata.managed_fields = None;
-    namespace.spec = None;
-    namespace.status = None;
 }

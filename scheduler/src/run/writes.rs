@@ -7,6 +7,7 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::task::{JoinError, JoinSet};
+use tracing::Instrument;
 
 #[derive(Default)]
 pub(super) struct Writes {
@@ -20,8 +21,10 @@ impl Writes {
         self.tasks.len()
     }
 
+    /// The task stays in the caller's span.
     pub fn spawn(&mut self, uid: Arc<str>, write: impl Future<Output = ()> + Send + 'static) {
         let (running, ended) = oneshot::channel();
+        let write = write.in_current_span();
         let earlier = self.last.insert(uid, ended);
         self.tasks.spawn(async move {
             if let Some(earlier) = earlier {

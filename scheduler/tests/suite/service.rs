@@ -1,6 +1,14 @@
 //! Tests of the running scheduler on a paused clock, so that waiting takes no time.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use futures::FutureExt;
+use futures::future::BoxFuture;
+use scheduler::cluster::{NodeInfo, PodInfo};
+use scheduler::framework::{
+    BindError, CycleState, Filter, Plugin, PreBind, PreEnqueue, Rejection, Reserve,
+};
 use scheduler::{Config, run};
 use serde_json::{Value, json};
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -110,4 +118,80 @@ async fn it_stops_when_cancelled() {
     assert!(futures::poll!(&mut running).is_pending());
     cancel.cancel();
     running.now_or_never().expect("ends at once");
+}
+
+/// A plug-in that panics the first time that it is called at its extension point.
+struct Faulty(&'static str, AtomicBool);
+
+impl Faulty {
+    fn start(point: &'static str, fake: &Fake) -> tokio::task::JoinHandle<()> {
+        let (mut config, faulty) =
+            (Config::new(fake.connector()), Arc::new(Self(point, true.into())));
+        config.profile.pre_enqueue.push(faulty.clone());
+        config.profile.filter.push(faulty.clone());
+        config.profile.reserve.push(faulty.clone());
+        config.profile.pre_bind.push(faulty);
+        tokio::spawn(run(config, CancellationToken::new()))
+    }
+
+    fn at<E>(&self, point: &str) -> Result<(), E> {
+        assert!(self.0 != point || !self.1.swap(false, Ordering::Relaxed), "in {point}");
+        Ok(())
+    }
+}
+
+impl Plugin for Faulty {
+    fn name(&self) -> &'static str {
+        "Faulty"
+    }
+}
+
+impl PreEnqueue for Faulty {
+    fn pre_enqueue(&self, _: &PodInfo) -> Result<(), Rejection> {
+        self.at("PreEnqueue")
+    }
+}
+
+impl Filter for Faulty {
+    fn filter(&self, _: &CycleState, _: &PodInfo, _: &NodeInfo) -> Result<(), Rejection> {
+        self.at("Filter")
+    }
+}
+
+impl Reserve for Faulty {
+    fn reserve(&self, _: &PodInfo, _: &NodeInfo) -> Result<(), Rejection> {
+        self.at("Reserve")
+    }
+
+    fn unreserve(&self, _: &PodInfo, _: &str) {}
+}
+
+impl PreBind for Faulty {
+    fn pre_bind<'a>(&'a self, _: &'a PodInfo, _: &'a str) -> BoxFuture<'a, Result<(), BindError>> {
+        async { self.at("PreBind") }.boxed()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_panic_costs_one_attempt_and_no_room_on_the_node() {
+    for point in ["Filter", "Reserve", "PreBind"] {
+        let fake = Fake::default();
+        fake.put("nodes", node("n"));
+        fake.put("pods", pending("all", "4"));
+        let running = Faulty::start(point, &fake);
+        let failure = format!("Warning FailedScheduling the scheduler panicked: in {point}");
+        fake.until(|fake| fake.events_of("all").contains(&failure).then_some(())).await;
+        assert_eq!(fake.until(|fake| fake.node_of("all")).await, "n");
+        running.abort();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_panic_during_a_change_of_state_ends_the_run_and_the_next_goes_on() {
+    let fake = Fake::default();
+    fake.put("nodes", node("n"));
+    fake.put("pods", pending("web", "1"));
+    Faulty::start("PreEnqueue", &fake).await.expect("it ends without a panic of its own");
+    let _running = start(&fake);
+    assert_eq!(fake.until(|fake| fake.node_of("web")).await, "n");
 }

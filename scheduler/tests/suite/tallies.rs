@@ -13,11 +13,11 @@ fn pods_of_a_service_or_a_controller_are_spread_by_default() {
     let world =
         World::new([node("a"), node("b")]).with(of("1", "web"), "a").with(of("2", "db"), "b");
     let selecting = |selector: Value| {
-        cache([json!({"metadata": {"namespace": "default", "name": "o"}, "selector": selector})])
+        [json!({"metadata": {"namespace": "default", "name": "o"}, "spec": {"selector": selector}})]
     };
     world.cluster.owners.provide(Owners {
-        services: selecting(json!({"app": "web"})),
-        stateful_sets: selecting(json!({"matchLabels": {"app": "db"}})),
+        services: cache(selecting(json!({"app": "web"}))),
+        stateful_sets: cache(selecting(json!({"matchLabels": {"app": "db"}}))),
         ..Owners::default()
     });
     let mut owned = of("p", "db");

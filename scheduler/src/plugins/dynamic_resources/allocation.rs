@@ -2,52 +2,44 @@
 
 use std::sync::Arc;
 
-use kube::core::DynamicObject;
-use objects::fields::{flag, items, text};
-use serde_json::{Value, json};
+use client::light::{NodeSelector, NodeSelectorRequirement, NodeSelectorTerm};
 
 use super::request::applies;
 use super::search::Pick;
+use crate::views::Amount;
+use crate::views::claim::{Allocated, Allocation, Claim, Configuration, Grant};
 
 /// `picks` are those of all claims of the pod.
-pub(super) fn allocation(claim: &Arc<DynamicObject>, picks: &[&Pick<'_>], node: &str) -> Value {
+pub(super) fn allocation(claim: &Arc<Claim>, picks: &[&Pick<'_>], node: &str) -> Allocation {
     let picks: Vec<_> = picks.iter().copied().filter(|pick| pick.request.is_of(claim)).collect();
-    let results: Vec<_> = picks.iter().map(|pick| result(pick)).collect();
-    let mut allocation = json!({"devices": {"results": results}});
-    if let config @ [_, ..] = &configuration(claim, &picks)[..] {
-        allocation["devices"]["config"] = config.into();
+    let results = picks.iter().map(|pick| result(pick)).collect();
+    let term = Some(node_term(&picks, node)).filter(|term| *term != NodeSelectorTerm::default());
+    Allocation {
+        devices: Allocated { results, config: configuration(claim, &picks) },
+        node_selector: term.map(|term| NodeSelector { node_selector_terms: vec![term] }),
+        allocation_timestamp: None,
     }
-    if let term @ Value::Object(_) = node_term(&picks, node) {
-        allocation["nodeSelector"] = json!({"nodeSelectorTerms": [term]});
-    }
-    allocation
 }
 
-fn result(Pick { request, device, shares, .. }: &Pick<'_>) -> Value {
-    let [driver, pool, name] = device.id();
-    let mut result =
-        json!({"request": request.name, "driver": driver, "pool": pool, "device": name});
-    for (source, field) in [
-        (&request.json, "adminAccess"),
-        (&request.json, "tolerations"),
-        (device.json(), "bindingConditions"),
-        (device.json(), "bindingFailureConditions"),
-    ] {
-        if let Some(value) = source.get(field) {
-            result[field] = value.clone();
-        }
+fn result(Pick { request, device, shares, .. }: &Pick<'_>) -> Grant {
+    let [driver, pool, name] = device.id().map(str::to_owned);
+    let consumed = shares.iter().map(|share| (share.name.to_owned(), Amount(Some(share.amount))));
+    Grant {
+        request: request.name.clone(),
+        driver,
+        pool,
+        device: name,
+        share_id: device.is_shared.then(|| uuid::Uuid::new_v4().to_string()),
+        admin_access: request.terms.admin_access,
+        tolerations: request.terms.tolerations.clone(),
+        consumed_capacity: consumed.collect(),
+        binding_conditions: device.published().binding_conditions.clone(),
+        binding_failure_conditions: device.published().binding_failure_conditions.clone(),
     }
-    if device.is_shared {
-        result["shareID"] = uuid::Uuid::new_v4().to_string().into();
-    }
-    for share in shares {
-        result["consumedCapacity"][share.name] = share.amount.to_string().into();
-    }
-    result
 }
 
 /// That of each class once, then the claim's own without that of alternatives not chosen.
-fn configuration(claim: &DynamicObject, picks: &[&Pick<'_>]) -> Vec<Value> {
+fn configuration(claim: &Claim, picks: &[&Pick<'_>]) -> Vec<Configuration> {
     let mut requests: Vec<_> = picks.iter().map(|pick| pick.request).collect();
     requests.dedup_by(|one, other| one.name == other.name);
     let mut all = Vec::new();
@@ -55,60 +47,58 @@ fn configuration(claim: &DynamicObject, picks: &[&Pick<'_>]) -> Vec<Value> {
         let alike = requests
             .iter()
             .filter(|other| other.class.metadata.name == request.class.metadata.name);
-        let names: Vec<_> = alike.map(|other| &other.name).collect();
-        for config in
-            items(&request.class.data, "spec.config").iter().filter(|_| *names[0] == request.name)
-        {
-            all.push(json!({"source": "FromClass", "requests": names, "opaque": config["opaque"]}));
+        let names: Vec<_> = alike.map(|other| other.name.clone()).collect();
+        for config in request.class.spec.config.iter().filter(|_| names[0] == request.name) {
+            let (source, requests) = ("FromClass".into(), names.clone());
+            all.push(Configuration { source, requests, ..config.clone() });
         }
     }
-    for config in items(&claim.data, "spec.devices.config") {
-        if requests.is_empty() || requests.iter().any(|request| applies(config, &request.name)) {
-            all.push(objects::patch::merge(config, &json!({"source": "FromClaim"})));
+    for config in &claim.spec.devices.config {
+        if requests.is_empty() || requests.iter().any(|one| applies(&config.requests, &one.name)) {
+            all.push(Configuration { source: "FromClaim".into(), ..config.clone() });
         }
     }
     all
 }
 
-/// The nodes that reach all devices; null for any. A device's selector has exactly one term.
-fn node_term(picks: &[&Pick<'_>], node: &str) -> Value {
+/// The nodes that reach all devices; empty for any. A device's selector has exactly one term.
+fn node_term(picks: &[&Pick<'_>], node: &str) -> NodeSelectorTerm {
     let devices = || picks.iter().map(|pick| pick.device);
-    if devices().any(|device| {
-        !text(device.location(), "nodeName").is_empty() || flag(device.json(), "bindsToNode")
-    }) {
-        return json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]});
+    if devices().any(|device| !device.location().0.is_empty() || device.published().binds_to_node) {
+        let (key, operator) = ("metadata.name".into(), "In".into());
+        let named = NodeSelectorRequirement { key, operator, values: Some(vec![node.into()]) };
+        return NodeSelectorTerm { match_fields: Some(vec![named]), match_expressions: None };
     }
-    let mut term = Value::Null;
-    for field in ["matchExpressions", "matchFields"] {
-        let terms =
-            devices().flat_map(|device| items(device.location(), "nodeSelector.nodeSelectorTerms"));
-        let mut rules: Vec<_> = terms.flat_map(|term| items(term, field)).cloned().collect();
+    let merged = |field: fn(&NodeSelectorTerm) -> &Option<Vec<NodeSelectorRequirement>>| {
+        let terms = devices().flat_map(|device| &device.location().1.node_selector_terms);
+        let mut rules: Vec<_> = terms.flat_map(field).flatten().cloned().collect();
         rules.dedup();
-        if !rules.is_empty() {
-            term[field] = rules.into();
-        }
+        (!rules.is_empty()).then_some(rules)
+    };
+    NodeSelectorTerm {
+        match_expressions: merged(|term| &term.match_expressions),
+        match_fields: merged(|term| &term.match_fields),
     }
-    term
 }
 
 /// True if the claim's devices have met their binding conditions; an error if one has failed.
-pub(super) fn is_prepared(claim: &DynamicObject) -> Result<bool, String> {
+pub(super) fn is_prepared(claim: &Claim) -> Result<bool, String> {
     let mut is_prepared = true;
-    for result in items(&claim.data, "status.allocation.devices.results") {
-        let is_its = |status: &&Value| {
-            ["driver", "pool", "device", "shareID"].iter().all(|key| status[key] == result[key])
+    for result in claim.status.allocation.iter().flat_map(|one| &one.devices.results) {
+        let id = (&result.driver, &result.pool, &result.device, &result.share_id);
+        let status = claim
+            .status
+            .devices
+            .iter()
+            .find(|one| (&one.driver, &one.pool, &one.device, &one.share_id) == id);
+        let holds = |kind: &String| {
+            let mut conditions = status.into_iter().flat_map(|status| &status.conditions);
+            conditions.any(|known| known.type_ == *kind && known.status == "True")
         };
-        let status = items(&claim.data, "status.devices").iter().find(is_its);
-        let conditions = status.map_or(&[][..], |status| items(status, "conditions"));
-        let holds = |kind: &Value| {
-            conditions.iter().any(|known| known["type"] == *kind && known["status"] == "True")
-        };
-        if let Some(failure) =
-            items(result, "bindingFailureConditions").iter().find(|kind| holds(kind))
-        {
-            return Err(format!("device {} has the condition {failure}", result["device"]));
+        if let Some(failure) = result.binding_failure_conditions.iter().find(|kind| holds(kind)) {
+            return Err(format!("device {:?} has the condition {failure:?}", result.device));
         }
-        is_prepared &= items(result, "bindingConditions").iter().all(holds);
+        is_prepared &= result.binding_conditions.iter().all(holds);
     }
     Ok(is_prepared)
 }

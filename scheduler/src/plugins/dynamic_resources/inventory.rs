@@ -3,17 +3,14 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
-use client::light::Node;
+use client::light::{Node, NodeSelector, Taint};
 use client::placement::Term;
-use client::placement::devices::taint_by_rule;
-use kube::core::DynamicObject;
-use objects::fields::{flag, items, map, number, text};
 use objects::quantity::Quantity;
-use serde_json::Value;
 
-use super::capacity::quantity;
-use super::selector::Domains;
+use super::selector::{Domains, Entry};
 use crate::cluster::Devices;
+use crate::views::claim::Grant;
+use crate::views::device::{Counters, Published, Slice, TaintRule};
 
 /// Index into `Inventory::devices`.
 pub(super) type DeviceId = usize;
@@ -29,15 +26,10 @@ pub(super) enum Reach {
 }
 
 impl Reach {
-    pub fn of(holder: &Value) -> Self {
-        match (text(holder, "nodeName"), items(holder, "nodeSelector.nodeSelectorTerms")) {
+    pub fn of(node_name: &str, selector: &NodeSelector) -> Self {
+        match (node_name, &selector.node_selector_terms[..]) {
             ("", []) => Self::All,
-            ("", terms) => {
-                let compile = |term: &Value| {
-                    Term::of(&serde_json::from_value(term.clone()).unwrap_or_default())
-                };
-                Self::Terms(terms.iter().map(compile).collect())
-            }
+            ("", terms) => Self::Terms(terms.iter().map(Term::of).collect()),
             (name, _) => Self::Node(name.to_owned()),
         }
     }
@@ -52,32 +44,34 @@ impl Reach {
 }
 
 pub(super) struct Device {
-    slice: Arc<DynamicObject>,
+    slice: Arc<Slice>,
     index: usize,
     pub is_shared: bool,
     pub attributes: Domains,
     pub capacity: Domains,
     /// Those that keep new claims away.
-    pub taints: Vec<Value>,
+    pub taints: Vec<Taint>,
     /// The parts of a larger device that this partition takes.
     pub counters: Vec<(CounterId, Quantity)>,
 }
 
 impl Device {
-    pub fn json(&self) -> &Value {
-        &self.slice.data["spec"]["devices"][self.index]
+    pub fn published(&self) -> &Published {
+        &self.slice.spec.devices[self.index]
     }
 
     /// Driver, pool and name.
     pub fn id(&self) -> [&str; 3] {
-        let spec = &self.slice.data["spec"];
-        [text(spec, "driver"), text(spec, "pool.name"), text(self.json(), "name")]
+        [&self.slice.spec.driver, &self.slice.spec.pool.name, &self.published().name]
     }
 
-    /// The object with its `nodeName` or `nodeSelector`.
-    pub fn location(&self) -> &Value {
-        let spec = &self.slice.data["spec"];
-        if flag(spec, "perDeviceNodeSelection") { self.json() } else { spec }
+    /// Its `nodeName` and `nodeSelector`.
+    pub fn location(&self) -> (&str, &NodeSelector) {
+        let (spec, own) = (&self.slice.spec, self.published());
+        match spec.per_device_node_selection {
+            true => (&own.node_name, &own.node_selector),
+            false => (&spec.node_name, &spec.node_selector),
+        }
     }
 }
 
@@ -98,20 +92,21 @@ impl Inventory {
         let (slices, rules) = (caches.slices.list_namespace(""), caches.taint_rules.list());
         let mut pools = BTreeMap::<_, Vec<_>>::new();
         for slice in &slices {
-            let pool = (text(&slice.data, "spec.driver"), text(&slice.data, "spec.pool.name"));
+            let pool = (&slice.spec.driver, &slice.spec.pool.name);
             pools.entry(pool).or_default().push(slice);
         }
         let mut inventory = Self::default();
         for ((driver, pool), mut slices) in pools {
-            let generation = |slice: &DynamicObject| number(&slice.data, "spec.pool.generation");
-            let newest = slices.iter().map(|slice| generation(slice)).max();
-            slices.retain(|slice| Some(generation(slice)) == newest);
+            let newest = slices.iter().map(|slice| slice.spec.pool.generation).max();
+            slices.retain(|slice| Some(slice.spec.pool.generation) == newest);
             match inventory.read_pool(&slices) {
                 Some(devices) => {
                     devices.into_iter().for_each(|device| inventory.add(device, &rules))
                 }
                 None => {
-                    let reaches = slices.iter().map(|slice| Reach::of(&slice.data["spec"]));
+                    let reaches = slices
+                        .iter()
+                        .map(|slice| Reach::of(&slice.spec.node_name, &slice.spec.node_selector));
                     inventory
                         .unusable
                         .extend(reaches.map(|reach| (reach, format!("{driver}/{pool}"))));
@@ -122,29 +117,32 @@ impl Inventory {
     }
 
     /// `None` if a slice or a counter is missing, or a name occurs twice.
-    fn read_pool(&mut self, slices: &[&Arc<DynamicObject>]) -> Option<Vec<Device>> {
-        (slices.first()?.data["spec"]["pool"]["resourceSliceCount"] == slices.len())
-            .then_some(())?;
+    fn read_pool(&mut self, slices: &[&Arc<Slice>]) -> Option<Vec<Device>> {
+        (slices.first()?.spec.pool.resource_slice_count == slices.len() as i64).then_some(())?;
         let mut ids = HashMap::new();
         for slice in slices {
-            for (key, total) in counters(items(&slice.data, "spec.sharedCounters"), "name") {
+            for (key, total) in counters(&slice.spec.shared_counters, |set| &set.name) {
                 ids.insert(key, self.counters.len()).is_none().then_some(())?;
                 self.counters.push(total);
             }
         }
         let (mut devices, mut names) = (Vec::new(), HashSet::new());
         for &slice in slices {
-            let driver = text(&slice.data, "spec.driver");
-            for (index, json) in items(&slice.data, "spec.devices").iter().enumerate() {
-                names.insert(text(json, "name")).then_some(())?;
-                let consumed = counters(items(json, "consumesCounters"), "counterSet");
+            let driver = &slice.spec.driver;
+            for (index, published) in slice.spec.devices.iter().enumerate() {
+                names.insert(&published.name).then_some(())?;
+                let consumed = counters(&published.consumes_counters, |part| &part.counter_set);
                 devices.push(Device {
                     slice: slice.clone(),
                     index,
-                    is_shared: flag(json, "allowMultipleAllocations"),
-                    attributes: Domains::of(json, "attributes", driver),
-                    capacity: Domains::of(json, "capacity", driver),
-                    taints: items(json, "taints").to_vec(),
+                    is_shared: published.allow_multiple_allocations,
+                    attributes: Domains::of(&published.attributes, driver, |one| {
+                        Entry::Attribute(one.clone())
+                    }),
+                    capacity: Domains::of(&published.capacity, driver, |one| {
+                        Entry::Capacity(one.value)
+                    }),
+                    taints: published.taints.clone(),
                     counters: consumed
                         .map(|(key, amount)| Some((*ids.get(&key)?, amount)))
                         .collect::<Option<_>>()?,
@@ -154,14 +152,19 @@ impl Inventory {
         Some(devices)
     }
 
-    fn add(&mut self, mut device: Device, rules: &[Arc<DynamicObject>]) {
-        for rule in rules {
-            let taint = taint_by_rule(&rule.data["spec"], device.id());
-            device.taints.extend(taint.cloned());
+    fn add(&mut self, mut device: Device, rules: &[Arc<TaintRule>]) {
+        for TaintRule { spec, .. } in rules.iter().map(|rule| &**rule) {
+            let Some(selector) = &spec.device_selector else { continue };
+            let mut parts =
+                [&selector.driver, &selector.pool, &selector.device].into_iter().zip(device.id());
+            if parts.all(|(wanted, own)| wanted.as_ref().is_none_or(|wanted| wanted == own)) {
+                device.taints.push(spec.taint.clone());
+            }
         }
-        device.taints.retain(|taint| matches!(text(taint, "effect"), "NoSchedule" | "NoExecute"));
+        device.taints.retain(|taint| matches!(&*taint.effect, "NoSchedule" | "NoExecute"));
+        let (node_name, selector) = device.location();
         let id = self.devices.len();
-        match Reach::of(device.location()) {
+        match Reach::of(node_name, selector) {
             Reach::Node(name) => self.by_node.entry(name).or_default().push(id),
             reach @ (Reach::Terms(_) | Reach::All) => self.networked.push((reach, id)),
         }
@@ -170,8 +173,8 @@ impl Inventory {
     }
 
     /// The device of an allocation result.
-    pub fn find(&self, result: &Value) -> Option<DeviceId> {
-        let name = ["driver", "pool", "device"].map(|field| text(result, field)).join("/");
+    pub fn find(&self, result: &Grant) -> Option<DeviceId> {
+        let name = format!("{}/{}/{}", result.driver, result.pool, result.device);
         self.by_name.get(&name).copied()
     }
 
@@ -181,19 +184,20 @@ impl Inventory {
         let networked = self.networked.iter().filter(|(reach, _)| reach.includes(node));
         let mut all: Vec<_> =
             local.into_iter().flatten().chain(networked.map(|(_, id)| id)).copied().collect();
-        all.sort_by_key(|id| !items(self.devices[*id].json(), "bindingConditions").is_empty());
+        all.sort_by_key(|id| !self.devices[*id].published().binding_conditions.is_empty());
         all
     }
 }
 
-/// Amounts by the name of the set, which is in the field `set`, and of the counter.
-fn counters<'a>(
-    sets: &'a [Value],
-    set: &'static str,
-) -> impl Iterator<Item = ((&'a str, &'a str), Quantity)> {
+/// Amounts by the names of the set and of the counter.
+fn counters(
+    sets: &[Counters],
+    set: fn(&Counters) -> &String,
+) -> impl Iterator<Item = ((&String, &String), Quantity)> {
     sets.iter().flat_map(move |entry| {
-        map(entry, "counters").into_iter().flatten().filter_map(move |(name, counter)| {
-            Some(((text(entry, set), name.as_str()), quantity(&counter["value"])?))
-        })
+        entry
+            .counters
+            .iter()
+            .filter_map(move |(name, counter)| Some(((set(entry), name), counter.value.0?)))
     })
 }

@@ -5,9 +5,6 @@ use std::sync::Arc;
 
 use client::ObjectKey;
 use client::light::Node;
-use kube::core::DynamicObject;
-use objects::fields::{at, items};
-use serde_json::Value;
 
 use super::allocation::allocation;
 use super::inventory::{Inventory, Reach};
@@ -15,6 +12,7 @@ use super::request::Request;
 use super::search::{Pick, Supply};
 use super::usage::Usage;
 use crate::cluster::{Devices, PodInfo};
+use crate::views::claim::{Allocation, Claim};
 
 /// Consumers that the status of one claim can hold.
 const MAX_CONSUMERS: usize = 256;
@@ -25,13 +23,13 @@ const MAX_ALTERNATIVES: i64 = 8;
 #[derive(Clone)]
 pub(super) struct Choice {
     /// The version on which the decision is based.
-    pub claim: Arc<DynamicObject>,
-    /// The allocation to write; `None` if the claim keeps its own, null if it loses it.
-    pub allocation: Option<Value>,
+    pub claim: Arc<Claim>,
+    /// The allocation to write; `None` if the claim keeps its own, empty if it loses it.
+    pub allocation: Option<Allocation>,
 }
 
 pub(super) struct Needs {
-    claims: Vec<Arc<DynamicObject>>,
+    claims: Vec<Arc<Claim>>,
     /// Of the claims that are allocated already.
     reaches: Vec<Reach>,
     /// Of the others.
@@ -40,21 +38,14 @@ pub(super) struct Needs {
     usage: Usage,
 }
 
-pub(super) fn allocated(claim: &DynamicObject) -> Option<&Value> {
-    at(&claim.data, "status.allocation")
-}
-
 /// The consumers of the claim beside this pod.
-pub(super) fn other_consumers(claim: &DynamicObject, pod: &PodInfo) -> usize {
-    items(&claim.data, "status.reservedFor").iter().filter(|other| other["uid"] != *pod.uid).count()
+pub(super) fn other_consumers(claim: &Claim, pod: &PodInfo) -> usize {
+    claim.status.reserved_for.iter().filter(|other| *other.uid != *pod.uid).count()
 }
 
 /// Each claim once, though the pod may name it twice.
-pub(super) fn claims_of(
-    pod: &PodInfo,
-    caches: &Devices,
-) -> Result<Vec<Arc<DynamicObject>>, String> {
-    let mut claims: Vec<Arc<DynamicObject>> = Vec::new();
+pub(super) fn claims_of(pod: &PodInfo, caches: &Devices) -> Result<Vec<Arc<Claim>>, String> {
+    let mut claims: Vec<Arc<Claim>> = Vec::new();
     for reference in &pod.device_claims {
         let name = reference.resource_claim_name.as_deref();
         let key = ObjectKey::new(&pod.key.namespace, name.ok_or("ResourceClaim not created yet")?);
@@ -102,16 +93,16 @@ impl Needs {
                 return Err(format!("resource claim {key} is in the process of being allocated"));
             } else if other_consumers(claim, pod) >= MAX_CONSUMERS {
                 return Err("resourceclaim in use".to_owned());
-            } else if let Some(allocation) = allocated(claim) {
-                reaches.push(Reach::of(allocation));
+            } else if let Some(allocation) = &claim.status.allocation {
+                reaches.extend(allocation.node_selector.iter().map(|nodes| Reach::of("", nodes)));
                 continue;
             }
-            for item in items(&claim.data, "spec.devices.requests") {
+            for item in &claim.spec.devices.requests {
                 requests.push(Request::alternatives(claim, item, &caches.classes)?);
             }
         }
         for claim in caches.claims.list() {
-            if let Some(allocation) = allocated(&claim) {
+            if let Some(allocation) = &claim.status.allocation {
                 changing.remove(&claim.metadata.uid);
                 usage.add(allocation, &inventory);
             }
@@ -147,7 +138,11 @@ impl Needs {
         self.solve(node, |picks| {
             let choices = self.claims.iter().map(|claim| Choice {
                 claim: claim.clone(),
-                allocation: allocated(claim).is_none().then(|| allocation(claim, picks, name)),
+                allocation: claim
+                    .status
+                    .allocation
+                    .is_none()
+                    .then(|| allocation(claim, picks, name)),
             });
             choices.collect()
         })

@@ -7,12 +7,11 @@ use std::time::Duration;
 use client::placement::devices::FINALIZER;
 use futures::future::BoxFuture;
 use kube::{Client, ResourceExt};
-use serde_json::Value;
 use tokio::sync::Notify;
 
 use super::allocation::is_prepared;
 use super::inventory::Inventory;
-use super::needs::{Choice, Needs, allocated, claims_of, other_consumers};
+use super::needs::{Choice, Needs, claims_of, other_consumers};
 use super::write::Writer;
 use crate::cluster::{Cluster, Devices, NodeId, NodeInfo, OnDemand, PodInfo};
 use crate::framework::{
@@ -83,7 +82,7 @@ impl DynamicResources {
         let mut state = self.state();
         claims.retain(|claim| {
             let mut assumed = state.assumed.iter().filter_map(Weak::upgrade);
-            allocated(claim).is_some()
+            claim.status.allocation.is_some()
                 && other_consumers(claim, pod) == 0
                 && claim.finalizers().iter().any(|name| name == FINALIZER)
                 && assumed.all(|other| other.claim.metadata.uid != claim.metadata.uid)
@@ -91,7 +90,8 @@ impl DynamicResources {
         if claims.is_empty() {
             return None;
         }
-        let freed = claims.into_iter().map(|claim| Choice { claim, allocation: Some(Value::Null) });
+        let freed =
+            claims.into_iter().map(|claim| Choice { claim, allocation: Some(Default::default()) });
         let (freed, this): (Vec<_>, _) =
             (freed.map(|choice| state.assume(choice)).collect(), self.clone());
         Some(Box::pin(async move {
@@ -132,7 +132,7 @@ impl DynamicResources {
             }
             let mut is_done = true;
             for claim in claims_of(pod, caches)? {
-                allocated(&claim).ok_or("a claim was deallocated")?;
+                claim.status.allocation.as_ref().ok_or("a claim was deallocated")?;
                 is_done &= is_prepared(&claim)?;
             }
             if is_done {

@@ -2,23 +2,20 @@
 
 use std::sync::Arc;
 
-use client::ObjectKey;
-use client::placement::devices::tolerates;
-use kube::core::DynamicObject;
-use objects::fields::{flag, items, text};
-use serde_json::Value;
+use client::placement::tolerated;
+use client::{Cache, ObjectKey};
 
 use super::inventory::Device;
 use super::selector::Selector;
-use crate::cluster::Objects;
+use crate::views::claim::{Claim, Class, Item, Terms};
 
 /// An exact request, or one alternative of `firstAvailable`.
 pub(super) struct Request {
-    pub claim: Arc<DynamicObject>,
-    pub class: Arc<DynamicObject>,
+    pub claim: Arc<Claim>,
+    pub class: Arc<Class>,
     /// `request` or `request/alternative`.
     pub name: String,
-    pub json: Value,
+    pub terms: Terms,
     /// `None` asks for all matching devices.
     pub count: Option<usize>,
     pub is_admin: bool,
@@ -36,36 +33,39 @@ pub(super) struct Constraint {
 impl Request {
     /// The alternatives for an item of `spec.devices.requests`, best first.
     pub fn alternatives(
-        claim: &Arc<DynamicObject>,
-        item: &Value,
-        classes: &Objects,
+        claim: &Arc<Claim>,
+        item: &Item,
+        classes: &Cache<Class>,
     ) -> Result<Vec<Self>, String> {
-        let name = text(item, "name");
+        let name = &item.name;
         let alternative =
-            |json| Self::of(claim, format!("{name}/{}", text(json, "name")), json, classes);
-        match items(item, "firstAvailable") {
-            [] => Ok(vec![Self::of(claim, name.to_owned(), &item["exactly"], classes)?]),
+            |terms: &Terms| Self::of(claim, format!("{name}/{}", terms.name), terms, classes);
+        match &item.first_available[..] {
+            [] => Ok(vec![Self::of(claim, name.to_owned(), &item.exactly, classes)?]),
             all => all.iter().map(alternative).collect(),
         }
     }
 
     fn of(
-        claim: &Arc<DynamicObject>,
+        claim: &Arc<Claim>,
         name: String,
-        json: &Value,
-        classes: &Objects,
+        terms: &Terms,
+        classes: &Cache<Class>,
     ) -> Result<Self, String> {
-        let class = text(json, "deviceClassName");
+        let class = &terms.device_class_name;
         let class = classes
             .find("", class)
             .ok_or_else(|| format!("request {name}: device class {class} does not exist"))?;
-        let selectors = items(&class.data, "spec.selectors").iter().chain(items(json, "selectors"));
+        let selectors = class.spec.selectors.iter().chain(&terms.selectors);
         let selectors: Result<_, _> =
-            selectors.map(|selector| Selector::compile(text(selector, "cel.expression"))).collect();
-        let constraints = items(&claim.data, "spec.devices.constraints").iter().map(|constraint| {
-            let matching = constraint["matchAttribute"].as_str();
-            applies(constraint, &name).then(|| Constraint {
-                attribute: matching.unwrap_or(text(constraint, "distinctAttribute")).to_owned(),
+            selectors.map(|selector| Selector::compile(&selector.cel.expression)).collect();
+        let constraints = claim.spec.devices.constraints.iter().map(|constraint| {
+            let matching = constraint.match_attribute.as_ref();
+            applies(&constraint.requests, &name).then(|| Constraint {
+                attribute: matching
+                    .or(constraint.distinct_attribute.as_ref())
+                    .cloned()
+                    .unwrap_or_default(),
                 must_match: matching.is_some(),
             })
         });
@@ -73,17 +73,17 @@ impl Request {
             selectors: selectors
                 .map_err(|error| format!("request {name}: CEL compile error: {error}"))?,
             constraints: constraints.collect(),
-            count: (json["allocationMode"] != "All")
-                .then(|| json["count"].as_u64().unwrap_or(1) as usize),
-            is_admin: flag(json, "adminAccess"),
-            json: json.clone(),
+            count: (terms.allocation_mode != "All")
+                .then(|| terms.count.and_then(|count| count.try_into().ok()).unwrap_or(1)),
+            is_admin: terms.admin_access == Some(true),
+            terms: terms.clone(),
             claim: claim.clone(),
             class,
             name,
         })
     }
 
-    pub fn is_of(&self, claim: &Arc<DynamicObject>) -> bool {
+    pub fn is_of(&self, claim: &Arc<Claim>) -> bool {
         Arc::ptr_eq(&self.claim, claim)
     }
 
@@ -101,16 +101,12 @@ impl Request {
     }
 
     pub fn tolerates(&self, device: &Device) -> bool {
-        let tolerations = || items(&self.json, "tolerations").iter();
-        device
-            .taints
-            .iter()
-            .all(|taint| tolerations().any(|toleration| tolerates(toleration, taint)))
+        device.taints.iter().all(|taint| tolerated(taint, &self.terms.tolerations))
     }
 }
 
-/// True if a constraint or a configuration is meant for the request of this name.
-pub(super) fn applies(rule: &Value, request: &str) -> bool {
-    let (names, parent) = (items(rule, "requests"), request.split('/').next());
-    names.is_empty() || names.iter().any(|name| name == request || name.as_str() == parent)
+/// True if the `requests` of a constraint or a configuration include the one of this name.
+pub(super) fn applies(names: &[String], request: &str) -> bool {
+    let parent = request.split('/').next();
+    names.is_empty() || names.iter().any(|name| name == request || Some(name.as_str()) == parent)
 }

@@ -71,7 +71,7 @@ impl<'a> Supply<'a> {
                 request.tolerates(device) && (request.is_admin || !self.usage.is_taken(id));
             if (is_free || request.count.is_none())
                 && request.selects(device)?
-                && let Some(shares) = shares(&request.json, device)
+                && let Some(shares) = shares(&request.terms, device)
             {
                 if !is_free {
                     return Ok(Vec::new()); // All devices are wanted, and this one cannot be had.

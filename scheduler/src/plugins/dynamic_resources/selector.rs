@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use cel::{Environment, Failure, Lookup, Map, Program, Schema, Variables};
-use objects::fields::map;
-use serde_json::Value;
 
-use super::capacity::quantity;
 use super::inventory::Device;
+use crate::views::Amount;
+use crate::views::device::Attribute;
 
 pub(super) struct Selector(Program);
 
@@ -37,7 +36,13 @@ impl Selector {
 pub(super) struct Domains(BTreeMap<String, Names>);
 
 #[derive(Debug, Default)]
-struct Names(BTreeMap<String, Value>);
+struct Names(BTreeMap<String, Entry>);
+
+#[derive(Debug, PartialEq)]
+pub(super) enum Entry {
+    Attribute(Attribute),
+    Capacity(Amount),
+}
 
 /// Domain and identifier of a name; without a domain it is in the driver's.
 pub(super) fn qualified<'a>(name: &'a str, driver: &'a str) -> (&'a str, &'a str) {
@@ -45,21 +50,16 @@ pub(super) fn qualified<'a>(name: &'a str, driver: &'a str) -> (&'a str, &'a str
 }
 
 impl Domains {
-    pub fn of(device: &Value, field: &str, driver: &str) -> Self {
+    pub fn of<T>(all: &BTreeMap<String, T>, driver: &str, entry: fn(&T) -> Entry) -> Self {
         let mut domains = Self::default();
-        for (name, value) in map(device, field).into_iter().flatten() {
+        for (name, value) in all {
             let (domain, name) = qualified(name, driver);
-            domains
-                .0
-                .entry(domain.to_owned())
-                .or_default()
-                .0
-                .insert(name.to_owned(), value.clone());
+            domains.0.entry(domain.to_owned()).or_default().0.insert(name.to_owned(), entry(value));
         }
         domains
     }
 
-    pub fn find(&self, (domain, name): (&str, &str)) -> Option<&Value> {
+    pub fn find(&self, (domain, name): (&str, &str)) -> Option<&Entry> {
         self.0.get(domain)?.0.get(name)
     }
 }
@@ -77,15 +77,13 @@ impl Lookup for Domains {
 
 impl Lookup for Names {
     fn get(&self, name: &str) -> Option<Result<cel::Value<'_>, Failure>> {
-        let mut fields = self.0.get(name)?.as_object()?.iter();
-        let value = fields.find_map(|(field, value)| match field.as_str() {
-            "int" => value.as_i64().map(cel::Value::Int),
-            "bool" => value.as_bool().map(cel::Value::Bool),
-            "string" => value.as_str().map(cel::Value::string),
-            "version" => cel::Value::semver(value.as_str()?),
-            "value" => quantity(value).map(cel::Value::quantity),
-            _ => None,
-        });
+        let value = match self.0.get(name)? {
+            Entry::Capacity(amount) => amount.0.map(cel::Value::quantity),
+            Entry::Attribute(one) => (one.int.map(cel::Value::Int))
+                .or(one.bool.map(cel::Value::Bool))
+                .or(one.string.as_deref().map(cel::Value::string))
+                .or_else(|| cel::Value::semver(one.version.as_deref()?)),
+        };
         value.map(Ok)
     }
 

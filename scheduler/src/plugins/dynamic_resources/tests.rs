@@ -1,16 +1,20 @@
 //! Tests of the allocator: slices and claims go in, allocations come out.
 
+use client::Cache;
 use objects::fields::{items, text};
 use serde_json::{Value, from_value, json};
 
 use super::inventory::Inventory;
 use super::needs::{Choice, Needs};
-use crate::cluster::{Devices, Objects, PodInfo};
+use crate::cluster::{Devices, PodInfo};
 
 const FULL: &str = "cannot allocate all claims";
 
-fn objects(namespace: &str, specs: &[Value]) -> Objects {
-    Objects::of(specs.iter().enumerate().map(|(index, spec)| {
+fn objects<K: kube::Resource + serde::de::DeserializeOwned>(
+    namespace: &str,
+    specs: &[Value],
+) -> Cache<K> {
+    Cache::of(specs.iter().enumerate().map(|(index, spec)| {
         let name = index.to_string();
         from_value(
             json!({"metadata": {"namespace": namespace, "name": name, "uid": name}, "spec": spec}),
@@ -52,7 +56,7 @@ fn allocations(slices: &[Value], claims: &[Value]) -> Vec<Result<Value, String>>
         let needs =
             Needs::of(&pod, &caches, Inventory::of(&caches).into(), &Vec::from_iter(&assumed))?;
         assumed.extend(needs.choose(&node)?);
-        Ok(assumed.last().unwrap().allocation.clone().unwrap())
+        Ok(json!(assumed.last().unwrap().allocation))
     });
     outcomes.collect()
 }

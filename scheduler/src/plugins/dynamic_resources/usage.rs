@@ -2,12 +2,10 @@
 
 use std::collections::HashMap;
 
-use objects::fields::{flag, has, items, map};
 use objects::quantity::Quantity;
-use serde_json::Value;
 
-use super::capacity::quantity;
 use super::inventory::{CounterId, DeviceId, Inventory};
+use crate::views::claim::Allocation;
 
 #[derive(Default)]
 pub(super) struct Usage {
@@ -23,9 +21,10 @@ pub(super) struct Held {
 
 impl Usage {
     /// Adds the `status.allocation` of a claim.
-    pub fn add(&mut self, allocation: &Value, inventory: &Inventory) {
-        for result in items(allocation, "devices.results") {
-            let Some(id) = inventory.find(result).filter(|_| !flag(result, "adminAccess")) else {
+    pub fn add(&mut self, allocation: &Allocation, inventory: &Inventory) {
+        for result in &allocation.devices.results {
+            let Some(id) = inventory.find(result).filter(|_| result.admin_access != Some(true))
+            else {
                 continue;
             };
             let device = &inventory.devices[id];
@@ -37,10 +36,10 @@ impl Usage {
                 }
                 Held::default()
             });
-            held.is_exclusive |= !device.is_shared || !has(result, "shareID");
-            for (name, amount) in map(result, "consumedCapacity").into_iter().flatten() {
+            held.is_exclusive |= !device.is_shared || result.share_id.is_none();
+            for (name, amount) in &result.consumed_capacity {
                 let used = held.capacity.entry(name.clone()).or_insert(Quantity::ZERO);
-                *used = *used + quantity(amount).unwrap_or(Quantity::ZERO);
+                *used = *used + amount.0.unwrap_or(Quantity::ZERO);
             }
         }
     }

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use client::ObjectKey;
 use client::placement::devices::FINALIZER;
+use client::{Cache, ObjectKey};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::api::{Patch, PatchParams};
-use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::{Api, Client, ResourceExt};
 use serde_json::{Value, json};
 
-use super::needs::{Choice, allocated, other_consumers};
-use crate::cluster::{Objects, PodInfo};
+use super::needs::{Choice, other_consumers};
+use crate::cluster::PodInfo;
+use crate::views::claim::Claim;
 
 /// Attempts to join the consumers of a claim while other pods do.
 const MAX_ATTEMPTS: usize = 20;
@@ -21,14 +21,14 @@ const CACHE_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(super) struct Writer<'a> {
     pub client: &'a Client,
-    pub claims: &'a Objects,
+    pub claims: &'a Cache<Claim>,
 }
 
 impl Writer<'_> {
     /// Stores the allocation, if it is new, together with the pod as a consumer.
     pub async fn reserve(&self, choice: &Choice, pod: &PodInfo) -> kube::Result<()> {
         let (api, name) = (self.api(&choice.claim), choice.claim.name_any());
-        let mut claim = DynamicObject::clone(&choice.claim);
+        let mut claim = Claim::clone(&choice.claim);
         let mut status =
             json!({"reservedFor": [{"resource": "pods", "name": pod.key.name, "uid": pod.uid}]});
         if let Some(allocation) = &choice.allocation {
@@ -36,7 +36,7 @@ impl Writer<'_> {
                 json!({"resourceVersion": claim.resource_version(), "finalizers": [FINALIZER]});
             let patch = Patch::Strategic(json!({"metadata": metadata}));
             claim = api.patch(&name, &PatchParams::default(), &patch).await?;
-            status["allocation"] = allocation.clone();
+            status["allocation"] = json!(allocation);
             status["allocation"]["allocationTimestamp"] = json!(Time(jiff::Timestamp::now()));
         }
         let mut result = self.set_status(&claim, &status).await;
@@ -46,7 +46,7 @@ impl Writer<'_> {
             }
             let newer = api.get(&name).await?;
             if newer.uid() != claim.uid()
-                || allocated(&newer) != allocated(&claim)
+                || newer.status.allocation != claim.status.allocation
                 || newer.finalizers() != claim.finalizers()
             {
                 break;
@@ -57,7 +57,7 @@ impl Writer<'_> {
     }
 
     /// Removes the pod from the consumers; the last one takes the allocation with it.
-    pub async fn leave(&self, claim: &DynamicObject, pod: &PodInfo) -> kube::Result<()> {
+    pub async fn leave(&self, claim: &Claim, pod: &PodInfo) -> kube::Result<()> {
         if other_consumers(claim, pod) == 0 {
             return self.deallocate(claim).await;
         }
@@ -65,12 +65,12 @@ impl Writer<'_> {
             .await
     }
 
-    pub async fn deallocate(&self, claim: &DynamicObject) -> kube::Result<()> {
+    pub async fn deallocate(&self, claim: &Claim) -> kube::Result<()> {
         self.set_status(claim, &json!({"allocation": null, "reservedFor": null, "devices": null}))
             .await
     }
 
-    async fn set_status(&self, claim: &DynamicObject, status: &Value) -> kube::Result<()> {
+    async fn set_status(&self, claim: &Claim, status: &Value) -> kube::Result<()> {
         let patch =
             json!({"metadata": {"resourceVersion": claim.resource_version()}, "status": status});
         let (name, patch) = (claim.name_any(), Patch::Strategic(patch));
@@ -86,9 +86,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn api(&self, claim: &DynamicObject) -> Api<DynamicObject> {
-        let kind =
-            ApiResource::from_gvk(&GroupVersionKind::gvk("resource.k8s.io", "v1", "ResourceClaim"));
-        Api::namespaced_with(self.client.clone(), &claim.namespace().unwrap_or_default(), &kind)
+    fn api(&self, claim: &Claim) -> Api<Claim> {
+        Api::namespaced(self.client.clone(), &claim.namespace().unwrap_or_default())
     }
 }

@@ -1,12 +1,13 @@
 //! Default constraints: a pod without any is spread among the pods of its Services and its controller.
 
-use objects::fields::map;
-use objects::selector::LabelSelector;
-use serde_json::{Value, json};
+use client::light::TopologySpreadConstraint;
+use client::placement::label_selector;
+use objects::selector::{LabelSelector, Operator, Requirement};
 
 use super::score::{HOSTNAME, MissingLabels, prepare};
 use crate::cluster::{Cluster, Labels, NodeId, Owners, PodInfo, SpreadRule};
 use crate::framework::{CycleState, Plugin, PreScore, Relevance};
+use crate::views::owner::{ByLabels, BySelector};
 
 /// The PreScore of PodTopologySpread.
 pub struct SpreadDefaults {
@@ -18,19 +19,24 @@ impl SpreadDefaults {
     /// Upstream's `defaultingType: System`.
     pub fn system() -> Self {
         let constraints = [(HOSTNAME, 3), ("topology.kubernetes.io/zone", 5)].map(|(key, skew)| {
-            json!({"topologyKey": key, "maxSkew": skew, "whenUnsatisfiable": "ScheduleAnyway"})
+            TopologySpreadConstraint {
+                topology_key: key.into(),
+                max_skew: skew,
+                when_unsatisfiable: "ScheduleAnyway".into(),
+                ..Default::default()
+            }
         });
         let listed = Self::list(&constraints).expect("the system's constraints are valid");
         Self { missing_labels: MissingLabels::Tolerated, ..listed }
     }
 
     /// Upstream's `defaultingType: List`.
-    pub fn list(constraints: &[Value]) -> Result<Self, String> {
+    pub fn list(constraints: &[TopologySpreadConstraint]) -> Result<Self, String> {
         let mut rules = Vec::new();
         for constraint in constraints {
             let rule = SpreadRule::of(constraint, &Labels::default())?;
             let selects =
-                ["labelSelector", "matchLabelKeys"].iter().any(|key| constraint.get(key).is_some());
+                constraint.label_selector.is_some() || constraint.match_label_keys.is_some();
             if rule.strict || rule.max_skew < 1 || rule.topology_key.is_empty() || selects {
                 return Err(
                     "each needs a topologyKey, a positive maxSkew, ScheduleAnyway, and no selector"
@@ -74,26 +80,37 @@ impl PreScore for SpreadDefaults {
 /// Selects the pods that share all Services and the controller with this one.
 fn siblings(pod: &PodInfo, owners: &Owners) -> Option<LabelSelector> {
     let namespace = &pod.key.namespace;
-    let mut selectors = Vec::new();
-    for service in owners.services.list_namespace(namespace) {
-        let mut wanted = map(&service.data, "selector").into_iter().flatten();
-        if wanted.all(|(key, value)| pod.labels.get(key) == value.as_str()) {
-            selectors.extend(LabelSelector::from_map(service.data.get("selector")));
-        }
-    }
-    selectors.extend(pod.controller.as_deref().and_then(|owner| {
-        type Parse =
-            fn(Option<&Value>) -> Result<LabelSelector, objects::selector::LabelSelectorError>;
-        let (cache, parse): (_, Parse) = match (&*owner.api_version, &*owner.kind) {
-            ("v1", "ReplicationController") => {
-                (&owners.replication_controllers, LabelSelector::from_map)
-            }
-            ("apps/v1", "ReplicaSet") => (&owners.replica_sets, LabelSelector::from_object),
-            ("apps/v1", "StatefulSet") => (&owners.stateful_sets, LabelSelector::from_object),
-            _ => return None,
+    let equalities = |spec: &ByLabels| {
+        let equal = |(key, value): (&String, &String)| {
+            Requirement::new(key, Operator::Equals, vec![value.clone()])
         };
-        parse(cache.find(namespace, &owner.name)?.data.get("selector")).ok()
-    }));
-    let all: Vec<_> = selectors.iter().flat_map(LabelSelector::requirements).cloned().collect();
+        spec.selector.iter().map(equal).collect::<Result<Vec<_>, _>>().ok()
+    };
+    let selected = |spec: &BySelector| {
+        Some(label_selector(spec.selector.as_ref()).ok()?.requirements().to_vec())
+    };
+    let mut services = owners.services.list_namespace(namespace);
+    services.retain(|one| {
+        one.spec.selector.iter().all(|(key, value)| pod.labels.get(key) == Some(value))
+    });
+    let of_controller =
+        pod.controller.as_deref().and_then(|owner| match (&*owner.api_version, &*owner.kind) {
+            ("v1", "ReplicationController") => {
+                equalities(&owners.replication_controllers.find(namespace, &owner.name)?.spec)
+            }
+            ("apps/v1", "ReplicaSet") => {
+                selected(&owners.replica_sets.find(namespace, &owner.name)?.spec)
+            }
+            ("apps/v1", "StatefulSet") => {
+                selected(&owners.stateful_sets.find(namespace, &owner.name)?.spec)
+            }
+            _ => None,
+        });
+    let all: Vec<_> = services
+        .iter()
+        .filter_map(|one| equalities(&one.spec))
+        .chain(of_controller)
+        .flatten()
+        .collect();
     (!all.is_empty()).then(|| LabelSelector::new(all))
 }

@@ -1,8 +1,7 @@
 //! The nodes on which a CSI driver has room for a new volume.
 
 use client::light::{Claim, Node, StorageClass};
-use client::placement::label;
-use objects::fields::flag;
+use client::placement::{label, label_selector};
 use objects::quantity::Quantity;
 use objects::selector::LabelSelector;
 
@@ -14,14 +13,12 @@ impl Room {
     /// `None` if the driver does not publish its capacity.
     pub fn of(csi: &Csi, claim: &Claim, class: &StorageClass) -> Option<Self> {
         let driver = csi.drivers.find("", &class.provisioner);
-        driver.filter(|driver| flag(&driver.data, "spec.storageCapacity"))?;
+        driver.filter(|driver| driver.spec.storage_capacity)?;
         let wanted = Quantity::parse(claim.spec.resources.requests.get("storage")?).ok()?;
         let segments = csi.capacities.list().into_iter().filter_map(|segment| {
-            let segment = &segment.data;
-            let largest = segment["maximumVolumeSize"].as_str().or(segment["capacity"].as_str())?;
-            let fits = segment["storageClassName"] == claim.class()
-                && Quantity::parse(largest).ok()? >= wanted;
-            fits.then(|| LabelSelector::from_object(segment.get("nodeTopology")).ok())?
+            let largest = segment.maximum_volume_size.0.or(segment.capacity.0)?;
+            let fits = segment.storage_class_name == claim.class() && largest >= wanted;
+            fits.then(|| label_selector(segment.node_topology.as_ref()).ok())?
         });
         Some(Self(segments.collect()))
     }
