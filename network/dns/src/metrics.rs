@@ -21,6 +21,7 @@ pub const BYTES: &[f64] =
     &[0., 100., 200., 300., 400., 511., 1023., 2047., 4095., 8291., 16e3, 32e3, 48e3, 64e3];
 
 type Labels = [(&'static str, &'static str)];
+type FixedLabels = Vec<(String, String)>;
 
 pub struct Metric {
     /// Without `coredns_`.
@@ -51,7 +52,7 @@ impl Metric {
 
 /// Scopes by their labels. One that the next Corefile has too keeps its counts.
 #[derive(Debug, Default)]
-pub struct Registry(Mutex<BTreeMap<Vec<(String, String)>, Weak<Scope>>>);
+pub struct Registry(Mutex<BTreeMap<FixedLabels, Weak<Scope>>>);
 
 #[derive(Default)]
 pub struct Scope(Mutex<Vec<Series>>);

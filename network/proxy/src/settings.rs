@@ -163,10 +163,7 @@ fn node_addresses(config: &Config, node: Option<&Node>) -> Option<Vec<IpAddr>> {
     if let (true, Some(node)) = (config.node_ports_on_primary, node) {
         ranges.extend(internal_addresses(node).into_iter().map(IpNet::from));
     }
-    let mut all = link::addresses_except(&[ipvs::LINK, userspace::LINK]).unwrap_or_else(|error| {
-        tracing::warn!(%error, "node ports are closed: cannot list the addresses of this host");
-        Default::default()
-    });
+    let mut all = link::addresses_except(&[ipvs::LINK, userspace::LINK]);
     all.retain(|ip| !is_limited || ranges.iter().any(|range| range.contains(ip)));
     all.retain(|ip| config.localhost_node_ports || !ip.is_loopback());
     Some(all.into_iter().collect())

@@ -84,7 +84,7 @@ impl Sources {
         ready.filter_map(|one| one.node_name.as_deref()).map(str::to_owned).collect()
     }
 
-    pub fn endpoints(&self, service: &ServiceKey, here: &Locality) -> Vec<Endpoint> {
+    pub fn endpoints(&self, service: &ObjectKey, here: &Locality) -> Vec<Endpoint> {
         let slices = lock(&self.index).slices.get(service).cloned().unwrap_or_default();
         slices.values().flat_map(|slice| Endpoint::of_slice(slice, here)).collect()
     }

@@ -68,6 +68,7 @@ impl World {
         match self.core.step(&self.profile, self.now) {
             Step::Bind { pod, .. } => format!("bind {}", pod.key.name),
             Step::Refused { pod, .. } => format!("refuse {}", pod.key.name),
+            Step::Failed { error, .. } => error.to_string(),
             Step::Consult { .. } => "consult".to_owned(),
             Step::Placed => "placed".to_owned(),
             Step::Idle(_) => "idle".to_owned(),

@@ -47,7 +47,7 @@ impl ConfigMap {
 
     /// Waits until the ConfigMap is read or known to be missing. Does not return after `stop`.
     pub async fn open(client: &kube::Client, notices: Notices, stop: &CancellationToken) -> Self {
-        let api = kube::Api::namespaced(client.clone(), "kube-system");
+        let api = kube::Api::<light::ConfigMap>::namespaced(client.clone(), "kube-system");
         let own = client::cache::Config::fields("metadata.name=kube-proxy");
         let changed = Arc::default();
         let cache = waking(Cache::start(api, own, stop.clone()), &changed);

@@ -53,10 +53,14 @@ pub fn route_of(range: Ipv4Net) -> Option<String> {
     })
 }
 
-/// The addresses of all links but those named, without IPv6's link-local ones.
-pub fn addresses_except(links: &[&str]) -> io::Result<BTreeSet<IpAddr>> {
+/// The addresses of all links but those named, without IPv6's link-local ones. Empty after a failure, which
+/// closes node ports and exempts nobody from policies until the next check.
+pub fn addresses_except(links: &[&str]) -> BTreeSet<IpAddr> {
     let others: Vec<u32> = links.iter().flat_map(|link| if_nametoindex(*link)).collect();
-    addresses(|index| !others.contains(&index))
+    addresses(|index| !others.contains(&index)).unwrap_or_else(|error| {
+        tracing::warn!(%error, "cannot list the addresses of this node");
+        BTreeSet::new()
+    })
 }
 
 fn addresses(is_wanted: impl Fn(u32) -> bool) -> io::Result<BTreeSet<IpAddr>> {

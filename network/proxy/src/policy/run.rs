@@ -94,12 +94,9 @@ impl Enforcer {
                     let (chains, cluster) = (self.chains(&pods, &namespaces), self.cluster.clone());
                     let (content, former) = (table::content(&chains), written.take());
                     // Without root, the host's addresses are in another namespace than the bridge's.
-                    let host = link::addresses_except(&[]);
+                    let mut node = link::addresses_except(&[]);
                     let write = move || {
-                        let listed = [host, link::addresses_except(&[])].into_iter().filter_map(|all| {
-                            all.inspect_err(|error| tracing::warn!(%error, "cannot list the node's addresses")).ok()
-                        });
-                        let node = listed.flatten().collect();
+                        node.extend(link::addresses_except(&[]));
                         cluster.gate.set(Verdicts { chains, node });
                         table::write(&cluster.names, content, former)
                     };

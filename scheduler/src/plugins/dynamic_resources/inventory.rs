@@ -155,9 +155,12 @@ impl Inventory {
     fn add(&mut self, mut device: Device, rules: &[Arc<TaintRule>]) {
         for TaintRule { spec, .. } in rules.iter().map(|rule| &**rule) {
             let Some(selector) = &spec.device_selector else { continue };
-            let mut parts =
-                [&selector.driver, &selector.pool, &selector.device].into_iter().zip(device.id());
-            if parts.all(|(wanted, own)| wanted.as_ref().is_none_or(|wanted| wanted == own)) {
+            let parts = [&selector.driver, &selector.pool, &selector.device];
+            if parts
+                .into_iter()
+                .zip(device.id())
+                .all(|(wanted, own)| wanted.as_ref().is_none_or(|wanted| wanted == own))
+            {
                 device.taints.push(spec.taint.clone());
             }
         }
