@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use base::time;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
@@ -36,13 +37,21 @@ pub fn stamp(now: Timestamp) -> Time {
     Time(Timestamp::from_second(now.as_second()).unwrap_or(now))
 }
 
-/// Delay for a timer; zero if `delay` is negative.
-pub fn wait(delay: jiff::SignedDuration) -> Duration {
-    Duration::try_from(delay).unwrap_or(Duration::ZERO)
-}
-
 /// Time left until `seconds` after `start`; `None` once that has come.
 pub fn until(start: Timestamp, seconds: i64, now: Timestamp) -> Option<Duration> {
-    let left = start.duration_since(now).saturating_add(jiff::SignedDuration::from_secs(seconds));
-    left.is_positive().then(|| wait(left))
+    Some(time::until(now, time::add_seconds(start, seconds))).filter(|left| !left.is_zero())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::at;
+
+    #[test]
+    fn the_time_left_saturates() {
+        assert_eq!(until(at(10), 5, at(12)), Some(Duration::from_secs(3)));
+        assert_eq!(until(at(10), 5, at(15)), None);
+        assert_eq!(until(Timestamp::MAX, i64::MAX, at(0)), Some(time::FOREVER));
+        assert_eq!(until(Timestamp::MIN, i64::MIN, at(0)), None);
+    }
 }

@@ -4,7 +4,7 @@ use futures::future::BoxFuture;
 
 use crate::config::Config;
 use crate::context::Context;
-use crate::run::reader;
+use crate::objects::{ReplicaSet, ReplicationController};
 use crate::{
     autoscaler, bootstrap_token, certificates, cron_job, daemon_set, deployment, disruption,
     endpoints, garbage_collector, job, namespace, node_ipam, node_lifecycle, pod_gc, policy_status,
@@ -21,7 +21,6 @@ pub const CONTROLLERS: &[(&str, Start)] = &[
     ("serviceaccount-token", |context, config| {
         Some(Box::pin(token_secret::run(
             context,
-            reader(),
             config.root_ca.clone(),
             config.token_keys.clone(),
         )))
@@ -64,11 +63,9 @@ pub const CONTROLLERS: &[(&str, Start)] = &[
     ("node-lifecycle", |context, _| Some(Box::pin(node_lifecycle::run_monitor(context)))),
     ("taint-eviction", |context, _| Some(Box::pin(node_lifecycle::run_eviction(context)))),
     ("deployment", |context, _| Some(Box::pin(deployment::run(context)))),
-    ("replicaset", |context, _| {
-        Some(Box::pin(replicaset::run(context.clone(), context.caches.replica_sets)))
-    }),
+    ("replicaset", |context, _| Some(Box::pin(replicaset::run::<ReplicaSet>(context)))),
     ("replicationcontroller", |context, _| {
-        Some(Box::pin(replicaset::run(context.clone(), context.caches.replication_controllers)))
+        Some(Box::pin(replicaset::run::<ReplicationController>(context)))
     }),
     ("job", |context, _| Some(Box::pin(job::run(context)))),
     ("ttl-after-finished", |context, _| Some(Box::pin(job::run_ttl(context)))),

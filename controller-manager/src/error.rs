@@ -1,127 +1,81 @@
 //! Errors of a reconcile, and classification of the server's refusals.
 
-use std::fmt;
+use std::path::PathBuf;
+
+use kube::core::{ParseExpressionError, Status};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    /// Apart from `Request`, because kube would print the whole Status.
+    #[error("cannot {action}: {}", status.message)]
+    Refused { action: String, status: Box<Status> },
     #[error("cannot {action}")]
-    Request {
-        action: String,
-        #[source]
-        source: kube::Error,
-    },
-    #[error("the selector of {object} is invalid: {reason}")]
-    Selector { object: String, reason: String },
-    /// All requests of a batch were attempted; this is the first of several failures.
-    #[error("{failed} of {tried} requests failed")]
-    Batch {
-        failed: usize,
-        tried: usize,
-        #[source]
-        source: kube::Error,
-    },
-    #[error("{kind} of {api_version} is not a resource that the server has")]
+    Request { action: String, source: Box<kube::Error> },
+    #[error("the selector of {object} is invalid")]
+    Selector { object: String, source: ParseExpressionError },
+    #[error("no matches for kind {kind:?} in version {api_version:?}")]
     UnknownKind { api_version: String, kind: String },
-    #[error("cannot sign {name}: {reason}")]
-    Sign { name: String, reason: String },
+    #[error("found no controllers for pod {pod:?}")]
+    NoController { pod: String },
+    #[error("cannot sign {name}")]
+    Sign { name: String, source: Box<dyn std::error::Error + Send + Sync> },
+    #[error("Secret {secret} holds no usable authority; delete it to get a new one")]
+    Authority { secret: String, source: Box<dyn std::error::Error + Send + Sync> },
     #[error("another ReplicaSet has the name {name}; the next attempt takes a new hash")]
     HashCollision { name: String },
     #[error("other ControllerRevisions have all names tried for {owner}; delete some of them")]
     RevisionNames { owner: String },
     #[error("cannot {verb} the directory {path}")]
-    Directory { verb: &'static str, path: std::path::PathBuf, source: std::io::Error },
+    Directory { verb: &'static str, path: PathBuf, source: std::io::Error },
 }
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Adds the action to the error of a request: `.map_err(failed(|| format!("create {name}")))`.
-pub fn failed<A: Into<String>>(action: impl FnOnce() -> A) -> impl FnOnce(kube::Error) -> Error {
-    move |source| Error::Request { action: action().into(), source }
-}
-
 impl Error {
-    pub fn request(&self) -> Option<&kube::Error> {
-        match self {
-            Error::Request { source, .. } | Error::Batch { source, .. } => Some(source),
-            Error::Selector { .. }
-            | Error::UnknownKind { .. }
-            | Error::Sign { .. }
-            | Error::Directory { .. }
-            | Error::RevisionNames { .. }
-            | Error::HashCollision { .. } => None,
+    /// The failure of a request, with the action that it served.
+    pub fn request(action: String, error: kube::Error) -> Self {
+        match error {
+            kube::Error::Api(status) => Self::Refused { action, status },
+            source => Self::Request { action, source: Box::new(source) },
         }
     }
 
-    /// The object changed since it was read; the next attempt sees the new version.
-    pub fn is_conflict(&self) -> bool {
-        matches!(self, Error::HashCollision { .. }) || self.request().is_some_and(is_conflict)
+    /// The server's answer, if it refused.
+    pub fn status(&self) -> Option<&Status> {
+        if let Self::Refused { status, .. } = self { Some(status) } else { None }
+    }
+
+    pub fn is_not_found(&self) -> bool {
+        self.status().is_some_and(Status::is_not_found)
     }
 
     pub fn is_already_exists(&self) -> bool {
-        self.request().is_some_and(is_already_exists)
+        self.status().is_some_and(Status::is_already_exists)
     }
 
-    /// The cause, as quoted in Events.
-    pub fn message(&self) -> String {
-        self.request().map_or_else(|| Chain(self).to_string(), message)
+    /// True if the object changed since it was read; the next attempt sees the new version.
+    pub fn is_conflict(&self) -> bool {
+        matches!(self, Self::HashCollision { .. })
+            || self.status().is_some_and(Status::is_conflict) && !self.is_already_exists()
     }
 
+    /// True if creation was refused because the namespace is terminating: a retry is pointless.
     pub fn is_namespace_terminating(&self) -> bool {
-        self.request().is_some_and(is_namespace_terminating)
+        let details = self.status().and_then(|status| status.details.as_ref());
+        let mut causes = details.into_iter().flat_map(|details| &details.causes);
+        causes.any(|cause| cause.reason == "NamespaceTerminating")
+    }
+
+    /// The cause, as quoted in Events and conditions.
+    pub fn message(&self) -> String {
+        self.status().map_or_else(|| base::error::chain(self), |status| status.message.clone())
     }
 }
 
-/// Formats an error with its causes in one line, for logs.
-pub struct Chain<'a>(pub &'a dyn std::error::Error);
-
-impl fmt::Display for Chain<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.0)?;
-        let mut cause = self.0.source();
-        while let Some(error) = cause {
-            // kube would print the whole Status, and its message twice more.
-            if let Some(status) = error.downcast_ref::<kube::Error>().and_then(status) {
-                return write!(f, ": {}", status.message);
-            }
-            write!(f, ": {error}")?;
-            cause = error.source();
-        }
-        Ok(())
-    }
-}
-
-fn status(error: &kube::Error) -> Option<&kube::core::Status> {
-    match error {
-        kube::Error::Api(status) => Some(status),
-        _ => None,
-    }
-}
-
-pub fn is_not_found(error: &kube::Error) -> bool {
-    status(error).is_some_and(|status| status.is_not_found())
-}
-
-/// True for a 409: the resourceVersion is outdated or a precondition does not hold.
-pub fn is_conflict(error: &kube::Error) -> bool {
-    status(error).is_some_and(|status| status.is_conflict() && !status.is_already_exists())
-}
-
-pub fn is_already_exists(error: &kube::Error) -> bool {
-    status(error).is_some_and(|status| status.is_already_exists())
-}
-
-/// True if creation was refused because the namespace is terminating: a retry is pointless.
-pub fn is_namespace_terminating(error: &kube::Error) -> bool {
-    let details = status(error).and_then(|status| status.details.as_ref());
-    details.is_some_and(|details| {
-        details.causes.iter().any(|cause| cause.reason == "NamespaceTerminating")
-    })
-}
-
-/// The server's message, as quoted in Events.
-pub fn message(error: &kube::Error) -> String {
-    match status(error) {
-        Some(status) => status.message.clone(),
-        None => Chain(error).to_string(),
+/// `None` in place of the refusal `NotFound`.
+pub fn found<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(error) if error.is_not_found() => Ok(None),
+        result => result.map(Some),
     }
 }

@@ -5,8 +5,8 @@
 //! change only tells which object to reconcile, and a reconcile may run twice, late, or after a
 //! crash half-way.
 //!
-//! Ownership: `run` starts one cache per kind for all controllers and one task per controller; each
-//! controller has its own queue and its own API identity.
+//! `run` starts one task per controller. All controllers are built on `kit`, which gives them one
+//! shared cache per kind, and each its own queue and API identity.
 
 mod attach_detach;
 mod autoscaler;
@@ -20,24 +20,19 @@ mod cron_job;
 mod daemon_set;
 mod deployment;
 mod disruption;
-mod dynamic;
 mod endpoints;
 mod error;
-mod expectations;
 #[cfg(test)]
 mod fixtures;
 mod garbage_collector;
 mod hash;
 mod job;
 mod kit;
-mod listing;
 mod metrics;
 mod namespace;
 mod node_ipam;
 mod node_lifecycle;
 mod objects;
-mod orphans;
-mod owner;
 mod pod_certificate;
 mod pod_gc;
 mod policy_status;
@@ -55,13 +50,13 @@ mod storage_migration;
 mod storage_protection;
 mod token_secret;
 mod volume;
-mod write;
 
 pub use bootstrap_token::{FOLLOWS_AUTHORITY, sign_cluster_info};
 pub use certificates::{Authority, Signing};
 pub use clock::{Clock, SystemClock};
 pub use config::{Config, Timings};
 pub use controllers::unselected;
+pub use error::Error;
 pub use metrics::Metrics;
 pub use node_ipam::{CLUSTER_CIDR_ANNOTATION, IPV6_CIDR_ANNOTATION, PodRanges};
 pub use run::run;

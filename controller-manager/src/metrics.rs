@@ -62,15 +62,11 @@ impl Metrics {
 }
 
 /// Records a reconcile of the calling controller.
-pub(crate) fn reconciled(
-    took: Duration,
-    result: &crate::error::Result<()>,
-    depth: &dyn Fn() -> usize,
-) {
+pub(crate) fn reconciled(took: Duration, has_failed: bool, depth: &dyn Fn() -> usize) {
     let _ = SERIES.try_with(|series| {
         let Some(series) = series else { return };
         series.depth.set(depth() as i64);
-        series.retries.inc_by(result.is_err().into());
+        series.retries.inc_by(has_failed.into());
         series.durations.observe(took.as_secs_f64());
     });
 }

@@ -4,16 +4,15 @@
 use std::sync::Arc;
 
 use client::light::light_metadata;
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use objects::view::view;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::deployment::template;
 use crate::error::{Error, Result};
-use crate::kit::{Owner, Session};
-use crate::objects::Template;
-use crate::owner::{self, controller_of};
+use crate::kit::{Owner, Session, owner};
+use crate::objects::{Template, kind};
 
 /// Label of a Pod: the revision that it was made from.
 pub const REVISION_LABEL: &str = "controller-revision-hash";
@@ -24,22 +23,15 @@ const MAX_COLLISIONS: usize = 16;
 /// Longest part of a revision's name that is taken from its owner, as upstream.
 const MAX_PREFIX: usize = 223;
 
+#[view("apps.v1.ControllerRevision")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct Revision {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
     data: Template,
     revision: i64,
 }
-client::light_resource!(
-    Revision,
-    "apps",
-    "v1",
-    "ControllerRevision",
-    "controllerrevisions",
-    NamespaceResourceScope
-);
+kind!(Revision in namespace: "apps", "v1", "ControllerRevision", "controllerrevisions");
 
 impl Revision {
     /// The Pod template; `None` if `data`, which the server does not validate, has none.
@@ -87,9 +79,7 @@ impl History {
         template: &Value,
         mut collisions: Option<i32>,
     ) -> Result<Self> {
-        let mut orphans = api.cache::<Revision>().list_namespace(owner.namespace());
-        orphans.retain(|revision| controller_of(&revision.metadata).is_none());
-        let mut older = api.claim(owner, orphans).await?;
+        let mut older = api.claim(owner, |_: &Revision| true).await?;
         older.sort_by_key(|revision| revision.revision);
         let next = older.last().map_or(1, |last| last.revision.saturating_add(1));
         let found = older.iter().rposition(|revision| revision.has_template(template));

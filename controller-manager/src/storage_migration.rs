@@ -5,20 +5,19 @@ use std::time::Duration;
 
 use client::light::light_metadata;
 use futures::future::try_join_all;
-use k8s_openapi::ClusterResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::api::{GetParams, ListParams, Patch, PatchParams, Request};
+use kube::api::Patch;
 use kube::{Client, ResourceExt};
+use objects::view::view;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::clock::stamp;
+use crate::clock::until;
 use crate::context::Context;
-use crate::dynamic::{Item, Kind, Kinds};
-use crate::error::{Result, failed, is_conflict, is_not_found, message};
-use crate::kit::json::{items, text};
-use crate::kit::{Controller, Reconciler, Requeue, Session};
-use crate::write;
+use crate::error::{Error, Result};
+use crate::kit::dynamic::{Item, Kind, Kinds};
+use crate::kit::{Conditions, Controller, Reconciler, Requeue, Session};
+use crate::objects::{Definition, kind};
 
 /// Seconds for which an unknown resource may still appear, and the interval of looking for it.
 const DISCOVERY_SECONDS: i64 = 60;
@@ -30,29 +29,40 @@ const DEFINITION_DELAY: Duration = Duration::from_secs(2);
 /// Patches at a time.
 const BATCH: usize = 16;
 
-const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-
+#[view("storagemigration.v1.StorageVersionMigration")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 struct Migration {
     #[serde(deserialize_with = "light_metadata")]
     metadata: ObjectMeta,
-    spec: Value,
-    status: Value,
+    spec: Spec,
+    status: Status,
 }
-client::light_resource!(
-    Migration,
-    "storagemigration.k8s.io",
-    "v1",
-    "StorageVersionMigration",
-    "storageversionmigrations",
-    ClusterResourceScope
-);
+kind!(Migration in cluster:
+    "storagemigration.k8s.io", "v1", "StorageVersionMigration", "storageversionmigrations");
+
+#[view("storagemigration.v1.StorageVersionMigrationSpec")]
+#[derive(Clone, Debug, Default, Deserialize)]
+struct Spec {
+    resource: GroupResource,
+}
+
+#[view("meta.v1.GroupResource")]
+#[derive(Clone, Debug, Default, Deserialize)]
+struct GroupResource {
+    group: _,
+    resource: _,
+}
+
+#[view("storagemigration.v1.StorageVersionMigrationStatus")]
+#[derive(Clone, Debug, Default, Deserialize)]
+struct Status {
+    resource_version: Option<String>,
+    conditions: Conditions,
+}
 
 impl Migration {
     fn is(&self, state: &str) -> bool {
-        let mut conditions = items(&self.status["conditions"]).iter();
-        conditions.any(|condition| condition["type"] == state && condition["status"] == "True")
+        self.status.conditions.holding(state).is_some()
     }
 }
 
@@ -73,128 +83,89 @@ impl Reconciler for Migrator {
     }
 
     async fn reconcile(&self, api: &Session, migration: &Migration) -> Result<Requeue> {
-        step(api, migration)
-            .await
-            .map_err(failed(|| format!("run migration {}", migration.name_any())))
-    }
-}
-
-async fn step(api: &Session, migration: &Migration) -> kube::Result<Requeue> {
-    let (kinds, wanted) = (Kinds::discover(&api.client).await?, &migration.spec["resource"]);
-    let kind = kinds.iter().find(|kind| {
-        kind.resource.group == text(&wanted["group"])
-            && kind.resource.plural == text(&wanted["resource"])
-    });
-    let created = migration.creation_timestamp().map_or(0, |time| time.0.as_second());
-    let (state, summary) = match kind {
-        None if api.now().as_second() < created + DISCOVERY_SECONDS => {
-            return Ok(Some(DISCOVERY_INTERVAL));
-        }
-        None => ("Failed", "resource does not exist in discovery".to_owned()),
-        Some(kind) if !kind.supports("list") || !kind.supports("patch") => {
-            ("Failed", "resource cannot be listed and patched".to_owned())
-        }
-        Some(kind) if !migration.is("Running") => {
-            return begin(api, migration, kind).await.map(|()| None);
-        }
-        Some(kind) => match migrate(&api.client, kind).await {
-            Ok(summary) => ("Succeeded", summary),
-            Err(error) if is_final(&error) => {
-                ("Failed", format!("migration encountered unhandled error: {}", message(&error)))
+        let (kinds, wanted) = (Kinds::discover(&api.client).await?, &migration.spec.resource);
+        let kind = kinds.iter().find(|kind| {
+            kind.resource.group == wanted.group && kind.resource.plural == wanted.resource
+        });
+        let created = migration.creation_timestamp().map(|time| time.0).unwrap_or_default();
+        let (state, summary) = match kind {
+            None if until(created, DISCOVERY_SECONDS, api.now()).is_some() => {
+                return Ok(Some(DISCOVERY_INTERVAL));
             }
-            Err(error) => return Err(error),
-        },
-    };
-    let conditions = [
-        condition(api, "Running", "False", "MigrationCompleted", "Migration completed"),
-        condition(api, state, "True", &format!("StorageVersionMigration{state}"), &summary),
-    ];
-    set_status(api, migration, json!({"conditions": conditions})).await.map(|()| None)
+            None => ("Failed", "resource does not exist in discovery".to_owned()),
+            Some(kind) if !kind.supports("list") || !kind.supports("patch") => {
+                ("Failed", "resource cannot be listed and patched".to_owned())
+            }
+            Some(kind) if !migration.is("Running") => return begin(api, migration, kind).await,
+            Some(kind) => match migrate(api, kind).await {
+                Ok(summary) => ("Succeeded", summary),
+                Err(error) if is_final(&error) => (
+                    "Failed",
+                    format!("migration encountered unhandled error: {}", error.message()),
+                ),
+                Err(error) => return Err(error),
+            },
+        };
+        let (mut conditions, now) = (Conditions::default(), api.now());
+        conditions.set("Running", "False", "MigrationCompleted", "Migration completed", now);
+        conditions.set(state, "True", &format!("StorageVersionMigration{state}"), &summary, now);
+        set_status(api, migration, json!({"conditions": conditions})).await
+    }
 }
 
 /// True for a refusal that another attempt would meet again.
-fn is_final(error: &kube::Error) -> bool {
-    matches!(error, kube::Error::Api(status) if matches!(status.code, 400 | 403 | 405 | 413 | 422))
+fn is_final(error: &Error) -> bool {
+    error.status().is_some_and(|status| matches!(status.code, 400 | 403 | 405 | 413 | 422))
 }
 
-async fn begin(api: &Session, migration: &Migration, kind: &Kind) -> kube::Result<()> {
-    let listed = kind.api(&api.client).list(&ListParams::default().limit(1)).await?;
-    let version = migration.status["resourceVersion"]
-        .as_str()
-        .or(listed.metadata.resource_version.as_deref());
-    let running = condition(api, "Running", "True", "MigrationRunning", "The migration is running");
-    set_status(api, migration, json!({"resourceVersion": version, "conditions": [running]})).await
+async fn begin(api: &Session, migration: &Migration, kind: &Kind) -> Result<Requeue> {
+    let listed = kind.objects(&api.client, "").version().await?;
+    let version = migration.status.resource_version.clone().or(listed);
+    let mut conditions = Conditions::default();
+    conditions.set("Running", "True", "MigrationRunning", "The migration is running", api.now());
+    set_status(api, migration, json!({"resourceVersion": version, "conditions": conditions})).await
 }
 
-async fn migrate(client: &Client, kind: &Kind) -> kube::Result<String> {
-    let before = definition(client, kind).await?;
+async fn migrate(api: &Session, kind: &Kind) -> Result<String> {
+    let name = kind.group_resource();
+    let before = api.live::<Definition>("", &name).await?;
     if before.is_some() {
         tokio::time::sleep(DEFINITION_DELAY).await;
     }
-    let objects = kind.list(client, "").await?;
+    let objects = kind.objects(&api.client, "").list_metadata().await?;
     for batch in objects.chunks(BATCH) {
-        let patches = try_join_all(batch.iter().map(|object| rewrite(client, kind, object)));
-        patches.await?;
+        try_join_all(batch.iter().map(|object| rewrite(&api.client, kind, object))).await?;
     }
     let summary = format!("Migration completed, {} objects verified migrated", objects.len());
-    let Some((before, after)) = before.zip(definition(client, kind).await?) else {
+    let Some((before, after)) = before.zip(api.live::<Definition>("", &name).await?) else {
         return Ok(summary);
     };
-    if ["uid", "generation"].iter().any(|key| before["metadata"][key] != after["metadata"][key]) {
+    if (before.uid(), before.metadata.generation) != (after.uid(), after.metadata.generation) {
         return Ok(format!(
             "{summary}; the definition changed meanwhile, so its storedVersions stay"
         ));
     }
-    let stored =
-        items(&after["spec"]["versions"]).iter().find(|version| version["storage"] == true);
+    let stored = after.spec.versions.iter().find(|version| version.storage);
     let patch = Patch::Merge(json!({
-        "metadata": {"resourceVersion": after["metadata"]["resourceVersion"]},
-        "status": {"storedVersions": [stored.map(|version| &version["name"])]},
+        "metadata": {"resourceVersion": after.metadata.resource_version},
+        "status": {"storedVersions": [stored.map(|version| &version.name)]},
     }));
-    let request = Request::new(DEFINITIONS).patch_subresource(
-        "status",
-        &kind.group_resource(),
-        &PatchParams::default(),
-        &patch,
-    );
-    client.request_text(request.map_err(kube::Error::BuildRequest)?).await?;
-    Ok(summary)
+    api.objects::<Definition>("").patch(&format!("{name}/status"), &patch).await.map(|_| summary)
 }
 
 /// An object that has changed since the list was stored anew by that change.
-async fn rewrite(client: &Client, kind: &Kind, object: &Item) -> kube::Result<()> {
+async fn rewrite(client: &Client, kind: &Kind, object: &Item) -> Result<()> {
     let patch = json!({"metadata": {"resourceVersion": object.metadata.resource_version}});
-    match kind
-        .merge(client, &object.namespace().unwrap_or_default(), &object.name_any(), patch)
-        .await
-    {
-        Err(error) if !is_conflict(&error) => Err(error),
+    let objects = kind.objects(client, &object.namespace().unwrap_or_default());
+    match objects.patch_metadata(&object.name_any(), patch).await {
+        Err(error) if !error.is_conflict() => Err(error),
         Ok(_) | Err(_) => Ok(()),
     }
 }
 
-async fn definition(client: &Client, kind: &Kind) -> kube::Result<Option<Value>> {
-    let request = Request::new(DEFINITIONS).get(&kind.group_resource(), &GetParams::default());
-    match client.request(request.map_err(kube::Error::BuildRequest)?).await {
-        Err(error) if is_not_found(&error) => Ok(None),
-        result => result.map(Some),
-    }
-}
-
-fn condition(api: &Session, kind: &str, status: &str, reason: &str, message: &str) -> Value {
-    json!({"type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": stamp(api.now())})
-}
-
 /// A patch, because upstream's role may not read a single migration.
-async fn set_status(api: &Session, migration: &Migration, status: Value) -> kube::Result<()> {
+async fn set_status(api: &Session, migration: &Migration, status: Value) -> Result<Requeue> {
     let patch =
         json!({"metadata": {"resourceVersion": migration.resource_version()}, "status": status});
-    write::patch_status::<Migration>(
-        &api.client,
-        "",
-        &migration.name_any(),
-        &Patch::Strategic(patch),
-    )
-    .await
-    .map(drop)
+    api.patch(migration, patch).await.map(|_| None)
 }

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use client::light::{Claim, Node, Pod, Volume};
-use client::{Cache, Delta, ObjectKey};
+use client::{Delta, ObjectKey};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
-use super::objects::{Attachment, Driver, NodeVolumes};
+use super::objects::{Attached, Attachment, Driver, NodeVolumes};
 use super::plan::{Facts, Health, Phase, Step, plan};
 use crate::context::Context;
 use crate::error::Result;
-use crate::kit::{Controller, Memory, Queue, Reconciler, Requeue, Session, earliest};
+use crate::kit::{Controller, Memory, Reconciler, Requeue, Session, earliest};
 use crate::objects::{Light, PodExt};
 
 /// Annotation of the nodes whose kubelets leave attaching to this controller.
@@ -22,54 +22,43 @@ const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let (claims, volumes) = (context.caches.claims.clone(), &context.caches.volumes);
     let controller = Controller::new(&context, AttachDetach::default())
-        .watches::<Pod>(move |delta, queue| {
+        .watches::<Pod>(|delta, api| {
             let pod = delta.object();
             for volume in &pod.spec.volumes {
-                if let Some(claim) = claims.find(pod.namespace(), &volume.claim_name(pod.name())) {
-                    queue.add(ObjectKey::cluster(&claim.spec.volume_name));
+                if let Some(claim) =
+                    api.cache::<Claim>().find(pod.namespace(), &volume.claim_name(pod.name()))
+                {
+                    api.queue("", &claim.spec.volume_name);
                 }
             }
         })
-        .watches::<Claim>(|delta, queue| {
-            queue.add(ObjectKey::cluster(&delta.object().spec.volume_name))
-        })
-        .watches::<Attachment>(|delta, queue| {
-            queue.add(ObjectKey::cluster(delta.object().volume()))
-        })
-        .watches(queue_all::<Driver>(volumes, |old, new| old.spec != new.spec))
-        .watches(queue_all::<Node>(volumes, |old, new| health(old) != health(new)))
-        .watches(queue_all::<NodeVolumes>(volumes, |old, new| is_managed(old) != is_managed(new)))
-        .watches(queue_listed(volumes.clone()));
+        .watches::<Claim>(|delta, api| api.queue("", &delta.object().spec.volume_name))
+        .watches::<Attachment>(|delta, api| api.queue("", delta.object().volume()))
+        .watches(queue_all::<Driver>(|old, new| old.spec != new.spec))
+        .watches(queue_all::<Node>(|old, new| health(old) != health(new)))
+        .watches(queue_all::<NodeVolumes>(|old, new| is_managed(old) != is_managed(new)))
+        .watches(queue_listed);
     controller.run().await;
 }
 
-fn queue_all<K>(
-    volumes: &Cache<Volume>,
-    differs: fn(&K, &K) -> bool,
-) -> impl Fn(&Delta<K>, &Queue) + use<K> {
-    let volumes = volumes.clone();
-    move |delta, queue| {
-        if !matches!(delta, Delta::Updated { old, .. } if !differs(old, delta.object())) {
-            volumes.list().iter().for_each(|volume| queue.add(ObjectKey::of(&**volume)));
+fn queue_all<K>(differs: fn(&K, &K) -> bool) -> impl Fn(&Delta<K>, &Session) {
+    move |delta, api| {
+        if !matches!(delta, Delta::Updated { old, new } if !differs(old, new)) {
+            api.queue_all(AttachDetach::concerns);
         }
     }
 }
 
 /// Queues the volumes that a node's lists had before they changed.
-fn queue_listed(volumes: Cache<Volume>) -> impl Fn(&Delta<NodeVolumes>, &Queue) {
-    move |delta, queue| {
-        let Delta::Updated { old, .. } = delta else { return };
-        if old.status == delta.object().status {
-            return;
-        }
-        for volume in volumes.list() {
-            let name = unique_name(&volume);
-            if old.status.volumes_in_use.contains(&name) || is_listed(old, &name) {
-                queue.add(ObjectKey::of(&*volume));
-            }
-        }
+fn queue_listed(delta: &Delta<NodeVolumes>, api: &Session) {
+    if let Delta::Updated { old, new } = delta
+        && old.status != new.status
+    {
+        api.queue_all(|volume| {
+            let name = unique_name(volume);
+            old.status.volumes_in_use.contains(&name) || is_listed(old, &name)
+        });
     }
 }
 
@@ -130,7 +119,7 @@ impl<'a> Usage<'a> {
         let attachments = attachments.into_iter().map(|one| (one.node().to_owned(), one)).collect();
         let driver = api.cache::<Driver>().find("", source(volume).0);
         let mut pods = BTreeMap::<_, Vec<_>>::new();
-        if driver.is_none_or(|driver| driver.spec["attachRequired"] != false) {
+        if driver.is_none_or(|driver| driver.spec.attach_required != Some(false)) {
             for pod in aliases.iter().flat_map(|alias| users(api, alias)) {
                 pods.entry(pod.node().unwrap_or_default().to_owned()).or_default().push(pod);
             }
@@ -156,7 +145,7 @@ impl<'a> Usage<'a> {
             phase: match self.attachments.get(name) {
                 None => Phase::Detached,
                 Some(one) if one.is_terminating() => Phase::Detaching,
-                Some(one) if one.status["attached"] == true => Phase::Attached,
+                Some(one) if one.status.attached => Phase::Attached,
                 Some(_) => Phase::Attaching,
             },
             unwanted_for: unwanted_since.map(Instant::elapsed),
@@ -175,12 +164,12 @@ impl<'a> Usage<'a> {
         let (api, volume) = (self.api, self.volume.name());
         let node = api.cache::<NodeVolumes>().find("", name).unwrap_or_default();
         let mut listed = node.status.volumes_attached.clone();
-        listed.retain(|one| one["name"] != self.name);
+        listed.retain(|one| one.name != self.name);
         match plan(self.facts(name, &node, unwanted_since)) {
             Step::Nothing => {
                 let attachment = self.attachments.get(name);
                 if let Some(error) =
-                    attachment.and_then(|one| one.status["attachError"]["message"].as_str())
+                    attachment.and_then(|one| Some(&one.status.attach_error.as_ref()?.message))
                 {
                     self.warn(
                         name,
@@ -194,7 +183,7 @@ impl<'a> Usage<'a> {
                 self.warn(name, &format!("Multi-Attach error for volume {volume:?} {cause}"));
             }
             Step::List => {
-                listed.push(json!({"name": self.name, "devicePath": ""}));
+                listed.push(Attached { name: self.name.clone(), device_path: String::new() });
                 api.update(&*node, json!({"status": {"volumesAttached": listed}})).await?;
                 let message = format!("AttachVolume.Attach succeeded for volume {volume:?}");
                 self.pods[name]
@@ -265,7 +254,7 @@ fn is_managed(node: &NodeVolumes) -> bool {
 }
 
 fn is_listed(node: &NodeVolumes, name: &str) -> bool {
-    node.status.volumes_attached.iter().any(|one| one["name"] == name)
+    node.status.volumes_attached.iter().any(|one| one.name == name)
 }
 
 fn health(node: &Node) -> Health {

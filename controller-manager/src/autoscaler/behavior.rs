@@ -2,13 +2,10 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
-
-use super::object::Spec;
-use crate::kit::json::items;
+use super::object::{Behavior, Rules, Spec};
 
 /// Default of `scaleDown.stabilizationWindowSeconds`.
-const DOWN_WINDOW: u64 = 300;
+const DOWN_WINDOW: i64 = 300;
 /// The longest window or period that the API accepts.
 const RETENTION: Duration = Duration::from_secs(3600);
 
@@ -41,7 +38,7 @@ impl History {
     /// Records the proposal, and follows it only as far as all proposals of the window agree.
     pub fn stabilize(
         &mut self,
-        behavior: &Value,
+        behavior: Option<&Behavior>,
         current: i64,
         proposal: i64,
         now: Duration,
@@ -51,11 +48,11 @@ impl History {
             record(&mut self.proposals, current, now);
         }
         record(&mut self.proposals, proposal, now);
-        let window = |way: &str| behavior[way]["stabilizationWindowSeconds"].as_u64();
-        let lowest =
-            recent(&self.proposals, window("scaleUp").unwrap_or(0), now).fold(proposal, i64::min);
-        let highest = recent(&self.proposals, window("scaleDown").unwrap_or(DOWN_WINDOW), now)
-            .fold(proposal, i64::max);
+        let up = behavior.and_then(|all| all.scale_up.stabilization_window_seconds);
+        let down = behavior.and_then(|all| all.scale_down.stabilization_window_seconds);
+        let lowest = recent(&self.proposals, up.unwrap_or(0), now).fold(proposal, i64::min);
+        let highest =
+            recent(&self.proposals, down.unwrap_or(DOWN_WINDOW), now).fold(proposal, i64::max);
         current.clamp(lowest, highest)
     }
 
@@ -68,10 +65,10 @@ impl History {
         now: Duration,
     ) -> (i64, Option<Cause>) {
         let (floor, ceiling) = match &spec.behavior {
-            Value::Null => (0, (2 * current).max(4)),
-            rules => (
-                current - self.step(&rules["scaleDown"], -1, current, now),
-                current + self.step(&rules["scaleUp"], 1, current, now),
+            None => (0, (2 * current).max(4)),
+            Some(rules) => (
+                current - self.step(&rules.scale_down, -1, current, now),
+                current + self.step(&rules.scale_up, 1, current, now),
             ),
         };
         match desired.clamp(floor, ceiling) {
@@ -86,19 +83,17 @@ impl History {
     }
 
     /// The largest step that the policies allow now, in the direction of `sign`.
-    fn step(&self, rules: &Value, sign: i64, current: i64, now: Duration) -> i64 {
-        let steps = items(&rules["policies"]).iter().map(|policy| {
-            let changed: i64 =
-                recent(&self.changes, policy["periodSeconds"].as_u64().unwrap_or(0), now).sum();
-            let value = policy["value"].as_i64().unwrap_or(0);
-            let allowed = if policy["type"] == "Percent" {
-                ((current - changed) * value + 99) / 100
+    fn step(&self, rules: &Rules, sign: i64, current: i64, now: Duration) -> i64 {
+        let steps = rules.policies.iter().map(|policy| {
+            let changed: i64 = recent(&self.changes, policy.period_seconds, now).sum();
+            let allowed = if policy.type_ == "Percent" {
+                (current - changed).saturating_mul(policy.value).saturating_add(99) / 100
             } else {
-                value
+                policy.value
             };
             (allowed - sign * changed).max(0)
         });
-        match rules["selectPolicy"].as_str() {
+        match rules.select_policy.as_deref() {
             Some("Disabled") => 0,
             Some("Min") => steps.min().unwrap_or(0),
             _ => steps.max().unwrap_or(0),
@@ -107,12 +102,15 @@ impl History {
 }
 
 fn record(series: &mut Vec<(Duration, i64)>, value: i64, now: Duration) {
-    series.retain(|(at, _)| now - *at < RETENTION);
+    series.retain(|(at, _)| now.saturating_sub(*at) < RETENTION);
     series.push((now, value));
 }
 
-fn recent(series: &[(Duration, i64)], seconds: u64, now: Duration) -> impl Iterator<Item = i64> {
-    series.iter().filter(move |(at, _)| (now - *at).as_secs() < seconds).map(|(_, value)| *value)
+fn recent(series: &[(Duration, i64)], seconds: i64, now: Duration) -> impl Iterator<Item = i64> {
+    series
+        .iter()
+        .filter(move |(at, _)| now.saturating_sub(*at) < base::time::seconds(seconds))
+        .map(|(_, value)| *value)
 }
 
 #[cfg(test)]
@@ -125,10 +123,7 @@ mod tests {
     fn scaling_down_waits_for_the_window() {
         let mut history = History::default();
         for (second, proposal, expected) in [(0, 1, 5), (100, 3, 5), (300, 1, 3), (310, 9, 9)] {
-            assert_eq!(
-                history.stabilize(&Value::Null, 5, proposal, Duration::from_secs(second)),
-                expected
-            );
+            assert_eq!(history.stabilize(None, 5, proposal, Duration::from_secs(second)), expected);
         }
     }
 
@@ -142,6 +137,7 @@ mod tests {
             "scaleUp": {"policies": policies},
             "scaleDown": {"policies": policies, "selectPolicy": "Min"},
         });
+        let behavior = serde_json::from_value(behavior).unwrap();
         let spec = Spec { behavior, min_replicas: 1, max_replicas: 17, ..Spec::default() };
         let mut history = History::default();
         history.record_change(2, Duration::ZERO);

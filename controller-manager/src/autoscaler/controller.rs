@@ -7,19 +7,18 @@ use std::time::Duration;
 use client::ObjectKey;
 use client::light::Pod;
 use objects::selector::LabelSelector;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::behavior::{Cause, History};
-use super::metrics::Metric;
+use super::failure::Failure;
 use super::object::{Autoscaler, Spec, Status};
 use super::replicas::Workload;
 use super::target::Target;
 use crate::clock::stamp;
 use crate::context::Context;
-use crate::error::{Result, message};
-use crate::kit::json::text;
+use crate::error::Result;
 use crate::kit::{Controller, Memory, Reconciler, Requeue, Session};
-use crate::objects::Light;
+use crate::objects::{Light, Scale};
 
 const ABLE: &str = "AbleToScale";
 const ACTIVE: &str = "ScalingActive";
@@ -77,7 +76,7 @@ impl Reconciler for Autoscalers {
             known = Known { spec: hpa.spec.clone(), due: now, target: None, ..known };
         }
         if known.due <= now {
-            known.due = now + api.context.timings.autoscaler_period;
+            known.due = now.saturating_add(api.context.timings.autoscaler_period);
             let status = known.unwritten.take().unwrap_or_else(|| hpa.status.clone());
             let mut round =
                 Round { api, hpa, selectors: &self.selectors, known: &mut known, status, now };
@@ -113,26 +112,24 @@ impl Round<'_> {
         self.status.observed_generation = self.hpa.metadata.generation;
         let (target, scale) = match self.read_scale().await {
             Ok(found) => found,
-            Err(cause) => {
+            Err(error) => {
                 let failure = "the HPA controller was unable to get the target's current scale";
-                return self.fail(ABLE, "FailedGetScale", failure, &cause);
+                return self.fail(ABLE, "FailedGetScale", failure, &error.message());
             }
         };
         self.set(ABLE, "True", GOT_SCALE);
-        let current = scale["spec"]["replicas"].as_i64().unwrap_or(0);
+        let current = i64::from(scale.spec.replicas);
         self.status.current_replicas = current;
-        let Some((desired, reason)) =
-            self.decide(current, text(&scale["status"]["selector"])).await
-        else {
+        let Some((desired, reason)) = self.decide(current, &scale.status.selector).await else {
             return;
         };
         self.status.desired_replicas = desired;
         if desired == current {
             return;
         }
-        if let Err(error) = target.resize(&self.api.client, scale, desired).await {
+        if let Err(error) = target.resize(scale, desired).await {
             let failure = "the HPA controller was unable to update the target scale";
-            return self.fail(ABLE, "FailedUpdateScale", failure, &message(&error));
+            return self.fail(ABLE, "FailedUpdateScale", failure, &error.message());
         }
         self.known.history.record_change(desired - current, self.now);
         self.status.last_scale_time = Some(stamp(self.api.now()));
@@ -151,19 +148,12 @@ impl Round<'_> {
         );
     }
 
-    async fn read_scale(&mut self) -> Result<(Target, Value), String> {
+    async fn read_scale(&mut self) -> Result<(Target, Scale)> {
         let target = match self.known.target.take() {
             Some(target) => target,
             None => Target::of(&self.api.client, self.hpa).await?,
         };
-        let scale = target.scale(&self.api.client).await.map_err(|error| message(&error))?;
-        let replicas = scale["spec"]["replicas"].as_i64().unwrap_or(0);
-        if !scale["metadata"].is_object()
-            || !(scale["spec"].is_object() || scale["spec"].is_null())
-            || u32::try_from(replicas).is_err()
-        {
-            return Err("the answer is not a Scale".to_owned());
-        }
+        let scale = target.scale().await?;
         self.known.target = Some(target.clone());
         Ok((target, scale))
     }
@@ -190,7 +180,8 @@ impl Round<'_> {
         let found =
             format!("the HPA was able to successfully calculate a replica count from {metric}");
         self.set(ACTIVE, "True", ("ValidMetricFound", &found));
-        let stable = self.known.history.stabilize(&spec.behavior, current, proposal, self.now);
+        let stable =
+            self.known.history.stabilize(spec.behavior.as_ref(), current, proposal, self.now);
         let cause = match stable.cmp(&proposal) {
             Ordering::Greater => HELD_UP,
             Ordering::Less => HELD_DOWN,
@@ -214,23 +205,34 @@ impl Round<'_> {
     /// The largest proposal and its metric. While any metric fails, nothing is scaled down.
     async fn propose(&mut self, replicas: i64, selector: &str) -> Option<(i64, String)> {
         let (api, hpa) = (self.api, self.hpa);
-        let pods =
-            self.pods(selector).map_err(|(reason, cause)| self.give_up(reason, &cause)).ok()?;
-        let workload =
-            Workload { replicas, pods: &pods, behavior: &hpa.spec.behavior, now: api.now() };
+        let pods = self.pods(selector).inspect_err(|failure| {
+            let is_ambiguous = matches!(failure, Failure::AmbiguousSelector { .. });
+            self.give_up(
+                if is_ambiguous { "AmbiguousSelector" } else { "InvalidSelector" },
+                &failure.to_string(),
+            );
+        });
+        let pods = pods.ok()?;
+        let workload = Workload {
+            replicas,
+            pods: &pods,
+            behavior: hpa.spec.behavior.as_ref(),
+            now: api.now(),
+        };
         let (mut largest, mut failures, mut statuses) = (None, Vec::new(), Vec::new());
-        for entry in &hpa.spec.metrics {
-            let metric = Metric::of(entry);
+        for metric in &hpa.spec.metrics {
             let reading = metric.read(&api.client, hpa.namespace(), selector).await;
-            match reading.and_then(|reading| workload.propose(&metric, &reading)) {
+            match reading.and_then(|reading| workload.propose(metric, &reading)) {
                 Ok((proposal, current)) => {
                     largest = largest.max(Some((proposal, metric.description())));
-                    let change = json!({metric.field: {"target": null, "current": current}});
-                    statuses.push(objects::patch::merge(entry, &change));
+                    let (field, source) = metric.source();
+                    let mut status = json!({"type": metric.type_, field: source});
+                    status[field]["current"] = current;
+                    statuses.push(status);
                 }
                 Err(cause) => {
                     failures.push((
-                        format!("FailedGet{}Metric", metric.kind),
+                        format!("FailedGet{}Metric", metric.type_),
                         format!("failed to get {}: {cause}", metric.description()),
                     ));
                     statuses.push(json!({"type": ""}));
@@ -250,12 +252,10 @@ impl Round<'_> {
     }
 
     /// The target's Pods, unless another autoscaler selects some of them.
-    fn pods(&self, text: &str) -> Result<Vec<Arc<Pod>>, (&'static str, String)> {
+    fn pods(&self, text: &str) -> Result<Vec<Arc<Pod>>, Failure> {
         let selector = LabelSelector::parse(text).ok().filter(|selector| !selector.is_everything());
         self.selectors.set(self.hpa, selector.clone());
-        let selector = selector.ok_or_else(|| {
-            ("InvalidSelector", "the target's scale has no valid selector".to_owned())
-        })?;
+        let selector = selector.ok_or(Failure::InvalidSelector)?;
         let mut pods = self.api.cache::<Pod>().list_namespace(self.hpa.namespace());
         pods.retain(|pod| selector.matches(|key| pod.label(key)));
         let overlaps =
@@ -263,13 +263,8 @@ impl Round<'_> {
         let mut rivals = self.api.cache::<Autoscaler>().list_namespace(self.hpa.namespace());
         rivals.retain(|other| self.selectors.get(&**other).is_some_and(overlaps));
         if rivals.len() > 1 {
-            let names: Vec<String> =
-                rivals.iter().map(|hpa| ObjectKey::of(&**hpa).to_string()).collect();
-            let names = names.join(" ");
-            return Err((
-                "AmbiguousSelector",
-                format!("pods by selector {text} are controlled by multiple HPAs: [{names}]"),
-            ));
+            let autoscalers = rivals.iter().map(|hpa| ObjectKey::of(&**hpa).to_string()).collect();
+            return Err(Failure::AmbiguousSelector { selector: text.to_owned(), autoscalers });
         }
         Ok(pods)
     }

@@ -6,12 +6,14 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use kube::Client;
 use objects::selector::LabelSelector;
-use serde_json::Value;
+use objects::view::nullable;
+use serde::Deserialize;
 
-use super::object::milli;
+use super::failure::Failure;
+use super::object::{Amount, Metric, Reference};
 use super::target::{escape, kind_of};
-use crate::error::{is_not_found, message};
-use crate::kit::json::{items, text};
+use crate::error::Result;
+use crate::kit::Collection;
 
 /// Time that a metrics server has for an answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -31,39 +33,52 @@ pub enum Reading {
     },
 }
 
-/// An entry of `spec.metrics`.
-pub struct Metric<'a> {
-    /// `Resource`, `ContainerResource`, `Pods`, `Object` or `External`.
-    pub kind: &'a str,
-    /// The field that holds `source`.
-    pub field: String,
-    pub source: &'a Value,
+/// An answer of any of the three APIs, which the schema table does not describe.
+#[derive(Deserialize)]
+struct Answer {
+    #[serde(default, deserialize_with = "nullable")]
+    items: Vec<Measurement>,
 }
 
-impl<'a> Metric<'a> {
-    pub fn of(entry: &'a Value) -> Self {
-        let kind = text(&entry["type"]);
-        let (first, rest) = kind.split_at_checked(1).unwrap_or_default();
-        let field = first.to_lowercase() + rest;
-        Self { kind, source: &entry[&field], field }
-    }
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Measurement {
+    // Of custom and external metrics.
+    described_object: Reference,
+    value: Amount,
+    // Of a Pod's resources.
+    metadata: Reference,
+    #[serde(deserialize_with = "nullable")]
+    containers: Vec<Usage>,
+    timestamp: Option<String>,
+    /// A duration for resources, and a number of seconds elsewhere.
+    window: serde_json::Value,
+}
 
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Usage {
+    name: String,
+    #[serde(deserialize_with = "nullable")]
+    usage: HashMap<String, Amount>,
+}
+
+impl Metric {
     /// `cpu` or `memory`, for a metric of resources.
     pub fn resource(&self) -> Option<&str> {
-        self.source["name"].as_str()
+        self.source().1.name.as_deref()
     }
 
     pub fn includes(&self, container: &str) -> bool {
-        self.source["container"].as_str().is_none_or(|wanted| wanted == container)
+        self.source().1.container.as_ref().is_none_or(|wanted| wanted == container)
     }
 
     pub fn description(&self) -> String {
+        let (field, source) = self.source();
         match self.resource() {
-            Some(name) if self.source["target"]["averageValue"].is_string() => {
-                format!("{name} resource")
-            }
+            Some(name) if source.target.average_value.0.is_some() => format!("{name} resource"),
             Some(name) => format!("{name} resource utilization (percentage of request)"),
-            None => format!("{} metric {}", self.field, text(&self.source["metric"]["name"])),
+            None => format!("{field} metric {}", source.metric.as_ref().map_or("", |it| &it.name)),
         }
     }
 
@@ -73,86 +88,106 @@ impl<'a> Metric<'a> {
         client: &Client,
         namespace: &str,
         pods: &str,
-    ) -> Result<Reading, String> {
+    ) -> Result<Reading, Failure> {
         let (scope, pods) = (format!("namespaces/{namespace}"), escape(pods));
         if let Some(resource) = self.resource() {
             let found =
                 fetch(client, "resource", &format!("{scope}/pods?labelSelector={pods}")).await?;
             return Ok(Reading::PerPod(
-                found.iter().filter_map(|pod| self.usage(resource, pod)).collect(),
+                found.into_iter().filter_map(|pod| self.usage(resource, pod)).collect(),
             ));
         }
-        let name = escape(text(&self.source["metric"]["name"]));
-        let labels = match self.source["metric"].get("selector") {
+        let metric = self.source().1.metric.clone().unwrap_or_default();
+        let labels = match &metric.selector {
             None => String::new(),
-            selector => escape(
-                &LabelSelector::from_object(selector)
-                    .map_err(|error| error.to_string())?
-                    .to_string(),
-            ),
+            selector => escape(&LabelSelector::from_object(selector.as_ref())?.to_string()),
         };
-        let (object, query) =
-            (&self.source["describedObject"], format!("{name}?metricLabelSelector={labels}"));
-        let (api, path) = match self.kind {
-            "External" => ("external", format!("{scope}/{name}?labelSelector={labels}")),
-            "Pods" => ("custom", format!("{scope}/pods/*/{query}&labelSelector={pods}")),
-            _ if object["kind"] == "Namespace" => ("custom", format!("{scope}/metrics/{query}")),
-            _ => {
+        let name = escape(&metric.name);
+        let query = format!("{name}?metricLabelSelector={labels}");
+        let (api, path) = match &self.source().1.described_object {
+            None if self.type_ == "Pods" => {
+                ("custom", format!("{scope}/pods/*/{query}&labelSelector={pods}"))
+            }
+            None => ("external", format!("{scope}/{name}?labelSelector={labels}")),
+            Some(object) if object.kind == "Namespace" => {
+                ("custom", format!("{scope}/metrics/{query}"))
+            }
+            Some(object) => {
                 let resource = kind_of(client, object).await?.group_resource();
-                ("custom", format!("{scope}/{resource}/{}/{query}", escape(text(&object["name"]))))
+                ("custom", format!("{scope}/{resource}/{}/{query}", escape(&object.name)))
             }
         };
         let mut samples = Vec::new();
         for item in fetch(client, api, &path).await? {
-            let milli =
-                milli(item["value"].as_str()).ok_or("the metric's value is not a quantity")?;
-            samples.push((
-                text(&item["describedObject"]["name"]).to_owned(),
-                Sample { milli, since: None },
-            ));
+            let milli = item.value.0.ok_or(Failure::NotAQuantity)?;
+            samples.push((item.described_object.name, Sample { milli, since: None }));
         }
-        Ok(match self.kind {
+        Ok(match self.type_.as_str() {
             "Pods" => Reading::PerPod(samples.into_iter().collect()),
             _ => Reading::Total { milli: samples.iter().map(|(_, sample)| sample.milli).sum() },
         })
     }
 
-    fn usage(&self, resource: &str, pod: &Value) -> Option<(String, Sample)> {
-        let mut containers = items(&pod["containers"])
-            .iter()
-            .filter(|one| self.includes(text(&one["name"])))
-            .peekable();
+    fn usage(&self, resource: &str, pod: Measurement) -> Option<(String, Sample)> {
+        let mut containers =
+            pod.containers.iter().filter(|one| self.includes(&one.name)).peekable();
         containers.peek()?;
-        let milli =
-            containers.map(|one| milli(one["usage"][resource].as_str())).sum::<Option<f64>>()?;
-        let window: SignedDuration = text(&pod["window"]).parse().unwrap_or_default();
+        let milli = containers.map(|one| one.usage.get(resource)?.0).sum::<Option<f64>>()?;
+        let window = pod.window.as_str().and_then(|text| base::duration::parse_nanos(text).ok());
+        let end = pod.timestamp.and_then(|text| text.parse().ok());
         let since =
-            text(&pod["timestamp"]).parse().and_then(|end: Timestamp| end.checked_sub(window)).ok();
-        Some((text(&pod["metadata"]["name"]).to_owned(), Sample { milli, since }))
+            end.map(|end| base::time::add(end, -SignedDuration::from_nanos(window.unwrap_or(0))));
+        Some((pod.metadata.name, Sample { milli, since }))
     }
 }
 
 /// The items at `path`, from the first version of the API that has it.
-async fn fetch(client: &Client, api: &str, path: &str) -> Result<Vec<Value>, String> {
-    let versions: &[&str] = match api {
-        "resource" => &["metrics.k8s.io/v1beta1"],
-        "custom" => &["custom.metrics.k8s.io/v1beta2", "custom.metrics.k8s.io/v1beta1"],
-        _ => &["external.metrics.k8s.io/v1beta1"],
+async fn fetch(
+    client: &Client,
+    api: &'static str,
+    path: &str,
+) -> Result<Vec<Measurement>, Failure> {
+    let read = |version: &'static str| async move {
+        let metrics = Collection::new(client, format!("/apis/{version}"), "metrics");
+        tokio::time::timeout(TIMEOUT, metrics.read::<Answer>(path))
+            .await
+            .map_err(|_| Failure::TimedOut(api))
     };
-    let failure = |cause: &str| format!("unable to fetch metrics from {api} metrics API: {cause}");
-    let mut cause = String::new();
-    for version in versions {
-        let request = http::Request::get(format!("/apis/{version}/{path}")).body(Vec::new());
-        let request = request.map_err(|error| failure(&error.to_string()))?;
-        let answer = tokio::time::timeout(TIMEOUT, client.request::<Value>(request)).await;
-        match answer.map_err(|_| failure("timed out"))? {
-            Ok(list) if items(&list["items"]).is_empty() => {
-                return Err(format!("no metrics returned from {api} metrics API"));
-            }
-            Ok(list) => return Ok(items(&list["items"]).to_vec()),
-            Err(error) if is_not_found(&error) => cause = message(&error),
-            Err(error) => return Err(failure(&message(&error))),
+    let answer = match api {
+        "resource" => read("metrics.k8s.io/v1beta1").await?,
+        "custom" => match read("custom.metrics.k8s.io/v1beta2").await? {
+            Err(error) if error.is_not_found() => read("custom.metrics.k8s.io/v1beta1").await?,
+            answer => answer,
+        },
+        _ => read("external.metrics.k8s.io/v1beta1").await?,
+    };
+    let items = answer.map_err(|source| Failure::Fetch { api, source })?.items;
+    if items.is_empty() { Err(Failure::Empty(api)) } else { Ok(items) }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_sample_is_the_usage_of_the_named_container_since_the_start_of_its_window() {
+        let source = json!({"name": "cpu", "container": "a", "target": {"averageValue": 1}});
+        let metric = json!({"type": "ContainerResource", "containerResource": source});
+        let metric: Metric = from_value(metric).unwrap();
+        assert_eq!(json!(metric.source().1), json!({"name": "cpu", "container": "a"}));
+        let containers = [("a", "250m"), ("b", "1")]
+            .map(|(name, cpu)| json!({"name": name, "usage": {"cpu": cpu}}));
+        for (timestamp, window, since) in [
+            ("1970-01-01T00:02:00Z", "1m30s", 30),
+            ("9999-12-30T00:00:00Z", "-2562047h", Timestamp::MAX.as_second()),
+        ] {
+            let pod = json!({"metadata": {"name": "p"}, "timestamp": timestamp, "window": window,
+                "containers": containers});
+            let (name, sample) = metric.usage("cpu", from_value(pod).unwrap()).unwrap();
+            assert_eq!((&*name, sample.milli), ("p", 250.0));
+            assert_eq!(sample.since.map(Timestamp::as_second), Some(since));
         }
     }
-    Err(failure(&cause))
 }

@@ -3,6 +3,7 @@
 
 mod behavior;
 mod controller;
+mod failure;
 mod metrics;
 mod object;
 mod replicas;

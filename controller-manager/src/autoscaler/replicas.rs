@@ -8,8 +8,9 @@ use jiff::Timestamp;
 use objects::quantity::{Format, Quantity};
 use serde_json::{Value, json};
 
-use super::metrics::{Metric, Reading, Sample};
-use super::object::milli;
+use super::failure::Failure;
+use super::metrics::{Reading, Sample};
+use super::object::{Behavior, Metric, milli};
 use crate::clock::until;
 use crate::objects::{Light, Phase, PodExt};
 
@@ -23,7 +24,7 @@ const DEFAULT_TOLERANCE: f64 = 100.0;
 pub struct Workload<'a> {
     pub replicas: i64,
     pub pods: &'a [Arc<Pod>],
-    pub behavior: &'a Value,
+    pub behavior: Option<&'a Behavior>,
     pub now: Timestamp,
 }
 
@@ -36,19 +37,17 @@ struct Group {
 
 impl Workload<'_> {
     /// The replicas, and `current` of the metric's status.
-    pub fn propose(&self, metric: &Metric, reading: &Reading) -> Result<(i64, Value), String> {
+    pub fn propose(&self, metric: &Metric, reading: &Reading) -> Result<(i64, Value), Failure> {
         let total = match reading {
             Reading::PerPod(samples) => return self.by_pods(metric, samples),
             Reading::Total { milli } => *milli,
         };
-        let (target, replicas) = (&metric.source["target"], self.replicas as f64);
-        if let Some(each) =
-            milli(target["averageValue"].as_str()).filter(|_| target["type"] != "Value")
-        {
+        let (target, replicas) = (&metric.source().1.target, self.replicas as f64);
+        if let Some(each) = target.average_value.0.filter(|_| target.type_ != "Value") {
             let current = json!({"averageValue": quantity((total / replicas.max(1.0)).ceil())});
             return Ok((self.unless_tolerated(total / (each * replicas), total / each), current));
         }
-        let ratio = total / milli(target["value"].as_str()).ok_or("the target has no value")?;
+        let ratio = total / target.value.0.ok_or(Failure::NoGoal)?;
         let ready = self.pods.iter().filter(|pod| pod.is_ready()).count() as f64;
         let proposal = if self.replicas == 0 {
             ratio.ceil() as i64
@@ -62,9 +61,9 @@ impl Workload<'_> {
         &self,
         metric: &Metric,
         samples: &HashMap<String, Sample>,
-    ) -> Result<(i64, Value), String> {
-        let target = &metric.source["target"];
-        let each = milli(target["averageValue"].as_str());
+    ) -> Result<(i64, Value), Failure> {
+        let target = &metric.source().1.target;
+        let each = target.average_value.0;
         let ([mut measured, mut missing, mut unready], mut usage) = ([Group::default(); 3], 0.0);
         for pod in
             self.pods.iter().filter(|pod| !pod.is_terminating() && pod.phase() != Phase::Failed)
@@ -86,12 +85,10 @@ impl Workload<'_> {
             group.base += each.map_or_else(|| request(metric, pod), Ok)?;
         }
         if measured.base <= 0.0 {
-            return Err(
-                "did not receive metrics for targeted pods (pods might be unready)".to_owned()
-            );
+            return Err(Failure::NoSamples);
         }
         let mut current = json!({"averageValue": quantity(usage / measured.count)});
-        let percent = target["averageUtilization"].as_f64().filter(|_| each.is_none());
+        let percent = target.average_utilization.map(f64::from).filter(|_| each.is_none());
         if percent.is_some() {
             current["averageUtilization"] = ((usage * 100.0 / measured.base) as i32).into();
         }
@@ -122,10 +119,11 @@ impl Workload<'_> {
     }
 
     fn unless_tolerated(&self, ratio: f64, proposal: f64) -> i64 {
-        let tolerance = |way: &str| {
-            milli(self.behavior[way]["tolerance"].as_str()).unwrap_or(DEFAULT_TOLERANCE) / 1000.0
-        };
-        let tolerated = 1.0 - tolerance("scaleDown")..=1.0 + tolerance("scaleUp");
+        let stated =
+            self.behavior.map(|all| [all.scale_down.tolerance.0, all.scale_up.tolerance.0]);
+        let [down, up] =
+            stated.unwrap_or_default().map(|it| it.unwrap_or(DEFAULT_TOLERANCE) / 1000.0);
+        let tolerated = 1.0 - down..=1.0 + up;
         if tolerated.contains(&ratio) { self.replicas } else { proposal.ceil() as i64 }
     }
 
@@ -141,19 +139,17 @@ impl Workload<'_> {
     }
 }
 
-fn request(metric: &Metric, pod: &Pod) -> Result<f64, String> {
+fn request(metric: &Metric, pod: &Pod) -> Result<f64, Failure> {
     let resource = metric.resource().unwrap_or_default();
-    let whole = pod.spec.resources.as_ref().filter(|_| metric.kind == "Resource");
+    let whole = pod.spec.resources.as_ref().filter(|_| metric.type_ == "Resource");
     if let Some(request) = whole.and_then(|whole| milli(whole.requests.get(resource))) {
         return Ok(request);
     }
     let requests = pod.serving_containers().filter(|one| metric.includes(&one.name)).map(|one| {
-        milli(one.resources.requests.get(resource)).ok_or_else(|| {
-            format!(
-                "missing request for {resource} in container {} of Pod {}",
-                one.name,
-                pod.name()
-            )
+        milli(one.resources.requests.get(resource)).ok_or_else(|| Failure::NoRequest {
+            resource: resource.to_owned(),
+            container: one.name.to_string(),
+            pod: pod.name().to_owned(),
         })
     });
     requests.sum()
@@ -176,16 +172,16 @@ mod tests {
             pod.spec.containers[0].resources.requests = [("memory", "1")].into_iter().collect();
             Arc::new(pod)
         });
-        let metric = Metric::of(&entry);
+        let metric: Metric = serde_json::from_value(entry).unwrap();
         let named = samples
             .iter()
             .enumerate()
             .map(|(pod, &milli)| (pod.to_string(), Sample { milli, since: None }));
-        let reading = match metric.kind {
+        let reading = match metric.type_.as_str() {
             "External" => Reading::Total { milli: samples[0] },
             _ => Reading::PerPod(named.collect()),
         };
-        Workload { replicas: 3, pods: &pods, behavior: &Value::Null, now: at(0) }
+        Workload { replicas: 3, pods: &pods, behavior: None, now: at(0) }
             .propose(&metric, &reading)
             .unwrap()
             .0
@@ -213,6 +209,6 @@ mod tests {
         let external = |target: Value| json!({"type": "External", "external": {"target": target}});
         assert_eq!(propose(external(json!({"value": "10"})), &[20_000.0]), 6);
         assert_eq!(propose(external(json!({"averageValue": "10"})), &[20_000.0]), 2);
-        assert_eq!(propose(external(json!({"averageValue": "10"})), &[0.0]), 0);
+        assert_eq!(propose(external(json!({"averageValue": 10})), &[0.0]), 0);
     }
 }

@@ -1,21 +1,19 @@
 //! The `scale` subresource of an autoscaler's target.
 
-use kube::api::{GetParams, PostParams, Request};
-use kube::{Client, Resource};
-use serde_json::Value;
+use std::sync::Arc;
 
-use super::object::Autoscaler;
-use crate::dynamic::{Item, Kind, Kinds};
-use crate::error::message;
-use crate::kit::json::text;
-use crate::objects::Light;
+use kube::Client;
+use serde_json::json;
+
+use super::object::{Autoscaler, Reference};
+use crate::error::Result;
+use crate::kit::Collection;
+use crate::kit::dynamic::{Kind, Kinds};
+use crate::objects::{Light, Scale};
 
 /// The kind that a reference names.
-pub async fn kind_of(client: &Client, reference: &Value) -> Result<Kind, String> {
-    let kinds = Kinds::discover(client).await.map_err(|error| message(&error))?;
-    let (version, kind) = (text(&reference["apiVersion"]), text(&reference["kind"]));
-    let found = kinds.find(version, kind).map(|kind| Kind::clone(kind));
-    found.ok_or_else(|| format!("no matches for kind {kind:?} in version {version:?}"))
+pub async fn kind_of(client: &Client, reference: &Reference) -> Result<Arc<Kind>> {
+    Kinds::discover(client).await?.require(&reference.api_version, &reference.kind)
 }
 
 /// User's text as one path segment or query value.
@@ -31,36 +29,28 @@ pub fn escape(text: &str) -> String {
 
 #[derive(Clone)]
 pub struct Target {
-    collection: String,
-    name: String,
+    objects: Arc<Collection>,
+    path: String,
 }
 
 impl Target {
-    pub async fn of(client: &Client, autoscaler: &Autoscaler) -> Result<Self, String> {
+    pub async fn of(client: &Client, autoscaler: &Autoscaler) -> Result<Self> {
         let reference = &autoscaler.spec.scale_target_ref;
-        let kind = kind_of(client, reference).await?;
-        let collection = Item::url_path(&kind.resource, Some(autoscaler.namespace()));
-        Ok(Self { collection, name: escape(text(&reference["name"])) })
+        let objects = kind_of(client, reference).await?.objects(client, autoscaler.namespace());
+        Ok(Self { objects: Arc::new(objects), path: format!("{}/scale", escape(&reference.name)) })
     }
 
-    pub async fn scale(&self, client: &Client) -> kube::Result<Value> {
-        let request = Request::new(&self.collection)
-            .get(&format!("{}/scale", self.name), &GetParams::default());
-        client.request(request.map_err(kube::Error::BuildRequest)?).await
+    pub async fn scale(&self) -> Result<Scale> {
+        self.objects.read(&self.path).await
     }
 
     /// Unconditional, because every change of the target's status would conflict.
-    pub async fn resize(
-        &self,
-        client: &Client,
-        mut scale: Value,
-        replicas: i64,
-    ) -> kube::Result<()> {
-        scale["spec"]["replicas"] = replicas.into();
-        scale["metadata"]["resourceVersion"] = Value::Null;
-        let (params, body) = (PostParams::default(), scale.to_string().into_bytes());
-        let request =
-            Request::new(&self.collection).replace_subresource("scale", &self.name, &params, body);
-        client.request_text(request.map_err(kube::Error::BuildRequest)?).await.map(drop)
+    pub async fn resize(&self, mut scale: Scale, replicas: i64) -> Result<()> {
+        scale.metadata.resource_version = None;
+        let scale = json!({
+            "apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": scale.metadata,
+            "spec": {"replicas": replicas},
+        });
+        self.objects.replace(&self.path, &scale).await.map(drop)
     }
 }

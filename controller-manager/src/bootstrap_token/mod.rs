@@ -6,6 +6,6 @@ mod plan;
 mod signature;
 mod signer;
 
-pub use controller::{TYPE, run};
+pub use controller::run;
 pub use signature::{FOLLOWS_AUTHORITY, sign_cluster_info};
 pub use signer::run as run_signer;

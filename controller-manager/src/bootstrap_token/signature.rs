@@ -7,11 +7,11 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::jwt::{Algorithm, SigningKey, sign_detached};
+use client::light::Secret;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Secret;
 
 use super::plan::deletion_time;
-use crate::objects::Light;
+use crate::objects::{BootstrapToken, Light};
 
 /// Annotation of a `cluster-info` whose authority is replaced when the cluster's rolls over.
 pub const FOLLOWS_AUTHORITY: &str = "coracle.dev/follows-authority";
@@ -28,7 +28,7 @@ pub fn sign_cluster_info(kubeconfig: &str, id: &str, secret: &str) -> (String, S
 pub fn plan(
     mut data: BTreeMap<String, String>,
     authority: Option<&str>,
-    tokens: &[Arc<Secret>],
+    tokens: &[Arc<BootstrapToken>],
     now: Timestamp,
 ) -> BTreeMap<String, String> {
     let Some(mut kubeconfig) = data.remove("kubeconfig") else { return data };
@@ -45,7 +45,7 @@ pub fn plan(
 }
 
 fn signature(kubeconfig: &str, token: &Secret) -> Option<(String, String)> {
-    let field = |key: &str| str::from_utf8(&token.data.as_ref()?.get(key)?.0).ok();
+    let field = |key: &str| str::from_utf8(&token.data.get(key)?.0).ok();
     let (id, secret) = (field("token-id")?, field("token-secret")?);
     let signs = field("usage-bootstrap-signing")? == "true"
         && token.name().strip_prefix("bootstrap-token-")? == id;
@@ -58,7 +58,7 @@ mod tests {
 
     use super::*;
 
-    fn token(id: &str, signs: &str, expiration: &str) -> Arc<Secret> {
+    fn token(id: &str, signs: &str, expiration: &str) -> Arc<BootstrapToken> {
         let data = [
             ("token-id", id),
             ("token-secret", "s"),

@@ -2,10 +2,9 @@
 
 use certs::x509::Certificate;
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use objects::signing_request::{APPROVED, DENIED, FAILED};
 
-use super::request::{certificate, condition, conditions};
+use super::request::SigningRequest;
 
 const COMPLETED_TTL: SignedDuration = SignedDuration::from_hours(1);
 const PENDING_TTL: SignedDuration = SignedDuration::from_hours(24);
@@ -13,21 +12,21 @@ const PENDING_TTL: SignedDuration = SignedDuration::from_hours(24);
 /// Time at which to delete the request: one hour after it was issued, denied or failed, or when its
 /// certificate expires if that is earlier; 24 hours after its creation if it is still pending.
 /// `None` if it is approved and not yet signed.
-pub fn deletion_time(csr: &CertificateSigningRequest) -> Option<Timestamp> {
+pub fn deletion_time(csr: &SigningRequest) -> Option<Timestamp> {
     let completed = [DENIED, FAILED]
         .into_iter()
-        .chain(certificate(csr).is_some().then_some(APPROVED))
-        .filter_map(|kind| condition(csr, kind)?.last_update_time.as_ref())
-        .map(|at| at.0.saturating_add(COMPLETED_TTL).unwrap_or(Timestamp::MAX));
+        .chain(csr.certificate().is_some().then_some(APPROVED))
+        .filter_map(|kind| csr.condition(kind)?.last_update_time.as_ref())
+        .map(|at| base::time::add(at.0, COMPLETED_TTL));
     let made = csr.metadata.creation_timestamp.as_ref();
     let pending = made
-        .filter(|_| conditions(csr).is_empty() && certificate(csr).is_none())
-        .map(|at| at.0.saturating_add(PENDING_TTL).unwrap_or(Timestamp::MAX));
+        .filter(|_| csr.status.conditions.is_empty() && csr.certificate().is_none())
+        .map(|at| base::time::add(at.0, PENDING_TTL));
     completed.chain(pending).chain(certificate_end(csr)).min()
 }
 
-fn certificate_end(csr: &CertificateSigningRequest) -> Option<Timestamp> {
-    let issued = Certificate::from_pem(str::from_utf8(certificate(csr)?).ok()?).ok()?;
+fn certificate_end(csr: &SigningRequest) -> Option<Timestamp> {
+    let issued = Certificate::from_pem(str::from_utf8(csr.certificate()?).ok()?).ok()?;
     Timestamp::from_second(issued.not_after().unix_timestamp()).ok()
 }
 
@@ -35,12 +34,10 @@ fn certificate_end(csr: &CertificateSigningRequest) -> Option<Timestamp> {
 mod tests {
     use certs::x509::{KeyAlgorithm, PrivateKey, Subject, Template, self_sign};
     use k8s_openapi::ByteString;
-    use k8s_openapi::api::certificates::v1::{
-        CertificateSigningRequestCondition, CertificateSigningRequestStatus,
-    };
     use time::OffsetDateTime;
 
     use super::*;
+    use crate::certificates::request::Condition;
     use crate::clock::stamp;
     use crate::fixtures::at;
 
@@ -48,18 +45,16 @@ mod tests {
     const UPDATED: i64 = 1_000_500;
 
     fn deletion_time_with(kind: Option<&str>, certificate: Option<&str>) -> Option<i64> {
-        let mut csr = CertificateSigningRequest::default();
+        let mut csr = SigningRequest::default();
         csr.metadata.creation_timestamp = Some(stamp(at(CREATED)));
-        let condition = kind.map(|kind| CertificateSigningRequestCondition {
+        let condition = kind.map(|kind| Condition {
             type_: kind.to_owned(),
             status: "True".to_owned(),
             last_update_time: Some(stamp(at(UPDATED))),
-            ..CertificateSigningRequestCondition::default()
+            ..Condition::default()
         });
-        csr.status = Some(CertificateSigningRequestStatus {
-            certificate: certificate.map(|pem| ByteString(pem.as_bytes().to_vec())),
-            conditions: condition.map(|condition| vec![condition]),
-        });
+        csr.status.certificate = ByteString(certificate.unwrap_or_default().into());
+        csr.status.conditions.extend(condition);
         deletion_time(&csr).map(Timestamp::as_second)
     }
 

@@ -2,9 +2,8 @@
 
 use certs::x509::{AlternativeNames, KeyAlgorithm, PrivateKey, Request, Subject};
 use k8s_openapi::ByteString;
-use k8s_openapi::api::certificates::v1::{
-    CertificateSigningRequest, CertificateSigningRequestSpec,
-};
+
+use super::request::{SigningRequest, Spec};
 
 pub fn request(common_name: &str, organizations: &[&str], hosts: &[&str]) -> Request {
     let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).expect("a key");
@@ -21,17 +20,17 @@ pub fn csr(
     organizations: &[&str],
     hosts: &[&str],
     usages: &[&str],
-) -> CertificateSigningRequest {
+) -> SigningRequest {
     let owned = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
-    let spec = CertificateSigningRequestSpec {
+    let spec = Spec {
         request: ByteString(request(common_name, organizations, hosts).to_pem().into_bytes()),
         signer_name: signer.to_owned(),
-        username: Some(user.to_owned()),
-        groups: Some(owned(groups)),
-        usages: Some(owned(usages)),
-        ..CertificateSigningRequestSpec::default()
+        username: user.to_owned(),
+        groups: owned(groups),
+        usages: owned(usages),
+        ..Spec::default()
     };
-    let mut csr = CertificateSigningRequest { spec, ..CertificateSigningRequest::default() };
+    let mut csr = SigningRequest { spec, ..SigningRequest::default() };
     csr.metadata.name = Some("a".to_owned());
     csr
 }

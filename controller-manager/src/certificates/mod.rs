@@ -28,4 +28,4 @@ pub use cleaner::run as run_cleaner;
 pub use signer::run as run_signer;
 
 /// All three controllers use one service account, as upstream.
-const CONTROLLER: &str = "certificate-controller";
+const ACCOUNT: &str = "certificate-controller";

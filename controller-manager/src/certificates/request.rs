@@ -1,11 +1,83 @@
-//! A CertificateSigningRequest with its PKCS#10 request parsed.
+//! View of the CertificateSigningRequest, and its PKCS#10 request parsed.
 
 use std::collections::BTreeSet;
 
-use certs::x509::Request;
-use k8s_openapi::api::certificates::v1::{
-    CertificateSigningRequest, CertificateSigningRequestCondition as Condition,
-};
+use certs::x509::{self, Request};
+use client::light::light_metadata;
+use k8s_openapi::ByteString;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use objects::signing_request::{APPROVED, DENIED};
+use objects::view::view;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::objects::kind;
+
+#[view("certificates.v1.CertificateSigningRequest")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct SigningRequest {
+    #[serde(deserialize_with = "light_metadata")]
+    pub metadata: ObjectMeta,
+    pub spec: Spec,
+    pub status: Status,
+}
+kind!(SigningRequest in cluster:
+    "certificates.k8s.io", "v1", "CertificateSigningRequest", "certificatesigningrequests");
+
+#[view("certificates.v1.CertificateSigningRequestSpec")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct Spec {
+    pub request: ByteString,
+    pub signer_name: _,
+    pub username: _,
+    pub groups: _,
+    pub usages: _,
+    pub expiration_seconds: _,
+}
+
+#[view("certificates.v1.CertificateSigningRequestStatus")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct Status {
+    pub certificate: ByteString,
+    pub conditions: Vec<Condition>,
+}
+
+/// Written back exactly as it was read, because only an approver may change an approval.
+#[view("certificates.v1.CertificateSigningRequestCondition", omit_empty)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub struct Condition {
+    pub type_: _,
+    pub status: _,
+    pub reason: Option<String>,
+    pub message: Option<String>,
+    pub last_transition_time: Option<Time>,
+    pub last_update_time: Option<Time>,
+}
+
+impl SigningRequest {
+    pub fn condition(&self, kind: &str) -> Option<&Condition> {
+        self.status.conditions.iter().find(|condition| condition.type_ == kind)
+    }
+
+    /// The issued certificate, in PEM.
+    pub fn certificate(&self) -> Option<&[u8]> {
+        Some(self.status.certificate.0.as_slice()).filter(|issued| !issued.is_empty())
+    }
+
+    /// True if the request is neither approved nor denied.
+    pub fn is_open(&self) -> bool {
+        self.certificate().is_none()
+            && [APPROVED, DENIED].iter().all(|kind| self.condition(kind).is_none())
+    }
+
+    /// The change that adds a condition.
+    pub fn with_condition(&self, kind: &str, reason: &str, message: &str) -> Value {
+        let new = json!({"type": kind, "status": "True", "reason": reason, "message": message});
+        let all: Vec<_> =
+            self.status.conditions.iter().map(|old| json!(old)).chain([new]).collect();
+        json!({"status": {"conditions": all}})
+    }
+}
 
 /// Signer, requester and content of a certificate request.
 pub struct ParsedRequest<'a> {
@@ -18,43 +90,20 @@ pub struct ParsedRequest<'a> {
 }
 
 impl<'a> ParsedRequest<'a> {
-    /// The error says why the request cannot be parsed; the API server rejects such requests.
-    pub fn read(csr: &'a CertificateSigningRequest) -> Result<Self, String> {
+    /// The API server rejects requests that cannot be parsed.
+    pub fn read(csr: &'a SigningRequest) -> Result<Self, x509::Error> {
         let spec = &csr.spec;
-        let pem = str::from_utf8(&spec.request.0).map_err(|error| error.to_string())?;
         Ok(Self {
             signer: &spec.signer_name,
-            user: spec.username.as_deref().unwrap_or_default(),
-            groups: spec.groups.as_deref().unwrap_or_default(),
-            usages: spec.usages.iter().flatten().map(String::as_str).collect(),
+            user: &spec.username,
+            groups: &spec.groups,
+            usages: spec.usages.iter().map(String::as_str).collect(),
             seconds: spec.expiration_seconds,
-            request: Request::from_pem(pem).map_err(|error| error.to_string())?,
+            request: Request::from_pem(&String::from_utf8_lossy(&spec.request.0))?,
         })
     }
 
     pub fn is_in(&self, group: &str) -> bool {
         self.groups.iter().any(|member| member == group)
     }
-}
-
-pub fn conditions(csr: &CertificateSigningRequest) -> &[Condition] {
-    let conditions = csr.status.as_ref().and_then(|status| status.conditions.as_deref());
-    conditions.unwrap_or_default()
-}
-
-pub fn condition<'a>(csr: &'a CertificateSigningRequest, kind: &str) -> Option<&'a Condition> {
-    conditions(csr).iter().find(|condition| condition.type_ == kind)
-}
-
-/// The issued certificate, in PEM.
-pub fn certificate(csr: &CertificateSigningRequest) -> Option<&[u8]> {
-    let issued = csr.status.as_ref()?.certificate.as_ref()?;
-    (!issued.0.is_empty()).then_some(issued.0.as_slice())
-}
-
-/// True if the request is neither approved nor denied.
-pub fn is_open(csr: &CertificateSigningRequest) -> bool {
-    use objects::signing_request::{APPROVED, DENIED};
-    certificate(csr).is_none()
-        && [APPROVED, DENIED].iter().all(|kind| condition(csr, kind).is_none())
 }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use certs::x509::{Template, Usage};
+use certs::x509::{self, Template, Usage};
 use objects::signing_request::{APISERVER_CLIENT, APISERVER_CLIENT_KUBELET, KUBELET_SERVING};
 use time::OffsetDateTime;
 
-use super::kubelet::{check_client, check_serving};
+use super::kubelet::{Violation, check_client, check_serving};
 use super::request::ParsedRequest;
 
 /// Time by which the start of validity precedes now, for clients with slow clocks. At most a tenth
@@ -18,33 +18,49 @@ const LONG_LIFETIME: Duration = Duration::from_secs(8 * 60 * 60);
 /// Shortest lifetime that a request can ask for, as upstream.
 const MIN_LIFETIME: Duration = Duration::from_secs(10 * 60);
 
+/// Reason why a request is not signed.
+#[derive(Debug, thiserror::Error)]
+pub enum Refusal {
+    #[error(transparent)]
+    Unreadable(#[from] x509::Error),
+    #[error(transparent)]
+    Kubelet(#[from] Violation),
+    #[error("no signer here is called {0}")]
+    Signer(String),
+    #[error("invalid usage for client certificate: {0}")]
+    ClientUsage(String),
+    #[error("missing required usage for client certificate: client auth")]
+    NoClientAuth,
+    #[error("the usage {0:?} is not known")]
+    UnknownUsage(String),
+    #[error("the authority's certificate ended at {0}")]
+    AuthorityEnded(OffsetDateTime),
+}
+
 /// True if this controller signs for `signer`.
 pub fn is_ours(signer: &str) -> bool {
     [APISERVER_CLIENT, APISERVER_CLIENT_KUBELET, KUBELET_SERVING].contains(&signer)
 }
 
 /// Checks the signer's rules. A request that breaks them is never signed.
-pub fn check(parsed: &ParsedRequest<'_>) -> Result<(), String> {
+pub fn check(parsed: &ParsedRequest<'_>) -> Result<(), Refusal> {
     match parsed.signer {
         APISERVER_CLIENT => check_client_usages(parsed),
-        APISERVER_CLIENT_KUBELET => {
-            check_client(&parsed.request, &parsed.usages).map_err(|violation| violation.to_string())
-        }
-        KUBELET_SERVING => check_serving(&parsed.request, &parsed.usages)
-            .map_err(|violation| violation.to_string()),
-        other => Err(format!("no signer here is called {other}")),
+        APISERVER_CLIENT_KUBELET => Ok(check_client(&parsed.request, &parsed.usages)?),
+        KUBELET_SERVING => Ok(check_serving(&parsed.request, &parsed.usages)?),
+        other => Err(Refusal::Signer(other.to_owned())),
     }
 }
 
-fn check_client_usages(parsed: &ParsedRequest<'_>) -> Result<(), String> {
+fn check_client_usages(parsed: &ParsedRequest<'_>) -> Result<(), Refusal> {
     const ALLOWED: [&str; 3] = ["client auth", "digital signature", "key encipherment"];
     if let Some(usage) = parsed.usages.iter().find(|usage| !ALLOWED.contains(usage)) {
-        return Err(format!("invalid usage for client certificate: {usage}"));
+        return Err(Refusal::ClientUsage((*usage).to_owned()));
     }
     if parsed.usages.contains("client auth") {
         return Ok(());
     }
-    Err("missing required usage for client certificate: client auth".to_owned())
+    Err(Refusal::NoClientAuth)
 }
 
 /// Certificate template: subject (byte for byte), names and usages of the request. Never a CA
@@ -57,11 +73,11 @@ pub fn template(
     longest: Duration,
     authority_ends: OffsetDateTime,
     now: OffsetDateTime,
-) -> Result<Template, String> {
+) -> Result<Template, Refusal> {
     if authority_ends <= now {
-        return Err(format!("the authority's certificate ended at {authority_ends}"));
+        return Err(Refusal::AuthorityEnded(authority_ends));
     }
-    let lifetime = lifetime(parsed.seconds, longest);
+    let lifetime = lifetime(parsed.seconds, longest.min(base::time::FOREVER));
     let backdate = BACKDATE.min(lifetime / BACKDATE_PARTS);
     let end = if lifetime < LONG_LIFETIME { now + lifetime } else { now + lifetime - backdate };
     let subject = parsed.request.subject().clone();
@@ -71,7 +87,7 @@ pub fn template(
         match Usage::from_name(usage) {
             Some(Usage::Key(usage)) => template.key_usages |= usage,
             Some(Usage::Extended(usage)) => template.extended_key_usages.push(usage),
-            None => return Err(format!("the usage {usage:?} is not known")),
+            None => return Err(Refusal::UnknownUsage((*usage).to_owned())),
         }
     }
     Ok(template)
@@ -79,8 +95,7 @@ pub fn template(
 
 fn lifetime(requested: Option<i32>, longest: Duration) -> Duration {
     let Some(seconds) = requested else { return longest };
-    let requested = Duration::from_secs(u64::try_from(seconds).unwrap_or(0));
-    requested.max(MIN_LIFETIME).min(longest)
+    base::time::seconds(seconds).max(MIN_LIFETIME).min(longest)
 }
 
 #[cfg(test)]
@@ -114,6 +129,8 @@ mod tests {
         assert_eq!(validity(Some(600), YEAR, YEAR), (MINUTE, 10 * MINUTE));
         assert_eq!(validity(Some(1), YEAR, YEAR), (MINUTE, 10 * MINUTE));
         assert_eq!(validity(Some(86_400), 60 * MINUTE, YEAR), (five, 60 * MINUTE));
+        assert_eq!(validity(None, Duration::MAX, YEAR), (five, YEAR));
+        assert_eq!(validity(Some(i32::MAX), Duration::MAX, YEAR), (five, YEAR));
         assert_eq!(validity(None, YEAR, MINUTE), (five, MINUTE));
         assert_eq!(validity(Some(600), MINUTE, YEAR), (MINUTE / 10, MINUTE));
     }
@@ -130,14 +147,20 @@ mod tests {
         assert!(made.key_usages.contains(KeyUsage::DigitalSignature));
         assert_eq!(made.extended_key_usages, [ExtendedKeyUsage::ClientAuth]);
         assert_eq!(made.authority, None);
-        assert!(template(&parsed, YEAR, now(), now()).is_err_and(|error| error.contains("ended")));
+        assert!(
+            template(&parsed, YEAR, now(), now())
+                .is_err_and(|error| error.to_string().contains("ended"))
+        );
     }
 
     #[test]
     fn each_signer_has_its_rules() {
         let check = |signer: &str, usages: &[&str]| {
             let csr = csr(signer, "u", &[], "jane", &["a"], &[], usages);
-            super::check(&ParsedRequest::read(&csr).expect("readable")).err().unwrap_or_default()
+            super::check(&ParsedRequest::read(&csr).expect("readable"))
+                .err()
+                .map(|refusal| refusal.to_string())
+                .unwrap_or_default()
         };
         assert_eq!(check(APISERVER_CLIENT, &["client auth", "key encipherment"]), "");
         assert!(check(APISERVER_CLIENT, &["client auth", "cert sign"]).contains("cert sign"));

@@ -1,19 +1,18 @@
 //! The CronJob controller.
 
 use jiff::Timestamp;
-use k8s_openapi::api::batch::v1::CronJobStatus;
 use kube::Resource;
 
-use super::object::CronJob;
+use super::object::{CronJob, Status};
 use super::plan;
 use super::times::Times;
 use crate::clock::stamp;
 use crate::context::Context;
 use crate::error::Result;
 use crate::job::Job;
+use crate::kit::owner::controls;
 use crate::kit::{Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
-use crate::owner::controls;
 
 const MISSED_MANY: &str = "too many missed start times. Set or decrease \
     .spec.startingDeadlineSeconds or check clock skew";
@@ -38,8 +37,7 @@ impl Reconciler for CronJobs {
         let completed = jobs.iter().filter_map(|job| job.status.completion_time.clone()).max();
         status.last_successful_time = status.last_successful_time.max(completed);
         let scheduled = schedule(api, cron, &mut active, &mut status).await;
-        status.active =
-            (!active.is_empty()).then(|| active.iter().map(|job| job.object_ref(&())).collect());
+        status.active = active.iter().map(|job| job.object_ref(&())).collect();
         api.set_status(cron, &cron.status, &status).await?;
         for job in plan::expired(cron, &jobs) {
             delete(api, cron, &job).await?;
@@ -51,7 +49,7 @@ impl Reconciler for CronJobs {
 /// The Jobs in `status.active` that exist and have not finished.
 async fn still_active(api: &Session, cron: &CronJob) -> Result<Vec<Job>> {
     let mut active = Vec::new();
-    for listed in cron.status.active.as_deref().unwrap_or_default() {
+    for listed in &cron.status.active {
         let Some(name) = listed.name.as_deref() else { continue };
         let job = match api.cache::<Job>().find(cron.namespace(), name) {
             Some(job) => Some(Job::clone(&job)),
@@ -78,7 +76,7 @@ async fn schedule(
     api: &Session,
     cron: &CronJob,
     active: &mut Vec<Job>,
-    status: &mut CronJobStatus,
+    status: &mut Status,
 ) -> Result<()> {
     let spec = &cron.spec;
     if spec.suspend || cron.is_terminating() {

@@ -1,25 +1,25 @@
-//! Light CronJob.
+//! View of the CronJob.
 
 use client::light::light_metadata;
-use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::batch::v1::CronJobStatus;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use serde::Deserialize;
+use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use objects::view::view;
+use serde::{Deserialize, Serialize};
 
-use crate::objects::Template;
+use crate::objects::{Template, kind};
 
+#[view("batch.v1.CronJob")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct CronJob {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
     pub spec: Spec,
-    pub status: CronJobStatus,
+    pub status: Status,
 }
-client::light_resource!(CronJob, "batch", "v1", "CronJob", "cronjobs", NamespaceResourceScope);
+kind!(CronJob in namespace: "batch", "v1", "CronJob", "cronjobs");
 
+#[view("batch.v1.CronJobSpec")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Spec {
     pub schedule: String,
     pub time_zone: Option<String>,
@@ -29,4 +29,12 @@ pub struct Spec {
     pub job_template: Template,
     pub successful_jobs_history_limit: Option<usize>,
     pub failed_jobs_history_limit: Option<usize>,
+}
+
+#[view("batch.v1.CronJobStatus", omit_empty)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+pub struct Status {
+    pub active: Vec<ObjectReference>,
+    pub last_schedule_time: Option<Time>,
+    pub last_successful_time: Option<Time>,
 }

@@ -9,9 +9,8 @@ use super::object::CronJob;
 use super::times::Times;
 use crate::clock::until;
 use crate::job::Job;
-use crate::kit::Requeue;
+use crate::kit::{Requeue, owner};
 use crate::objects::Light;
-use crate::owner;
 
 /// Number of missed runs beyond which a warning is due, as upstream.
 const MANY_MISSED: usize = 100;

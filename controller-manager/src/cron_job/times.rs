@@ -33,7 +33,7 @@ impl Times {
             Schedule::Every { seconds } => return after.checked_add(seconds),
             Schedule::Calendar(fields) => fields,
         };
-        let mut time = (after.div_euclid(60) + 1) * 60;
+        let mut time = (after.div_euclid(60) + 1).checked_mul(60)?;
         while time - after < HORIZON {
             let local = self.zone.to_datetime(Timestamp::from_second(time).ok()?);
             let rest_of_hour = 60 * i64::from(60 - local.minute());
@@ -115,6 +115,9 @@ mod tests {
             assert_eq!(next, Some(second(expected)), "{schedule}");
         }
         assert_eq!(Times::new("0 0 30 2 *", None).unwrap().next(0), None);
+        for after in [Timestamp::MAX.as_second(), i64::MAX] {
+            assert_eq!(Times::new("* * * * *", None).unwrap().next(after), None);
+        }
     }
 
     #[test]

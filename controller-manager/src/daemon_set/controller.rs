@@ -11,7 +11,6 @@ use client::{Delta, ObjectKey};
 use super::object::DaemonSet;
 use super::placement::Placement;
 use super::plan::State;
-use crate::clock::wait;
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::{Controller, Memory, Reconciler, Requeue, Session};
@@ -24,18 +23,17 @@ const BACKOFF: Bounds = Bounds { base: Duration::from_secs(1), max: Duration::fr
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let sets = context.caches.lazy.of::<DaemonSet>();
     let controller = Controller::new(&context, DaemonSets::default())
         .adopts::<Pod>()
         .owns::<Revision>()
-        .watches::<Node>(move |delta, queue| {
+        .watches::<Node>(|delta, api| {
             if let Delta::Updated { old, new } = delta
                 && old.metadata.labels == new.metadata.labels
                 && old.spec.taints == new.spec.taints
             {
                 return;
             }
-            sets.list().iter().for_each(|set| queue.add(ObjectKey::of(&**set)));
+            api.queue_all(|_: &DaemonSet| true);
         });
     controller.run().await;
 }
@@ -64,7 +62,7 @@ impl Reconciler for DaemonSets {
         if set.is_terminating() {
             return Ok(None);
         }
-        let pods = api.claim(set, api.orphan_pods(set.namespace())).await?;
+        let pods = api.claim(set, |_: &Pod| true).await?;
         let history =
             History::record(api, set, &set.spec.template.value(), set.status.collision_count)
                 .await?;
@@ -74,8 +72,8 @@ impl Reconciler for DaemonSets {
         let state = State::new(set, hash, &placement, &nodes, pods.clone(), now);
         let mut plan = state.plan();
         plan.delete.extend(self.past_backoff(api, set, plan.ended));
-        let new = plan.create.iter().map(|node| placement.pod_for(node)).collect();
-        let created = api.create_pods(set, new).await;
+        let new: Vec<_> = plan.create.iter().map(|node| placement.pod_for(node)).collect();
+        let created = api.create_pods(set, &Vec::from_iter(&new)).await;
         let deleted = api.delete_pods(set, &plan.delete).await;
         api.set_status(set, &set.status, &state.status(history.collisions)).await?;
         let expired = history.expired(set.spec.revision_history_limit, |old| {
@@ -85,7 +83,7 @@ impl Reconciler for DaemonSets {
             api.delete(&*revision).await?;
         }
         created.and(deleted)?;
-        Ok(next_availability(&pods, set.spec.min_ready_seconds, now).map(wait))
+        Ok(next_availability(&pods, set.spec.min_ready_seconds, now))
     }
 
     fn forget(&self, key: &ObjectKey) {

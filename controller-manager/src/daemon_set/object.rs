@@ -1,30 +1,30 @@
-//! Light DaemonSet.
+//! View of the DaemonSet.
 
 use client::light::light_metadata;
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
+use objects::view::view;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::deployment::template;
 use crate::kit::Owner;
-use crate::objects::{Light, Template, UpdateStrategy};
+use crate::objects::{Light, Template, UpdateStrategy, kind};
 use crate::revision::{REVISION_LABEL, Versioned};
 
 pub const GENERATION_LABEL: &str = "pod-template-generation";
 
+#[view("apps.v1.DaemonSet")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct DaemonSet {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
     pub spec: Spec,
     pub status: Status,
 }
-client::light_resource!(DaemonSet, "apps", "v1", "DaemonSet", "daemonsets", NamespaceResourceScope);
+kind!(DaemonSet in namespace: "apps", "v1", "DaemonSet", "daemonsets");
 
+#[view("apps.v1.DaemonSetSpec")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Spec {
     pub template: Template,
     pub update_strategy: UpdateStrategy,
@@ -33,8 +33,8 @@ pub struct Spec {
     selector: LabelSelector,
 }
 
+#[view("apps.v1.DaemonSetStatus")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Status {
     pub observed_generation: Option<i64>,
     pub desired_number_scheduled: usize,
@@ -55,8 +55,8 @@ impl DaemonSet {
 }
 
 impl Owner for DaemonSet {
-    fn label_selector(&self) -> &LabelSelector {
-        &self.spec.selector
+    fn label_selector(&self) -> LabelSelector {
+        self.spec.selector.clone()
     }
 }
 

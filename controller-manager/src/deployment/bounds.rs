@@ -18,8 +18,13 @@ fn fenceposts(deployment: &Deployment) -> (i32, i32) {
 }
 
 /// Pods allowed above the desired number; 0 unless the strategy is RollingUpdate.
-pub fn max_surge(deployment: &Deployment) -> i32 {
+fn max_surge(deployment: &Deployment) -> i32 {
     if deployment.is_rolling() { fenceposts(deployment).0 } else { 0 }
+}
+
+/// Most Pods that may exist during a rollout.
+pub fn max_size(deployment: &Deployment) -> i32 {
+    deployment.replicas().saturating_add(max_surge(deployment))
 }
 
 /// Desired Pods that may be unavailable; 0 unless the strategy is RollingUpdate, and never more

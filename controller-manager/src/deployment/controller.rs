@@ -1,94 +1,122 @@
-//! Start of the Deployment controller: watch handlers that queue Deployments, and the workers.
+//! The Deployment controller, which performs what `plan` decides.
 
-use std::sync::Arc;
-
+use client::Delta;
 use client::light::Pod;
-use client::{Delta, ObjectKey, WorkQueue};
-use kube::Resource;
-use kube::core::Selector;
+use serde_json::json;
 
-use super::reconcile::Controller;
-use crate::context::{Context, reconcile_all};
-use crate::objects::{Deployment, Light, ReplicaSet};
-use crate::owner::{controller_of, matches};
-
-const CONTROLLER: &str = "deployment-controller";
-
-/// Deployments reconciled at a time, as upstream's `--concurrent-deployment-syncs`.
-const WORKERS: usize = 5;
+use super::annotations::REVISION;
+use super::conditions::CREATE_FAILED;
+use super::plan::{self, NewSet, plan};
+use super::template;
+use crate::context::Context;
+use crate::error::{Error, Result};
+use crate::kit::json::merge_difference;
+use crate::kit::owner::{controller_of, controls};
+use crate::kit::{Controller, Reconciler, Requeue, Session};
+use crate::objects::{Deployment, DeploymentStatus, Light, ReplicaSet};
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let caches = context.caches.clone();
-    let controller = Arc::new(Controller {
-        client: context.client(CONTROLLER),
-        recorder: context.recorder(CONTROLLER),
-        clock: context.clock.clone(),
-        deployments: caches.deployments.clone(),
-        sets: caches.replica_sets.clone(),
-        orphans: caches.orphan_replica_sets,
-        pods: caches.pods.clone(),
-        queue: WorkQueue::default(),
-    });
-    let queue = controller.queue.clone();
-    caches.deployments.on_change(move |delta| queue.add(ObjectKey::of(&**delta.object())));
-    let seen = controller.clone();
-    caches.replica_sets.on_change(move |delta| seen.set_changed(delta));
-    let seen = controller.clone();
-    caches.pods.on_change(move |delta| seen.pod_changed(delta));
-    caches.deployments.synced().await;
-    caches.replica_sets.synced().await;
-    caches.pods.synced().await;
-    let queue = controller.queue.clone();
-    reconcile_all(queue, WORKERS, context.cancel, |key| controller.reconcile(key)).await;
+    Controller::new(&context, Deployments).adopts::<ReplicaSet>().watches(pod_changed).run().await;
 }
 
-impl Controller {
-    fn set_changed(&self, delta: &Delta<ReplicaSet>) {
-        let set = delta.object();
-        let mut owners = vec![owner_of(set)];
-        let mut relabelled = matches!(delta, Delta::Added(_));
-        if let Delta::Updated { old, new } = delta {
-            owners.push(owner_of(old));
-            relabelled =
-                old.metadata.labels != new.metadata.labels || owner_of(old) != owner_of(new);
-        }
-        for owner in owners.iter().flatten() {
-            self.queue.add(owner.clone());
-        }
-        if relabelled && controller_of(set.meta()).is_none() {
-            self.queue_adopters(set);
-        }
+/// Only Recreate depends on Pods: it waits until the last one has finished or is gone. All other
+/// strategies need only the ReplicaSets' statuses.
+fn pod_changed(delta: &Delta<Pod>, api: &Session) {
+    let pod = match delta {
+        Delta::Updated { old, new } if !old.is_finished() && new.is_finished() => new,
+        Delta::Deleted(pod) => pod,
+        Delta::Added(_) | Delta::Updated { .. } => return,
+    };
+    if let Some(owner) = controller_of(&pod.metadata)
+        && let Some(set) = api.cache::<ReplicaSet>().find(pod.namespace(), &owner.name)
+        && let Some(owner) = controller_of(&set.metadata)
+        && let Some(deployment) = api.cache::<Deployment>().find(pod.namespace(), &owner.name)
+        && !deployment.is_rolling()
+    {
+        api.queue(pod.namespace(), deployment.name());
     }
+}
 
-    fn queue_adopters(&self, set: &ReplicaSet) {
-        for deployment in self.deployments.list_namespace(set.namespace()) {
-            let selector: Result<Selector, _> = deployment.spec.selector.clone().try_into();
-            if selector.is_ok_and(|selector| matches(&selector, set.meta().labels.as_ref())) {
-                self.queue.add(ObjectKey::of(&*deployment));
+struct Deployments;
+
+impl Reconciler for Deployments {
+    type Object = Deployment;
+    const ACCOUNT: &'static str = "deployment-controller";
+
+    async fn reconcile(&self, api: &Session, deployment: &Deployment) -> Result<Requeue> {
+        let owned = api.claim(deployment, |_: &ReplicaSet| true).await?;
+        let has_pods =
+            |set: &ReplicaSet| api.controlled::<Pod>(set).iter().any(|pod| !pod.is_finished());
+        let plan = plan(deployment, &owned, has_pods, api.now());
+        if let Some(new) = &plan.create {
+            create(api, deployment, new).await?;
+        }
+        for draft in &plan.drafts {
+            if let Some(patch) = draft.patch()
+                && api.merge(&*draft.set, patch).await?
+                && let Some((from, to)) = draft.scaled()
+            {
+                record_scaling(api, deployment, draft.set.name(), from, to);
             }
         }
-    }
-
-    /// Only Recreate depends on Pods: it waits until the last one has finished or is gone. All
-    /// other strategies need only the ReplicaSets' statuses.
-    fn pod_changed(&self, delta: &Delta<Pod>) {
-        let over = match delta {
-            Delta::Added(_) => false,
-            Delta::Updated { old, new } => !old.is_finished() && new.is_finished(),
-            Delta::Deleted(_) => true,
-        };
-        let pod = delta.object();
-        let Some(owner) = controller_of(&pod.metadata).filter(|_| over) else { return };
-        let set = self.sets.find(pod.namespace(), &owner.name);
-        let Some(key) = set.as_deref().and_then(owner_of) else { return };
-        if self.deployments.get(&key).is_some_and(|deployment| !deployment.is_rolling()) {
-            self.queue.add(key);
+        for set in &plan.delete {
+            api.delete(&**set).await?;
         }
+        write_status(api, deployment, &plan.status, plan.revision.as_deref()).await?;
+        Ok(plan.again_in)
     }
 }
 
-fn owner_of(set: &ReplicaSet) -> Option<ObjectKey> {
-    let owner = controller_of(&set.metadata)?;
-    (owner.kind == Deployment::kind(&())).then(|| ObjectKey::new(set.namespace(), &owner.name))
+async fn create(api: &Session, deployment: &Deployment, new: &NewSet) -> Result<()> {
+    match api.create::<ReplicaSet>(deployment.namespace(), new.object.clone()).await {
+        Ok(_) if new.replicas > 0 => record_scaling(api, deployment, &new.name, 0, new.replicas),
+        Ok(_) => {}
+        Err(error) if error.is_already_exists() => resolve_collision(api, deployment, new).await?,
+        Err(error) if error.is_namespace_terminating() => return Err(error),
+        Err(error) => {
+            let message =
+                format!("Failed to create new replica set {:?}: {}", new.name, error.message());
+            api.warning(deployment, CREATE_FAILED, &message);
+            let status = plan::creation_failed(deployment, message, api.now());
+            write_status(api, deployment, &status, None).await?;
+            return Err(error);
+        }
+    }
+    Ok(())
+}
+
+/// Handles a name that exists already. Either it is the wanted ReplicaSet, not yet in the cache, or one
+/// of another template or owner; then the collision count is incremented for the next attempt.
+async fn resolve_collision(api: &Session, deployment: &Deployment, new: &NewSet) -> Result<()> {
+    if let Some(there) = api.live::<ReplicaSet>(deployment.namespace(), &new.name).await? {
+        if controls(deployment, &there.metadata)
+            && template::same(&there.spec.template.value(), &deployment.spec.template.value())
+        {
+            return Ok(());
+        }
+        write_status(api, deployment, &plan::status_after_collision(deployment), None).await?;
+    }
+    Err(Error::HashCollision { name: new.name.clone() })
+}
+
+fn record_scaling(api: &Session, deployment: &Deployment, name: &str, from: i32, to: i32) {
+    let direction = if to > from { "up" } else { "down" };
+    let message = format!("Scaled {direction} replica set {name} from {from} to {to}");
+    api.normal(deployment, "ScalingReplicaSet", &message);
+}
+
+/// Writes status and revision in one request: `/status` accepts annotations too.
+async fn write_status(
+    api: &Session,
+    deployment: &Deployment,
+    status: &DeploymentStatus,
+    revision: Option<&str>,
+) -> Result<()> {
+    let Some(revision) = revision.filter(|new| deployment.annotation(REVISION) != Some(new)) else {
+        return api.set_status(deployment, &deployment.status, status).await;
+    };
+    let status = merge_difference(&json!(deployment.status), &json!(status)).unwrap_or(json!({}));
+    let change = json!({"metadata": {"annotations": {REVISION: revision}}, "status": status});
+    api.update(deployment, change).await
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::annotations::{self, record_size};
-use super::bounds::max_surge;
+use super::bounds::max_size;
+use crate::kit::json::merge_difference;
 use crate::objects::{Deployment, Light, ReplicaSet};
-use crate::write::merge_difference;
 
 #[derive(Clone, Debug)]
 pub struct Draft {
@@ -59,8 +59,7 @@ impl Draft {
     pub fn scale(&mut self, to: i32, deployment: &Deployment) -> bool {
         let changed = self.replicas != to;
         self.replicas = to;
-        let desired = deployment.replicas();
-        record_size(&mut self.annotations, desired, desired + max_surge(deployment));
+        record_size(&mut self.annotations, deployment.replicas(), max_size(deployment));
         changed
     }
 

@@ -5,7 +5,7 @@
 //!        ─► paused or resized?  scaling      (no new revision)
 //!        ─► Recreate            recreate     (all old Pods gone, then the new ones)
 //!        ─► RollingUpdate       rolling      (surge and unavailability bounded)
-//!        ─► status, conditions ─► Plan ─► reconcile performs it
+//!        ─► status, conditions ─► Plan ─► controller performs it
 //! ```
 //!
 //! Decisions change drafts of the ReplicaSets; the difference between a ReplicaSet and its draft
@@ -16,16 +16,15 @@
 mod annotations;
 pub mod bounds;
 mod conditions;
+mod controller;
 mod draft;
 mod history;
 mod plan;
-mod reconcile;
 mod recreate;
 mod rolling;
 mod scaling;
 mod sets;
-mod start;
 mod status;
 pub mod template;
 
-pub use start::run;
+pub use controller::run;

@@ -2,19 +2,18 @@
 
 use std::sync::Arc;
 
-use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::apps::v1::DeploymentStatus;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::annotations::{self, REVISION};
-use super::bounds::max_surge;
+use super::bounds::max_size;
 use super::conditions::{CREATE_FAILED, CREATED, Conditions, FOUND, PROGRESSING};
 use super::draft::Draft;
 use super::sets::Sets;
 use super::template::{HASH_LABEL, hash};
 use super::{history, recreate, rolling, scaling, status};
-use crate::objects::{Deployment, Light, ReplicaSet};
-use crate::owner;
+use crate::kit::{Requeue, owner};
+use crate::objects::{Deployment, DeploymentStatus, Light, ReplicaSet};
 
 /// Longest base name that leaves room for `-` and a hash.
 const NAME_LENGTH: usize = 242;
@@ -31,7 +30,7 @@ pub struct Plan {
     /// The current revision, for the Deployment's annotation.
     pub revision: Option<String>,
     /// Delay until the next reconcile if nothing changes before.
-    pub again_in: Option<SignedDuration>,
+    pub again_in: Requeue,
 }
 
 #[derive(Debug)]
@@ -51,12 +50,12 @@ pub fn plan(
     now: Timestamp,
 ) -> Plan {
     let mut sets = Sets::of(deployment, owned);
-    let mut conditions = Conditions::new(deployment.status.conditions.as_ref(), now);
+    let mut conditions = Conditions::new(&deployment.status.conditions, now);
     if deployment.is_terminating() {
         // The garbage collector handles the ReplicaSets of a terminating Deployment.
         let sets = Sets { new: None, old: owned.iter().map(Draft::of).collect() };
         let (status, conditions) = status::calculate(deployment, &sets, conditions);
-        return Plan::only(DeploymentStatus { conditions: conditions.into_vec(), ..status });
+        return Plan::only(DeploymentStatus { conditions: conditions.all, ..status });
     }
     status::note_pause(deployment, &mut conditions);
     record_found_set(deployment, &sets, &mut conditions);
@@ -113,7 +112,7 @@ fn rescale(deployment: &Deployment, mut sets: Sets, conditions: Conditions) -> P
         delete,
         revision: current_revision(&sets),
         again_in: None,
-        status: DeploymentStatus { conditions: conditions.into_vec(), ..status },
+        status: DeploymentStatus { conditions: conditions.all, ..status },
         drafts: sets.into_all().collect(),
     }
 }
@@ -129,7 +128,7 @@ fn begin(deployment: &Deployment, sets: Sets, mut conditions: Conditions) -> Pla
     Plan {
         revision: Some(new.revision.clone()),
         create: Some(new),
-        ..Plan::only(DeploymentStatus { conditions: conditions.into_vec(), ..status })
+        ..Plan::only(DeploymentStatus { conditions: conditions.all, ..status })
     }
 }
 
@@ -138,7 +137,7 @@ fn begin(deployment: &Deployment, sets: Sets, mut conditions: Conditions) -> Pla
 fn record_found_set(deployment: &Deployment, sets: &Sets, conditions: &mut Conditions) {
     if let Some(new) = &sets.new
         && deployment.progress_deadline_seconds().is_some()
-        && conditions.get(PROGRESSING).is_none()
+        && conditions.all.get(PROGRESSING).is_none()
     {
         let message = format!("Found new replica set {:?}", new.set.name());
         conditions.set(PROGRESSING, "True", FOUND, message);
@@ -152,16 +151,14 @@ fn current_revision(sets: &Sets) -> Option<String> {
 /// The status after the ReplicaSet of the current template could not be created.
 pub fn creation_failed(
     deployment: &Deployment,
-    name: &str,
-    message: &str,
+    message: String,
     now: Timestamp,
 ) -> DeploymentStatus {
     let mut status = deployment.status.clone();
     if deployment.progress_deadline_seconds().is_some() {
-        let mut conditions = Conditions::new(status.conditions.as_ref(), now);
-        let message = format!("Failed to create new replica set {name:?}: {message}");
+        let mut conditions = Conditions::new(&status.conditions, now);
         conditions.set(PROGRESSING, "False", CREATE_FAILED, message);
-        status.conditions = conditions.into_vec();
+        status.conditions = conditions.all;
     }
     status
 }
@@ -189,11 +186,8 @@ fn new_set(deployment: &Deployment, sets: &Sets) -> NewSet {
     let mut own = std::collections::BTreeMap::new();
     own.extend(annotations::inherited(deployment).map(|(key, value)| (key.clone(), value.clone())));
     own.insert(REVISION.to_owned(), revision.clone());
-    let desired = deployment.replicas();
-    annotations::record_size(&mut own, desired, desired + max_surge(deployment));
+    annotations::record_size(&mut own, deployment.replicas(), max_size(deployment));
     let object = json!({
-        "apiVersion": "apps/v1",
-        "kind": "ReplicaSet",
         "metadata": {
             "name": name,
             "namespace": deployment.namespace(),
@@ -294,10 +288,8 @@ pub mod tests {
             "deployment.kubernetes.io/max-replicas": "4",
         });
         assert_eq!(annotations, &expected);
-        let reasons: Vec<_> =
-            plan.status.conditions.iter().flatten().map(|c| c.reason.clone()).collect();
-        let expected = [Some(CREATED.to_owned()), Some("MinimumReplicasUnavailable".to_owned())];
-        assert_eq!(reasons, expected);
+        let reason = |kind| &*plan.status.conditions.get(kind).unwrap().reason;
+        assert_eq!([PROGRESSING, "Available"].map(reason), [CREATED, "MinimumReplicasUnavailable"]);
     }
 
     #[test]
@@ -360,8 +352,7 @@ pub mod tests {
         assert!(plan.drafts.iter().all(|draft| draft.patch().is_none()));
         assert_eq!(plan.status, deployment.status);
         assert_eq!(plan.again_in, None);
-        let reasons = plan.status.conditions.iter().flatten().map(|c| c.reason.as_deref());
-        assert!(reasons.into_iter().any(|reason| reason == Some(COMPLETE)));
+        assert_eq!(plan.status.conditions.get(PROGRESSING).unwrap().reason, COMPLETE);
     }
 
     #[test]

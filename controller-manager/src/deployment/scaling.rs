@@ -2,7 +2,7 @@
 //! revision starts.
 
 use super::annotations::{DESIRED_REPLICAS, MAX_REPLICAS, number};
-use super::bounds::max_surge;
+use super::bounds::max_size;
 use super::draft::{Draft, total};
 use super::sets::Sets;
 use crate::objects::Deployment;
@@ -55,7 +55,7 @@ fn is_saturated(deployment: &Deployment, new: Option<&Draft>) -> bool {
 
 fn scale_in_proportion(deployment: &Deployment, sets: &mut Sets) {
     let desired = deployment.replicas();
-    let allowed = if desired > 0 { desired + max_surge(deployment) } else { 0 };
+    let allowed = if desired > 0 { max_size(deployment) } else { 0 };
     let mut drafts: Vec<&mut Draft> =
         sets.old.iter_mut().chain(&mut sets.new).filter(|draft| draft.is_active()).collect();
     let to_add = allowed - total(drafts.iter().map(|draft| &**draft));
@@ -104,7 +104,7 @@ fn fraction(deployment: &Deployment, draft: &Draft) -> i32 {
     if before == 0 {
         return 0;
     }
-    let after = f64::from(deployment.replicas() + max_surge(deployment));
+    let after = f64::from(max_size(deployment));
     let size = f64::from(draft.replicas) * after / f64::from(before);
     // Replica counts are far below 2^31, and both factors are derived from them.
     #[allow(clippy::cast_possible_truncation)]

@@ -33,7 +33,7 @@ impl Sets {
 
     /// Revision number of the current template: higher than all old ones.
     pub fn next_revision(&self) -> i64 {
-        self.old.iter().map(Draft::revision).max().unwrap_or(0) + 1
+        self.old.iter().map(Draft::revision).max().unwrap_or(0).saturating_add(1)
     }
 
     pub fn all(&self) -> impl Iterator<Item = &Draft> {
@@ -53,7 +53,7 @@ impl Sets {
         }
         // Old Pods take up room until their ReplicaSet has deleted them.
         let old: i32 = self.old.iter().map(|draft| draft.replicas.max(draft.actual())).sum();
-        let room = desired + bounds::max_surge(deployment) - old - now;
+        let room = bounds::max_size(deployment) - old - now;
         if room <= 0 { now } else { now + room.min(desired - now) }
     }
 }

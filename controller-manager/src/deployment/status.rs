@@ -1,18 +1,22 @@
 //! A Deployment's status: sums over its ReplicaSets, and the progress of the rollout.
 
-use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::apps::v1::DeploymentStatus;
+use std::time::Duration;
+
+use base::time;
+use jiff::Timestamp;
 
 use super::bounds::max_unavailable;
 use super::conditions::{
-    AVAILABLE, COMPLETE, Conditions, PAUSED, PROGRESSING, RESUMED, TIMED_OUT, UPDATED,
+    AVAILABLE, COMPLETE, Conditions, PAUSED, PROGRESSING, REPLICA_FAILURE, RESUMED, TIMED_OUT,
+    UPDATED,
 };
 use super::draft::{Draft, available, total};
 use super::sets::Sets;
-use crate::objects::{Deployment, Light, ReplicaSet};
+use crate::kit::Requeue;
+use crate::objects::{Deployment, DeploymentStatus, Light, ReplicaSet};
 
 /// Margin after the deadline, so that the check runs when it has passed.
-const PAST_DEADLINE: SignedDuration = SignedDuration::from_secs(1);
+const PAST_DEADLINE: Duration = Duration::from_secs(1);
 
 /// Computes the counts and the condition Available; the other conditions are copied.
 pub fn calculate(
@@ -38,7 +42,7 @@ pub fn calculate(
         unavailable_replicas: nonzero((total(sets.all()) - available).max(0)),
         terminating_replicas: terminating(sets),
         collision_count: deployment.status.collision_count,
-        conditions: None,
+        conditions: Default::default(),
     };
     (status, conditions)
 }
@@ -52,17 +56,19 @@ pub fn of_rollout(
 ) -> DeploymentStatus {
     let (status, mut conditions) = calculate(deployment, sets, conditions);
     if deployment.progress_deadline_seconds().is_none() {
-        conditions.remove(PROGRESSING);
+        conditions.all.remove(PROGRESSING);
     } else if status.replicas != status.updated_replicas
         || conditions.reason(PROGRESSING) != Some(COMPLETE)
     {
         update_progress(deployment, sets, &status, &mut conditions, now);
     }
-    conditions.set_replica_failure(sets.new.iter().chain(&sets.old).find_map(|draft| {
-        let all = draft.set.status.conditions.iter().flatten();
-        all.into_iter().find(|condition| condition.type_ == "ReplicaFailure")
-    }));
-    DeploymentStatus { conditions: conditions.into_vec(), ..status }
+    conditions.set_replica_failure(
+        sets.new
+            .iter()
+            .chain(&sets.old)
+            .find_map(|draft| draft.set.status.conditions.get(REPLICA_FAILURE)),
+    );
+    DeploymentStatus { conditions: conditions.all, ..status }
 }
 
 fn update_progress(
@@ -117,8 +123,8 @@ fn is_timed_out(deployment: &Deployment, conditions: &Conditions, now: Timestamp
 
 fn deadline(deployment: &Deployment, conditions: &Conditions) -> Option<Timestamp> {
     let seconds = deployment.progress_deadline_seconds()?;
-    let progressed = conditions.get(PROGRESSING)?.last_update_time.as_ref()?;
-    Some(progressed.0 + SignedDuration::from_secs(seconds.into()))
+    let progressed = conditions.all.get(PROGRESSING)?.last_update_time.as_ref()?;
+    Some(time::add_seconds(progressed.0, seconds))
 }
 
 /// Time left until the progress deadline; `None` if it does not apply to `status`.
@@ -126,14 +132,13 @@ pub fn until_deadline(
     deployment: &Deployment,
     status: &DeploymentStatus,
     now: Timestamp,
-) -> Option<SignedDuration> {
-    let conditions = Conditions::new(status.conditions.as_ref(), now);
+) -> Requeue {
+    let conditions = Conditions::new(&status.conditions, now);
     let settled = matches!(conditions.reason(PROGRESSING), None | Some(TIMED_OUT | PAUSED));
     if settled || is_complete(deployment, status) {
         return None;
     }
-    let left = deadline(deployment, &conditions)?.duration_since(now) + PAST_DEADLINE;
-    Some(left.max(PAST_DEADLINE))
+    Some(time::until(now, deadline(deployment, &conditions)?) + PAST_DEADLINE)
 }
 
 /// Suspends the progress deadline of a paused Deployment and restarts it on resume. A rollout that
@@ -181,11 +186,8 @@ mod tests {
     }
 
     fn progressing(status: &DeploymentStatus) -> (String, String, String) {
-        let all = status.conditions.iter().flatten();
-        let condition = all.into_iter().find(|condition| condition.type_ == PROGRESSING);
-        let condition = condition.cloned().unwrap_or_default();
-        let text = |text: Option<String>| text.unwrap_or_default();
-        (condition.status, text(condition.reason), text(condition.message))
+        let condition = status.conditions.get(PROGRESSING).cloned().unwrap_or_default();
+        (condition.status, condition.reason, condition.message)
     }
 
     #[test]
@@ -193,7 +195,8 @@ mod tests {
         let mut deployment = deployment(4, 1, 1);
         deployment.metadata.generation = Some(3);
         let sets = sets(&deployment, (3, 1), (2, 2));
-        let (status, conditions) = calculate(&deployment, &sets, Conditions::new(None, at(0)));
+        let (status, conditions) =
+            calculate(&deployment, &sets, Conditions::new(&Default::default(), at(0)));
         let expected = DeploymentStatus {
             observed_generation: Some(3),
             replicas: Some(5),
@@ -211,7 +214,7 @@ mod tests {
     fn a_rollout_progresses_stalls_and_completes() {
         let mut deployment = deployment(2, 1, 0);
         deployment.spec.progress_deadline_seconds = Some(10);
-        let mut conditions = Conditions::new(None, at(100));
+        let mut conditions = Conditions::new(&Default::default(), at(100));
         conditions.set(PROGRESSING, "True", CREATED, "created".to_owned());
 
         // The first Pod counts as progress.
@@ -221,12 +224,12 @@ mod tests {
         assert_eq!(progressing(&status), ("True".into(), UPDATED.into(), message));
         let left = until_deadline(&deployment, &status, at(106));
         // The deadline counts from the update time of the condition.
-        assert_eq!(left, Some(SignedDuration::from_secs(5)));
+        assert_eq!(left, Some(Duration::from_secs(5)));
 
         // No change until the deadline has passed.
         deployment.status = status;
         let step = |deployment: &Deployment, new, now| {
-            let conditions = Conditions::new(deployment.status.conditions.as_ref(), at(now));
+            let conditions = Conditions::new(&deployment.status.conditions, at(now));
             of_rollout(deployment, &sets(deployment, new, (0, 0)), conditions, at(now))
         };
         assert_eq!(step(&deployment, (1, 0), 109), deployment.status);
@@ -246,10 +249,21 @@ mod tests {
     }
 
     #[test]
+    fn a_deadline_beyond_the_last_time_never_passes() {
+        let mut deployment = deployment(2, 1, 0);
+        deployment.spec.progress_deadline_seconds = Some(i32::MAX - 1);
+        let mut conditions = Conditions::new(&Default::default(), Timestamp::MAX);
+        conditions.set(PROGRESSING, "True", UPDATED, String::new());
+        assert!(!is_timed_out(&deployment, &conditions, at(100)));
+        let status = DeploymentStatus { conditions: conditions.all, ..Default::default() };
+        assert!(until_deadline(&deployment, &status, at(100)) >= Some(time::FOREVER));
+    }
+
+    #[test]
     fn a_pause_stops_the_deadline() {
         let mut deployment = deployment(2, 1, 0);
         deployment.spec.progress_deadline_seconds = Some(10);
-        let mut conditions = Conditions::new(None, at(100));
+        let mut conditions = Conditions::new(&Default::default(), at(100));
         note_pause(&deployment, &mut conditions);
         assert_eq!(conditions.reason(PROGRESSING), None);
         deployment.spec.paused = true;

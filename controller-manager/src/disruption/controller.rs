@@ -3,41 +3,35 @@
 use std::time::Duration;
 
 use client::light::Pod;
-use client::{Delta, ObjectKey};
-use objects::fields::at;
 use objects::selector::LabelSelector;
 
+use super::object::Budget;
 use super::plan::{allowing, needs_scale, plan};
 use super::scale;
-use crate::clock::wait;
 use crate::context::Context;
 use crate::error::Result;
-use crate::kit::{Controller, Reconciler, Requeue, Session};
-use crate::objects::{Budget, Light};
-use crate::owner::controller_of;
+use crate::kit::owner::controller_of;
+use crate::kit::{Controller, Reconciler, Requeue, Session, versions};
+use crate::objects::{Light, ReplicaSet};
 
 /// Interval of attempts while a scale cannot be read.
 const RETRY: Duration = Duration::from_secs(30);
 
 pub async fn run(context: Context) {
-    let budgets = context.caches.lazy.of::<Budget>();
     Controller::new(&context, Budgets)
-        .watches::<Pod>(move |delta, queue| {
-            let new = delta.object();
-            let old = if let Delta::Updated { old, .. } = delta { old } else { new };
-            for budget in budgets.list_namespace(new.namespace()) {
-                let selector = selector(&budget);
-                if [old, new].iter().any(|pod| selector.matches(|key| pod.label(key))) {
-                    queue.add(ObjectKey::of(&*budget));
-                }
-            }
+        .watches::<Pod>(|delta, api| {
+            api.queue_in(delta.object().namespace(), |budget| {
+                let selector = selector(budget);
+                versions(delta).any(|pod| selector.matches(|key| pod.label(key)))
+            });
         })
+        .reads::<ReplicaSet>()
         .run()
         .await;
 }
 
 fn selector(budget: &Budget) -> LabelSelector {
-    LabelSelector::from_object(at(&budget.spec, "selector"))
+    LabelSelector::from_object(budget.spec.selector.as_ref())
         .unwrap_or_else(|_| LabelSelector::nothing())
 }
 
@@ -49,7 +43,6 @@ impl Reconciler for Budgets {
     const SOURCE: &'static str = "controllermanager";
 
     async fn reconcile(&self, api: &Session, budget: &Budget) -> Result<Requeue> {
-        api.context.caches.replica_sets.synced().await;
         let (mut pods, selector) =
             (api.cache::<Pod>().list_namespace(budget.namespace()), selector(budget));
         pods.retain(|pod| selector.matches(|key| pod.label(key)));
@@ -64,14 +57,14 @@ impl Reconciler for Budgets {
         }
         let plan = match scale::total(api, scaled).await {
             Ok(scale) => plan(budget, &pods, scale, api.now()),
-            Err(cause) => return close(api, budget, &cause).await,
+            Err(error) => return close(api, budget, &error.message()).await,
         };
         api.set_status(budget, &budget.status, &plan.status).await?;
         for pod in &plan.overdue {
             let message = format!("Evicted under the budget {}, but not deleted", budget.name());
             api.warning(&**pod, "NotDeleted", &message);
         }
-        Ok(plan.recheck.map(wait))
+        Ok(plan.recheck)
     }
 }
 

@@ -4,6 +4,7 @@
 //! reaches the cache, so a late cache cannot hand out the same disruption twice.
 
 mod controller;
+mod object;
 mod plan;
 mod scale;
 mod stale;

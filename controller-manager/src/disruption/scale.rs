@@ -5,32 +5,26 @@ use std::sync::Arc;
 
 use client::light::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
-use kube::Resource;
-use kube::api::Request;
-use objects::fields::number;
-use serde_json::Value;
+use objects::validation::names::dns1123_subdomain;
 
-use crate::dynamic::{Item, Kinds};
-use crate::error::{is_not_found, message};
-use crate::kit::Session;
-use crate::objects::Light;
-use crate::owner::controller_of;
+use crate::error::{Error, Result, found};
+use crate::kit::dynamic::Kinds;
+use crate::kit::owner::controller_of;
+use crate::kit::{Collection, Session};
+use crate::objects::{Light, ReplicaSet, Scale};
 
-/// Pods without a controller add nothing. An error is the message of the budget's condition.
-pub async fn total(api: &Session, pods: &[Arc<Pod>]) -> Result<i64, String> {
+/// Pods without a controller add nothing.
+pub async fn total(api: &Session, pods: &[Arc<Pod>]) -> Result<i64> {
     let mut owners = BTreeMap::new();
     for pod in pods {
         owners.extend(owner(api, pod).map(|owner| (owner.uid.clone(), (owner, pod))));
     }
     let mut total = 0;
     for (owner, pod) in owners.values() {
-        match read(api, owner, pod.namespace()).await {
-            Ok(Some(scale)) if scale["metadata"]["uid"] == owner.uid => {
-                total += number(&scale, "spec.replicas")
-            }
-            Err(error) if !is_not_found(&error) => return Err(message(&error)),
-            Ok(_) | Err(_) => return Err(format!("found no controllers for pod {:?}", pod.name())),
-        }
+        let scale = read(api, owner, pod.namespace()).await?;
+        let scale = scale.filter(|scale| scale.metadata.uid.as_ref() == Some(&owner.uid));
+        let scale = scale.ok_or_else(|| Error::NoController { pod: pod.name().to_owned() })?;
+        total += i64::from(scale.spec.replicas);
     }
     Ok(total)
 }
@@ -38,7 +32,7 @@ pub async fn total(api: &Session, pods: &[Arc<Pod>]) -> Result<i64, String> {
 /// The pod's Deployment if it has one, since ReplicaSets add up to more during a rollout.
 fn owner(api: &Session, pod: &Pod) -> Option<OwnerReference> {
     let owner = controller_of(&pod.metadata)?;
-    let set = api.context.caches.replica_sets.find(pod.namespace(), &owner.name);
+    let set = api.cache::<ReplicaSet>().find(pod.namespace(), &owner.name);
     let above = set
         .as_ref()
         .filter(|set| set.uid() == owner.uid)
@@ -46,25 +40,20 @@ fn owner(api: &Session, pod: &Pod) -> Option<OwnerReference> {
     Some(above.filter(|above| above.kind == "Deployment").unwrap_or(owner).clone())
 }
 
-async fn read(
-    api: &Session,
-    owner: &OwnerReference,
-    namespace: &str,
-) -> kube::Result<Option<Value>> {
-    let plural = format!("{}s", owner.kind.to_lowercase());
-    let path = match (owner.api_version.as_str(), owner.kind.as_str()) {
-        ("apps/v1", "Deployment" | "ReplicaSet" | "StatefulSet") => {
-            format!("/apis/apps/v1/namespaces/{namespace}/{plural}")
+async fn read(api: &Session, owner: &OwnerReference, namespace: &str) -> Result<Option<Scale>> {
+    // Nothing validates the name in an owner reference.
+    if !dns1123_subdomain(&owner.name).is_empty() {
+        return Ok(None);
+    }
+    let objects = match (owner.api_version.as_str(), owner.kind.as_str()) {
+        ("apps/v1", kind @ ("Deployment" | "ReplicaSet" | "StatefulSet")) => {
+            let path = format!("/apis/apps/v1/namespaces/{namespace}/{}s", kind.to_lowercase());
+            Collection::new(&api.client, path, kind)
         }
         (api_version, kind) => match Kinds::discover(&api.client).await?.find(api_version, kind) {
-            Some(kind) => Item::url_path(&kind.resource, Some(namespace)),
+            Some(kind) => kind.objects(&api.client, namespace),
             None => return Ok(None),
         },
     };
-    // Nothing validates the name in an owner reference.
-    if !objects::validation::names::dns1123_subdomain(&owner.name).is_empty() {
-        return Ok(None);
-    }
-    let request = Request::new(path).get_subresource("scale", &owner.name);
-    api.client.request(request.map_err(kube::Error::BuildRequest)?).await.map(Some)
+    found(objects.read(&format!("{}/scale", owner.name)).await)
 }

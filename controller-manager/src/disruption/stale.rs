@@ -1,16 +1,13 @@
 //! Withdrawal of the condition `DisruptionTarget` from pods whose deletion never came.
 
 use client::light::Pod;
-use kube::api::Patch;
 use serde_json::json;
 
 use super::plan::DELETION_TIMEOUT;
-use crate::clock::{stamp, wait};
+use crate::clock::{stamp, until};
 use crate::context::Context;
-use crate::error::{Result, failed};
+use crate::error::Result;
 use crate::kit::{Controller, Reconciler, Requeue, Session};
-use crate::objects::Light;
-use crate::write;
 
 const TARGET: &str = "DisruptionTarget";
 
@@ -35,16 +32,13 @@ impl Reconciler for StaleConditions {
     async fn reconcile(&self, api: &Session, pod: &Pod) -> Result<Requeue> {
         let since = pod.condition(TARGET).and_then(|target| target.last_transition_time.as_ref());
         let Some(since) = since else { return Ok(None) };
-        let left = DELETION_TIMEOUT - api.now().duration_since(since.0);
-        if left.is_positive() {
-            return Ok(Some(wait(left)));
+        if let Some(left) = until(since.0, DELETION_TIMEOUT, api.now()) {
+            return Ok(Some(left));
         }
-        let patch = Patch::Strategic(json!({
+        let patch = json!({
             "metadata": {"resourceVersion": pod.metadata.resource_version},
             "status": {"conditions": [{"type": TARGET, "status": "False", "reason": null,
-                "message": null, "lastTransitionTime": stamp(api.now())}]}}));
-        let patched =
-            write::patch_status::<Pod>(&api.client, pod.namespace(), pod.name(), &patch).await;
-        patched.map(|_| None).map_err(failed(|| format!("reset {TARGET} of {}", pod.name())))
+                "message": null, "lastTransitionTime": stamp(api.now())}]}});
+        api.patch(pod, patch).await.map(|_| None)
     }
 }

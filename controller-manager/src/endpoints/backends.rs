@@ -1,9 +1,12 @@
 //! A Service's Pods as backends: addresses, ports and hostnames.
 
+use std::collections::BTreeMap;
+
 use client::light::Pod;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
+use super::objects::Port;
 use crate::objects::{Light, PodExt, Service, ServicePort};
 
 pub const HEADLESS: &str = "service.kubernetes.io/headless";
@@ -42,24 +45,15 @@ pub fn families(service: &Service) -> Vec<Family> {
     families
 }
 
-/// A Service port, resolved for one Pod.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Port {
-    pub name: String,
-    pub number: i32,
-    pub protocol: String,
-    pub app_protocol: Option<String>,
-}
-
 /// The Service's ports on the Pod. A named target port that the Pod does not have is omitted.
 pub fn ports(service: &Service, pod: &Pod) -> Vec<Port> {
     let ports = service.spec.ports.iter();
     let mut ports: Vec<Port> = ports
         .filter_map(|port| {
             Some(Port {
-                name: port.name.clone(),
-                number: target(port, pod)?,
-                protocol: protocol(port).to_owned(),
+                name: Some(port.name.clone()),
+                port: Some(target(port, pod)?),
+                protocol: Some(protocol(port).to_owned()),
                 app_protocol: port.app_protocol.clone(),
             })
         })
@@ -100,6 +94,16 @@ pub fn address(pod: &Pod, family: Family) -> Option<&str> {
 pub fn hostname(service: &Service, pod: &Pod) -> Option<String> {
     let hostname = pod.spec.hostname.as_deref().filter(|hostname| !hostname.is_empty())?;
     (pod.spec.subdomain.as_deref() == Some(service.name())).then(|| hostname.to_owned())
+}
+
+/// The labels that Endpoints and EndpointSlices take from their Service.
+pub fn labels(service: &Service) -> BTreeMap<String, String> {
+    let mut labels = service.metadata.labels.clone().unwrap_or_default();
+    labels.remove(HEADLESS);
+    if service.is_headless() {
+        labels.insert(HEADLESS.to_owned(), String::new());
+    }
+    labels
 }
 
 pub fn reference(pod: &Pod) -> ObjectReference {
@@ -174,7 +178,7 @@ pub mod tests {
         ];
         for (target, expected) in cases {
             let service = service(vec![port("p", 80, target.clone())]);
-            let number = ports(&service, &pod).first().map(|port| port.number);
+            let number = ports(&service, &pod).first().and_then(|port| port.port);
             assert_eq!(number, expected, "{target:?}");
         }
         let mut udp = port("p", 80, named("http"));
@@ -189,7 +193,7 @@ pub mod tests {
         let service = service(vec![port("p", 80, named("http"))]);
         assert_eq!(ports(&service, &pod), []);
         pod.spec.init_containers[0].restart_policy = Some("Always".into());
-        assert_eq!(ports(&service, &pod)[0].number, 8080);
+        assert_eq!(ports(&service, &pod)[0].port, Some(8080));
     }
 
     #[test]

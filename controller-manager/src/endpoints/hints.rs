@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use client::light::Node;
-use k8s_openapi::api::discovery::v1::{Endpoint, EndpointHints, ForNode, ForZone};
 use objects::quantity::Quantity;
 
+use super::objects::{Endpoint, Hints, Named};
 use crate::objects::{Light, Service};
 
 pub const ZONE: &str = "topology.kubernetes.io/zone";
@@ -42,8 +42,7 @@ pub fn zones(nodes: &[Arc<Node>]) -> Zones {
 
 /// Adds hints to the ready endpoints of one address family.
 pub fn add(service: &Service, zones: &Zones, mut endpoints: Vec<&mut Endpoint>) {
-    endpoints
-        .retain(|endpoint| endpoint.conditions.as_ref().is_some_and(|all| all.ready == Some(true)));
+    endpoints.retain(|endpoint| endpoint.conditions.ready == Some(true));
     if is_automatic(service) {
         let own: Option<Vec<String>> =
             endpoints.iter().map(|endpoint| endpoint.zone.clone()).collect();
@@ -59,10 +58,10 @@ pub fn add(service: &Service, zones: &Zones, mut endpoints: Vec<&mut Endpoint>) 
     }
 }
 
-fn hints(zone: Option<String>, node: Option<String>) -> Option<EndpointHints> {
-    (zone.is_some() || node.is_some()).then(|| EndpointHints {
-        for_zones: zone.map(|name| vec![ForZone { name }]),
-        for_nodes: node.map(|name| vec![ForNode { name }]),
+fn hints(zone: Option<String>, node: Option<String>) -> Option<Hints> {
+    (zone.is_some() || node.is_some()).then(|| Hints {
+        for_zones: Vec::from_iter(zone.map(|name| Named { name })),
+        for_nodes: Vec::from_iter(node.map(|name| Named { name })),
     })
 }
 

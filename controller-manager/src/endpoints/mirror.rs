@@ -3,18 +3,17 @@
 use std::collections::BTreeMap;
 
 use client::ObjectKey;
-use k8s_openapi::api::core::v1::{EndpointAddress, Endpoints};
-use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointPort, EndpointSlice};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::json;
 
 use super::backends::Family;
+use super::handlers::namesake;
+use super::objects::{Address, Conditions, Endpoint, EndpointSlice, Endpoints, Port};
 use super::slices::{MANAGED_BY, SERVICE_NAME, ports_key};
 use crate::context::Context;
 use crate::error::Result;
-use crate::kit::{Controller, Reconciler, Requeue, Session};
+use crate::kit::{Controller, Reconciler, Requeue, Session, owner};
 use crate::objects::{Light, Service};
-use crate::{owner, write};
 
 const MANAGER: &str = "endpointslicemirroring-controller.k8s.io";
 
@@ -23,9 +22,8 @@ const CAPACITY: usize = 1000;
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let controller = Controller::new(&context, Mirror)
-        .owns::<EndpointSlice>()
-        .watches::<Service>(|delta, queue| queue.add(ObjectKey::of(&**delta.object())));
+    let controller =
+        Controller::new(&context, Mirror).owns::<EndpointSlice>().watches::<Service>(namesake);
     controller.run().await;
 }
 
@@ -66,8 +64,8 @@ impl Reconciler for Mirror {
                 metadata: ObjectMeta { labels, annotations, ..old.metadata.clone() },
                 ..wanted
             };
-            if let Some(change) = write::merge_difference(&json!(old), &json!(new)) {
-                api.update(&*old, change).await?;
+            if new != *old {
+                api.replace(&new).await?;
             }
         }
         for unused in existing {
@@ -80,19 +78,18 @@ impl Reconciler for Mirror {
 /// One slice for each address family and set of ports.
 fn slices(endpoints: &Endpoints) -> Vec<EndpointSlice> {
     let mut groups = BTreeMap::new();
-    for subset in endpoints.subsets.iter().flatten() {
-        let ports = subset.ports.iter().flatten().cloned().map(|port| EndpointPort {
-            name: Some(port.name.unwrap_or_default()),
-            port: Some(port.port),
-            protocol: port.protocol,
-            app_protocol: port.app_protocol,
-        });
-        let ports: Vec<EndpointPort> = ports.collect();
-        let ready = subset.addresses.iter().flatten().map(|address| (address, true));
-        let unready = subset.not_ready_addresses.iter().flatten().map(|address| (address, false));
+    for subset in &endpoints.subsets {
+        let ports = subset
+            .ports
+            .iter()
+            .cloned()
+            .map(|port| Port { name: Some(port.name.unwrap_or_default()), ..port });
+        let ports: Vec<Port> = ports.collect();
+        let ready = subset.addresses.iter().map(|address| (address, true));
+        let unready = subset.not_ready_addresses.iter().map(|address| (address, false));
         for (address, ready) in ready.chain(unready) {
-            let key = (Family::of(&address.ip), ports_key(Some(&ports)));
-            let conditions = Some(EndpointConditions { ready: Some(ready), ..Default::default() });
+            let key = (Family::of(&address.ip), ports_key(&ports));
+            let conditions = Conditions { ready: Some(ready), ..Default::default() };
             groups
                 .entry(key)
                 .or_insert_with(|| (ports.clone(), Vec::new()))
@@ -105,14 +102,14 @@ fn slices(endpoints: &Endpoints) -> Vec<EndpointSlice> {
             address_type: family.as_str().to_owned(),
             endpoints: members.to_vec(),
             metadata: metadata(endpoints),
-            ports: (!ports.is_empty()).then(|| ports.clone()),
+            ports: ports.clone(),
         })
     });
     slices.collect()
 }
 
-fn endpoint(address: &EndpointAddress) -> Endpoint {
-    let EndpointAddress { hostname, ip, node_name, target_ref } = address.clone();
+fn endpoint(address: &Address) -> Endpoint {
+    let Address { hostname, ip, node_name, target_ref } = address.clone();
     Endpoint { addresses: vec![ip], hostname, node_name, target_ref, ..Endpoint::default() }
 }
 

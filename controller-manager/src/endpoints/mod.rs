@@ -8,6 +8,7 @@ mod backends;
 mod handlers;
 mod hints;
 mod mirror;
+mod objects;
 mod slice_controller;
 mod slices;
 mod subset_controller;

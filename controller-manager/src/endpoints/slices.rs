@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use client::light::Pod;
-use k8s_openapi::api::discovery::v1::{Endpoint, EndpointConditions, EndpointPort, EndpointSlice};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-use super::backends::{self, Family, HEADLESS, Port, address, families, hostname, reference};
+use super::backends::{self, Family, address, families, hostname, reference};
 use super::hints::{self, Zones};
+use super::objects::{Conditions, Endpoint, EndpointSlice, Port};
+use crate::kit::owner;
 use crate::objects::{Light, PodExt, Service};
-use crate::owner;
 
 pub const SERVICE_NAME: &str = "kubernetes.io/service-name";
 pub const MANAGED_BY: (&str, &str) =
@@ -83,11 +83,11 @@ fn endpoint(
     let ready = service.spec.publish_not_ready_addresses || (serving && !terminating);
     Endpoint {
         addresses: vec![ip.to_owned()],
-        conditions: Some(EndpointConditions {
+        conditions: Conditions {
             ready: Some(ready),
             serving: Some(serving),
             terminating: Some(terminating),
-        }),
+        },
         hostname: hostname(service, pod),
         node_name: pod.node().map(str::to_owned),
         target_ref: Some(reference(pod)),
@@ -106,12 +106,11 @@ fn plan_family(
     existing.sort_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
     let mut by_ports: HashMap<String, Vec<Arc<EndpointSlice>>> = HashMap::new();
     for slice in existing {
-        by_ports.entry(ports_key(slice.ports.as_deref())).or_default().push(slice);
+        by_ports.entry(ports_key(&slice.ports)).or_default().push(slice);
     }
     let mut stays = false;
     for (ports, group) in groups {
-        let ports: Vec<EndpointPort> = ports.into_iter().map(endpoint_port).collect();
-        let slices = by_ports.remove(&ports_key(Some(&ports))).unwrap_or_default();
+        let slices = by_ports.remove(&ports_key(&ports)).unwrap_or_default();
         stays = true;
         plan_group(service, family, &ports, group, slices, plan);
     }
@@ -130,7 +129,7 @@ fn plan_family(
 fn plan_group(
     service: &Service,
     family: Family,
-    ports: &[EndpointPort],
+    ports: &[Port],
     mut wanted: Group,
     existing: Vec<Arc<EndpointSlice>>,
     plan: &mut Plan,
@@ -201,7 +200,7 @@ fn refreshed(
     slice
 }
 
-fn template(service: &Service, family: Family, ports: &[EndpointPort]) -> EndpointSlice {
+fn template(service: &Service, family: Family, ports: &[Port]) -> EndpointSlice {
     EndpointSlice {
         address_type: family.as_str().to_owned(),
         endpoints: Vec::new(),
@@ -212,16 +211,12 @@ fn template(service: &Service, family: Family, ports: &[EndpointPort]) -> Endpoi
             owner_references: Some(vec![owner::reference(service)]),
             ..ObjectMeta::default()
         },
-        ports: (!ports.is_empty()).then(|| ports.to_vec()),
+        ports: ports.to_vec(),
     }
 }
 
 fn labels(service: &Service) -> BTreeMap<String, String> {
-    let mut labels = service.metadata.labels.clone().unwrap_or_default();
-    labels.remove(HEADLESS);
-    if service.is_headless() {
-        labels.insert(HEADLESS.to_owned(), String::new());
-    }
+    let mut labels = backends::labels(service);
     labels.insert(SERVICE_NAME.to_owned(), service.name().to_owned());
     labels.insert(MANAGED_BY.0.to_owned(), MANAGED_BY.1.to_owned());
     labels
@@ -231,20 +226,9 @@ fn uid_of(endpoint: &Endpoint) -> Option<&String> {
     endpoint.target_ref.as_ref()?.uid.as_ref()
 }
 
-fn endpoint_port(port: Port) -> EndpointPort {
-    EndpointPort {
-        // Present even when empty, as upstream writes it.
-        name: Some(port.name),
-        port: Some(port.number),
-        protocol: Some(port.protocol),
-        app_protocol: port.app_protocol,
-    }
-}
-
 /// Key that is equal for equal ports in any order.
-pub fn ports_key(ports: Option<&[EndpointPort]>) -> String {
+pub fn ports_key(ports: &[Port]) -> String {
     let mut keys: Vec<String> = ports
-        .unwrap_or_default()
         .iter()
         .map(|port| {
             let name = port.name.as_deref().unwrap_or_default();
@@ -334,7 +318,7 @@ mod tests {
     fn conditions_tell_ready_serving_and_terminating() {
         let conditions = |service: &Service, pod: &Pod| {
             let plan = replan(service, &[Arc::new(pod.clone())], &[]);
-            let conditions = plan.create[0].endpoints[0].conditions.clone().expect("always set");
+            let conditions = plan.create[0].endpoints[0].conditions.clone();
             (conditions.ready, conditions.serving, conditions.terminating)
         };
         let mut service = web();
@@ -360,7 +344,7 @@ mod tests {
             .create
             .iter()
             .map(|slice| {
-                let port = slice.ports.as_ref().and_then(|ports| ports[0].port);
+                let port = slice.ports[0].port;
                 (slice.address_type.as_str(), port, slice.endpoints[0].addresses[0].as_str())
             })
             .collect();
@@ -381,7 +365,7 @@ mod tests {
         let labels = plan.create[0].metadata.labels.clone().expect("always set");
         let expected = [
             ("app".to_owned(), "web".to_owned()),
-            (HEADLESS.to_owned(), String::new()),
+            (backends::HEADLESS.to_owned(), String::new()),
             (MANAGED_BY.0.to_owned(), MANAGED_BY.1.to_owned()),
             (SERVICE_NAME.to_owned(), "web".to_owned()),
         ];

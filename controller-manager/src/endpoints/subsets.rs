@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use client::light::Pod;
-use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Endpoints};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-use super::backends::{self, HEADLESS, Port, address, families, hostname, reference};
+use super::backends::{self, address, families, hostname, reference};
+use super::objects::{Address, Endpoints, Port, Subset};
 use crate::objects::{Light, PodExt, Service};
 
 pub const MANAGED_BY: (&str, &str) = ("endpoints.kubernetes.io/managed-by", "endpoint-controller");
@@ -28,7 +28,7 @@ pub fn plan(service: &Service, pods: &[Arc<Pod>], existing: Option<&Endpoints>) 
             namespace: service.metadata.namespace.clone(),
             ..ObjectMeta::default()
         },
-        subsets: None,
+        subsets: Vec::new(),
     });
     let mut subsets = subsets(service, pods);
     let truncated = truncate(&mut subsets);
@@ -41,25 +41,16 @@ pub fn plan(service: &Service, pods: &[Arc<Pod>], existing: Option<&Endpoints>) 
     if annotations.is_empty() {
         endpoints.metadata.annotations = None;
     }
-    endpoints.metadata.labels = Some(labels(service));
-    endpoints.subsets = (!subsets.is_empty()).then_some(subsets);
+    let labels = endpoints.metadata.labels.insert(backends::labels(service));
+    labels.insert(MANAGED_BY.0.to_owned(), MANAGED_BY.1.to_owned());
+    endpoints.subsets = subsets;
     endpoints
 }
 
-fn labels(service: &Service) -> BTreeMap<String, String> {
-    let mut labels = service.metadata.labels.clone().unwrap_or_default();
-    labels.remove(HEADLESS);
-    if service.is_headless() {
-        labels.insert(HEADLESS.to_owned(), String::new());
-    }
-    labels.insert(MANAGED_BY.0.to_owned(), MANAGED_BY.1.to_owned());
-    labels
-}
-
 /// Addresses of one port, sorted, with their readiness.
-type Addresses = BTreeMap<(String, String), (bool, EndpointAddress)>;
+type Addresses = BTreeMap<(String, String), (bool, Address)>;
 
-fn subsets(service: &Service, pods: &[Arc<Pod>]) -> Vec<EndpointSubset> {
+fn subsets(service: &Service, pods: &[Arc<Pod>]) -> Vec<Subset> {
     let family = families(service)[0];
     // A headless Service without ports still lists its Pods.
     let mut by_port: BTreeMap<Option<Port>, Addresses> = BTreeMap::new();
@@ -67,7 +58,7 @@ fn subsets(service: &Service, pods: &[Arc<Pod>]) -> Vec<EndpointSubset> {
         let counts = !pod.is_terminating() || service.spec.publish_not_ready_addresses;
         let Some(ip) = address(pod, family).filter(|_| counts) else { continue };
         let ready = service.spec.publish_not_ready_addresses || pod.is_ready();
-        let address = EndpointAddress {
+        let address = Address {
             ip: ip.to_owned(),
             hostname: hostname(service, pod),
             node_name: pod.node().map(str::to_owned),
@@ -89,7 +80,7 @@ fn served(service: &Service, pod: &Pod) -> Vec<Option<Port>> {
 }
 
 /// Groups ports with the same addresses into one subset.
-fn group(by_port: BTreeMap<Option<Port>, Addresses>) -> Vec<EndpointSubset> {
+fn group(by_port: BTreeMap<Option<Port>, Addresses>) -> Vec<Subset> {
     let mut groups: Vec<(Vec<Port>, Addresses)> = Vec::new();
     for (port, addresses) in by_port {
         match groups.iter_mut().find(|(_, others)| *others == addresses) {
@@ -100,42 +91,26 @@ fn group(by_port: BTreeMap<Option<Port>, Addresses>) -> Vec<EndpointSubset> {
     groups.into_iter().map(|(ports, addresses)| subset(ports, addresses)).collect()
 }
 
-fn subset(ports: Vec<Port>, addresses: Addresses) -> EndpointSubset {
-    let (ready, not_ready): (Vec<_>, Vec<_>) =
-        addresses.into_values().partition(|(ready, _)| *ready);
-    let list = |addresses: Vec<(bool, EndpointAddress)>| {
-        let list: Vec<_> = addresses.into_iter().map(|(_, address)| address).collect();
-        (!list.is_empty()).then_some(list)
-    };
-    let ports: Vec<EndpointPort> = ports.into_iter().map(endpoint_port).collect();
-    EndpointSubset {
-        addresses: list(ready),
-        not_ready_addresses: list(not_ready),
-        ports: (!ports.is_empty()).then_some(ports),
+fn subset(mut ports: Vec<Port>, addresses: Addresses) -> Subset {
+    for port in &mut ports {
+        port.name.take_if(|name| name.is_empty());
     }
-}
-
-fn endpoint_port(port: Port) -> EndpointPort {
-    EndpointPort {
-        name: (!port.name.is_empty()).then_some(port.name),
-        port: port.number,
-        protocol: Some(port.protocol),
-        app_protocol: port.app_protocol,
+    let mut subset = Subset { ports, ..Subset::default() };
+    for (ready, address) in addresses.into_values() {
+        let list = if ready { &mut subset.addresses } else { &mut subset.not_ready_addresses };
+        list.push(address);
     }
+    subset
 }
 
 /// Removes addresses beyond the capacity, not ready ones first. Returns true if any was removed.
-fn truncate(subsets: &mut [EndpointSubset]) -> bool {
+fn truncate(subsets: &mut [Subset]) -> bool {
     let mut left = CAPACITY;
     let mut cut = false;
-    let mut keep = |list: &mut Option<Vec<EndpointAddress>>| {
-        let Some(addresses) = list else { return };
+    let mut keep = |addresses: &mut Vec<Address>| {
         cut |= addresses.len() > left;
         addresses.truncate(left);
         left -= addresses.len();
-        if addresses.is_empty() {
-            *list = None;
-        }
     };
     subsets.iter_mut().for_each(|subset| keep(&mut subset.addresses));
     subsets.iter_mut().for_each(|subset| keep(&mut subset.not_ready_addresses));
@@ -166,13 +141,12 @@ mod tests {
     /// Subsets as `ready ips / not ready ips : ports`.
     fn text(service: &Service, pods: Vec<Pod>) -> Vec<String> {
         let pods: Vec<_> = pods.into_iter().map(Arc::new).collect();
-        let ips = |list: &Option<Vec<EndpointAddress>>| {
-            let list = list.iter().flatten();
-            list.map(|address| address.ip.clone()).collect::<Vec<_>>().join(" ")
+        let ips = |list: &[Address]| {
+            list.iter().map(|address| address.ip.clone()).collect::<Vec<_>>().join(" ")
         };
-        let subsets = plan(service, &pods, None).subsets.unwrap_or_default();
-        let one = |subset: &EndpointSubset| {
-            let ports = subset.ports.iter().flatten().map(|port| port.port.to_string());
+        let subsets = plan(service, &pods, None).subsets;
+        let one = |subset: &Subset| {
+            let ports = subset.ports.iter().map(|port| port.port.unwrap().to_string());
             let ports = ports.collect::<Vec<_>>().join(" ");
             format!("{} / {} : {ports}", ips(&subset.addresses), ips(&subset.not_ready_addresses))
         };
@@ -236,9 +210,9 @@ mod tests {
             })
             .collect();
         let endpoints = plan(&service, &pods, None);
-        let subsets = endpoints.subsets.clone().expect("there are pods");
-        assert_eq!(subsets[0].addresses.as_ref().map(Vec::len), Some(CAPACITY));
-        assert_eq!(subsets[0].not_ready_addresses, None);
+        let subsets = &endpoints.subsets;
+        assert_eq!(subsets[0].addresses.len(), CAPACITY);
+        assert_eq!(subsets[0].not_ready_addresses, []);
         assert_eq!(endpoints.annotation(OVER_CAPACITY), Some("truncated"));
         assert_eq!(plan(&service, &pods[..2], Some(&endpoints)).annotation(OVER_CAPACITY), None);
     }

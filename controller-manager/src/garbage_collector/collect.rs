@@ -2,23 +2,21 @@
 
 use std::sync::Arc;
 
-use client::WorkQueue;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::Client;
 use kube::api::{DeleteParams, Preconditions, PropagationPolicy};
 use serde_json::{Value, json};
 
+use super::controller::Shared;
 use super::decide::{Decision, OwnerState, decide};
 use super::graph::{Identity, Snapshot, Uid, Work};
-use super::start::Shared;
 use super::{FOREGROUND, ORPHAN};
-use crate::dynamic::{Item, Kind};
-use crate::error::{Error, Result, failed};
+use crate::error::Result;
+use crate::kit::dynamic::{Item, Kind};
 
 pub struct Collector {
     pub client: Client,
     pub shared: Arc<Shared>,
-    pub queue: WorkQueue<Work>,
 }
 
 impl Collector {
@@ -34,11 +32,7 @@ impl Collector {
     }
 
     fn kind_of(&self, api_version: &str, kind: &str) -> Result<Arc<Kind>> {
-        let kinds = self.shared.kinds();
-        kinds.find(api_version, kind).cloned().ok_or_else(|| Error::UnknownKind {
-            api_version: api_version.to_owned(),
-            kind: kind.to_owned(),
-        })
+        self.shared.kinds().require(api_version, kind)
     }
 
     /// True for a kind whose CustomResourceDefinition was deleted, and with it all its objects. That
@@ -52,8 +46,7 @@ impl Collector {
             return Ok(false);
         }
         let definitions = self.kind_of("apiextensions.k8s.io/v1", "CustomResourceDefinition")?;
-        let again = definitions.get(&self.client, "", &name).await;
-        Ok(again.map_err(failed(|| format!("read the definition {name}")))?.is_none())
+        Ok(definitions.objects(&self.client, "").metadata(&name).await?.is_none())
     }
 
     /// Reads the live object; `None` if its uid differs.
@@ -62,8 +55,7 @@ impl Collector {
             return Ok(None);
         }
         let kind = self.kind_of(&identity.api_version, &identity.kind)?;
-        let item = kind.get(&self.client, &identity.namespace, &identity.name).await;
-        let item = item.map_err(failed(|| format!("read {} {}", identity.kind, identity.name)))?;
+        let item = kind.objects(&self.client, &identity.namespace).metadata(&identity.name).await?;
         let same = item.filter(|item| item.metadata.uid.as_deref() == Some(uid));
         Ok(same.map(|item| (kind, item)))
     }
@@ -75,7 +67,7 @@ impl Collector {
         }
         let Some((kind, item)) = self.live(uid, &snapshot.identity).await? else {
             let work = self.shared.graph().forget(uid);
-            work.into_iter().for_each(|work| self.queue.add(work));
+            work.into_iter().for_each(|work| self.shared.queue.add(work));
             return Ok(());
         };
         if snapshot.state.foreground {
@@ -115,9 +107,7 @@ impl Collector {
             return Ok(OwnerState::Present);
         }
         let namespace = item.metadata.namespace.as_deref().unwrap_or_default();
-        let owner = kind.get(&self.client, namespace, &reference.name).await;
-        let owner =
-            owner.map_err(failed(|| format!("read {} {}", reference.kind, reference.name)))?;
+        let owner = kind.objects(&self.client, namespace).metadata(&reference.name).await?;
         Ok(match owner.filter(|owner| owner.metadata.uid.as_ref() == Some(&reference.uid)) {
             None => OwnerState::Absent,
             Some(owner) if owner.metadata.deletion_timestamp.is_none() => OwnerState::Present,
@@ -138,7 +128,7 @@ impl Collector {
         for dependent in snapshot.dependents.iter().filter(|dependent| dependent.blocks) {
             blocked = true;
             if !dependent.foreground {
-                self.queue.add(Work::AttemptToDelete(dependent.uid.clone()));
+                self.shared.queue.add(Work::AttemptToDelete(dependent.uid.clone()));
             }
         }
         if blocked { Ok(()) } else { self.remove_finalizer(kind, item, FOREGROUND).await }
@@ -174,13 +164,7 @@ impl Collector {
     async fn unblock(&self, kind: &Kind, item: &Item) -> Result<Option<Item>> {
         let mut owners = item.metadata.owner_references.clone().unwrap_or_default();
         owners.iter_mut().for_each(|owner| owner.block_owner_deletion = Some(false));
-        if !self.merge(kind, item, json!({"ownerReferences": owners})).await? {
-            return Ok(None);
-        }
-        let (namespace, name) = namespace_and_name(item);
-        let again = kind.get(&self.client, namespace, name).await;
-        let again = again.map_err(failed(|| format!("read {} {name}", kind.resource.kind)))?;
-        Ok(again.filter(|again| again.metadata.uid == item.metadata.uid))
+        self.merge(kind, item, json!({"ownerReferences": owners})).await
     }
 
     async fn remove_finalizer(&self, kind: &Kind, item: &Item, name: &str) -> Result<()> {
@@ -193,13 +177,13 @@ impl Collector {
     }
 
     /// Patches the metadata, with the uid and resourceVersion that were read as preconditions.
-    async fn merge(&self, kind: &Kind, item: &Item, mut metadata: Value) -> Result<bool> {
+    async fn merge(&self, kind: &Kind, item: &Item, mut metadata: Value) -> Result<Option<Item>> {
         metadata["resourceVersion"] = json!(item.metadata.resource_version);
         metadata["uid"] = json!(item.metadata.uid);
         let (namespace, name) = namespace_and_name(item);
-        kind.merge(&self.client, namespace, name, json!({"metadata": metadata}))
+        kind.objects(&self.client, namespace)
+            .patch_metadata(name, json!({"metadata": metadata}))
             .await
-            .map_err(failed(|| format!("patch {} {name}", kind.resource.kind)))
     }
 
     /// Deletes exactly the version that the decision was based on: an adoption in between causes a
@@ -214,10 +198,7 @@ impl Collector {
             ..DeleteParams::default()
         };
         let (namespace, name) = namespace_and_name(item);
-        kind.delete(&self.client, namespace, name, &params)
-            .await
-            .map(drop)
-            .map_err(failed(|| format!("delete {} {name}", kind.resource.kind)))
+        kind.objects(&self.client, namespace).delete(name, &params).await
     }
 }
 

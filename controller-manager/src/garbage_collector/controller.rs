@@ -1,22 +1,26 @@
-//! Start of the garbage collector: one monitor per resource kind, and the workers.
+//! The garbage collector's loop: one monitor per resource kind, and the workers.
 
 use std::collections::{HashMap, HashSet, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use base::error::chain;
 use client::WorkQueue;
+use futures::{FutureExt, TryFutureExt};
 use kube::Client;
+use objects::Identity;
 use tokio::sync::{Notify, watch};
 use tokio::task::{AbortHandle, JoinSet};
+use tracing::Instrument;
 
 use super::collect::Collector;
 use super::graph::{Graph, Work};
 use super::monitor::follow;
-use crate::context::{Context, reconcile_all};
-use crate::dynamic::{Kind, Kinds};
-use crate::error::Chain;
+use crate::context::Context;
+use crate::kit::dynamic::{Kind, Kinds};
+use crate::kit::{lock, work};
 
-const CONTROLLER: &str = "generic-garbage-collector";
+const ACCOUNT: &str = "generic-garbage-collector";
 
 /// Objects checked at a time, as upstream's `--concurrent-gc-syncs`.
 const WORKERS: usize = 20;
@@ -31,7 +35,8 @@ const RETRY: Duration = Duration::from_millis(200);
 /// State shared by monitors and workers.
 pub struct Shared {
     graph: Mutex<Graph>,
-    kinds: RwLock<Arc<Kinds>>,
+    kinds: Mutex<Arc<Kinds>>,
+    pub queue: WorkQueue<Work>,
     /// Signals a change of a CustomResourceDefinition or an APIService.
     pub kinds_changed: Notify,
     deleted_definitions: Mutex<VecDeque<String>>,
@@ -39,34 +44,33 @@ pub struct Shared {
 
 impl Shared {
     pub fn graph(&self) -> MutexGuard<'_, Graph> {
-        self.graph.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.graph)
     }
 
     /// Names of the CustomResourceDefinitions deleted last, newest first.
     pub fn deleted_definitions(&self) -> MutexGuard<'_, VecDeque<String>> {
-        self.deleted_definitions.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.deleted_definitions)
     }
 
     pub fn kinds(&self) -> Arc<Kinds> {
-        self.kinds.read().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.kinds).clone()
     }
 }
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let client = context.client(CONTROLLER);
-    let queue = WorkQueue::default();
+    let client = (context.connector)(Identity::controller(ACCOUNT));
     let kinds = discover(&client).await;
     let shared = Arc::new(Shared {
         graph: Mutex::default(),
-        kinds: RwLock::new(Arc::new(kinds)),
+        kinds: Mutex::new(Arc::new(kinds)),
+        queue: WorkQueue::default(),
         kinds_changed: Notify::new(),
         deleted_definitions: Mutex::default(),
     });
     let mut monitors = Monitors {
         client: client.clone(),
         shared: shared.clone(),
-        queue: queue.clone(),
         running: HashMap::new(),
         tasks: JoinSet::new(),
     };
@@ -80,15 +84,16 @@ pub async fn run(context: Context) {
     if tokio::time::timeout(FIRST_LISTS, lists).await.is_err() {
         tracing::warn!("some kinds could not be listed yet; collecting without them");
     }
-    let collector = Collector { client, shared: shared.clone(), queue: queue.clone() };
-    let workers = reconcile_all(queue, WORKERS, context.cancel, |work| collector.perform(work));
+    let collector = Collector { client, shared: shared.clone() };
+    let collect = |key| collector.perform(key).map_ok(|()| None).boxed();
+    let workers = work(&context, &shared.queue, WORKERS, &collect);
     let refresh = async {
         let mut pause = context.timings.discovery_interval;
         loop {
             // Discovery may lag behind a definition, so it is read again at growing intervals.
             pause = match tokio::time::timeout(pause, shared.kinds_changed.notified()).await {
                 Ok(()) => RETRY,
-                Err(_) => (pause * 4).min(context.timings.discovery_interval),
+                Err(_) => pause.saturating_mul(4).min(context.timings.discovery_interval),
             };
             monitors.refresh().await;
             tokio::time::sleep(RETRY).await;
@@ -105,7 +110,7 @@ async fn discover(client: &Client) -> Kinds {
         match Kinds::discover(client).await {
             Ok(kinds) => return kinds,
             Err(error) => {
-                tracing::debug!(error = %Chain(&error), "discovery failed");
+                tracing::debug!(error = chain(&error), "discovery failed");
                 tokio::time::sleep(RETRY).await;
             }
         }
@@ -115,7 +120,6 @@ async fn discover(client: &Client) -> Kinds {
 struct Monitors {
     client: Client,
     shared: Arc<Shared>,
-    queue: WorkQueue<Work>,
     running: HashMap<String, (Arc<Kind>, AbortHandle)>,
     /// Dropping it stops all monitors.
     tasks: JoinSet<()>,
@@ -126,12 +130,17 @@ impl Monitors {
         match Kinds::discover(&self.client).await {
             Ok(kinds) => {
                 let kinds = Arc::new(kinds.succeeding(&self.shared.kinds()));
-                *self.shared.kinds.write().unwrap_or_else(PoisonError::into_inner) = kinds;
+                *lock(&self.shared.kinds) = kinds;
                 self.adjust();
             }
-            Err(error) => tracing::warn!(error = %Chain(&error), "discovery failed"),
+            Err(error) => tracing::warn!(error = chain(&error), "discovery failed"),
         }
-        while self.tasks.try_join_next().is_some() {}
+        while let Some(ended) = self.tasks.try_join_next() {
+            // The graph would miss that kind from then on.
+            if let Some(payload) = ended.err().and_then(|error| error.try_into_panic().ok()) {
+                std::panic::resume_unwind(payload);
+            }
+        }
     }
 
     /// Starts and stops monitors to match the current collectable kinds. Returns the `synced`
@@ -157,7 +166,7 @@ impl Monitors {
                 for uid in objects {
                     let snapshot = self.shared.graph().snapshot(&uid);
                     if snapshot.is_some_and(|object| !object.dependents.is_empty()) {
-                        self.queue.add(Work::AttemptToDelete(uid));
+                        self.shared.queue.add(Work::AttemptToDelete(uid));
                     }
                 }
             }
@@ -169,9 +178,8 @@ impl Monitors {
                 continue;
             }
             let (synced, signal) = watch::channel(false);
-            let (shared, queue) = (self.shared.clone(), self.queue.clone());
-            let monitor = follow(self.client.clone(), kind.clone(), shared, queue, synced);
-            self.running.insert(key, (kind.clone(), self.tasks.spawn(monitor)));
+            let monitor = follow(self.client.clone(), kind.clone(), self.shared.clone(), synced);
+            self.running.insert(key, (kind.clone(), self.tasks.spawn(monitor.in_current_span())));
             signals.push(signal);
         }
         signals

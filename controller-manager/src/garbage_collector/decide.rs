@@ -4,7 +4,7 @@ use kube::api::PropagationPolicy;
 
 use super::graph::Snapshot;
 use super::{FOREGROUND, ORPHAN};
-use crate::dynamic::Item;
+use crate::kit::dynamic::Item;
 
 /// State of the owner that a reference names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

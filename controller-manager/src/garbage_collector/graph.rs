@@ -7,7 +7,7 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 
 use super::{FOREGROUND, ORPHAN};
-use crate::dynamic::Item;
+use crate::kit::dynamic::Item;
 
 pub type Uid = Arc<str>;
 

@@ -15,12 +15,12 @@
 //! trusting the graph alone (a watch that lags would delete what has just been adopted).
 
 mod collect;
+mod controller;
 mod decide;
 mod graph;
 mod monitor;
-mod start;
 
-pub use start::run;
+pub use controller::run;
 
 pub const FOREGROUND: &str = "foregroundDeletion";
 pub const ORPHAN: &str = "orphan";

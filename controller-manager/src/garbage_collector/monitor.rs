@@ -3,67 +3,60 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use client::WorkQueue;
 use futures::StreamExt;
 use kube::Client;
-use kube::runtime::WatchStreamExt;
-use kube::runtime::watcher::{self, Event, watcher};
+use kube::runtime::watcher::Event;
 use tokio::sync::watch;
 
-use super::graph::{Uid, Work};
-use super::start::Shared;
-use crate::dynamic::{Item, Kind, MAX_RETIRED};
+use super::controller::Shared;
+use super::graph::Uid;
+use crate::kit::dynamic::{Item, Kind, MAX_RETIRED};
 
 /// Never returns. Sets `synced` once the first complete list is in the graph.
 pub async fn follow(
     client: Client,
     kind: Arc<Kind>,
     shared: Arc<Shared>,
-    queue: WorkQueue<Work>,
+
     synced: watch::Sender<bool>,
 ) {
     let api_version: Arc<str> = kind.resource.api_version.as_str().into();
     let name: Arc<str> = kind.resource.kind.as_str().into();
-    let mut events =
-        watcher(kind.api(&client), watcher::Config::default()).default_backoff().boxed();
+    let mut events = kind.watch(&client);
     let mut listed: HashSet<Uid> = HashSet::new();
     let defines_kinds = matches!(&*name, "CustomResourceDefinition" | "APIService");
     while let Some(event) = events.next().await {
-        if let Ok(Event::Delete(item)) = &event
+        if let Event::Delete(item) = &event
             && kind.resource.group == "apiextensions.k8s.io"
         {
             let mut deleted = shared.deleted_definitions();
             deleted.push_front(item.metadata.name.clone().unwrap_or_default());
             deleted.truncate(MAX_RETIRED);
         }
-        if defines_kinds && matches!(event, Ok(Event::Apply(_) | Event::Delete(_))) {
+        if defines_kinds && matches!(event, Event::Apply(_) | Event::Delete(_)) {
             shared.kinds_changed.notify_one();
         }
         let work = match event {
-            Ok(Event::Init) => {
+            Event::Init => {
                 listed.clear();
                 Vec::new()
             }
-            Ok(Event::InitApply(item)) => {
+            Event::InitApply(item) => {
                 listed.extend(item.metadata.uid.as_deref().map(Uid::from));
                 shared.graph().observe(&api_version, &name, &item)
             }
-            Ok(Event::InitDone) => {
+            Event::InitDone => {
                 let mut graph = shared.graph();
                 let missing = graph.missing(&api_version, &name, &listed);
                 listed = HashSet::new();
                 synced.send_replace(true);
                 missing.iter().flat_map(|uid| graph.forget(uid)).collect()
             }
-            Ok(Event::Apply(item)) => shared.graph().observe(&api_version, &name, &item),
-            Ok(Event::Delete(item)) => shared.graph().forget(uid_of(&item)),
-            Err(error) => {
-                tracing::debug!(resource = kind.group_resource(), %error, "watch interrupted");
-                Vec::new()
-            }
+            Event::Apply(item) => shared.graph().observe(&api_version, &name, &item),
+            Event::Delete(item) => shared.graph().forget(uid_of(&item)),
         };
         for work in work {
-            queue.add(work);
+            shared.queue.add(work);
         }
     }
 }

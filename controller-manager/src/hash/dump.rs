@@ -6,8 +6,6 @@ use std::sync::LazyLock;
 use objects::quantity::Quantity;
 use serde_json::{Value, json};
 
-use crate::kit::json::{items, text};
-
 static TYPES: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
     include_str!("go_types.txt").lines().filter_map(|line| line.split_once(' ')).collect()
 });
@@ -21,7 +19,10 @@ fn dump(kind: &str, value: &Value) -> String {
         return if value.is_null() { "<nil>".to_owned() } else { dump(target, value) };
     }
     if let Some(item) = kind.strip_prefix("[]") {
-        return collection("[", items(value).iter().map(|value| dump(item, value)).collect());
+        return collection(
+            "[",
+            value.as_array().into_iter().flatten().map(|value| dump(item, value)).collect(),
+        );
     }
     if let Some(item) = kind.strip_prefix("map[string]") {
         let entries = value.as_object().into_iter().flatten();
@@ -31,7 +32,7 @@ fn dump(kind: &str, value: &Value) -> String {
         );
     }
     match (kind, TYPES.get(kind)) {
-        ("string", _) => text(value).to_owned(),
+        ("string", _) => value.as_str().unwrap_or_default().to_owned(),
         ("bool", _) => (*value == true).to_string(),
         ("resource.Quantity", Some(fields)) => structure(fields, &quantity(value)),
         ("intstr.IntOrString", Some(fields)) => structure(
@@ -65,7 +66,7 @@ fn structure(fields: &str, value: &Value) -> String {
 
 /// The private fields of a quantity that Go has parsed from its canonical text.
 fn quantity(value: &Value) -> Value {
-    let parsed = Quantity::parse(text(value)).unwrap_or(Quantity::ZERO);
+    let parsed = Quantity::parse(value.as_str().unwrap_or_default()).unwrap_or(Quantity::ZERO);
     let text = parsed.to_string();
     let (digits, suffix) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
     let number: i64 = digits.parse().unwrap_or(0);

@@ -11,20 +11,21 @@ use super::pod::{FINALIZER, is_tracked};
 use super::tally::Streak;
 use crate::context::Context;
 use crate::error::Result;
+use crate::kit::owner::controller_of;
 use crate::kit::{Controller, Memory, Reconciler, Requeue, Session};
 use crate::objects::Light;
-use crate::owner::controller_of;
 
 const ACCOUNT: &str = "job-controller";
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
     let jobs = Controller::new(&context, Jobs::default()).adopts::<Pod>();
-    let pods = context.caches.pods.clone();
-    let strays = Controller::new(&context, Strays).watches::<Job>(move |delta, queue| {
+    let strays = Controller::new(&context, Strays).watches::<Job>(|delta, api| {
         let job = delta.object();
         if matches!(delta, Delta::Deleted(_)) || job.status.finished().is_some() {
-            pods.owned_by(job.uid()).iter().for_each(|pod| queue.add(ObjectKey::of(&**pod)));
+            api.controlled::<Pod>(&**job)
+                .iter()
+                .for_each(|pod| api.queue(pod.namespace(), pod.name()));
         }
     });
     tokio::join!(jobs.run(), strays.run());
@@ -43,7 +44,7 @@ impl Reconciler for Jobs {
         if job.is_managed_elsewhere() || job.status.finished().is_some() {
             return Ok(None);
         }
-        let pods = api.claim(job, api.orphan_pods(job.namespace())).await?;
+        let pods = api.claim(job, |_: &Pod| true).await?;
         let plan = plan(job, &pods, self.streaks.get(job), api.now());
         api.set_status(job, &job.status, &plan.status).await?;
         self.streaks.set(job, plan.streak);
@@ -63,7 +64,7 @@ impl Reconciler for Jobs {
             // A refused Pod must not postpone the deadline by the queue's back-off.
             api.requeue(job, deadline);
         }
-        api.create_pods(job, plan.create).await?;
+        api.create_pods(job, &Vec::from_iter(&plan.create)).await?;
         Ok(None)
     }
 
@@ -84,7 +85,9 @@ fn announce(api: &Session, job: &Job, new: &Status) {
 }
 
 async fn release(api: &Session, pod: &Pod) -> Result<()> {
-    api.patch(pod, json!({"metadata": {"$deleteFromPrimitiveList/finalizers": [FINALIZER]}})).await
+    api.patch(pod, json!({"metadata": {"$deleteFromPrimitiveList/finalizers": [FINALIZER]}}))
+        .await
+        .map(drop)
 }
 
 /// Pods with the finalizer whose Job is gone, has finished, or has let them go.

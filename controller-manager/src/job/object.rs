@@ -1,26 +1,26 @@
-//! Light Job.
+//! View of the Job.
 
 use client::light::light_metadata;
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, Time};
+use objects::view::view;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
+use super::policy::{FailurePolicy, SuccessPolicy};
 use crate::kit::{Condition, Conditions, Owner};
-use crate::objects::Template;
+use crate::objects::{Template, kind};
 
+#[view("batch.v1.Job")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct Job {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
     pub spec: Spec,
     pub status: Status,
 }
-client::light_resource!(Job, "batch", "v1", "Job", "jobs", NamespaceResourceScope);
+kind!(Job in namespace: "batch", "v1", "Job", "jobs");
 
+#[view("batch.v1.JobSpec")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Spec {
     pub parallelism: usize,
     pub completions: Option<usize>,
@@ -28,8 +28,8 @@ pub struct Spec {
     pub backoff_limit: usize,
     pub backoff_limit_per_index: Option<usize>,
     pub max_failed_indexes: Option<usize>,
-    pub pod_failure_policy: Value,
-    pub success_policy: Value,
+    pub pod_failure_policy: FailurePolicy,
+    pub success_policy: SuccessPolicy,
     pub suspend: bool,
     pub template: Template,
     pub ttl_seconds_after_finished: Option<i64>,
@@ -39,8 +39,8 @@ pub struct Spec {
     selector: LabelSelector,
 }
 
+#[view("batch.v1.JobStatus")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Status {
     pub conditions: Conditions,
     pub start_time: Option<Time>,
@@ -56,8 +56,8 @@ pub struct Status {
 }
 
 /// Uids of Pods that have ended and still have the finalizer.
+#[view("batch.v1.UncountedTerminatedPods")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
-#[serde(default)]
 pub struct Uncounted {
     pub succeeded: Vec<String>,
     pub failed: Vec<String>,
@@ -96,7 +96,7 @@ impl Job {
 }
 
 impl Owner for Job {
-    fn label_selector(&self) -> &LabelSelector {
-        &self.spec.selector
+    fn label_selector(&self) -> LabelSelector {
+        self.spec.selector.clone()
     }
 }

@@ -1,7 +1,7 @@
 //! Pods of a Job: their construction, and the marks that they carry.
 
 use client::light::{ContainerStatus, Pod};
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::Job;
@@ -20,7 +20,7 @@ const INDEX_VARIABLE: &str = "JOB_COMPLETION_INDEX";
 const MAX_PREFIX: usize = 58;
 
 pub fn is_tracked(pod: &Pod) -> bool {
-    pod.metadata.finalizers.iter().flatten().any(|name| name == FINALIZER)
+    pod.has_finalizer(FINALIZER)
 }
 
 /// The Pod's completion index, if the Job has that index.
@@ -44,12 +44,12 @@ pub fn finish_time(pod: &Pod) -> Timestamp {
         .filter_map(|status| Some(status.state.terminated.as_ref()?.finished_at.as_ref()?.0));
     let meta = &pod.metadata;
     let unready = pod.condition("Ready").filter(|ready| ready.status == "False");
-    let grace = SignedDuration::from_secs(meta.deletion_grace_period_seconds.unwrap_or(0));
+    let grace = meta.deletion_grace_period_seconds.unwrap_or(0).saturating_neg();
     exits
         .max()
         .filter(|_| pod.is_finished())
         .or_else(|| Some(unready?.last_transition_time.as_ref()?.0))
-        .or_else(|| meta.deletion_timestamp.as_ref()?.0.checked_sub(grace).ok())
+        .or_else(|| Some(base::time::add_seconds(meta.deletion_timestamp.as_ref()?.0, grace)))
         .or_else(|| Some(meta.creation_timestamp.as_ref()?.0))
         .unwrap_or_default()
 }

@@ -2,12 +2,54 @@
 
 use client::ObjectKey;
 use client::light::Pod;
-use serde_json::Value;
+use objects::view::view;
+use serde::Deserialize;
 
 use super::Job;
 use super::indexes::Indexes;
 use super::pod::statuses;
-use crate::kit::json::{items, text};
+
+#[view("batch.v1.PodFailurePolicy")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct FailurePolicy {
+    rules: Vec<FailureRule>,
+}
+
+#[view("batch.v1.PodFailurePolicyRule")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct FailureRule {
+    action: _,
+    on_exit_codes: Option<ExitCodes>,
+    on_pod_conditions: Vec<Pattern>,
+}
+
+#[view("batch.v1.PodFailurePolicyOnExitCodesRequirement")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct ExitCodes {
+    container_name: _,
+    operator: _,
+    values: _,
+}
+
+#[view("batch.v1.PodFailurePolicyOnPodConditionsPattern")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct Pattern {
+    type_: _,
+    status: _,
+}
+
+#[view("batch.v1.SuccessPolicy")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct SuccessPolicy {
+    rules: Vec<SuccessRule>,
+}
+
+#[view("batch.v1.SuccessPolicyRule")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct SuccessRule {
+    succeeded_count: Option<usize>,
+    succeeded_indexes: _,
+}
 
 #[derive(Debug, PartialEq)]
 pub enum Action {
@@ -19,11 +61,14 @@ pub enum Action {
 
 /// The consequence of a Pod's failure.
 pub fn action(job: &Job, pod: &Pod) -> Action {
-    for (position, rule) in items(&job.spec.pod_failure_policy["rules"]).iter().enumerate() {
-        let cause = exit_code(&rule["onExitCodes"], pod)
-            .or_else(|| condition(&rule["onPodConditions"], pod));
+    for (position, rule) in job.spec.pod_failure_policy.rules.iter().enumerate() {
+        let cause = rule
+            .on_exit_codes
+            .as_ref()
+            .and_then(|codes| exit_code(codes, pod))
+            .or_else(|| condition(&rule.on_pod_conditions, pod));
         let Some(cause) = cause else { continue };
-        return match text(&rule["action"]) {
+        return match rule.action.as_str() {
             "Ignore" => Action::Ignore,
             "FailIndex" => Action::FailIndex,
             "FailJob" => Action::FailJob {
@@ -35,23 +80,23 @@ pub fn action(job: &Job, pod: &Pod) -> Action {
     Action::Count
 }
 
-fn exit_code(rule: &Value, pod: &Pod) -> Option<String> {
-    let wants_listed = rule["operator"].as_str()? == "In";
+fn exit_code(rule: &ExitCodes, pod: &Pod) -> Option<String> {
+    let wants_listed = rule.operator == "In";
     statuses(pod).find_map(|status| {
         let (name, code) = (&*status.name, status.state.terminated.as_ref()?.exit_code);
         let matches = code != 0
-            && rule["containerName"].as_str().is_none_or(|wanted| wanted == name)
-            && items(&rule["values"]).contains(&code.into()) == wants_listed;
+            && rule.container_name.as_ref().is_none_or(|wanted| wanted == name)
+            && rule.values.contains(&code) == wants_listed;
         let pod = ObjectKey::of(pod);
         matches.then(|| format!("Container {name} for pod {pod} failed with exit code {code}"))
     })
 }
 
-fn condition(patterns: &Value, pod: &Pod) -> Option<String> {
+fn condition(patterns: &[Pattern], pod: &Pod) -> Option<String> {
     let found = pod.status.conditions.iter().find(|condition| {
-        items(patterns).iter().any(|pattern| {
-            pattern["type"] == condition.type_ && pattern["status"] == condition.status
-        })
+        patterns
+            .iter()
+            .any(|pattern| pattern.type_ == condition.type_ && pattern.status == condition.status)
     })?;
     Some(format!("Pod {} has condition {}", ObjectKey::of(pod), found.type_))
 }
@@ -59,8 +104,8 @@ fn condition(patterns: &Value, pod: &Pod) -> Option<String> {
 /// Position of the first success rule that is met.
 pub fn success_rule(job: &Job, succeeded: &Indexes) -> Option<usize> {
     let completions = job.spec.completions?;
-    items(&job.spec.success_policy["rules"]).iter().position(|rule| {
-        let (met, all) = match rule["succeededIndexes"].as_str() {
+    job.spec.success_policy.rules.iter().position(|rule| {
+        let (met, all) = match &rule.succeeded_indexes {
             Some(wanted) => {
                 let wanted = Indexes::parse(wanted, completions);
                 (
@@ -70,8 +115,6 @@ pub fn success_rule(job: &Job, succeeded: &Indexes) -> Option<usize> {
             }
             None => (succeeded.count(), completions),
         };
-        met > 0
-            && (met == all
-                || rule["succeededCount"].as_u64().is_some_and(|count| met as u64 >= count))
+        met > 0 && (met == all || rule.succeeded_count.is_some_and(|count| met >= count))
     })
 }

@@ -118,6 +118,13 @@ fn suspension_is_no_failure_and_restarts_the_deadline() {
 }
 
 #[test]
+fn the_longest_deadline_never_passes() {
+    let mut world = World::new(json!({"activeDeadlineSeconds": i64::MAX}));
+    world.pass(1 << 32);
+    assert_eq!(world.state(), (1, 0, 0, ""));
+}
+
+#[test]
 fn failure_rules() {
     for (action, code, state) in [
         ("FailJob", 42, (0, 0, 1, "PodFailurePolicy")),

@@ -5,10 +5,9 @@ use kube::api::{DeleteParams, Preconditions};
 use super::Job;
 use crate::clock::until;
 use crate::context::Context;
-use crate::error::{Result, failed};
+use crate::error::Result;
 use crate::kit::{Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
-use crate::write;
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
@@ -34,13 +33,8 @@ impl Reconciler for Expiry {
             return Ok(Some(left));
         }
         // Only this version: the time to live may have been extended.
-        let same = Preconditions {
-            uid: job.metadata.uid.clone(),
-            resource_version: job.metadata.resource_version.clone(),
-        };
-        let params = DeleteParams::foreground().preconditions(same);
-        let deleted = write::delete::<Job>(&api.client, job.namespace(), job.name(), None, params);
-        deleted.await.map_err(failed(|| format!("delete Job {}", job.name())))?;
-        Ok(None)
+        let same =
+            Preconditions { uid: None, resource_version: job.metadata.resource_version.clone() };
+        api.delete_with(job, DeleteParams::foreground().preconditions(same)).await.map(|()| None)
     }
 }

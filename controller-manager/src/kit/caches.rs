@@ -3,39 +3,77 @@
 use std::any::{Any, TypeId};
 use std::collections::HashMap;
 use std::fmt::Debug;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use client::Cache;
+use client::cache::Config as Selection;
 use kube::{Api, Client};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 
+use super::lock;
+use super::orphans::Orphans;
 use crate::objects::Light;
 
 /// A kind that a cache can hold.
-pub trait Cached: Light + Clone + Debug + DeserializeOwned + Send + Sync + 'static {}
-
-impl<K: Light + Clone + Debug + DeserializeOwned + Send + Sync + 'static> Cached for K {}
-
-#[derive(Clone)]
-pub struct LazyCaches {
-    client: Client,
-    cancel: CancellationToken,
-    started: Arc<Mutex<HashMap<TypeId, Box<dyn Any + Send>>>>,
+pub trait Cached: Light + Clone + Debug + DeserializeOwned + Send + Sync + 'static {
+    /// The objects that the cache holds.
+    fn source(client: Client) -> (Api<Self>, Selection) {
+        (Api::all(client), Selection::default())
+    }
 }
 
-impl LazyCaches {
-    pub fn new(client: &Client, cancel: &CancellationToken) -> Self {
-        Self { client: client.clone(), cancel: cancel.clone(), started: Arc::default() }
+/// A view with all fields of its kind, apart from those that the controller alone sets. Only such a
+/// view may be written back.
+pub trait Whole: Cached + Serialize {}
+
+#[derive(Clone)]
+pub struct Caches(Arc<Shared>);
+
+struct Shared {
+    client: Client,
+    cancel: CancellationToken,
+    started: Mutex<HashMap<TypeId, Box<dyn Any + Send>>>,
+}
+
+/// Cancels the token and frees the caches when dropped. They would otherwise keep each other alive
+/// through their handlers.
+pub struct Guard(Caches);
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        self.0.0.cancel.cancel();
+        lock(&self.0.0.started).clear();
+    }
+}
+
+impl Caches {
+    pub fn new(client: Client, cancel: CancellationToken) -> (Self, Guard) {
+        let caches = Self(Arc::new(Shared { client, cancel, started: Mutex::default() }));
+        (caches.clone(), Guard(caches))
     }
 
-    /// The cache of all objects of a kind.
     pub fn of<K: Cached>(&self) -> Cache<K> {
-        let mut started = self.started.lock().unwrap_or_else(PoisonError::into_inner);
-        let cache = started.entry(TypeId::of::<K>()).or_insert_with(|| {
-            let api = Api::<K>::all(self.client.clone());
-            Box::new(Cache::start(api, Default::default(), self.cancel.clone()))
-        });
-        cache.downcast_ref::<Cache<K>>().expect("a cache is stored under its type").clone()
+        self.entry(|| {
+            let (api, selection) = K::source(self.0.client.clone());
+            Cache::start(api, selection, self.0.cancel.clone())
+        })
+    }
+
+    pub(super) fn orphans<K: Cached>(&self) -> Orphans<K> {
+        // Filled outside the lock, which the cache's handlers take.
+        let (cache, cell) = (self.of::<K>(), self.entry(Arc::<OnceLock<Orphans<K>>>::default));
+        cell.get_or_init(|| Orphans::start(&cache)).clone()
+    }
+
+    fn entry<T: Clone + Send + 'static>(&self, start: impl FnOnce() -> T) -> T {
+        let mut started = lock(&self.0.started);
+        if self.0.cancel.is_cancelled() {
+            // Not stored, because the guard may have cleared the map already.
+            return start();
+        }
+        let entry = started.entry(TypeId::of::<T>()).or_insert_with(|| Box::new(start()));
+        entry.downcast_ref::<T>().expect("an entry is stored under its type").clone()
     }
 }

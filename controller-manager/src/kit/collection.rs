@@ -1,201 +1,164 @@
-//! Write requests that need no whole object: creation from JSON, patches, deletion.
-//!
-//! Light types lack fields, so nothing here takes one. A status is written as the difference
-//! between the one that was read and the new one, with the resourceVersion that was read as
-//! precondition. Most of upstream's roles allow `update` and not `patch`: [`update`] serves those.
+//! Requests to the objects of one resource. They neither read a cache nor wait for one.
 
-use kube::api::{DeleteParams, GetParams, Patch, PatchParams, PostParams, Preconditions, Request};
-use kube::{Client, Resource};
-use serde::Serialize;
+use kube::Client;
+use kube::api::{DeleteParams, GetParams, ListParams, Patch, PatchParams, PostParams, Request};
+use kube::core::{ListMeta, request};
+use objects::view::nullable;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
-use crate::dynamic::Item;
+use super::dynamic::Item;
+use crate::error::{Error, Result, found};
+use crate::objects::Light;
 
-fn requests<K: Resource<DynamicType = ()>>(namespace: &str) -> Request {
-    let namespace = Some(namespace).filter(|namespace| !namespace.is_empty());
-    Request::new(K::url_path(&(), namespace))
+/// Objects per page of a list, and so in memory at a time.
+const PAGE: u32 = 500;
+
+type Built = Result<http::Request<Vec<u8>>, request::Error>;
+
+/// The objects of a resource in one namespace, or in the cluster.
+pub struct Collection {
+    client: Client,
+    requests: Request,
+    /// For messages.
+    kind: String,
 }
 
-/// Creates `object`; returns it as the server stored it.
-pub async fn create<K>(client: &Client, namespace: &str, object: &Value) -> kube::Result<K>
-where
-    K: Resource<DynamicType = ()> + DeserializeOwned,
-{
-    let body = serde_json::to_vec(object).map_err(kube::Error::SerdeError)?;
-    let request = requests::<K>(namespace).create(&PostParams::default(), body);
-    client.request(request.map_err(kube::Error::BuildRequest)?).await
+/// One page of a list of any kind.
+#[derive(Deserialize)]
+#[serde(bound = "T: Deserialize<'de>")]
+struct Page<T> {
+    #[serde(default)]
+    metadata: ListMeta,
+    #[serde(default, deserialize_with = "nullable")]
+    items: Vec<T>,
 }
 
-pub async fn get<K>(client: &Client, namespace: &str, name: &str) -> kube::Result<Option<K>>
-where
-    K: Resource<DynamicType = ()> + DeserializeOwned,
-{
-    let request = requests::<K>(namespace).get(name, &GetParams::default());
-    match client.request(request.map_err(kube::Error::BuildRequest)?).await {
-        Err(error) if crate::error::is_not_found(&error) => Ok(None),
-        result => result.map(Some),
+impl Collection {
+    pub fn new(client: &Client, path: String, kind: &str) -> Self {
+        Self { client: client.clone(), requests: Request::new(path), kind: kind.to_owned() }
     }
-}
 
-/// Patches `name`; returns the patched object.
-pub async fn patch<K>(
-    client: &Client,
-    namespace: &str,
-    name: &str,
-    patch: &Patch<Value>,
-) -> kube::Result<K>
-where
-    K: Resource<DynamicType = ()> + DeserializeOwned,
-{
-    let request = requests::<K>(namespace).patch(name, &PatchParams::default(), patch);
-    client.request(request.map_err(kube::Error::BuildRequest)?).await
-}
-
-/// Patches the status of `name`; returns the patched object.
-pub async fn patch_status<K>(
-    client: &Client,
-    namespace: &str,
-    name: &str,
-    patch: &Patch<Value>,
-) -> kube::Result<K>
-where
-    K: Resource<DynamicType = ()> + DeserializeOwned,
-{
-    let request =
-        requests::<K>(namespace).patch_subresource("status", name, &PatchParams::default(), patch);
-    client.request(request.map_err(kube::Error::BuildRequest)?).await
-}
-
-/// The whole object.
-pub async fn read<K: Resource<DynamicType = ()>>(
-    client: &Client,
-    namespace: &str,
-    name: &str,
-) -> kube::Result<Value> {
-    let request = requests::<K>(namespace).get(name, &GetParams::default());
-    client.request(request.map_err(kube::Error::BuildRequest)?).await
-}
-
-/// The effect of a merge patch through GET and PUT.
-pub async fn update<K: Resource<DynamicType = ()>>(
-    client: &Client,
-    namespace: &str,
-    name: &str,
-    subresource: Option<&str>,
-    change: &Value,
-) -> kube::Result<Item> {
-    let mut object = objects::patch::merge(&read::<K>(client, namespace, name).await?, change);
-    // Absent means unchanged, and spares the server their parsing.
-    if let Some(metadata) = object["metadata"].as_object_mut() {
-        metadata.remove("managedFields");
+    /// An empty namespace stands for the cluster.
+    pub fn of<K: Light>(client: &Client, namespace: &str) -> Self {
+        let namespace = Some(namespace).filter(|namespace| !namespace.is_empty());
+        Self::new(client, K::url_path(&(), namespace), &K::kind(&()))
     }
-    replace::<K>(client, namespace, name, subresource, &object).await
-}
 
-/// As [`update`], for the result of [`status_patch`].
-pub async fn update_status<K: Resource<DynamicType = ()>>(
-    client: &Client,
-    namespace: &str,
-    name: &str,
-    patch: &Patch<Value>,
-) -> kube::Result<Item> {
-    let Patch::Merge(change) = patch else { unreachable!("a status is written as a merge patch") };
-    update::<K>(client, namespace, name, Some("status"), change).await
-}
-
-/// Writes a whole object.
-pub async fn replace<K: Resource<DynamicType = ()>>(
-    client: &Client,
-    namespace: &str,
-    name: &str,
-    subresource: Option<&str>,
-    object: &Value,
-) -> kube::Result<Item> {
-    let (requests, params, body) =
-        (requests::<K>(namespace), PostParams::default(), object.to_string().into_bytes());
-    let request = match subresource {
-        Some(subresource) => requests.replace_subresource(subresource, name, &params, body),
-        None => requests.replace(name, &params, body),
-    };
-    client.request(request.map_err(kube::Error::BuildRequest)?).await
-}
-
-/// Deletes the object of that name; if `uid` is given, only if the uid matches.
-pub async fn delete<K>(
-    client: &Client,
-    namespace: &str,
-    name: &str,
-    uid: Option<&str>,
-    params: DeleteParams,
-) -> kube::Result<()>
-where
-    K: Resource<DynamicType = ()>,
-{
-    let preconditions =
-        uid.map(|uid| Preconditions { uid: Some(uid.to_owned()), resource_version: None });
-    let params = DeleteParams { preconditions: preconditions.or(params.preconditions), ..params };
-    let request = requests::<K>(namespace).delete(name, &params);
-    client.request_text(request.map_err(kube::Error::BuildRequest)?).await.map(drop)
-}
-
-/// Merge patch of `status` from `old` to `new`, refused if the object has changed since
-/// `resource_version`. `None` if there is no difference.
-pub fn status_patch<S: Serialize>(
-    resource_version: Option<&str>,
-    old: &S,
-    new: &S,
-) -> Option<Patch<Value>> {
-    let difference = merge_difference(&to_value(old), &to_value(new))?;
-    Some(Patch::Merge(json!({
-        "metadata": { "resourceVersion": resource_version },
-        "status": difference,
-    })))
-}
-
-/// The merge patch (RFC 7386) that turns `old` into `new`; `None` if they are equal.
-pub fn merge_difference(old: &Value, new: &Value) -> Option<Value> {
-    let (Value::Object(old_fields), Value::Object(new_fields)) = (old, new) else {
-        return (old != new).then(|| new.clone());
-    };
-    let mut patch = Map::new();
-    for name in old_fields.keys().filter(|name| !new_fields.contains_key(*name)) {
-        patch.insert(name.clone(), Value::Null);
+    /// Reads an object, or with `name/subresource` a part of one.
+    pub async fn read<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
+        self.send("read", name, self.requests.get(name, &GetParams::default())).await
     }
-    for (name, value) in new_fields {
-        let before = old_fields.get(name).unwrap_or(&Value::Null);
-        if let Some(difference) = merge_difference(before, value) {
-            patch.insert(name.clone(), difference);
+
+    pub async fn metadata(&self, name: &str) -> Result<Option<Item>> {
+        let request = self.requests.get_metadata(name, &GetParams::default());
+        found(self.send("read", name, request).await)
+    }
+
+    /// Calls `visit` for each object of a consistent list.
+    pub async fn for_each<T: DeserializeOwned>(
+        &self,
+        params: ListParams,
+        visit: impl FnMut(T),
+    ) -> Result<()> {
+        self.pages(Request::list, params, visit).await
+    }
+
+    pub async fn list<T: DeserializeOwned>(&self) -> Result<Vec<T>> {
+        let mut all = Vec::new();
+        self.for_each(ListParams::default(), |object| all.push(object)).await.map(|()| all)
+    }
+
+    pub async fn list_metadata(&self) -> Result<Vec<Item>> {
+        let mut all = Vec::new();
+        self.pages(Request::list_metadata, ListParams::default(), |item| all.push(item)).await?;
+        Ok(all)
+    }
+
+    /// The resourceVersion that a list would have now.
+    pub async fn version(&self) -> Result<Option<String>> {
+        let request = self.requests.list_metadata(&ListParams::default().limit(1));
+        Ok(self.send::<Page<Item>>("list", "objects", request).await?.metadata.resource_version)
+    }
+
+    async fn pages<T: DeserializeOwned>(
+        &self,
+        request: fn(&Request, &ListParams) -> Built,
+        params: ListParams,
+        mut visit: impl FnMut(T),
+    ) -> Result<()> {
+        let mut params = params.limit(PAGE);
+        loop {
+            let page: Page<T> =
+                self.send("list", "objects", request(&self.requests, &params)).await?;
+            page.items.into_iter().for_each(&mut visit);
+            params.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
+            if params.continue_token.is_none() {
+                return Ok(());
+            }
         }
     }
-    (!patch.is_empty()).then_some(Value::Object(patch))
-}
 
-fn to_value<S: Serialize>(status: &S) -> Value {
-    // Cannot fail: statuses are plain structs with string keys.
-    serde_json::to_value(status).expect("a status serializes")
-}
+    /// Returns the object as the server stored it.
+    pub async fn create<T: DeserializeOwned>(&self, object: &Value) -> Result<T> {
+        let request = self.requests.create(&PostParams::default(), object.to_string().into());
+        self.send("create", object["metadata"]["name"].as_str().unwrap_or("object"), request).await
+    }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+    pub async fn post<T: DeserializeOwned>(
+        &self,
+        name: &str,
+        subresource: &str,
+        body: &Value,
+    ) -> Result<T> {
+        let (params, body) = (PostParams::default(), body.to_string().into());
+        let request = self.requests.create_subresource(subresource, name, &params, body);
+        self.send("post to", name, request).await
+    }
 
-    #[test]
-    fn a_merge_difference_sets_changes_and_removes() {
-        let cases = [
-            (json!({"a": 1}), json!({"a": 1}), None),
-            (json!({"a": 1}), json!({"a": 2}), Some(json!({"a": 2}))),
-            (json!({"a": 1, "b": 1}), json!({"b": 1}), Some(json!({"a": null}))),
-            (json!({}), json!({"a": {"b": []}}), Some(json!({"a": {"b": []}}))),
-            (
-                json!({"a": {"b": 1, "c": 1}}),
-                json!({"a": {"b": 1, "c": 2}}),
-                Some(json!({"a": {"c": 2}})),
-            ),
-            (json!({"a": [1, 2]}), json!({"a": [2]}), Some(json!({"a": [2]}))),
-        ];
-        for (old, new, expected) in cases {
-            assert_eq!(merge_difference(&old, &new), expected, "{old} -> {new}");
-        }
+    /// Patches an object, or with `name/subresource` a part of one.
+    pub async fn patch(&self, name: &str, patch: &Patch<Value>) -> Result<Item> {
+        self.send("patch", name, self.requests.patch(name, &PatchParams::default(), patch)).await
+    }
+
+    /// Sends a merge patch, which every kind supports, and asks only for metadata in return.
+    pub async fn patch_metadata(&self, name: &str, patch: Value) -> Result<Option<Item>> {
+        let request =
+            self.requests.patch_metadata(name, &PatchParams::default(), &Patch::Merge(patch));
+        found(self.send("patch", name, request).await)
+    }
+
+    /// Writes a whole object, or with `name/subresource` a part of one.
+    pub async fn replace(&self, name: &str, object: &Value) -> Result<Item> {
+        let request =
+            self.requests.replace(name, &PostParams::default(), object.to_string().into());
+        self.send("update", name, request).await
+    }
+
+    /// Succeeds also if the object is gone.
+    pub async fn delete(&self, name: &str, params: &DeleteParams) -> Result<()> {
+        found(self.text("delete", name, self.requests.delete(name, params)).await).map(drop)
+    }
+
+    pub async fn delete_all(&self, params: &DeleteParams) -> Result<()> {
+        let request = self.requests.delete_collection(params, &ListParams::default());
+        self.text("delete", "objects", request).await.map(drop)
+    }
+
+    async fn send<T: DeserializeOwned>(&self, verb: &str, name: &str, request: Built) -> Result<T> {
+        let answer = self.text(verb, name, request).await?;
+        serde_json::from_str(&answer)
+            .map_err(|error| self.failed(verb, name, kube::Error::SerdeError(error)))
+    }
+
+    async fn text(&self, verb: &str, name: &str, request: Built) -> Result<String> {
+        let answer =
+            async { self.client.request_text(request.map_err(kube::Error::BuildRequest)?).await };
+        answer.await.map_err(|error| self.failed(verb, name, error))
+    }
+
+    fn failed(&self, verb: &str, name: &str, error: kube::Error) -> Error {
+        Error::request(format!("{verb} {} {name}", self.kind), error)
     }
 }

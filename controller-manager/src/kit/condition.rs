@@ -2,30 +2,62 @@
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use objects::view::view;
 use serde::{Deserialize, Serialize};
 
 use crate::clock::stamp;
 
+#[view(
+    "meta.v1.Condition",
+    "apps.v1.DeploymentCondition",
+    "apps.v1.ReplicaSetCondition",
+    "autoscaling.v2.HorizontalPodAutoscalerCondition",
+    "batch.v1.JobCondition",
+    "core.v1.NamespaceCondition",
+    "core.v1.ReplicationControllerCondition"
+)]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Condition {
     #[serde(rename = "type")]
-    pub kind: String,
-    pub status: String,
-    pub reason: String,
-    pub message: String,
+    pub kind: _,
+    pub status: _,
+    pub reason: _,
+    pub message: _,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub last_transition_time: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_probe_time: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_update_time: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct Conditions(Vec<Condition>);
 
 impl Conditions {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn get(&self, kind: &str) -> Option<&Condition> {
+        self.0.iter().find(|condition| condition.kind == kind)
+    }
+
+    pub fn remove(&mut self, kind: &str) {
+        self.0.retain(|condition| condition.kind != kind);
+    }
+
+    /// Puts a condition last, in place of the one of its type.
+    pub fn push(&mut self, condition: Condition) {
+        self.remove(&condition.kind);
+        self.0.push(condition);
+    }
+
     /// The condition, if its status is True.
     pub fn holding(&self, kind: &str) -> Option<&Condition> {
-        self.0.iter().find(|condition| condition.kind == kind && condition.status == "True")
+        self.get(kind).filter(|condition| condition.status == "True")
     }
 
     /// Sets a condition. The transition time changes only with the status.

@@ -1,31 +1,24 @@
 //! The loop of a controller: watches that queue keys, and workers that reconcile them.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::task::Panic;
 use client::{Delta, ObjectKey, WorkQueue};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use kube::Resource;
-use kube::core::Selector;
-use tokio::sync::Notify;
+use objects::Identity;
+use tokio::sync::{Notify, watch};
 
+use super::owner::{controller_of, matches};
 use super::session::MAX_DELAY;
-use super::{Cached, Session};
-use crate::context::{Context, reconcile_all};
-use crate::error::{Error, Result, is_not_found};
-use crate::owner::{controller_of, matches};
+use super::{Cached, Owner, Requeue, Session, work};
+use crate::context::Context;
+use crate::error::Result;
 
-pub type Queue = WorkQueue<ObjectKey>;
-
-/// Time after which an object is due again even if nothing changes.
-pub type Requeue = Option<Duration>;
-
-pub fn earliest(one: Requeue, other: Requeue) -> Requeue {
-    one.into_iter().chain(other).min()
-}
-
+/// A controller of the objects of one kind.
 pub trait Reconciler: Send + Sync + 'static {
     type Object: Cached;
 
@@ -35,6 +28,13 @@ pub trait Reconciler: Send + Sync + 'static {
     const SOURCE: &'static str = Self::ACCOUNT;
     /// Objects reconciled at a time.
     const WORKERS: usize = 5;
+    /// Limit of the delay that `reconcile` returns. A controller whose deadlines may be missed after a
+    /// jump of the clock raises it, and lets an idle cluster sleep.
+    const MAX_DELAY: Duration = MAX_DELAY;
+
+    fn identity() -> Identity {
+        Identity::controller(Self::ACCOUNT)
+    }
 
     /// False for objects that are none of this controller's business.
     fn concerns(_object: &Self::Object) -> bool {
@@ -51,41 +51,46 @@ pub trait Reconciler: Send + Sync + 'static {
     fn forget(&self, _key: &ObjectKey) {}
 }
 
-/// An object that adopts the orphans that its selector matches.
-pub trait Owner: Cached {
-    fn label_selector(&self) -> &LabelSelector;
+/// A controller that decides about the whole cluster at once, whenever a handler has called
+/// [`Session::queue_sweep`].
+pub trait Sweeper: Send + Sync + 'static {
+    /// Service account in kube-system, and source of the Events.
+    const ACCOUNT: &'static str;
 
-    fn selector(&self) -> Result<Selector> {
-        Selector::try_from(self.label_selector().clone()).map_err(|error| Error::Selector {
-            object: format!("{} {}", Self::kind(&()), self.name()),
-            reason: error.to_string(),
-        })
-    }
+    fn sweep(&self, api: &Session) -> impl Future<Output = Result<Requeue>> + Send;
 }
+
+/// The object after a change and, if it was updated, before it.
+pub fn versions<K>(delta: &Delta<K>) -> impl Iterator<Item = &K> {
+    let old = if let Delta::Updated { old, .. } = delta { Some(&**old) } else { None };
+    old.into_iter().chain([&**delta.object()])
+}
+
+/// Starts a further watch and waits for its first list.
+type Watch = Box<dyn FnOnce(Arc<Session>) -> BoxFuture<'static, ()> + Send>;
 
 pub struct Controller<R> {
     context: Context,
     reconciler: R,
-    queue: Queue,
-    /// Each starts a further watch and waits for its first list.
-    watches: Vec<BoxFuture<'static, ()>>,
+    watches: Vec<Watch>,
+    followed: Option<watch::Receiver<String>>,
 }
 
-impl<R: Reconciler> Controller<R> {
+impl<R> Controller<R> {
     pub fn new(context: &Context, reconciler: R) -> Self {
-        Self { context: context.clone(), reconciler, queue: Queue::default(), watches: Vec::new() }
+        Self { context: context.clone(), reconciler, watches: Vec::new(), followed: None }
     }
 
-    /// Lets `handler` queue the objects that a change of another kind affects.
+    /// Lets `handler` queue the objects that a change of another kind affects. Watches start in this
+    /// order, each when the one before has its first list.
     pub fn watches<K: Cached>(
         mut self,
-        handler: impl Fn(&Delta<K>, &Queue) + Send + Sync + 'static,
+        handler: impl Fn(&Delta<K>, &Session) + Send + Sync + 'static,
     ) -> Self {
-        let (caches, queue) = (self.context.caches.lazy.clone(), self.queue.clone());
-        self.watches.push(Box::pin(async move {
-            let cache = caches.of::<K>();
-            cache.on_change(move |delta| handler(delta, &queue));
-            cache.synced().await;
+        self.watches.push(Box::new(|api| {
+            let cache = api.cache::<K>();
+            cache.on_change(contained(move |delta| handler(delta, &api)));
+            async move { cache.synced().await }.boxed()
         }));
         self
     }
@@ -94,104 +99,139 @@ impl<R: Reconciler> Controller<R> {
     pub fn reads<K: Cached>(self) -> Self {
         self.watches::<K>(|_, _| {})
     }
+}
 
+impl<R: Reconciler> Controller<R> {
     /// Reconciles an object when one that it controls changes.
     pub fn owns<K: Cached>(self) -> Self {
-        self.watches::<K>(|delta, queue| {
-            let old = if let Delta::Updated { old, .. } = delta { Some(old) } else { None };
-            for object in old.into_iter().chain([delta.object()]) {
+        self.watches::<K>(|delta, api| {
+            for object in versions(delta) {
                 if let Some(owner) = controller_of(object.meta())
                     && owner.kind == R::Object::kind(&())
                 {
-                    queue.add(ObjectKey::new(object.namespace(), &owner.name));
+                    api.queue(object.namespace(), &owner.name);
                 }
             }
         })
     }
 
     /// As `owns`, and also when an orphan matches its selector.
-    pub fn adopts<K: Cached>(self) -> Self
+    pub fn adopts<K: Cached>(mut self) -> Self
     where
         R::Object: Owner,
     {
-        let owners = self.context.caches.lazy.of::<R::Object>();
-        self.owns::<K>().watches::<K>(move |delta, queue| {
+        self.watches.push(Box::new(|api| {
+            api.context.caches.orphans::<K>();
+            async {}.boxed()
+        }));
+        self.owns::<K>().watches::<K>(|delta, api| {
             let meta = delta.object().meta();
             let is_unchanged = matches!(delta, Delta::Updated { old, .. }
                 if old.meta().labels == meta.labels && controller_of(old.meta()).is_none());
-            if is_unchanged || controller_of(meta).is_some() {
-                return;
-            }
-            for owner in owners.list_namespace(delta.object().namespace()) {
-                if owner.selector().is_ok_and(|selector| matches(&selector, meta.labels.as_ref())) {
-                    queue.add(ObjectKey::of(&*owner));
-                }
+            if !is_unchanged && controller_of(meta).is_none() {
+                api.queue_in(delta.object().namespace(), |owner: &R::Object| {
+                    owner.selector().is_ok_and(|selector| matches(&selector, meta.labels.as_ref()))
+                });
             }
         })
+    }
+
+    /// Reconciles all objects when a value of the configuration changes.
+    pub fn follows(self, value: Option<watch::Receiver<String>>) -> Self {
+        Self { followed: value, ..self }
     }
 
     /// Runs until cancelled.
     pub async fn run(self) {
-        let Self { context, reconciler, queue, watches } = self;
-        let objects = context.caches.lazy.of::<R::Object>();
+        let Self { context, reconciler, watches, followed } = self;
+        let (objects, queue) = (context.caches.of::<R::Object>(), WorkQueue::default());
         let needed = Arc::new(Notify::new());
         let (changed, wake) = (queue.clone(), needed.clone());
-        objects.on_change(move |delta| {
+        objects.on_change(contained(move |delta| {
             if R::concerns(delta.object()) {
                 changed.add(ObjectKey::of(&**delta.object()));
                 wake.notify_one();
             }
-        });
+        }));
         needed.notified().await;
-        for watch in watches {
-            watch.await;
-        }
-        let api = Session::new(&context, &queue, R::ACCOUNT, R::SOURCE);
-        let shared = Arc::new((reconciler, api, objects));
+        let api =
+            start(Session::new(&context, queue.clone(), R::identity(), R::SOURCE), watches).await;
+        let (reconciler, api, objects) = (&reconciler, &*api, &objects);
         let reconcile = move |key: ObjectKey| {
-            let shared = shared.clone();
             async move {
-                let (reconciler, api, objects) = &*shared;
-                let Some(object) = objects.get(&key) else {
-                    reconciler.forget(&key);
-                    return Ok(None);
-                };
-                if R::concerns(&object) {
-                    reconciler.reconcile(api, &object).await
-                } else {
-                    Ok(None)
+                match objects.get(&key) {
+                    None => reconciler.forget(&key),
+                    Some(object) if R::concerns(&object) => {
+                        let requeue = reconciler.reconcile(api, &object).await?;
+                        return Ok(requeue.map(|delay| delay.min(R::MAX_DELAY)));
+                    }
+                    Some(_) => {}
                 }
+                Ok(None)
             }
             .boxed()
         };
-        work(context, queue, R::WORKERS, Box::new(reconcile)).await;
+        let follow = async {
+            let Some(mut value) = followed else { return };
+            while value.changed().await.is_ok() {
+                api.queue_all(R::concerns);
+            }
+        };
+        tokio::join!(work(&context, &queue, R::WORKERS, &reconcile), follow);
     }
 }
 
-type Reconcile = Box<dyn Fn(ObjectKey) -> BoxFuture<'static, Result<Requeue>> + Send + Sync>;
-
-/// Not generic, so that all controllers share its code.
-fn work(
-    context: Context,
-    queue: Queue,
-    workers: usize,
-    reconcile: Reconcile,
-) -> BoxFuture<'static, ()> {
-    Box::pin(reconcile_all(queue.clone(), workers, context.cancel, move |key: ObjectKey| {
-        let queue = queue.clone();
-        reconcile(key.clone()).map(move |result| {
-            match result {
-                Ok(Some(delay)) => queue.add_after(key, delay.min(MAX_DELAY)),
-                Ok(None) => {}
-                Err(error) if error.request().is_some_and(is_not_found) => {
-                    queue.add_after(key, DELETED_PAUSE)
-                }
-                Err(error) => return Err(error),
-            }
-            Ok(())
-        })
-    }))
+impl<S: Sweeper> Controller<S> {
+    /// Runs until cancelled.
+    pub async fn run_sweeps(self) {
+        let Self { context, reconciler, watches, .. } = self;
+        let (queue, identity) = (WorkQueue::default(), Identity::controller(S::ACCOUNT));
+        let api = start(Session::new(&context, queue.clone(), identity, S::ACCOUNT), watches).await;
+        work(&context, &queue, 1, &|_| reconciler.sweep(&api).boxed()).await;
+    }
 }
 
-/// Delay after a write found its object deleted, which is no failure worth a warning.
-const DELETED_PAUSE: Duration = Duration::from_secs(1);
+async fn start(api: Session, watches: Vec<Watch>) -> Arc<Session> {
+    let api = Arc::new(api);
+    for watch in watches {
+        watch(api.clone()).await;
+    }
+    api
+}
+
+/// Handlers run on the task that feeds the cache: a panic would end it, and leave all controllers with
+/// a cache that no longer changes.
+fn contained<K: Cached>(handler: impl Fn(&Delta<K>)) -> impl Fn(&Delta<K>) {
+    let span = tracing::Span::current();
+    move |delta| {
+        if let Err(payload) = catch_unwind(AssertUnwindSafe(|| handler(delta))) {
+            let (key, error) = (ObjectKey::of(&**delta.object()), Panic::from(payload));
+            tracing::error!(parent: &span, kind = %K::kind(&()), %key, %error, "change not handled");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+
+    use client::Cache;
+    use client::light::Pod;
+
+    use super::*;
+    use crate::fixtures::pod;
+    use crate::kit::lock;
+    use crate::objects::Light;
+
+    #[test]
+    fn a_panic_of_a_handler_costs_one_change() {
+        let seen = Arc::new(Mutex::new(Vec::new()));
+        let names = seen.clone();
+        Cache::of([pod("a"), pod("b")]).on_change(contained(move |delta: &Delta<Pod>| {
+            let mut names = lock(&names);
+            names.push(delta.object().name().to_owned());
+            assert_ne!(names.len(), 1, "the first change panics");
+        }));
+        assert_eq!(*lock(&seen), ["a", "b"]);
+    }
+}

@@ -1,22 +1,22 @@
-//! Access to objects of any kind by their metadata, for the garbage collector and namespace
-//! deletion.
+//! Objects of any kind: the kinds that the server has, and their objects as metadata.
 
 use std::borrow::Cow;
+use std::future::ready;
 use std::sync::Arc;
 
 use client::light::light_metadata;
+use futures::StreamExt;
+use futures::stream::BoxStream;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Request};
-use kube::core::{ApiResource, DynamicResourceScope, ObjectList};
+use kube::core::{ApiResource, DynamicResourceScope};
 use kube::discovery::{Discovery, Scope, verbs};
+use kube::runtime::WatchStreamExt;
+use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, Client, Resource};
 use serde::{Deserialize, Deserializer};
-use serde_json::Value;
 
-use crate::error::is_not_found;
-
-/// Objects per LIST request.
-const PAGE: u32 = 500;
+use super::Collection;
+use crate::error::{Error, Result};
 
 /// Number of kinds that are remembered after the server has stopped serving them.
 pub const MAX_RETIRED: usize = 1024;
@@ -99,88 +99,25 @@ impl Kind {
             && matches!(self.resource.group.as_str(), "" | "events.k8s.io")
     }
 
-    pub fn api(&self, client: &Client) -> Api<Item> {
-        Api::all_with(client.clone(), &self.resource)
-    }
-
-    /// API of the kind in one namespace, or in the whole cluster if the kind is cluster-scoped.
-    pub fn api_in(&self, client: &Client, namespace: &str) -> Api<Item> {
-        if self.namespaced && !namespace.is_empty() {
-            Api::namespaced_with(client.clone(), namespace, &self.resource)
-        } else {
-            self.api(client)
-        }
-    }
-
-    fn requests(&self, namespace: &str) -> Request {
+    /// The objects in one namespace, or all if that is empty or the kind is cluster-scoped.
+    pub fn objects(&self, client: &Client, namespace: &str) -> Collection {
         let namespace = Some(namespace).filter(|name| self.namespaced && !name.is_empty());
-        Request::new(Item::url_path(&self.resource, namespace))
+        Collection::new(client, Item::url_path(&self.resource, namespace), &self.resource.kind)
     }
 
-    pub async fn get(
-        &self,
-        client: &Client,
-        namespace: &str,
-        name: &str,
-    ) -> kube::Result<Option<Item>> {
-        self.api_in(client, namespace).get_opt(name).await
-    }
-
-    /// Lists all objects of the kind in a namespace.
-    pub async fn list(&self, client: &Client, namespace: &str) -> kube::Result<Vec<Item>> {
-        let api = self.api_in(client, namespace);
-        let mut params = ListParams::default().limit(PAGE);
-        let mut all = Vec::new();
-        loop {
-            let page: ObjectList<Item> = api.list(&params).await?;
-            all.extend(page.items);
-            match page.metadata.continue_.filter(|token| !token.is_empty()) {
-                Some(token) => params.continue_token = Some(token),
-                None => return Ok(all),
-            }
-        }
-    }
-
-    /// Returns false if the object did not exist.
-    pub async fn delete(
-        &self,
-        client: &Client,
-        namespace: &str,
-        name: &str,
-        params: &DeleteParams,
-    ) -> kube::Result<bool> {
-        let request = self.requests(namespace).delete(name, params);
-        found(client.request_text(request.map_err(kube::Error::BuildRequest)?).await)
-    }
-
-    pub async fn delete_collection(
-        &self,
-        client: &Client,
-        namespace: &str,
-        params: &DeleteParams,
-    ) -> kube::Result<()> {
-        let request = self.requests(namespace).delete_collection(params, &ListParams::default());
-        client.request_text(request.map_err(kube::Error::BuildRequest)?).await.map(drop)
-    }
-
-    /// Applies a merge patch, which every kind supports. Returns false if the object did not exist.
-    pub async fn merge(
-        &self,
-        client: &Client,
-        namespace: &str,
-        name: &str,
-        patch: Value,
-    ) -> kube::Result<bool> {
-        let params = PatchParams::default();
-        let request = self.requests(namespace).patch_metadata(name, &params, &Patch::Merge(patch));
-        found(client.request_text(request.map_err(kube::Error::BuildRequest)?).await)
-    }
-}
-
-fn found(result: kube::Result<String>) -> kube::Result<bool> {
-    match result {
-        Err(error) if is_not_found(&error) => Ok(false),
-        result => result.map(|_| true),
+    /// An endless watch of all objects, which lists them again where it must.
+    pub fn watch(&self, client: &Client) -> BoxStream<'static, Event<Item>> {
+        let (api, resource) =
+            (Api::all_with(client.clone(), &self.resource), self.group_resource());
+        let events = watcher(api, watcher::Config::default()).default_backoff();
+        let events = events.filter_map(move |event| {
+            ready(
+                event
+                    .inspect_err(|error| tracing::debug!(resource, %error, "watch interrupted"))
+                    .ok(),
+            )
+        });
+        events.boxed()
     }
 }
 
@@ -192,8 +129,10 @@ pub struct Kinds {
 
 impl Kinds {
     /// Reads the kinds from the server's discovery API, in two requests.
-    pub async fn discover(client: &Client) -> kube::Result<Self> {
-        let discovery = Discovery::new(client.clone()).run_aggregated().await?;
+    pub async fn discover(client: &Client) -> Result<Self> {
+        let discovery = Discovery::new(client.clone()).run_aggregated().await;
+        let discovery =
+            discovery.map_err(|error| Error::request("discover resources".into(), error))?;
         let resources = discovery.groups().flat_map(|group| group.resources_by_stability());
         let mut kinds: Vec<Arc<Kind>> = resources
             .map(|(resource, capabilities)| {
@@ -231,6 +170,12 @@ impl Kinds {
     /// versions.
     pub fn find(&self, api_version: &str, kind: &str) -> Option<&Arc<Kind>> {
         find(&self.served, api_version, kind)
+    }
+
+    /// As `find`, for a kind that must exist.
+    pub fn require(&self, api_version: &str, kind: &str) -> Result<Arc<Kind>> {
+        let unknown = || Error::UnknownKind { api_version: api_version.into(), kind: kind.into() };
+        self.find(api_version, kind).cloned().ok_or_else(unknown)
     }
 }
 

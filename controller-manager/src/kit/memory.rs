@@ -13,21 +13,22 @@ pub struct Memory<T>(Mutex<HashMap<ObjectKey, (String, T)>>);
 
 impl<T: Clone + Default> Memory<T> {
     pub fn get(&self, object: &impl Light) -> T {
-        match self.entries().get(&ObjectKey::of(object)) {
+        match lock(&self.0).get(&ObjectKey::of(object)) {
             Some((uid, value)) if uid == object.uid() => value.clone(),
             _ => T::default(),
         }
     }
 
     pub fn set(&self, object: &impl Light, value: T) {
-        self.entries().insert(ObjectKey::of(object), (object.uid().to_owned(), value));
+        lock(&self.0).insert(ObjectKey::of(object), (object.uid().to_owned(), value));
     }
 
     pub fn forget(&self, key: &ObjectKey) {
-        self.entries().remove(key);
+        lock(&self.0).remove(key);
     }
+}
 
-    fn entries(&self) -> MutexGuard<'_, HashMap<ObjectKey, (String, T)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+/// Locks state that stays usable after a reconcile has panicked.
+pub fn lock<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
+    state.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -3,27 +3,29 @@
 //! Without it, each reconcile of each owner would scan all Pods of its namespace.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use client::{Cache, Delta};
 
+use super::owner::controller_of;
+use super::{Cached, lock};
 use crate::objects::Light;
-use crate::owner::controller_of;
 
 type ByNamespace = HashMap<String, HashSet<String>>;
 
 /// Index that follows a cache. Must be started before the handlers that rely on it are registered.
+#[derive(Clone)]
 pub struct Orphans<K> {
     cache: Cache<K>,
     names: Arc<Mutex<ByNamespace>>,
 }
 
-impl<K: Light + Send + Sync + 'static> Orphans<K> {
-    pub fn start(cache: &Cache<K>) -> Arc<Self> {
+impl<K: Cached> Orphans<K> {
+    pub fn start(cache: &Cache<K>) -> Self {
         let names: Arc<Mutex<ByNamespace>> = Arc::default();
         let followed = names.clone();
         cache.on_change(move |delta| follow(&mut lock(&followed), delta));
-        Arc::new(Self { cache: cache.clone(), names })
+        Self { cache: cache.clone(), names }
     }
 
     pub fn of_namespace(&self, namespace: &str) -> Vec<Arc<K>> {
@@ -31,10 +33,6 @@ impl<K: Light + Send + Sync + 'static> Orphans<K> {
             lock(&self.names).get(namespace).into_iter().flatten().cloned().collect();
         names.iter().filter_map(|name| self.cache.find(namespace, name)).collect()
     }
-}
-
-fn lock(names: &Mutex<ByNamespace>) -> MutexGuard<'_, ByNamespace> {
-    names.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn follow<K: Light>(names: &mut ByNamespace, delta: &Delta<K>) {

@@ -7,16 +7,25 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
-use kube::Client;
-use kube::api::Patch;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, OwnerReference};
 use kube::core::{Selector, SelectorExt};
-use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::error::{Result, failed, is_not_found};
+use super::{Cached, Session};
+use crate::error::{Error, Result};
 use crate::objects::Light;
-use crate::write;
+
+/// An object that adopts the orphans that its selector matches.
+pub trait Owner: Cached {
+    fn label_selector(&self) -> LabelSelector;
+
+    fn selector(&self) -> Result<Selector> {
+        let object = || format!("{} {}", Self::kind(&()), self.name());
+        self.label_selector()
+            .try_into()
+            .map_err(|source| Error::Selector { object: object(), source })
+    }
+}
 
 pub fn controller_of(meta: &ObjectMeta) -> Option<&OwnerReference> {
     meta.owner_references.iter().flatten().find(|owner| owner.controller == Some(true))
@@ -49,7 +58,7 @@ pub fn matches(selector: &Selector, labels: Option<&BTreeMap<String, String>>) -
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Claim {
+enum Claim {
     Ours,
     /// Controlled by another owner, or not to be changed.
     Ignore,
@@ -58,7 +67,7 @@ pub enum Claim {
 }
 
 /// Decides how `owner` with `selector` treats `object`.
-pub fn claim(owner: &ObjectMeta, selector: &Selector, object: &ObjectMeta) -> Claim {
+fn claim(owner: &ObjectMeta, selector: &Selector, object: &ObjectMeta) -> Claim {
     let matches = matches(selector, object.labels.as_ref());
     let owner_terminating = owner.deletion_timestamp.is_some();
     match controller_of(object) {
@@ -74,81 +83,57 @@ pub fn claim(owner: &ObjectMeta, selector: &Selector, object: &ObjectMeta) -> Cl
     }
 }
 
-/// Adopts matching objects without a controller, releases objects that no longer match, and returns
-/// the objects that `owner` controls then. `adoptable` may veto an adoption.
-pub async fn claim_all<O, K>(
-    client: &Client,
-    owner: &O,
-    selector: &Selector,
-    candidates: impl Iterator<Item = Arc<K>>,
-    adoptable: impl Fn(&K) -> bool,
-) -> Result<Vec<Arc<K>>>
-where
-    O: Light + DeserializeOwned,
-    K: Light + DeserializeOwned,
-{
-    let mut mine = Vec::new();
-    let mut may = None;
-    for object in candidates {
-        match claim(owner.meta(), selector, object.meta()) {
-            Claim::Ours => mine.push(object),
-            Claim::Ignore => {}
-            Claim::Release => {
-                release(client, owner.uid(), &*object).await?;
-            }
-            Claim::Adopt if !adoptable(&object) => {}
-            Claim::Adopt => {
-                let allowed = match may {
-                    Some(allowed) => allowed,
-                    None => *may.insert(may_adopt(client, owner).await?),
-                };
-                if allowed && adopt(client, &reference(owner), &*object).await? {
-                    mine.push(object);
+impl Session {
+    /// The objects that `owner` controls.
+    pub fn controlled<K: Cached>(&self, owner: &impl Cached) -> Vec<Arc<K>> {
+        let mut owned = self.cache::<K>().owned_by(owner.uid());
+        owned.retain(|object| {
+            object.namespace() == owner.namespace() && controls(owner, object.meta())
+        });
+        owned
+    }
+
+    /// Adopts the matching orphans that are `adoptable` and releases what no longer matches. Returns
+    /// the objects that `owner` controls then, by name.
+    pub async fn claim<O: Owner, K: Cached>(
+        &self,
+        owner: &O,
+        adoptable: impl Fn(&K) -> bool,
+    ) -> Result<Vec<Arc<K>>> {
+        let mut candidates = self.context.caches.orphans::<K>().of_namespace(owner.namespace());
+        candidates.retain(|orphan| adoptable(orphan));
+        candidates.extend(self.controlled(owner));
+        // An object that was adopted between the two reads is in both.
+        candidates.sort_by(|one, other| one.name().cmp(other.name()));
+        candidates.dedup_by(|one, other| one.name() == other.name());
+        let (selector, mut mine, mut may_adopt) = (owner.selector()?, Vec::new(), None);
+        // Owner references merge by uid, so those of others and concurrent changes are kept.
+        let owners = |reference| json!({"metadata": {"ownerReferences": [reference]}});
+        for object in candidates {
+            match claim(owner.meta(), &selector, object.meta()) {
+                Claim::Ours => mine.push(object),
+                Claim::Ignore => {}
+                Claim::Release => {
+                    let removal = json!({"$patch": "delete", "uid": owner.uid()});
+                    self.patch(&*object, owners(removal)).await?;
+                }
+                Claim::Adopt => {
+                    if may_adopt.is_none() {
+                        // Only a live read shows that the owner exists and is not terminating.
+                        let live = self.live::<O>(owner.namespace(), owner.name()).await?;
+                        may_adopt = Some(live.is_some_and(|live| {
+                            live.uid() == owner.uid() && !live.is_terminating()
+                        }));
+                    }
+                    if may_adopt == Some(true)
+                        && self.patch(&*object, owners(json!(reference(owner)))).await?
+                    {
+                        mine.push(object);
+                    }
                 }
             }
         }
-    }
-    Ok(mine)
-}
-
-/// True if a live read shows that `owner` exists and is not terminating: only then may it adopt.
-async fn may_adopt<K: Light + DeserializeOwned>(client: &Client, owner: &K) -> Result<bool> {
-    let live: Option<K> = write::get(client, owner.namespace(), owner.name())
-        .await
-        .map_err(failed(|| format!("read {}", owner.name())))?;
-    Ok(live.is_some_and(|live| live.uid() == owner.uid() && !live.is_terminating()))
-}
-
-/// Makes `owner` the controller of `object`. Returns false if the object no longer exists.
-async fn adopt<K>(client: &Client, owner: &OwnerReference, object: &K) -> Result<bool>
-where
-    K: Light + DeserializeOwned,
-{
-    let patch = json!({"metadata": {"uid": object.uid(), "ownerReferences": [owner]}});
-    strategic(client, object, patch, "adopt").await
-}
-
-/// Removes the reference to `owner` from `object`. Returns false if the object no longer exists.
-async fn release<K>(client: &Client, owner_uid: &str, object: &K) -> Result<bool>
-where
-    K: Light + DeserializeOwned,
-{
-    let removal = json!([{"$patch": "delete", "uid": owner_uid}]);
-    let patch = json!({"metadata": {"uid": object.uid(), "ownerReferences": removal}});
-    strategic(client, object, patch, "release").await
-}
-
-/// Sends a strategic merge patch. Owner references merge by uid, so other controllers' references
-/// and concurrent changes are kept; the uid in the patch is a precondition.
-async fn strategic<K>(client: &Client, object: &K, patch: Value, action: &str) -> Result<bool>
-where
-    K: Light + DeserializeOwned,
-{
-    let (namespace, name) = (object.namespace(), object.name());
-    match write::patch::<K>(client, namespace, name, &Patch::Strategic(patch)).await {
-        Ok(_) => Ok(true),
-        Err(error) if is_not_found(&error) => Ok(false),
-        Err(error) => Err(failed(|| format!("{action} {name}"))(error)),
+        Ok(mine)
     }
 }
 

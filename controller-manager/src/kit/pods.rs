@@ -4,15 +4,18 @@ use std::sync::Arc;
 
 use client::light::Pod;
 use futures::future::join_all;
+use jiff::Timestamp;
+use kube::ResourceExt;
+use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
-use super::{Cached, Session};
+use super::dynamic::Item;
+use super::{Cached, Session, owner};
+use crate::clock::stamp;
 use crate::error::Result;
 use crate::objects::Light;
-use crate::owner;
-use crate::replicaset::batches;
 
-/// Pods created or deleted in one reconcile.
+/// Pods created or deleted in one reconcile, as upstream, so that one owner does not delay the others.
 pub const BURST: usize = 500;
 
 /// The Pod to create from a template.
@@ -33,52 +36,111 @@ pub fn from_template(owner: &impl Light, mut template: Value) -> Value {
     })
 }
 
-impl Session {
-    /// Pods of the namespace without a controller.
-    pub fn orphan_pods(&self, namespace: &str) -> Vec<Arc<Pod>> {
-        self.context.caches.orphan_pods.of_namespace(namespace)
-    }
+/// The patch that tells why a Pod is about to be deleted.
+pub fn disruption_target(reason: &str, message: &str, now: Timestamp) -> Value {
+    json!({"status": {"conditions": [{
+        "type": "DisruptionTarget",
+        "status": "True",
+        "reason": reason,
+        "message": message,
+        "lastTransitionTime": stamp(now),
+    }]}})
+}
 
+/// Both functions wait for the cache only after the last request.
+impl Session {
     /// Creates Pods in doubling batches, so that a refused template costs one request.
-    pub async fn create_pods(&self, owner: &impl Cached, mut pods: Vec<Value>) -> Result<()> {
-        for size in batches(pods.len()) {
-            let batch =
-                join_all(pods.drain(..size).map(|pod| self.create::<Pod>(owner.namespace(), pod)));
-            let results = batch.await;
-            for result in &results {
+    pub async fn create_pods(&self, owner: &impl Cached, pods: &[&Value]) -> Result<()> {
+        let objects = self.objects::<Pod>(owner.namespace());
+        let (mut created, mut outcome) = (Vec::new(), Ok(()));
+        while outcome.is_ok() && created.len() < pods.len() {
+            let batch = &pods[created.len()..pods.len().min(2 * created.len() + 1)];
+            for result in join_all(batch.iter().map(|pod| objects.create::<Item>(pod))).await {
                 match result {
-                    Ok(pod) => self.normal(
-                        owner,
-                        "SuccessfulCreate",
-                        &format!("Created pod: {}", pod.name()),
-                    ),
-                    Err(error) => self.warning(
-                        owner,
-                        "FailedCreate",
-                        &format!("Error creating: {}", error.message()),
-                    ),
+                    Ok(pod) => {
+                        self.normal(
+                            owner,
+                            "SuccessfulCreate",
+                            &format!("Created pod: {}", pod.name_any()),
+                        );
+                        created.push(pod);
+                    }
+                    Err(error) => {
+                        if !error.is_namespace_terminating() {
+                            self.warning(
+                                owner,
+                                "FailedCreate",
+                                &format!("Error creating: {}", error.message()),
+                            );
+                        }
+                        outcome = outcome.and(Err(error));
+                    }
                 }
             }
-            results.into_iter().try_for_each(|result| result.map(drop))?;
         }
-        Ok(())
+        for pod in created {
+            self.written::<Pod>(&pod.metadata).await;
+        }
+        outcome
     }
 
     pub async fn delete_pods(&self, owner: &impl Cached, pods: &[Arc<Pod>]) -> Result<()> {
-        let deletions = join_all(pods.iter().map(|pod| self.delete::<Pod>(pod)));
-        let results = deletions.await;
-        for (pod, result) in pods.iter().zip(&results) {
+        let deletions =
+            pods.iter().map(|pod| self.send_deletion::<Pod>(pod, DeleteParams::background()));
+        let mut outcome = Ok(());
+        for (result, pod) in join_all(deletions).await.into_iter().zip(pods) {
             match result {
-                Ok(()) => {
-                    self.normal(owner, "SuccessfulDelete", &format!("Deleted pod: {}", pod.name()))
+                Ok(_) => {
+                    self.normal(owner, "SuccessfulDelete", &format!("Deleted pod: {}", pod.name()));
+                    self.deleted::<Pod>(pod).await;
                 }
-                Err(error) => self.warning(
-                    owner,
-                    "FailedDelete",
-                    &format!("Error deleting: {}", error.message()),
-                ),
+                Err(error) => {
+                    self.warning(
+                        owner,
+                        "FailedDelete",
+                        &format!("Error deleting: {}", error.message()),
+                    );
+                    outcome = outcome.and(Err(error));
+                }
             }
         }
-        results.into_iter().collect()
+        outcome
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::replica_set;
+    use crate::objects::Template;
+
+    #[test]
+    fn a_pod_is_the_template_with_an_owner() {
+        let mut owner = replica_set("web-6f", 1);
+        owner.spec.template = Template::of(&json!({
+            "metadata": {"labels": {"app": "web"}, "annotations": {"a": "b"}, "name": "ignored"},
+            "spec": {"containers": [{"name": "c", "new-field": {"kept": true}}]},
+        }));
+        let expected = json!({
+            "apiVersion": "v1",
+            "kind": "Pod",
+            "metadata": {
+                "generateName": "web-6f-",
+                "namespace": "default",
+                "labels": {"app": "web"},
+                "annotations": {"a": "b"},
+                "finalizers": null,
+                "ownerReferences": [{
+                    "apiVersion": "apps/v1",
+                    "kind": "ReplicaSet",
+                    "name": "web-6f",
+                    "uid": "uid-web-6f",
+                    "controller": true,
+                    "blockOwnerDeletion": true,
+                }],
+            },
+            "spec": {"containers": [{"name": "c", "new-field": {"kept": true}}]},
+        });
+        assert_eq!(from_template(&owner, owner.spec.template.value()), expected);
     }
 }

@@ -1,43 +1,53 @@
-//! A controller's access to the cluster: caches, events, and writes that wait for the cache.
+//! A controller's access to the cluster: caches, its queue, events, and writes that wait for the cache.
+//!
+//! A change that has a `status` goes to that subresource.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use client::{Cache, EventRecorder, EventType, ObjectKey};
+use client::{Cache, EventRecorder, EventType, ObjectKey, WorkQueue};
 use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Client;
 use kube::api::{DeleteParams, Patch};
+use objects::Identity;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::{Cached, Owner, Queue};
+use super::json::merge_difference;
+use super::{Cached, Collection, Whole};
 use crate::context::Context;
-use crate::error::{Result, failed, is_conflict, is_not_found};
-use crate::expectations::DEADLINE;
-use crate::{owner, write};
+use crate::error::{Result, found};
+use crate::objects::Light;
 
 /// Longest timer. Timers are monotonic while deadlines are wall-clock times, which may jump.
 pub(super) const MAX_DELAY: Duration = Duration::from_secs(60);
 
+/// Longest wait for a write to reach the cache, as that of upstream's expectations.
+const CACHE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
+
+#[derive(Clone)]
 pub struct Session {
     pub client: Client,
     pub context: Context,
-    recorder: EventRecorder,
-    pub queue: Queue,
+    queue: WorkQueue<ObjectKey>,
+    source: &'static str,
+    /// Started for the first Event: many controllers have none.
+    recorder: OnceLock<EventRecorder>,
 }
 
 impl Session {
-    pub(super) fn new(context: &Context, queue: &Queue, account: &str, source: &str) -> Self {
-        let client = context.client(account);
-        let recorder = EventRecorder::start(client.clone(), source, "", context.cancel.clone());
-        Self { client, context: context.clone(), recorder, queue: queue.clone() }
-    }
-
-    /// Reconciles the object again after `delay` at the latest, even if this reconcile fails.
-    pub fn requeue(&self, object: &impl Cached, delay: Duration) {
-        self.queue.add_after(ObjectKey::of(object), delay.min(MAX_DELAY));
+    pub(super) fn new(
+        context: &Context,
+        queue: WorkQueue<ObjectKey>,
+        identity: Identity,
+        source: &'static str,
+    ) -> Self {
+        let client = (context.connector)(identity);
+        Self { client, context: context.clone(), queue, source, recorder: OnceLock::new() }
     }
 
     pub fn now(&self) -> Timestamp {
@@ -45,80 +55,145 @@ impl Session {
     }
 
     pub fn cache<K: Cached>(&self) -> Cache<K> {
-        self.context.caches.lazy.of()
+        self.context.caches.of()
+    }
+
+    /// Queues an object of the controller's kind. The namespace of a cluster-scoped one is empty.
+    pub fn queue(&self, namespace: &str, name: &str) {
+        self.queue.add(ObjectKey::new(namespace, name));
+    }
+
+    /// Queues the objects of the controller's kind that are `affected`.
+    pub fn queue_all<K: Cached>(&self, affected: impl Fn(&K) -> bool) {
+        self.queue_among(self.cache().list(), affected);
+    }
+
+    /// As `queue_all`, in one namespace.
+    pub fn queue_in<K: Cached>(&self, namespace: &str, affected: impl Fn(&K) -> bool) {
+        self.queue_among(self.cache().list_namespace(namespace), affected);
+    }
+
+    fn queue_among<K: Cached>(&self, objects: Vec<Arc<K>>, affected: impl Fn(&K) -> bool) {
+        for object in objects.iter().filter(|object| affected(object)) {
+            self.queue.add(ObjectKey::of(&**object));
+        }
+    }
+
+    /// Lets a [`Sweeper`](super::Sweeper) run after `delay` at the latest.
+    pub fn queue_sweep(&self, delay: Duration) {
+        self.queue.add_after(ObjectKey::cluster("cluster"), delay.min(MAX_DELAY));
+    }
+
+    /// Reconciles the object again after `delay` at the latest, even if this reconcile fails.
+    pub fn requeue(&self, object: &impl Cached, delay: Duration) {
+        self.queue.add_after(ObjectKey::of(object), delay.min(MAX_DELAY));
     }
 
     pub fn normal(&self, object: &impl Cached, reason: &str, message: &str) {
-        self.recorder.event(object, EventType::Normal, reason, message);
+        self.recorder().event(object, EventType::Normal, reason, message);
     }
 
     pub fn warning(&self, object: &impl Cached, reason: &str, message: &str) {
-        self.recorder.event(object, EventType::Warning, reason, message);
+        self.recorder().event(object, EventType::Warning, reason, message);
     }
 
-    /// The objects that `owner` controls.
-    pub fn controlled<K: Cached>(&self, owner: &impl Cached) -> Vec<Arc<K>> {
-        let mut owned = self.cache::<K>().owned_by(owner.uid());
-        owned.retain(|object| {
-            object.namespace() == owner.namespace() && owner::controls(owner, object.meta())
-        });
-        owned
+    fn recorder(&self) -> &EventRecorder {
+        let cancel = &self.context.cancel;
+        self.recorder.get_or_init(|| {
+            EventRecorder::start(self.client.clone(), self.source, "", cancel.clone())
+        })
     }
 
-    /// Adopts the matching `orphans` and releases what no longer matches; returns the objects that
-    /// `owner` controls then.
-    pub async fn claim<K: Cached>(
-        &self,
-        owner: &impl Owner,
-        orphans: Vec<Arc<K>>,
-    ) -> Result<Vec<Arc<K>>> {
-        let mut candidates = self.controlled::<K>(owner);
-        candidates.extend(orphans);
-        // An object that was adopted between the two reads is in both.
-        candidates.sort_by(|one, other| one.name().cmp(other.name()));
-        candidates.dedup_by(|one, other| one.name() == other.name());
-        owner::claim_all(&self.client, owner, &owner.selector()?, candidates.into_iter(), |_| true)
-            .await
+    /// Requests that go past the cache.
+    pub fn objects<K: Light>(&self, namespace: &str) -> Collection {
+        Collection::of::<K>(&self.client, namespace)
     }
 
     /// Reads past the cache.
-    pub async fn live<K: Cached>(&self, namespace: &str, name: &str) -> Result<Option<K>> {
-        write::get(&self.client, namespace, name)
-            .await
-            .map_err(failed(|| action::<K>("read", name)))
+    pub async fn live<K: Light + DeserializeOwned>(
+        &self,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Option<K>> {
+        found(self.objects::<K>(namespace).read(name).await)
     }
 
-    pub async fn create<K: Cached>(&self, namespace: &str, mut object: Value) -> Result<K> {
-        object["apiVersion"] = K::api_version(&()).into();
-        object["kind"] = K::kind(&()).into();
-        let created = write::create::<K>(&self.client, namespace, &object).await;
-        let created = created.map_err(failed(|| action::<K>("create", "object")))?;
-        reached(self.cache::<K>().position(), created.meta().resource_version.as_deref()).await;
+    pub async fn create<K: Cached>(&self, namespace: &str, object: Value) -> Result<K> {
+        let created: K = self.objects::<K>(namespace).create(&typed::<K>(object)).await?;
+        self.written::<K>(created.meta()).await;
         Ok(created)
     }
 
-    /// Sends a strategic merge patch, unless the object is gone.
-    pub async fn patch<K: Cached>(&self, object: &K, mut patch: Value) -> Result<()> {
-        patch["metadata"]["uid"] = object.uid().into();
-        let (name, patch) = (object.name(), Patch::Strategic(patch));
-        match write::patch::<K>(&self.client, object.namespace(), name, &patch).await {
-            Ok(new) => {
-                reached(self.cache::<K>().position(), new.meta().resource_version.as_deref()).await
-            }
-            Err(error) if is_not_found(&error) => {}
-            Err(error) => return Err(failed(|| action::<K>("patch", name))(error)),
+    /// Creates an object unless its name is taken by one that the cache has yet to receive.
+    pub async fn ensure<K: Cached>(&self, namespace: &str, object: Value) -> Result<()> {
+        match self.create::<K>(namespace, object).await {
+            Err(error) if error.is_already_exists() => Ok(()),
+            result => result.map(drop),
         }
+    }
+
+    /// Sends a strategic merge patch. Returns false if the object is gone.
+    pub async fn patch<K: Cached>(&self, object: &K, change: Value) -> Result<bool> {
+        self.patch_as(Patch::Strategic, object, change).await
+    }
+
+    /// Sends a merge patch, which replaces lists. Returns false if the object is gone.
+    pub async fn merge<K: Cached>(&self, object: &K, change: Value) -> Result<bool> {
+        self.patch_as(Patch::Merge, object, change).await
+    }
+
+    async fn patch_as<K: Cached>(
+        &self,
+        form: fn(Value) -> Patch<Value>,
+        object: &K,
+        mut change: Value,
+    ) -> Result<bool> {
+        change["metadata"]["uid"] = object.uid().into();
+        let (objects, target) = (self.objects::<K>(object.namespace()), target(object, &change));
+        let Some(new) = found(objects.patch(&target, &form(change)).await)? else {
+            return Ok(false);
+        };
+        self.written::<K>(&new.metadata).await;
+        Ok(true)
+    }
+
+    /// Merges `change` into exactly this version of the object, by GET and PUT: most of upstream's roles
+    /// allow `update` and not `patch`.
+    pub async fn update<K: Cached>(&self, object: &K, change: Value) -> Result<()> {
+        self.update_at(object, &target(object, &change), change).await
+    }
+
+    /// As `update`, through a subresource.
+    pub async fn update_through<K: Cached>(
+        &self,
+        subresource: &str,
+        object: &K,
+        change: Value,
+    ) -> Result<()> {
+        self.update_at(object, &format!("{}/{subresource}", object.name()), change).await
+    }
+
+    async fn update_at<K: Cached>(
+        &self,
+        object: &K,
+        target: &str,
+        mut change: Value,
+    ) -> Result<()> {
+        change["metadata"]["resourceVersion"] = json!(object.meta().resource_version);
+        // Absent means unchanged, and spares the server their parsing.
+        change["metadata"]["managedFields"] = Value::Null;
+        let objects = self.objects::<K>(object.namespace());
+        let whole = objects::patch::merge(&objects.read(object.name()).await?, &change);
+        self.written::<K>(&objects.replace(target, &whole).await?.metadata).await;
         Ok(())
     }
 
-    /// Merges `change` into exactly this version of the object. A change of `status` goes to that
-    /// subresource.
-    pub async fn update<K: Cached>(&self, object: &K, mut change: Value) -> Result<()> {
-        change["metadata"]["resourceVersion"] = json!(object.meta().resource_version);
-        let (name, subresource) = (object.name(), change.get("status").map(|_| "status"));
-        let new = write::update::<K>(&self.client, object.namespace(), name, subresource, &change);
-        let new = new.await.map_err(failed(|| action::<K>("update", name)))?;
-        reached(self.cache::<K>().position(), new.metadata.resource_version.as_deref()).await;
+    /// Writes a changed copy of a cached object, unless the object has changed since. Needs no GET.
+    pub async fn replace<K: Whole>(&self, object: &K) -> Result<()> {
+        let whole = typed::<K>(json!(object));
+        let new =
+            self.objects::<K>(object.namespace()).replace(&target(object, &whole), &whole).await?;
+        self.written::<K>(&new.metadata).await;
         Ok(())
     }
 
@@ -129,48 +204,73 @@ impl Session {
         old: &S,
         new: &S,
     ) -> Result<()> {
-        match write::merge_difference(&json!(old), &json!(new)) {
+        match merge_difference(&json!(old), &json!(new)) {
             Some(status) => self.update(object, json!({"status": status})).await,
             None => Ok(()),
         }
     }
 
+    pub async fn remove_finalizer(&self, object: &impl Cached, finalizer: &str) -> Result<()> {
+        let all = object.meta().finalizers.iter().flatten();
+        let others: Vec<_> = all.filter(|name| *name != finalizer).collect();
+        self.update(object, json!({"metadata": {"finalizers": others}})).await
+    }
+
     /// Deletes the object with its dependents, unless it is gone.
     pub async fn delete<K: Cached>(&self, object: &K) -> Result<()> {
-        let (namespace, name, uid) = (object.namespace(), object.name(), object.uid());
-        match write::delete::<K>(
-            &self.client,
-            namespace,
-            name,
-            Some(uid),
-            DeleteParams::background(),
-        )
-        .await
-        {
-            Err(error) if is_not_found(&error) || is_conflict(&error) => return Ok(()),
-            result => result.map_err(failed(|| action::<K>("delete", name)))?,
+        self.delete_with(object, DeleteParams::background()).await
+    }
+
+    /// As `delete`. A precondition that fails is no error: the change that broke it reaches the cache.
+    pub async fn delete_with<K: Cached>(&self, object: &K, params: DeleteParams) -> Result<()> {
+        if self.send_deletion(object, params).await? {
+            self.deleted(object).await;
         }
-        // The answer to a deletion need not have a resourceVersion.
+        Ok(())
+    }
+
+    /// Returns false if a precondition failed.
+    pub(super) async fn send_deletion<K: Cached>(
+        &self,
+        object: &K,
+        mut params: DeleteParams,
+    ) -> Result<bool> {
+        params.preconditions.get_or_insert_default().uid = object.meta().uid.clone();
+        match self.objects::<K>(object.namespace()).delete(object.name(), &params).await {
+            Err(error) if error.is_conflict() => Ok(false),
+            result => result.map(|()| true),
+        }
+    }
+
+    /// Waits until the cache has the version that a write returned.
+    pub(super) async fn written<K: Cached>(&self, new: &ObjectMeta) {
+        let version = new.resource_version.as_ref().and_then(|version| version.parse().ok());
+        wait(self.cache::<K>().position(), &|position| Some(position) >= version).await;
+    }
+
+    /// Waits until the cache has a deletion, the answer to which need not have a resourceVersion.
+    pub(super) async fn deleted<K: Cached>(&self, object: &K) {
         let cache = self.cache::<K>();
         let is_seen = |_| {
-            cache.find(namespace, name).is_none_or(|now| now.uid() != uid || now.is_terminating())
+            let now = cache.find(object.namespace(), object.name());
+            now.is_none_or(|now| now.uid() != object.uid() || now.is_terminating())
         };
         wait(cache.position(), &is_seen).await;
-        Ok(())
     }
 }
 
-fn action<K: Cached>(verb: &str, name: &str) -> String {
-    format!("{verb} {} {name}", K::kind(&()))
+fn typed<K: Cached>(mut object: Value) -> Value {
+    object["apiVersion"] = K::api_version(&()).into();
+    object["kind"] = K::kind(&()).into();
+    object
 }
 
-async fn reached(position: watch::Receiver<u64>, version: Option<&str>) {
-    let written = version.and_then(|version| version.parse().ok()).unwrap_or(0_u64);
-    wait(position, &|position| position >= written).await;
+fn target(object: &impl Cached, change: &Value) -> String {
+    format!("{}{}", object.name(), change.get("status").map_or("", |_| "/status"))
 }
 
 async fn wait(mut position: watch::Receiver<u64>, is_seen: &(dyn Fn(u64) -> bool + Sync)) {
-    if timeout(DEADLINE, position.wait_for(|position| is_seen(*position))).await.is_err() {
+    if timeout(CACHE_TIMEOUT, position.wait_for(|position| is_seen(*position))).await.is_err() {
         tracing::warn!("a write has not reached the cache; going on without it");
     }
 }

@@ -5,8 +5,9 @@ use kube::api::DeleteParams;
 use kube::discovery::verbs;
 
 use super::conditions::SweepResult;
-use crate::dynamic::{Item, Kind, Kinds};
-use crate::error::{is_not_found, message};
+use crate::error::Result;
+use crate::kit::Collection;
+use crate::kit::dynamic::{Item, Kind, Kinds};
 
 /// Deletes the objects in `namespace`: first the Pods, and the others only when no Pod is left,
 /// because Pods may need them for an orderly shutdown.
@@ -15,7 +16,7 @@ pub async fn sweep(client: &Client, namespace: &str) -> SweepResult {
     let kinds = match Kinds::discover(client).await {
         Ok(kinds) => kinds,
         Err(error) => {
-            result.discovery_errors.push(message(&error));
+            result.discovery_errors.push(error.message());
             return result;
         }
     };
@@ -26,9 +27,9 @@ pub async fn sweep(client: &Client, namespace: &str) -> SweepResult {
         for kind in kinds {
             // Not found: the kind's definition was deleted since the discovery.
             if let Err(error) = sweep_kind(client, kind, namespace, &mut result).await
-                && !is_not_found(&error)
+                && !error.is_not_found()
             {
-                let what = format!("{}: {}", kind.group_resource(), message(&error));
+                let what = format!("{}: {}", kind.group_resource(), error.message());
                 result.deletion_errors.push(what);
             }
         }
@@ -44,16 +45,17 @@ async fn sweep_kind(
     kind: &Kind,
     namespace: &str,
     result: &mut SweepResult,
-) -> kube::Result<()> {
+) -> Result<()> {
+    let objects = kind.objects(client, namespace);
     if !kind.supports(verbs::LIST) {
-        return delete_all(client, kind, namespace, &[]).await;
+        return delete_all(&objects, kind, &[]).await;
     }
-    let there = kind.list(client, namespace).await?;
+    let there = objects.list_metadata().await?;
     if there.is_empty() {
         return Ok(());
     }
-    delete_all(client, kind, namespace, &there).await?;
-    let left = kind.list(client, namespace).await?;
+    delete_all(&objects, kind, &there).await?;
+    let left = objects.list_metadata().await?;
     if !left.is_empty() {
         result.remaining.insert(kind.group_resource(), left.len());
     }
@@ -64,21 +66,13 @@ async fn sweep_kind(
 }
 
 /// Uses one deletecollection request if the kind supports it, otherwise one request per object.
-async fn delete_all(
-    client: &Client,
-    kind: &Kind,
-    namespace: &str,
-    there: &[Item],
-) -> kube::Result<()> {
+async fn delete_all(objects: &Collection, kind: &Kind, there: &[Item]) -> Result<()> {
     let params = DeleteParams::background();
     if kind.supports(verbs::DELETE_COLLECTION) {
-        return match kind.delete_collection(client, namespace, &params).await {
-            Err(error) if is_not_found(&error) => Ok(()),
-            result => result,
-        };
+        return objects.delete_all(&params).await;
     }
     for name in there.iter().filter_map(|item| item.metadata.name.as_deref()) {
-        kind.delete(client, namespace, name, &params).await?;
+        objects.delete(name, &params).await?;
     }
     Ok(())
 }

@@ -1,20 +1,18 @@
 //! Controller that assigns the first free range.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
+use client::Delta;
 use client::light::Node;
-use client::{Delta, EventRecorder, EventType, WorkQueue};
 use ipnet::IpNet;
-use kube::api::{ListParams, Patch};
-use kube::{Api, Client};
 use serde_json::json;
 use tokio::sync::watch;
 
 use super::PodRanges;
-use crate::context::{Context, reconcile_all};
-use crate::error::{Result, failed, is_not_found};
-use crate::objects::Light;
-use crate::write;
+use crate::context::Context;
+use crate::error::Result;
+use crate::kit::{Controller, Requeue, Session, Sweeper};
 
 /// Tells a node the range of the whole cluster, within which it does not masquerade.
 pub const CLUSTER_CIDR_ANNOTATION: &str = "coracle.io/cluster-cidr";
@@ -24,58 +22,49 @@ const BLOCKS_ANNOTATION: &str = "coracle.io/pod-blocks";
 /// As in the pod network, which ignores further ones.
 const MAX_BLOCKS: usize = 32;
 
-const CONTROLLER: &str = "node-controller";
-
 /// Runs until cancelled, from the moment at which the cluster's range is known.
 pub async fn run(context: Context, mut cluster: watch::Receiver<Option<PodRanges>>) {
     let Ok(Some(cluster)) = cluster.wait_for(Option::is_some).await.map(|known| *known) else {
         return;
     };
-    let (client, events) = (context.client(CONTROLLER), context.recorder(CONTROLLER));
-    let (queue, nodes) = (WorkQueue::default(), context.caches.nodes);
-    let changed = queue.clone();
-    nodes.on_change(move |delta: &Delta<Node>| {
+    let controller = Controller::new(&context, Assigner(cluster)).watches::<Node>(|delta, api| {
         // A deletion may free a range for a node that waits.
-        if !matches!(delta, Delta::Updated { old, new } if old.uid() == new.uid()) {
-            changed.add(client::ObjectKey::cluster("pod-ranges"));
+        if !matches!(delta, Delta::Updated { .. }) {
+            api.queue_sweep(Duration::ZERO);
         }
     });
-    reconcile_all(queue, 1, context.cancel, |_| async {
-        match nodes.list().iter().any(|node| needs_range(node)) {
-            true => assign(&client, &events, cluster).await,
-            false => Ok(()),
-        }
-    })
-    .await;
+    controller.run_sweeps().await;
 }
 
 fn needs_range(node: &Node) -> bool {
     node.spec.pod_cidr.as_deref().is_none_or(str::is_empty)
 }
 
-/// Lists from the server: a cache that lags behind the last assignment would give its range twice.
-async fn assign(client: &Client, events: &EventRecorder, cluster: PodRanges) -> Result<()> {
-    let listed = Api::<Node>::all(client.clone()).list(&ListParams::default()).await;
-    let nodes = listed.map_err(failed(|| "list Nodes".to_owned()))?.items;
-    for (node, ranges) in plan(cluster, &nodes) {
-        let Some(ranges) = ranges else {
-            let message = format!("no range of {cluster} is free: delete Nodes that are gone");
-            events.event(node, EventType::Warning, "CIDRNotAvailable", message);
-            continue;
-        };
-        let range = ranges[0];
-        let patch = Patch::Merge(json!({
-            "metadata": {"annotations": {CLUSTER_CIDR_ANNOTATION: cluster.ipv4, IPV6_CIDR_ANNOTATION: cluster.ipv6}},
-            "spec": {"podCIDR": range, "podCIDRs": ranges},
-        }));
-        match write::patch::<Node>(client, "", node.name(), &patch).await {
-            Err(error) if is_not_found(&error) => {}
-            patched => {
-                drop(patched.map_err(failed(|| format!("give {range} to Node {}", node.name())))?)
-            }
+struct Assigner(PodRanges);
+
+impl Sweeper for Assigner {
+    const ACCOUNT: &'static str = "node-controller";
+
+    async fn sweep(&self, api: &Session) -> Result<Requeue> {
+        if !api.cache::<Node>().list().iter().any(|node| needs_range(node)) {
+            return Ok(None);
         }
+        // Read live: the cache may lack a range that a node has claimed, or a write that timed out.
+        let (cluster, nodes) = (self.0, api.objects::<Node>("").list().await?);
+        for (node, ranges) in plan(cluster, &nodes) {
+            let Some(ranges) = ranges else {
+                let message = format!("no range of {cluster} is free: delete Nodes that are gone");
+                api.warning(node, "CIDRNotAvailable", &message);
+                continue;
+            };
+            let annotations =
+                json!({CLUSTER_CIDR_ANNOTATION: cluster.ipv4, IPV6_CIDR_ANNOTATION: cluster.ipv6});
+            let spec = json!({"podCIDR": ranges[0], "podCIDRs": ranges});
+            api.merge(node, json!({"metadata": {"annotations": annotations}, "spec": spec}))
+                .await?;
+        }
+        Ok(None)
     }
-    Ok(())
 }
 
 /// Each Node that needs a range, with the one that it gets.

@@ -30,9 +30,7 @@ pub fn decide(taints: &[Taint], tolerations: &[Toleration]) -> Decision {
     }
     match granted {
         None => Decision::Keep,
-        Some(seconds) => {
-            Decision::Delete { after: Duration::from_secs(u64::try_from(seconds).unwrap_or(0)) }
-        }
+        Some(seconds) => Decision::Delete { after: base::time::seconds(seconds) },
     }
 }
 
@@ -68,7 +66,12 @@ mod tests {
             (vec![taint("a")], vec![toleration("b", None)], delete(0)),
             (vec![taint("a")], vec![toleration("a", None)], Decision::Keep),
             (vec![taint("a")], vec![toleration("a", Some(300))], delete(300)),
-            (vec![taint("a")], vec![toleration("a", Some(-1))], delete(0)),
+            (vec![taint("a")], vec![toleration("a", Some(i64::MIN))], delete(0)),
+            (
+                vec![taint("a")],
+                vec![toleration("a", Some(i64::MAX))],
+                delete(base::time::FOREVER.as_secs()),
+            ),
             (
                 vec![taint("a"), taint("b")],
                 vec![toleration("a", Some(30)), toleration("b", Some(10))],

@@ -22,4 +22,4 @@ pub use evictor::run as run_eviction;
 pub use monitor::run as run_monitor;
 
 /// The service account of both controllers, as upstream.
-const CONTROLLER: &str = "node-controller";
+const ACCOUNT: &str = "node-controller";

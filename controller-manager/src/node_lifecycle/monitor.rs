@@ -1,56 +1,30 @@
 //! Node monitor: conditions and taints of nodes, and readiness of the Pods on unreachable ones.
 
 use std::collections::{HashMap, HashSet};
-use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use client::Delta;
 use client::light::{Node, Pod};
-use client::{Delta, EventRecorder, EventType, WorkQueue};
-use kube::Client;
-use kube::api::Patch;
 use serde_json::json;
 
-use super::CONTROLLER;
 use super::conditions::unknown;
 use super::disruption::{Disruption, EvictionRate, Zone};
 use super::heartbeat::{Heartbeat, Timestamps};
 use super::taints::{self, NoExecuteChange, has_no_execute, no_execute_key};
 use crate::clock::stamp;
-use crate::context::{Context, reconcile_all};
-use crate::error::{Result, failed, is_not_found};
-use crate::objects::{Lease, Light, PodExt};
-use crate::write;
+use crate::context::Context;
+use crate::error::Result;
+use crate::kit::{Controller, Reconciler, Requeue, Session, lock};
+use crate::objects::{Lease, Light, NODE_LEASES, PodExt};
 
-/// Nodes reconciled at a time, as upstream's taint workers.
-const WORKERS: usize = 8;
 /// Interval at which the monitor notes that its process runs, and the gap that counts as a pause.
 const AWAKE_INTERVAL: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_secs(15);
 
-#[derive(Clone, PartialEq, Eq, Hash)]
-enum Key {
-    Node(Arc<str>),
-    /// All nodes that are not ready: the eviction rate may have changed.
-    NotReady,
-}
-
-impl fmt::Display for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Key::Node(name) => write!(f, "node {name}"),
-            Key::NotReady => f.write_str("nodes that are down"),
-        }
-    }
-}
-
-struct Monitor {
-    client: Client,
-    recorder: EventRecorder,
-    context: Context,
-    state: Mutex<State>,
-    queue: WorkQueue<Key>,
-}
+/// The state is shared with the handlers of Nodes and Leases.
+#[derive(Clone, Default)]
+struct Monitor(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
@@ -74,193 +48,125 @@ impl State {
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let monitor = Arc::new(Monitor {
-        client: context.client(CONTROLLER),
-        recorder: context.recorder(CONTROLLER),
-        state: Mutex::default(),
-        queue: WorkQueue::default(),
-        context,
-    });
-    let caches = &monitor.context.caches;
-    caches.nodes.synced().await;
-    caches.leases.synced().await;
-    caches.pods.synced().await;
-    let seen = monitor.clone();
-    caches.nodes.on_change(move |delta| seen.node_changed(delta));
-    let seen = monitor.clone();
-    caches.leases.on_change(move |delta| seen.lease_changed(delta));
-    let (queue, cancel) = (monitor.queue.clone(), monitor.context.cancel.clone());
-    tokio::join!(
-        reconcile_all(queue, WORKERS, cancel, |key| monitor.reconcile(key)),
-        monitor.context.cancel.run_until_cancelled(monitor.watch_for_pauses()),
-    );
+    let monitor = Monitor::default();
+    let (of_leases, of_nodes) = (monitor.clone(), monitor.clone());
+    let controller = Controller::new(&context, monitor.clone())
+        // Queues nothing: an Unknown node becomes ready again when its kubelet posts its status, which
+        // may be minutes later.
+        .watches::<Lease>(move |delta, api| {
+            if let Some(node) = api.cache::<Node>().find("", delta.object().name()) {
+                of_leases.observe(api, &node);
+            }
+        })
+        .watches::<Node>(move |delta, api| of_nodes.node_changed(delta, api))
+        .reads::<Pod>();
+    let watch_for_pauses = async {
+        loop {
+            monitor.state().note_awake(Instant::now(), context.clock.monotonic());
+            tokio::time::sleep(AWAKE_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        () = controller.run() => {}
+        () = watch_for_pauses => {}
+    }
+}
+
+impl Reconciler for Monitor {
+    type Object = Node;
+    const ACCOUNT: &'static str = super::ACCOUNT;
+    const WORKERS: usize = 8;
+
+    async fn reconcile(&self, api: &Session, node: &Node) -> Result<Requeue> {
+        let now = api.context.clock.monotonic();
+        self.state().note_awake(Instant::now(), now);
+        let heartbeat = self.state().heartbeats.get(node.name()).copied();
+        let Some(heartbeat) = heartbeat else { return Ok(None) };
+        let left = heartbeat.left(&api.context.timings, now);
+        if !left.is_zero() {
+            api.requeue(node, left);
+        } else if mark_unknown(api, node).await? {
+            // The change queues the node again.
+            return Ok(None);
+        }
+        self.write_taints(api, node).await?;
+        let not_ready = self.state().not_ready.contains(node.name());
+        if not_ready || node.condition("Ready").is_some_and(|ready| ready.status == "Unknown") {
+            mark_pods_not_ready(api, node.name()).await?;
+            self.state().not_ready.remove(node.name());
+        }
+        Ok(None)
+    }
 }
 
 impl Monitor {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 
-    async fn watch_for_pauses(&self) {
-        loop {
-            self.state().note_awake(Instant::now(), self.context.clock.monotonic());
-            tokio::time::sleep(AWAKE_INTERVAL).await;
-        }
-    }
-
-    fn node_changed(&self, delta: &Delta<Node>) {
-        let node = delta.object();
-        let name: Arc<str> = node.name().into();
-        let event = |reason, message: String| {
-            let message = format!("Node {name} event: {message}");
-            self.recorder.event(&**node, EventType::Normal, reason, message);
+    fn node_changed(&self, delta: &Delta<Node>, api: &Session) {
+        let (node, name) = (&**delta.object(), delta.object().name());
+        let event = |reason, text| {
+            api.normal(node, reason, &format!("Node {name} event: {text}"));
         };
         match delta {
             Delta::Added(_) => {
-                event("RegisteredNode", format!("Registered Node {name} in Controller"));
-                self.queue.add(Key::NotReady);
+                event("RegisteredNode", format!("Registered Node {name} in Controller"))
             }
-            Delta::Updated { old, new } => {
-                if old.is_ready() && !new.is_ready() {
-                    self.state().not_ready.insert(name.clone());
-                }
-                if old.is_ready() != new.is_ready() {
-                    self.queue.add(Key::NotReady);
-                }
+            Delta::Updated { old, new } if old.is_ready() && !new.is_ready() => {
+                self.state().not_ready.insert(name.into());
             }
+            Delta::Updated { .. } => {}
             Delta::Deleted(_) => {
                 event("RemovingNode", format!("Removing Node {name} from Controller"));
                 let mut state = self.state();
-                state.heartbeats.remove(&name);
-                state.not_ready.remove(&name);
-                self.queue.add(Key::NotReady);
-                return;
+                state.heartbeats.remove(name);
+                state.not_ready.remove(name);
             }
         }
-        self.observe(node);
-        self.queue.add(Key::Node(name));
-    }
-
-    /// Records a Lease renewal and queues nothing: an Unknown node becomes ready again when its
-    /// kubelet posts its status, which may be minutes later.
-    fn lease_changed(&self, delta: &Delta<Lease>) {
-        let name = delta.object().name();
-        if let Some(node) = self.context.caches.nodes.find("", name) {
-            self.observe(&node);
+        if !matches!(delta, Delta::Deleted(_)) {
+            self.observe(api, node);
+            // Again, because a worker may have been faster than this handler.
+            api.queue("", name);
+        }
+        if !matches!(delta, Delta::Updated { old, new } if old.is_ready() == new.is_ready()) {
+            // The eviction rate may have changed.
+            api.queue_all(|node: &Node| !node.is_ready() || has_no_execute(node));
         }
     }
 
     /// Records the node's current heartbeat timestamps.
-    fn observe(&self, node: &Node) {
-        let lease = self
-            .context
-            .caches
-            .leases
-            .find(crate::context::NODE_LEASES, node.name())
-            .and_then(|lease| lease.spec.renew_time.clone());
-        let posted = node.condition("Ready").and_then(|ready| ready.last_heartbeat_time.clone());
+    fn observe(&self, api: &Session, node: &Node) {
+        let lease = api.cache::<Lease>().find(NODE_LEASES, node.name());
+        let posted = node.condition("Ready").and_then(|ready| ready.last_heartbeat_time.as_ref());
         let timestamps = Timestamps {
-            lease_renewed: lease.map(|time| time.0),
+            lease_renewed: lease.and_then(|lease| Some(lease.spec.renew_time.as_ref()?.0)),
             status_posted: posted.map(|time| time.0),
         };
-        let now = self.context.clock.monotonic();
-        let mut state = self.state();
-        match state.heartbeats.get_mut(node.name()) {
-            Some(heartbeat) => heartbeat.observe(timestamps, now),
-            None => {
-                state.heartbeats.insert(node.name().into(), Heartbeat::new(timestamps, now));
-            }
-        }
+        let (now, mut state) = (api.context.clock.monotonic(), self.state());
+        let heartbeat = state.heartbeats.entry(node.name().into());
+        heartbeat.or_insert(Heartbeat::new(timestamps, now)).observe(timestamps, now);
     }
 
-    async fn reconcile(&self, key: Key) -> Result<()> {
-        match key {
-            Key::Node(name) => self.reconcile_node(name).await,
-            Key::NotReady => {
-                let nodes = self.context.caches.nodes.list();
-                for node in nodes.iter().filter(|node| !node.is_ready() || has_no_execute(node)) {
-                    self.queue.add(Key::Node(node.name().into()));
-                }
-                Ok(())
-            }
+    async fn write_taints(&self, api: &Session, node: &Node) -> Result<()> {
+        let change = self.no_execute_change(api, node);
+        let Some(taints) = taints::plan(node, change, api.now()) else { return Ok(()) };
+        let version = &node.metadata.resource_version;
+        let patch = json!({"metadata": {"resourceVersion": version}, "spec": {"taints": taints}});
+        let written = api.merge(node, patch).await;
+        if written.is_err() && change == NoExecuteChange::Add {
+            // The taint was not written: the retry need not wait for another interval.
+            self.state().last_tainted.remove(&Zone::of(node));
         }
-    }
-
-    async fn reconcile_node(&self, name: Arc<str>) -> Result<()> {
-        let Some(node) = self.context.caches.nodes.find("", &name) else { return Ok(()) };
-        let now = self.context.clock.monotonic();
-        self.state().note_awake(Instant::now(), now);
-        let heartbeat = self.state().heartbeats.get(&name).copied();
-        let Some(heartbeat) = heartbeat else { return Ok(()) };
-        let left = heartbeat.left(&self.context.timings, now);
-        if left.is_zero() {
-            self.mark_unknown(&node).await?;
-        } else {
-            self.queue.add_after(Key::Node(name.clone()), left);
-        }
-        self.write_taints(&node).await?;
-        let not_ready = self.state().not_ready.contains(&name);
-        let is_unknown = node.condition("Ready").is_some_and(|ready| ready.status == "Unknown");
-        if not_ready || is_unknown {
-            self.mark_pods_not_ready(&name).await?;
-            self.state().not_ready.remove(&name);
-        }
-        Ok(())
-    }
-
-    async fn mark_unknown(&self, node: &Node) -> Result<()> {
-        let conditions = unknown(node, self.context.clock.now());
-        if conditions.is_empty() {
-            return Ok(());
-        }
-        let name = node.name();
-        if node.is_ready() {
-            let message = format!("Node {name} status is now: NodeNotReady");
-            self.recorder.event(node, EventType::Normal, "NodeNotReady", message);
-        }
-        // With the resourceVersion that the decision was based on: a kubelet that reports meanwhile
-        // wins.
-        let patch = json!({
-            "metadata": {"resourceVersion": node.metadata.resource_version},
-            "status": {"conditions": conditions},
-        });
-        match write::patch_status::<Node>(&self.client, "", name, &Patch::Strategic(patch)).await {
-            Err(error) if is_not_found(&error) => Ok(()),
-            result => {
-                result.map(drop).map_err(failed(|| format!("write the status of node {name}")))
-            }
-        }
-    }
-
-    async fn write_taints(&self, node: &Node) -> Result<()> {
-        let no_execute_change = self.no_execute_change(node);
-        let Some(planned) = taints::plan(node, no_execute_change, self.context.clock.now()) else {
-            return Ok(());
-        };
-        let patch = Patch::Merge(json!({
-            "metadata": {"resourceVersion": node.metadata.resource_version},
-            "spec": {"taints": planned},
-        }));
-        let name = node.name();
-        match write::patch::<Node>(&self.client, "", name, &patch).await {
-            Err(error) if is_not_found(&error) => Ok(()),
-            Err(error) => {
-                if no_execute_change == NoExecuteChange::Add {
-                    // The taint was not written: the retry need not wait for another interval.
-                    self.state().last_tainted.remove(&Zone::of(node));
-                }
-                Err(failed(|| format!("write the taints of node {name}"))(error))
-            }
-            Ok(_) => Ok(()),
-        }
+        written.map(drop)
     }
 
     /// Decides if the node may get a NoExecute taint now; requeues it if it may later.
-    fn no_execute_change(&self, node: &Node) -> NoExecuteChange {
-        let nodes = self.context.caches.nodes.list();
+    fn no_execute_change(&self, api: &Session, node: &Node) -> NoExecuteChange {
+        let nodes = api.cache::<Node>().list();
         let disruption = Disruption::of(nodes.iter().map(|node| &**node));
         let zone = Zone::of(node);
-        let interval = match disruption.eviction_rate(&zone, &self.context.timings) {
+        let interval = match disruption.eviction_rate(&zone, &api.context.timings) {
             EvictionRate::Suspended => return NoExecuteChange::Remove,
             EvictionRate::Paused => return NoExecuteChange::Update,
             EvictionRate::OnePer(interval) => interval,
@@ -268,7 +174,7 @@ impl Monitor {
         if no_execute_key(node).is_none() || has_no_execute(node) {
             return NoExecuteChange::Update;
         }
-        let now = self.context.clock.monotonic();
+        let now = api.context.clock.monotonic();
         let mut state = self.state();
         let last = state.last_tainted.get(&zone).copied();
         let left =
@@ -278,33 +184,43 @@ impl Monitor {
             state.last_tainted.insert(zone, now);
             return NoExecuteChange::Add;
         }
-        self.queue.add_after(Key::Node(node.name().into()), left);
+        api.requeue(node, left);
         NoExecuteChange::Update
     }
+}
 
-    /// Marks the Pods on a node as not ready, because its kubelet cannot: endpoints then drop them.
-    async fn mark_pods_not_ready(&self, node: &str) -> Result<()> {
-        let pods = self.context.caches.pods.list();
-        for pod in pods.iter().filter(|pod| pod.node() == Some(node) && pod.is_ready()) {
-            self.recorder.event(&**pod, EventType::Warning, "NodeNotReady", "Node is not ready");
-            let patch = Patch::Strategic(json!({
-                "metadata": {"uid": pod.uid()},
-                "status": {"conditions": [{
-                    "type": "Ready",
-                    "status": "False",
-                    "lastTransitionTime": stamp(self.context.clock.now()),
-                }]},
-            }));
-            let (namespace, name) = (pod.namespace(), pod.name());
-            match write::patch_status::<Pod>(&self.client, namespace, name, &patch).await {
-                Err(error) if is_not_found(&error) => {}
-                result => {
-                    result.map_err(failed(|| format!("write the status of Pod {name}")))?;
-                }
-            }
-        }
-        Ok(())
+/// Returns true if a condition changed.
+async fn mark_unknown(api: &Session, node: &Node) -> Result<bool> {
+    let conditions = unknown(node, api.now());
+    if conditions.is_empty() {
+        return Ok(false);
     }
+    if node.is_ready() {
+        api.normal(
+            node,
+            "NodeNotReady",
+            &format!("Node {} status is now: NodeNotReady", node.name()),
+        );
+    }
+    // With the resourceVersion that the decision was based on: a kubelet that reports meanwhile wins.
+    let patch = json!({
+        "metadata": {"resourceVersion": node.metadata.resource_version},
+        "status": {"conditions": conditions},
+    });
+    api.patch(node, patch).await
+}
+
+/// Marks the Pods on a node as not ready, because its kubelet cannot: endpoints then drop them.
+async fn mark_pods_not_ready(api: &Session, node: &str) -> Result<()> {
+    for pod in api.cache::<Pod>().list() {
+        if pod.node() == Some(node) && pod.is_ready() {
+            api.warning(&*pod, "NodeNotReady", "Node is not ready");
+            let ready =
+                json!({"type": "Ready", "status": "False", "lastTransitionTime": stamp(api.now())});
+            api.patch(&*pod, json!({"status": {"conditions": [ready]}})).await?;
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -160,7 +160,7 @@ mod tests {
     fn a_cordon_and_pressure_are_taints_too() {
         let mut node = node("n", "True");
         node.spec.unschedulable = true;
-        node.status.conditions.push(k8s_openapi::api::core::v1::NodeCondition {
+        node.status.conditions.push(client::light::NodeCondition {
             type_: "DiskPressure".into(),
             status: "True".into(),
             ..Default::default()

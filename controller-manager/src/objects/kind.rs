@@ -1,8 +1,36 @@
-//! Common trait and deserializers of the light types.
+//! Declaration of kinds, and accessors of their metadata.
 
-pub(crate) use client::light::nullable;
-pub(crate) use client::light_resource as resource;
+use client::light::{Claim, Node, Pod, ServiceAccount, StorageClass, Volume};
 use kube::Resource;
+
+use crate::kit::Cached;
+
+/// Declares a view as a kind, by its group, version, kind and resource. Its cache holds all objects, or
+/// those that the arguments after `where` select.
+macro_rules! kind {
+    ($type:ident in cluster: $($name:literal),*) => {
+        client::light_resource!($type, $($name),*, k8s_openapi::ClusterResourceScope);
+        impl $crate::kit::Cached for $type {}
+    };
+    ($type:ident in namespace: $($name:literal),* $(; where $api:expr, $fields:expr)?) => {
+        client::light_resource!($type, $($name),*, k8s_openapi::NamespaceResourceScope);
+        impl $crate::kit::Cached for $type {
+            $(fn source(client: kube::Client) -> (kube::Api<Self>, client::cache::Config) {
+                let field_selector: Option<&str> = $fields;
+                let field_selector = field_selector.map(str::to_owned);
+                ($api(client), client::cache::Config { field_selector, label_selector: None })
+            })?
+        }
+    };
+}
+pub(crate) use kind;
+
+impl Cached for Claim {}
+impl Cached for Node {}
+impl Cached for Pod {}
+impl Cached for ServiceAccount {}
+impl Cached for StorageClass {}
+impl Cached for Volume {}
 
 /// A kind known at compile time, with accessors for its metadata.
 pub trait Light: Resource<DynamicType = ()> {
@@ -21,6 +49,10 @@ pub trait Light: Resource<DynamicType = ()> {
 
     fn is_terminating(&self) -> bool {
         self.meta().deletion_timestamp.is_some()
+    }
+
+    fn has_finalizer(&self, finalizer: &str) -> bool {
+        self.meta().finalizers.iter().flatten().any(|name| name == finalizer)
     }
 
     fn label(&self, key: &str) -> Option<&str> {

@@ -1,24 +1,27 @@
-//! Light Lease: a node's heartbeat.
+//! View of the Lease: a node's heartbeat.
 
 use client::light::light_metadata;
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
+use objects::view::view;
 use serde::Deserialize;
 
-use super::kind::{nullable, resource};
+use super::kind;
 
+/// Namespace of the nodes' Leases, the only ones that are cached.
+pub const NODE_LEASES: &str = "kube-node-lease";
+
+#[view("coordination.v1.Lease")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Lease {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
-    #[serde(deserialize_with = "nullable")]
     pub spec: LeaseSpec,
 }
-resource!(Lease, "coordination.k8s.io", "v1", "Lease", "leases", NamespaceResourceScope);
+kind!(Lease in namespace: "coordination.k8s.io", "v1", "Lease", "leases";
+    where |client| kube::Api::namespaced(client, NODE_LEASES), None);
 
+#[view("coordination.v1.LeaseSpec")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct LeaseSpec {
     pub renew_time: Option<MicroTime>,
 }

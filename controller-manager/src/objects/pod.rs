@@ -1,7 +1,10 @@
 //! Accessors of the light Pod that controllers need.
 
+use std::time::Duration;
+
+use base::time;
 use client::light::{Container, Pod};
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 /// Phases, in the order in which a scale-down deletes Pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,10 +27,10 @@ pub trait PodExt {
 
     /// Time left until the Pod is available: ready for `min_ready_seconds` without interruption.
     /// Zero if it is available now, `None` if it is not ready.
-    fn until_available(&self, min_ready_seconds: i32, now: Timestamp) -> Option<SignedDuration>;
+    fn until_available(&self, min_ready_seconds: i32, now: Timestamp) -> Option<Duration>;
 
     fn is_available(&self, min_ready_seconds: i32, now: Timestamp) -> bool {
-        self.until_available(min_ready_seconds, now) == Some(SignedDuration::ZERO)
+        self.until_available(min_ready_seconds, now) == Some(Duration::ZERO)
     }
 
     /// Highest restart count among the containers.
@@ -60,15 +63,14 @@ impl PodExt for Pod {
         ready.last_transition_time.as_ref().map(|time| time.0)
     }
 
-    fn until_available(&self, min_ready_seconds: i32, now: Timestamp) -> Option<SignedDuration> {
+    fn until_available(&self, min_ready_seconds: i32, now: Timestamp) -> Option<Duration> {
         if !self.is_ready() {
             return None;
         }
         if min_ready_seconds <= 0 {
-            return Some(SignedDuration::ZERO);
+            return Some(Duration::ZERO);
         }
-        let at = self.ready_since()? + SignedDuration::from_secs(min_ready_seconds.into());
-        Some(at.duration_since(now).max(SignedDuration::ZERO))
+        Some(time::until(now, time::add_seconds(self.ready_since()?, min_ready_seconds)))
     }
 
     fn max_restarts(&self) -> i32 {

@@ -1,52 +1,42 @@
-//! Light Service, for the endpoint controllers.
+//! View of the Service, for the endpoint controllers.
 
 use std::collections::BTreeMap;
 
 use client::light::light_metadata;
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use objects::view::view;
 use serde::Deserialize;
 
-use super::kind::{nullable, resource};
+use super::kind;
 
+#[view("core.v1.Service")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Service {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
-    #[serde(deserialize_with = "nullable")]
     pub spec: ServiceSpec,
 }
-resource!(Service, "", "v1", "Service", "services", NamespaceResourceScope);
+kind!(Service in namespace: "", "v1", "Service", "services");
 
+#[view("core.v1.ServiceSpec")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ServiceSpec {
     #[serde(rename = "type")]
-    #[serde(deserialize_with = "nullable")]
     pub kind: String,
-    #[serde(rename = "clusterIP")]
-    #[serde(deserialize_with = "nullable")]
     pub cluster_ip: String,
-    #[serde(deserialize_with = "nullable")]
     pub ip_families: Vec<String>,
-    #[serde(deserialize_with = "nullable")]
     pub selector: BTreeMap<String, String>,
-    #[serde(deserialize_with = "nullable")]
     pub ports: Vec<ServicePort>,
-    #[serde(deserialize_with = "nullable")]
     pub publish_not_ready_addresses: bool,
     pub traffic_distribution: Option<String>,
 }
 
+#[view("core.v1.ServicePort")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ServicePort {
-    #[serde(deserialize_with = "nullable")]
     pub name: String,
     pub protocol: Option<String>,
-    #[serde(deserialize_with = "nullable")]
     pub port: i32,
     pub target_port: Option<IntOrString>,
     pub app_protocol: Option<String>,

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use objects::view::view;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -26,13 +27,13 @@ impl Template {
     }
 
     pub fn labels(&self) -> BTreeMap<String, String> {
+        #[view("core.v1.PodTemplateSpec")]
         #[derive(Default, Deserialize)]
-        #[serde(default)]
         struct Outer {
             metadata: Inner,
         }
+        #[view("meta.v1.ObjectMeta")]
         #[derive(Default, Deserialize)]
-        #[serde(default)]
         struct Inner {
             labels: BTreeMap<String, String>,
         }

@@ -1,16 +1,15 @@
-//! Light Deployments, ReplicaSets and ReplicationControllers.
+//! Views of Deployments, ReplicaSets and ReplicationControllers.
 
 use std::collections::BTreeMap;
 
 use client::light::light_metadata;
-use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::apps::v1::{DeploymentStatus, ReplicaSetStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-use serde::Deserialize;
+use objects::view::view;
+use serde::{Deserialize, Serialize};
 
-use super::Template;
-use super::kind::{nullable, resource};
+use super::{Template, kind};
+use crate::kit::{Conditions, Owner};
 
 /// The API server's default of `spec.replicas`.
 const DEFAULT_REPLICAS: i32 = 1;
@@ -18,27 +17,43 @@ const DEFAULT_REPLICAS: i32 = 1;
 /// Upstream's value for "no limit" and "no deadline".
 const UNLIMITED: i32 = i32::MAX;
 
+#[view("apps.v1.ReplicaSet")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ReplicaSet {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
-    #[serde(deserialize_with = "nullable")]
     pub spec: ReplicaSetSpec,
-    #[serde(deserialize_with = "nullable")]
     pub status: ReplicaSetStatus,
 }
-resource!(ReplicaSet, "apps", "v1", "ReplicaSet", "replicasets", NamespaceResourceScope);
+kind!(ReplicaSet in namespace: "apps", "v1", "ReplicaSet", "replicasets");
 
+#[view("apps.v1.ReplicaSetSpec")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ReplicaSetSpec {
     pub replicas: Option<i32>,
-    #[serde(deserialize_with = "nullable")]
     pub min_ready_seconds: i32,
-    #[serde(deserialize_with = "nullable")]
     pub selector: LabelSelector,
     pub template: Template,
+}
+
+/// Counts of zero are `None`, here and in a Deployment's status, because upstream omits them.
+#[view("apps.v1.ReplicaSetStatus", "core.v1.ReplicationControllerStatus", omit_empty)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+pub struct ReplicaSetStatus {
+    pub replicas: i32,
+    pub fully_labeled_replicas: Option<i32>,
+    pub ready_replicas: Option<i32>,
+    pub available_replicas: Option<i32>,
+    pub terminating_replicas: Option<i32>,
+    pub observed_generation: Option<i64>,
+    #[serde(skip_serializing_if = "Conditions::is_empty")]
+    pub conditions: Conditions,
+}
+
+impl Owner for ReplicaSet {
+    fn label_selector(&self) -> LabelSelector {
+        self.spec.selector.clone()
+    }
 }
 
 impl ReplicaSet {
@@ -47,35 +62,29 @@ impl ReplicaSet {
     }
 }
 
+#[view("core.v1.ReplicationController")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ReplicationController {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
-    #[serde(deserialize_with = "nullable")]
     pub spec: ReplicationControllerSpec,
-    /// Has the same fields as a ReplicaSet's status.
-    #[serde(deserialize_with = "nullable")]
     pub status: ReplicaSetStatus,
 }
-resource!(
-    ReplicationController,
-    "",
-    "v1",
-    "ReplicationController",
-    "replicationcontrollers",
-    NamespaceResourceScope
-);
+kind!(ReplicationController in namespace: "", "v1", "ReplicationController", "replicationcontrollers");
 
+#[view("core.v1.ReplicationControllerSpec")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct ReplicationControllerSpec {
     pub replicas: Option<i32>,
-    #[serde(deserialize_with = "nullable")]
     pub min_ready_seconds: i32,
-    #[serde(deserialize_with = "nullable")]
     pub selector: BTreeMap<String, String>,
     pub template: Template,
+}
+
+impl Owner for ReplicationController {
+    fn label_selector(&self) -> LabelSelector {
+        LabelSelector { match_labels: Some(self.spec.selector.clone()), match_expressions: None }
+    }
 }
 
 impl ReplicationController {
@@ -84,52 +93,73 @@ impl ReplicationController {
     }
 }
 
+#[view("apps.v1.Deployment")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Deployment {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
-    #[serde(deserialize_with = "nullable")]
     pub spec: DeploymentSpec,
-    #[serde(deserialize_with = "nullable")]
     pub status: DeploymentStatus,
 }
-resource!(Deployment, "apps", "v1", "Deployment", "deployments", NamespaceResourceScope);
+kind!(Deployment in namespace: "apps", "v1", "Deployment", "deployments");
 
+#[view("apps.v1.DeploymentSpec")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct DeploymentSpec {
     pub replicas: Option<i32>,
-    #[serde(deserialize_with = "nullable")]
     pub min_ready_seconds: i32,
-    #[serde(deserialize_with = "nullable")]
     pub paused: bool,
     pub progress_deadline_seconds: Option<i32>,
     pub revision_history_limit: Option<i32>,
-    #[serde(deserialize_with = "nullable")]
     pub selector: LabelSelector,
-    #[serde(deserialize_with = "nullable")]
     pub strategy: UpdateStrategy,
     pub template: Template,
 }
 
+#[view(
+    "apps.v1.DeploymentStrategy",
+    "apps.v1.DaemonSetUpdateStrategy",
+    "apps.v1.StatefulSetUpdateStrategy"
+)]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct UpdateStrategy {
     #[serde(rename = "type")]
-    #[serde(deserialize_with = "nullable")]
     pub kind: String,
-    #[serde(deserialize_with = "nullable")]
     pub rolling_update: RollingUpdate,
 }
 
+#[view(
+    "apps.v1.RollingUpdateDeployment",
+    "apps.v1.RollingUpdateDaemonSet",
+    "apps.v1.RollingUpdateStatefulSetStrategy"
+)]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct RollingUpdate {
     /// Of a StatefulSet.
     pub partition: usize,
     pub max_surge: Option<IntOrString>,
     pub max_unavailable: Option<IntOrString>,
+}
+
+#[view("apps.v1.DeploymentStatus", omit_empty)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+pub struct DeploymentStatus {
+    pub replicas: Option<i32>,
+    pub updated_replicas: Option<i32>,
+    pub ready_replicas: Option<i32>,
+    pub available_replicas: Option<i32>,
+    pub unavailable_replicas: Option<i32>,
+    pub terminating_replicas: Option<i32>,
+    pub collision_count: Option<i32>,
+    pub observed_generation: Option<i64>,
+    #[serde(skip_serializing_if = "Conditions::is_empty")]
+    pub conditions: Conditions,
+}
+
+impl Owner for Deployment {
+    fn label_selector(&self) -> LabelSelector {
+        self.spec.selector.clone()
+    }
 }
 
 impl Deployment {

@@ -1,16 +1,16 @@
 //! The signer and the cleaner.
 
-use jiff::SignedDuration;
 use serde_json::json;
 
 use super::{SIGNER, authority, sign};
+use crate::clock::until;
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::{Controller, Reconciler, Requeue, Session};
 use crate::objects::PodCertificateRequest;
 
-/// Age at which a request to any signer is deleted, as upstream.
-const MAX_AGE: SignedDuration = SignedDuration::from_mins(15);
+/// Age in seconds at which a request to any signer is deleted, as upstream.
+const MAX_AGE: i64 = 15 * 60;
 
 pub async fn run(context: Context) {
     tokio::join!(Controller::new(&context, Signer).run(), Controller::new(&context, Cleaner).run());
@@ -30,12 +30,8 @@ impl Reconciler for Signer {
     }
 
     async fn reconcile(&self, api: &Session, request: &PodCertificateRequest) -> Result<Requeue> {
-        if Self::concerns(request) {
-            let issuer = authority::current(&api.client).await?;
-            let status = sign::answer(request, &issuer, api.now());
-            api.update(request, json!({"status": status})).await?;
-        }
-        Ok(None)
+        let status = sign::answer(request, &authority::current(api).await?, api.now());
+        api.update(request, json!({"status": status})).await.map(|()| None)
     }
 }
 
@@ -48,9 +44,8 @@ impl Reconciler for Cleaner {
 
     async fn reconcile(&self, api: &Session, request: &PodCertificateRequest) -> Result<Requeue> {
         let Some(created) = &request.metadata.creation_timestamp else { return Ok(None) };
-        let left = MAX_AGE - api.now().duration_since(created.0);
-        if left.is_positive() {
-            return Ok(Some(left.unsigned_abs()));
+        if let Some(left) = until(created.0, MAX_AGE, api.now()) {
+            return Ok(Some(left));
         }
         api.delete(request).await.map(|()| None)
     }

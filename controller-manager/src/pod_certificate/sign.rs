@@ -12,6 +12,14 @@ const MAX_LIFETIME: Duration = Duration::DAY;
 /// For slow clocks.
 const BACKDATE: Duration = Duration::minutes(2);
 
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error("the authority expires; replace Secret kube-system/pod-identity-ca")]
+    AuthorityExpires,
+    #[error(transparent)]
+    Sign(#[from] certs::x509::Error),
+}
+
 /// The status of an answered request. Admission has held a node's request to the pod that it names.
 pub fn answer(request: &PodCertificateRequest, issuer: &Issuer, now: Timestamp) -> Value {
     let now = OffsetDateTime::UNIX_EPOCH + Duration::seconds(now.as_second());
@@ -26,7 +34,7 @@ pub fn answer(request: &PodCertificateRequest, issuer: &Issuer, now: Timestamp) 
     }
     match issue(request, issuer, now) {
         Ok(status) => end(status, "Issued", "Signed", "signed for the pod's ServiceAccount"),
-        Err(error) => end(json!({}), "Failed", "SigningFailed", &error),
+        Err(error) => end(json!({}), "Failed", "SigningFailed", &error.to_string()),
     }
 }
 
@@ -34,12 +42,13 @@ fn issue(
     request: &PodCertificateRequest,
     issuer: &Issuer,
     now: OffsetDateTime,
-) -> Result<Value, String> {
+) -> Result<Value, Failure> {
     let (spec, namespace) = (&request.spec, request.namespace());
-    let lifetime = Duration::seconds(spec.max_expiration_seconds).min(MAX_LIFETIME);
+    let lifetime =
+        Duration::seconds(spec.max_expiration_seconds).clamp(Duration::ZERO, MAX_LIFETIME);
     let (start, account) = (now - BACKDATE, &spec.service_account_name);
     if issuer.certificate().not_after() < start + lifetime {
-        return Err("the authority expires; replace Secret kube-system/pod-identity-ca".to_owned());
+        return Err(Failure::AuthorityExpires);
     }
     // No common name: old clients would take it for a host name.
     let mut template = Template::new(Subject::new("", &["coracle:pods"]), start, start + lifetime);
@@ -48,8 +57,7 @@ fn issue(
     template.key_usages = KeyUsage::DigitalSignature.into();
     template.extended_key_usages = vec![ExtendedKeyUsage::ClientAuth, ExtendedKeyUsage::ServerAuth];
     let certificate = Request::from_der(&spec.stub.0)
-        .and_then(|stub| issuer.sign(&template, stub.public_key_der()))
-        .map_err(|error| error.to_string())?;
+        .and_then(|stub| issuer.sign(&template, stub.public_key_der()))?;
     Ok(json!({"certificateChain": certificate.to_pem(), "notBefore": stamp(start),
         "beginRefreshAt": stamp(start + lifetime / 2_u8), "notAfter": stamp(start + lifetime)}))
 }

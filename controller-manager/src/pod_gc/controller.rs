@@ -1,159 +1,107 @@
 //! Pod garbage collector: checks all Pods after changes that may leave one to delete.
 
-use std::collections::HashMap;
-use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use client::Delta;
 use client::light::{Node, Pod};
-use client::{Delta, WorkQueue};
-use kube::api::{DeleteParams, Patch};
-use kube::{Api, Client};
-use serde_json::json;
+use kube::api::DeleteParams;
 
 use super::plan::{Reason, plan};
-use crate::clock::{Clock, stamp};
-use crate::context::{Context, reconcile_all};
-use crate::error::{Result, failed, is_conflict, is_not_found};
+use crate::context::Context;
+use crate::error::Result;
+use crate::kit::{Controller, Requeue, Session, Sweeper, disruption_target, lock};
 use crate::objects::{Light, PodExt};
-use crate::write;
-
-const CONTROLLER: &str = "pod-garbage-collector";
 
 /// Delay before finished Pods are counted, so that many changes cause one pass: upstream's period.
 const PAUSE: Duration = Duration::from_secs(20);
 
-/// The only key of the queue.
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct AllPods;
-
-impl fmt::Display for AllPods {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("all Pods")
-    }
-}
-
-struct Controller {
-    client: Client,
-    context: Context,
-    /// Nodes that Pods are bound to and that do not exist, with the time when this was noticed.
-    absent: Mutex<HashMap<String, Duration>>,
-    queue: WorkQueue<AllPods>,
-}
-
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let controller = Arc::new(Controller {
-        client: context.client(CONTROLLER),
-        absent: Mutex::default(),
-        queue: WorkQueue::default(),
-        context,
-    });
-    let (nodes, pods) = (&controller.context.caches.nodes, &controller.context.caches.pods);
-    nodes.synced().await;
-    pods.synced().await;
-    let queue = controller.queue.clone();
-    nodes.on_change(move |delta: &Delta<Node>| {
-        if let Delta::Deleted(_) = delta {
-            queue.add(AllPods);
-        }
-    });
-    let (queue, known) = (controller.queue.clone(), nodes.clone());
-    pods.on_change(move |delta: &Delta<Pod>| {
-        let (Delta::Added(pod) | Delta::Updated { new: pod, .. }) = delta else { return };
-        let finished = match delta {
-            Delta::Updated { old, new } => !old.is_finished() && new.is_finished(),
-            _ => pod.is_finished(),
-        };
-        match pod.node() {
-            None if pod.is_terminating() => queue.add(AllPods),
-            Some(node) if known.find("", node).is_none() => queue.add(AllPods),
-            _ if finished => queue.add_after(AllPods, PAUSE),
-            _ => {}
-        }
-    });
-    let (queue, cancel) = (controller.queue.clone(), controller.context.cancel.clone());
-    reconcile_all(queue, 1, cancel, |_| controller.reconcile()).await;
+    let controller =
+        Controller::new(&context, Collector::default()).watches::<Node>(|delta, api| {
+            if let Delta::Deleted(_) = delta {
+                api.queue_sweep(Duration::ZERO);
+            }
+        });
+    controller.watches(pod_changed).run_sweeps().await;
 }
 
-impl Controller {
-    async fn reconcile(&self) -> Result<()> {
-        let pods = self.context.caches.pods.list();
-        let gone = self.deleted_nodes(&pods).await?;
-        let threshold = self.context.timings.terminated_pod_threshold;
-        for (pod, reason) in plan(&pods, |node| gone.contains(&node.to_owned()), threshold) {
-            self.remove(&pod, reason).await?;
+fn pod_changed(delta: &Delta<Pod>, api: &Session) {
+    let (pod, has_finished) = match delta {
+        Delta::Added(pod) => (pod, pod.is_finished()),
+        Delta::Updated { old, new } => (new, !old.is_finished() && new.is_finished()),
+        Delta::Deleted(_) => return,
+    };
+    match pod.node() {
+        None if pod.is_terminating() => api.queue_sweep(Duration::ZERO),
+        Some(node) if api.cache::<Node>().find("", node).is_none() => {
+            api.queue_sweep(Duration::ZERO)
         }
-        Ok(())
-    }
-
-    /// Nodes that Pods are bound to and that were absent for the whole quarantine, confirmed by a
-    /// live read. A node may come back: its kubelet re-registers, or our cache was behind.
-    async fn deleted_nodes(&self, pods: &[Arc<Pod>]) -> Result<Vec<String>> {
-        let nodes = &self.context.caches.nodes;
-        let now = self.context.clock.monotonic();
-        let quarantine = self.context.timings.orphaned_pod_quarantine;
-        let missing = pods.iter().filter_map(|pod| pod.node());
-        let missing: std::collections::HashSet<&str> =
-            missing.filter(|node| nodes.find("", node).is_none()).collect();
-        let mut due = Vec::new();
-        let mut next = None;
-        {
-            let mut absent = self.absent.lock().unwrap_or_else(PoisonError::into_inner);
-            absent.retain(|node, _| missing.contains(node.as_str()));
-            for node in missing {
-                let since = *absent.entry(node.to_owned()).or_insert(now);
-                match quarantine.checked_sub(now.saturating_sub(since)) {
-                    None | Some(Duration::ZERO) => due.push(node.to_owned()),
-                    Some(left) => next = Some(next.map_or(left, |next: Duration| next.min(left))),
-                }
-            }
-        }
-        if let Some(left) = next {
-            self.queue.add_after(AllPods, left);
-        }
-        let api = Api::<Node>::all(self.client.clone());
-        let mut gone = Vec::new();
-        for node in due {
-            let there = api.get_opt(&node).await.map_err(failed(|| format!("read node {node}")))?;
-            if there.is_none() {
-                gone.push(node);
-            }
-        }
-        Ok(gone)
-    }
-
-    async fn remove(&self, pod: &Pod, reason: Reason) -> Result<()> {
-        let (namespace, name) = (pod.namespace(), pod.name());
-        // Without a kubelet, nothing else sets the Pod's final phase.
-        if reason == Reason::Orphaned && !pod.is_finished() {
-            let patch = Patch::Strategic(failure(self.context.clock.as_ref()));
-            match write::patch_status::<Pod>(&self.client, namespace, name, &patch).await {
-                Err(error) if is_not_found(&error) => return Ok(()),
-                result => {
-                    result.map_err(failed(|| format!("write the status of Pod {name}")))?;
-                }
-            }
-        }
-        tracing::info!(pod = name, namespace, ?reason, "removing a Pod left behind");
-        let params = DeleteParams { grace_period_seconds: Some(0), ..DeleteParams::default() };
-        let uid = Some(pod.uid());
-        match write::delete::<Pod>(&self.client, namespace, name, uid, params).await {
-            Err(error) if is_not_found(&error) || is_conflict(&error) => Ok(()),
-            result => result.map_err(failed(|| format!("delete Pod {name}"))),
-        }
+        _ if has_finished => api.queue_sweep(PAUSE),
+        _ => {}
     }
 }
 
-fn failure(clock: &dyn Clock) -> serde_json::Value {
-    json!({"status": {
-        "phase": "Failed",
-        "conditions": [{
-            "type": "DisruptionTarget",
-            "status": "True",
-            "reason": "DeletionByPodGC",
-            "message": "PodGC: node no longer exists",
-            "lastTransitionTime": stamp(clock.now()),
-        }],
-    }})
+#[derive(Default)]
+struct Collector {
+    /// Nodes that Pods are bound to and that do not exist, with the time when this was noticed.
+    absent: Mutex<HashMap<String, Duration>>,
+}
+
+impl Sweeper for Collector {
+    const ACCOUNT: &'static str = "pod-garbage-collector";
+
+    async fn sweep(&self, api: &Session) -> Result<Requeue> {
+        let (pods, mut gone) = (api.cache::<Pod>().list(), HashSet::new());
+        // A node may come back: its kubelet re-registers, or our cache was behind.
+        for node in self.past_quarantine(api, &pods) {
+            if api.live::<Node>("", node).await?.is_none() {
+                gone.insert(node);
+            }
+        }
+        let threshold = api.context.timings.terminated_pod_threshold;
+        for (pod, reason) in plan(&pods, |node| gone.contains(node), threshold) {
+            remove(api, &pod, reason).await?;
+        }
+        Ok(None)
+    }
+}
+
+impl Collector {
+    /// Nodes that Pods are bound to and that were absent for the whole quarantine.
+    fn past_quarantine<'a>(&self, api: &Session, pods: &'a [Arc<Pod>]) -> HashSet<&'a str> {
+        let (nodes, now) = (api.cache::<Node>(), api.context.clock.monotonic());
+        let mut missing: HashSet<&str> = pods.iter().filter_map(|pod| pod.node()).collect();
+        missing.retain(|node| nodes.find("", node).is_none());
+        let mut absent = lock(&self.absent);
+        absent.retain(|node, _| missing.contains(node.as_str()));
+        missing.retain(|node| {
+            let waited = now.saturating_sub(*absent.entry((*node).to_owned()).or_insert(now));
+            let left = api.context.timings.orphaned_pod_quarantine.saturating_sub(waited);
+            if !left.is_zero() {
+                api.queue_sweep(left);
+            }
+            left.is_zero()
+        });
+        missing
+    }
+}
+
+async fn remove(api: &Session, pod: &Pod, reason: Reason) -> Result<()> {
+    // Without a kubelet, nothing else sets the Pod's final phase.
+    if reason == Reason::Orphaned && !pod.is_finished() {
+        let mut patch =
+            disruption_target("DeletionByPodGC", "PodGC: node no longer exists", api.now());
+        patch["status"]["phase"] = "Failed".into();
+        api.patch(pod, patch).await?;
+    }
+    tracing::info!(
+        pod = pod.name(),
+        namespace = pod.namespace(),
+        ?reason,
+        "removing a Pod left behind"
+    );
+    api.delete_with(pod, DeleteParams::default().grace_period(0)).await
 }

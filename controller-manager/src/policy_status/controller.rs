@@ -2,19 +2,15 @@
 
 use cel::Schema;
 use kube::api::ListParams;
-use objects::fields::{items, text};
 use serde_json::json;
 
+use super::object::Policy;
 use super::plan::{MAX_KINDS, type_checking, versions};
-use crate::context::Context;
-use crate::dynamic::{Kind, Kinds};
-use crate::error::{Result, failed};
-use crate::kit::{Controller, Reconciler, Requeue, Session};
-use crate::listing;
-use crate::objects::ValidatingPolicy;
-use crate::run::reader;
-
-const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+use crate::context::{Context, reader};
+use crate::error::Result;
+use crate::kit::dynamic::{Kind, Kinds};
+use crate::kit::{Collection, Controller, Reconciler, Requeue, Session};
+use crate::objects::Definition;
 
 pub async fn run(context: Context) {
     Controller::new(&context, Policies).run().await;
@@ -23,15 +19,15 @@ pub async fn run(context: Context) {
 struct Policies;
 
 impl Reconciler for Policies {
-    type Object = ValidatingPolicy;
+    type Object = Policy;
     const ACCOUNT: &'static str = "validatingadmissionpolicy-status-controller";
 
-    fn concerns(policy: &ValidatingPolicy) -> bool {
-        policy.status["observedGeneration"].as_i64() < policy.metadata.generation
+    fn concerns(policy: &Policy) -> bool {
+        policy.status.observed_generation < policy.metadata.generation
     }
 
-    async fn reconcile(&self, api: &Session, policy: &ValidatingPolicy) -> Result<Requeue> {
-        let served = Kinds::discover(&api.client).await.map_err(failed(|| "discover resources"))?;
+    async fn reconcile(&self, api: &Session, policy: &Policy) -> Result<Requeue> {
+        let served = Kinds::discover(&api.client).await?;
         let (spec, mut kinds) = (&policy.spec, Vec::new());
         for kind in served.iter() {
             let resource = &kind.resource;
@@ -46,13 +42,13 @@ impl Reconciler for Policies {
                 }
             }
         }
-        let api_version = text(spec, "paramKind.apiVersion");
-        let params = match served.find(api_version, text(spec, "paramKind.kind")) {
-            Some(kind) => {
-                schema(api, kind, api_version.rsplit('/').next().unwrap_or_default()).await?
-            }
-            None => None,
-        };
+        let mut params = None;
+        if let Some(named) = &spec.param_kind
+            && let Some(kind) = served.find(&named.api_version, &named.kind)
+        {
+            params =
+                schema(api, kind, named.api_version.rsplit('/').next().unwrap_or_default()).await?;
+        }
         let checked = type_checking(spec, &kinds, &params.unwrap_or_else(Schema::any));
         let status =
             json!({"observedGeneration": policy.metadata.generation, "typeChecking": checked});
@@ -67,13 +63,12 @@ async fn schema(api: &Session, kind: &Kind, version: &str) -> Result<Option<Sche
         let client = (api.context.connector)(reader());
         let named =
             ListParams::default().fields(&format!("metadata.name={}", kind.group_resource()));
-        listing::for_each(&client, DEFINITIONS, named, &mut |definition| {
-            let found =
-                items(definition, "spec.versions").iter().find(|known| known["name"] == version);
+        let read = |definition: Definition| {
+            let found = definition.spec.versions.iter().find(|known| known.name == version);
             schema = found
-                .and_then(|found| Schema::from_openapi(&found["schema"]["openAPIV3Schema"], true));
-        })
-        .await?;
+                .and_then(|found| Schema::from_openapi(&found.schema.open_api_v3_schema, true));
+        };
+        Collection::of::<Definition>(&client, "").for_each(named, read).await?;
     }
     Ok(schema)
 }

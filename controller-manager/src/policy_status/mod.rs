@@ -2,6 +2,7 @@
 //! warning in the status; it does not change how a policy is evaluated.
 
 mod controller;
+mod object;
 mod plan;
 
 pub use controller::run;

@@ -4,26 +4,28 @@ use std::collections::BTreeSet;
 
 use cel::admission::{Expression, Expressions, Fault, Validation};
 use cel::{Environment, Schema};
-use objects::fields::items;
 use serde_json::{Value, json};
+
+use super::object::Spec;
 
 /// Versions of one resource that are checked, and kinds in all, as upstream.
 pub const MAX_KINDS: usize = 10;
 
 /// The versions in which rules name a resource. Wildcards name nothing.
-pub fn versions<'a>(spec: &'a Value, group: &str, plural: &str) -> BTreeSet<&'a str> {
-    let lists = |rule, field, wanted: &str| items(rule, field).iter().any(|item| item == wanted);
-    items(spec, "matchConstraints.resourceRules")
-        .iter()
-        .filter(|rule| lists(rule, "apiGroups", group) && lists(rule, "resources", plural))
-        .flat_map(|rule| items(rule, "apiVersions").iter().filter_map(Value::as_str))
+pub fn versions<'a>(spec: &'a Spec, group: &str, plural: &str) -> BTreeSet<&'a str> {
+    let lists = |names: &[String], wanted: &str| names.iter().any(|name| name == wanted);
+    let rules = spec.match_constraints.resource_rules.iter();
+    rules
+        .filter(|rule| lists(&rule.api_groups, group) && lists(&rule.resources, plural))
+        .flat_map(|rule| rule.api_versions.iter().map(String::as_str))
         .filter(|version| *version != "*")
         .take(MAX_KINDS)
         .collect()
 }
 
 /// `status.typeChecking` for kinds, each with its name in messages.
-pub fn type_checking(spec: &Value, kinds: &[(String, Schema)], params: &Schema) -> Value {
+pub fn type_checking(spec: &Spec, kinds: &[(String, Schema)], params: &Schema) -> Value {
+    let spec = &json!(spec);
     let compile = |object| Expressions::compile_for(spec, Environment::stored(), object, params);
     let compiled: Vec<_> = kinds.iter().map(|(name, object)| (name, compile(object))).collect();
     let warning = |index: usize, field: fn(&Validation) -> Option<&Expression>| {
@@ -36,7 +38,7 @@ pub fn type_checking(spec: &Value, kinds: &[(String, Schema)], params: &Schema) 
         Some(json!({"fieldRef": format!("spec.{}", paths.first()?), "warning": texts.join("\n")}))
     };
     let mut warnings = Vec::new();
-    for index in 0..items(spec, "validations").len() {
+    for index in 0..compiled.first().map_or(0, |(_, all)| all.validations.len()) {
         warnings.extend(warning(index, |validation| Some(&validation.expression)));
         warnings.extend(warning(index, |validation| validation.message_expression.as_ref()));
     }

@@ -1,16 +1,10 @@
 //! Common trait of ReplicaSets and ReplicationControllers.
 
-use std::fmt::Debug;
-
-use k8s_openapi::api::apps::v1::ReplicaSetStatus;
-use kube::core::Selector;
-use serde::de::DeserializeOwned;
-
-use crate::error::{Error, Result};
-use crate::objects::{Light, ReplicaSet, ReplicationController, Template};
+use crate::kit::Owner;
+use crate::objects::{ReplicaSet, ReplicaSetStatus, ReplicationController, Template};
 
 /// An owner of identical Pods.
-pub trait Replicated: Light + Clone + Debug + DeserializeOwned + Send + Sync + 'static {
+pub trait Replicated: Owner {
     /// Service account of its controller, and source of its Events.
     const CONTROLLER: &'static str;
 
@@ -19,7 +13,6 @@ pub trait Replicated: Light + Clone + Debug + DeserializeOwned + Send + Sync + '
 
     fn desired(&self) -> i32;
     fn min_ready_seconds(&self) -> i32;
-    fn selector(&self) -> Result<Selector>;
     fn template(&self) -> &Template;
     fn current_status(&self) -> &ReplicaSetStatus;
 }
@@ -34,13 +27,6 @@ impl Replicated for ReplicaSet {
 
     fn min_ready_seconds(&self) -> i32 {
         self.spec.min_ready_seconds
-    }
-
-    fn selector(&self) -> Result<Selector> {
-        self.spec.selector.clone().try_into().map_err(|error| Error::Selector {
-            object: format!("ReplicaSet {}", self.name()),
-            reason: format!("{error}"),
-        })
     }
 
     fn template(&self) -> &Template {
@@ -62,10 +48,6 @@ impl Replicated for ReplicationController {
 
     fn min_ready_seconds(&self) -> i32 {
         self.spec.min_ready_seconds
-    }
-
-    fn selector(&self) -> Result<Selector> {
-        Ok(self.spec.selector.clone().into_iter().collect())
     }
 
     fn template(&self) -> &Template {

@@ -6,14 +6,7 @@ use client::light::Pod;
 use jiff::Timestamp;
 
 use super::rank;
-
-/// Maximum number of creations or deletions per reconcile, as upstream. A large change proceeds in
-/// steps, so that one owner does not delay the others.
-pub const BURST_REPLICAS: usize = 500;
-
-/// Size of the first batch of creations; it doubles after each successful batch. If creation fails
-/// (a quota, say), a few requests fail instead of hundreds.
-const INITIAL_BATCH: usize = 1;
+use crate::kit::BURST;
 
 #[derive(Debug)]
 pub enum Plan {
@@ -29,9 +22,9 @@ pub fn plan(desired: i32, mut active: Vec<Arc<Pod>>, related: &[Arc<Pod>], now: 
     let desired = usize::try_from(desired).unwrap_or(0);
     match active.len().cmp(&desired) {
         std::cmp::Ordering::Equal => Plan::Nothing,
-        std::cmp::Ordering::Less => Plan::Create((desired - active.len()).min(BURST_REPLICAS)),
+        std::cmp::Ordering::Less => Plan::Create((desired - active.len()).min(BURST)),
         std::cmp::Ordering::Greater => {
-            let excess = (active.len() - desired).min(BURST_REPLICAS);
+            let excess = (active.len() - desired).min(BURST);
             if excess < active.len() {
                 rank::sort_for_deletion(&mut active, related, now);
                 active.truncate(excess);
@@ -39,17 +32,6 @@ pub fn plan(desired: i32, mut active: Vec<Arc<Pod>>, related: &[Arc<Pod>], now: 
             Plan::Delete(active)
         }
     }
-}
-
-/// Sizes of the batches for `count` creations: 1, 2, 4, …, the rest.
-pub fn batches(count: usize) -> impl Iterator<Item = usize> {
-    let (mut left, mut next) = (count, INITIAL_BATCH);
-    std::iter::from_fn(move || {
-        let batch = next.min(left);
-        left -= batch;
-        next *= 2;
-        (batch > 0).then_some(batch)
-    })
 }
 
 #[cfg(test)]
@@ -77,20 +59,13 @@ mod tests {
             (3, 5, (0, 2)),
             (0, 5, (0, 5)),
             (-1, 2, (0, 2)),
-            (2000, 0, (BURST_REPLICAS, 0)),
-            (0, 2000, (0, BURST_REPLICAS)),
+            (2000, 0, (BURST, 0)),
+            (0, 2000, (0, BURST)),
         ];
         for (desired, existing, expected) in cases {
             let existing = pods(existing);
             let plan = plan(desired, existing.clone(), &existing, Timestamp::UNIX_EPOCH);
             assert_eq!(counted(plan), expected, "{desired} desired, {} there", existing.len());
         }
-    }
-
-    #[test]
-    fn batches_double_and_add_up() {
-        assert_eq!(batches(0).count(), 0);
-        assert_eq!(batches(1).collect::<Vec<_>>(), [1]);
-        assert_eq!(batches(10).collect::<Vec<_>>(), [1, 2, 4, 3]);
     }
 }

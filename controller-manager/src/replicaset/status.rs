@@ -3,29 +3,19 @@
 use std::sync::Arc;
 
 use client::light::Pod;
-use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::apps::v1::{ReplicaSetCondition, ReplicaSetStatus};
+use jiff::Timestamp;
 
 use super::Replicated;
-use crate::clock::stamp;
-use crate::objects::PodExt;
+use crate::kit::Requeue;
+use crate::objects::{PodExt, ReplicaSetStatus};
 
 const REPLICA_FAILURE: &str = "ReplicaFailure";
-
-/// Reason why the last attempt to reach the desired number failed.
-#[derive(Clone, Debug)]
-pub struct Failure {
-    /// `FailedCreate` or `FailedDelete`.
-    pub reason: &'static str,
-    pub message: String,
-}
 
 /// Computes the status from the owner's `active` Pods and the number of its `terminating` ones.
 pub fn status<K: Replicated>(
     owner: &K,
     active: &[Arc<Pod>],
     terminating: usize,
-    failure: Option<&Failure>,
     now: Timestamp,
 ) -> ReplicaSetStatus {
     let labels = owner.template().labels();
@@ -42,40 +32,30 @@ pub fn status<K: Replicated>(
         available_replicas: nonzero(available.count()),
         terminating_replicas: K::COUNTS_TERMINATING.then(|| count(terminating)),
         observed_generation: owner.meta().generation,
-        conditions: conditions(owner.current_status(), failure, now),
+        conditions: owner.current_status().conditions.clone(),
     }
 }
 
 /// Time until the next `active` Pod becomes available without any further change.
-pub fn next_availability(
-    active: &[Arc<Pod>],
-    min_ready_seconds: i32,
-    now: Timestamp,
-) -> Option<SignedDuration> {
+pub fn next_availability(active: &[Arc<Pod>], min_ready_seconds: i32, now: Timestamp) -> Requeue {
     let waits = active.iter().filter_map(|pod| pod.until_available(min_ready_seconds, now));
     waits.filter(|wait| !wait.is_zero()).min()
 }
 
-fn conditions(
-    old: &ReplicaSetStatus,
-    failure: Option<&Failure>,
+/// Records the reason and message of the last attempt's failure, or that it had none.
+pub fn record_failure(
+    status: &mut ReplicaSetStatus,
+    failure: Option<(&str, String)>,
     now: Timestamp,
-) -> Option<Vec<ReplicaSetCondition>> {
-    let is_failure = |condition: &ReplicaSetCondition| condition.type_ == REPLICA_FAILURE;
-    let mut all = old.conditions.clone().unwrap_or_default();
+) {
     match failure {
-        None => all.retain(|condition| !is_failure(condition)),
+        None => status.conditions.remove(REPLICA_FAILURE),
         // As upstream: the first failure is kept until it is resolved.
-        Some(_) if all.iter().any(is_failure) => {}
-        Some(failure) => all.push(ReplicaSetCondition {
-            type_: REPLICA_FAILURE.to_owned(),
-            status: "True".to_owned(),
-            reason: Some(failure.reason.to_owned()),
-            message: Some(failure.message.clone()),
-            last_transition_time: Some(stamp(now)),
-        }),
+        Some(_) if status.conditions.get(REPLICA_FAILURE).is_some() => {}
+        Some((reason, message)) => {
+            _ = status.conditions.set(REPLICA_FAILURE, "True", reason, &message, now)
+        }
     }
-    (!all.is_empty()).then_some(all)
 }
 
 fn count(number: usize) -> i32 {
@@ -104,7 +84,7 @@ mod tests {
         let mut unlabelled = pod("c");
         unlabelled.metadata.labels = None;
         let active = [ready("a", 85), ready("b", 95), Arc::new(unlabelled)];
-        let status = status(&owner, &active, 1, None, at(100));
+        let status = status(&owner, &active, 1, at(100));
         let expected = ReplicaSetStatus {
             replicas: 3,
             fully_labeled_replicas: Some(2),
@@ -112,24 +92,29 @@ mod tests {
             available_replicas: Some(1),
             terminating_replicas: Some(1),
             observed_generation: Some(7),
-            conditions: None,
+            conditions: Default::default(),
         };
         assert_eq!(status, expected);
         let wait = next_availability(&active, 10, at(100));
-        assert_eq!(wait, Some(SignedDuration::from_secs(5)));
+        assert_eq!(wait, Some(std::time::Duration::from_secs(5)));
         assert_eq!(next_availability(&active, 0, at(100)), None);
     }
 
     #[test]
     fn a_failure_is_a_condition_until_it_is_over() {
-        let mut owner = replica_set("web", 3);
-        let failure = Failure { reason: "FailedCreate", message: "quota".into() };
-        owner.status = status(&owner, &[], 0, Some(&failure), at(100));
-        let condition = owner.status.conditions.as_ref().map(|all| all[0].clone());
-        assert_eq!(condition.as_ref().and_then(|c| c.reason.as_deref()), Some("FailedCreate"));
-        let later = Failure { reason: "FailedCreate", message: "again".into() };
-        let same = status(&owner, &[], 0, Some(&later), at(200));
-        assert_eq!(same, owner.status);
-        assert_eq!(status(&owner, &[], 0, None, at(300)).conditions, None);
+        let mut status = ReplicaSetStatus::default();
+        for (message, second) in [("quota", 100), ("again", 200)] {
+            record_failure(&mut status, Some(("FailedCreate", message.into())), at(second));
+            let condition = status.conditions.holding(REPLICA_FAILURE).unwrap();
+            assert_eq!((&*condition.reason, &*condition.message), ("FailedCreate", "quota"));
+        }
+        record_failure(&mut status, None, at(300));
+        assert!(status.conditions.is_empty());
+    }
+
+    #[test]
+    fn a_pod_that_is_ready_in_the_year_9999_is_not_available() {
+        let active = [ready("a", Timestamp::MAX.as_second())];
+        assert_eq!(next_availability(&active, i32::MAX, at(100)), Some(base::time::FOREVER));
     }
 }

@@ -5,13 +5,12 @@ use client::placement::devices::FINALIZER;
 use objects::validation::names::dns1123_subdomain;
 use serde_json::{Value, json};
 
-use super::objects::{ACCOUNT, Claim, POD_CLAIM_NAME, is_done, queue_claims};
+use super::objects::{ACCOUNT, Claim, Consumer, POD_CLAIM_NAME, is_done, queue_claims};
 use crate::context::Context;
 use crate::error::Result;
-use crate::kit::json::text;
+use crate::kit::owner::controller_of;
 use crate::kit::{Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
-use crate::owner::controller_of;
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
@@ -46,31 +45,26 @@ impl Reconciler for Release {
 }
 
 /// The change of the status. An allocation without the finalizer is somebody else's, and stays.
-fn plan(claim: &Claim, remaining: &[&Value]) -> Option<Value> {
+fn plan(claim: &Claim, remaining: &[&Consumer]) -> Option<Value> {
     let has_shrunk = remaining.len() < claim.consumers().len();
     let is_unused = remaining.is_empty() && (has_shrunk || claim.is_terminating());
-    if is_unused && claim.is_allocated() && finalizers(claim).any(|name| name == FINALIZER) {
+    if is_unused && claim.is_allocated() && claim.has_finalizer(FINALIZER) {
         return Some(json!({"reservedFor": null, "allocation": null, "devices": null}));
     }
     has_shrunk.then(|| json!({"reservedFor": remaining}))
 }
 
-fn finalizers(claim: &Claim) -> impl Iterator<Item = &String> {
-    claim.metadata.finalizers.iter().flatten()
-}
-
 async fn unprotect(api: &Session, claim: &Claim) -> Result<()> {
-    let others: Vec<_> = finalizers(claim).filter(|name| *name != FINALIZER).collect();
-    if claim.is_allocated() || others.len() == finalizers(claim).count() {
+    if claim.is_allocated() || !claim.has_finalizer(FINALIZER) {
         return Ok(());
     }
-    api.update(claim, json!({"metadata": {"finalizers": others}})).await
+    api.remove_finalizer(claim, FINALIZER).await
 }
 
 /// Consumers other than Pods are left to their own controllers.
-async fn is_using(api: &Session, claim: &Claim, consumer: &Value) -> Result<bool> {
-    let (name, uid) = (text(&consumer["name"]), text(&consumer["uid"]));
-    if consumer["resource"] != "pods" || !text(&consumer["apiGroup"]).is_empty() {
+async fn is_using(api: &Session, claim: &Claim, consumer: &Consumer) -> Result<bool> {
+    let (name, uid) = (&*consumer.name, &*consumer.uid);
+    if consumer.resource != "pods" || !consumer.api_group.is_empty() {
         return Ok(true);
     }
     Ok(match api.cache::<Pod>().find(claim.namespace(), name) {
@@ -100,14 +94,13 @@ mod tests {
         let freed = json!({"reservedFor": null, "allocation": null, "devices": null});
         for (finalizer, remaining, expected) in [
             (FINALIZER, 2, None),
-            (FINALIZER, 1, Some(json!({"reservedFor": ["a"]}))),
+            (FINALIZER, 1, Some(json!({"reservedFor": [{"name": "a"}]}))),
             (FINALIZER, 0, Some(freed)),
             ("other", 0, Some(json!({"reservedFor": []}))),
         ] {
-            let mut claim = Claim {
-                status: json!({"allocation": {}, "reservedFor": ["a", "b"]}),
-                ..Claim::default()
-            };
+            let mut claim = Claim::default();
+            let status = json!({"allocation": {}, "reservedFor": [{"name": "a"}, {"name": "b"}]});
+            claim.status = serde_json::from_value(status).unwrap();
             claim.metadata.finalizers = Some(vec![finalizer.to_owned()]);
             assert_eq!(plan(&claim, &Vec::from_iter(&claim.consumers()[..remaining])), expected);
         }

@@ -1,41 +1,31 @@
 //! Claims from templates, and reservations for Pods that have bypassed the scheduler.
 
+use client::Delta;
 use client::light::{DeviceClaim, Pod};
-use client::{Cache, ObjectKey};
-use kube::api::Patch;
 use serde_json::{Value, json};
 
-use super::objects::{ACCOUNT, Claim, POD_CLAIM_NAME, Template};
+use super::objects::{ACCOUNT, Claim, Consumer, POD_CLAIM_NAME, Template};
 use crate::context::Context;
-use crate::error::{Result, failed};
-use crate::kit::{Controller, Queue, Reconciler, Requeue, Session};
+use crate::error::Result;
+use crate::kit::{Cached, Controller, Reconciler, Requeue, Session, owner};
 use crate::objects::Light;
-use crate::{owner, write};
 
 /// Longest prefix of a generated name, without its dash.
 const MAX_PREFIX: usize = 56;
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let (of_templates, of_claims) = (context.caches.pods.clone(), context.caches.pods.clone());
-    Controller::new(&context, Templates)
-        .watches::<Template>(move |delta, queue| {
-            queue_users(&of_templates, &**delta.object(), queue)
-        })
-        .watches::<Claim>(move |delta, queue| queue_users(&of_claims, &**delta.object(), queue))
-        .run()
-        .await;
+    let controller = Controller::new(&context, Templates);
+    controller.watches::<Template>(queue_users).watches::<Claim>(queue_users).run().await;
 }
 
-fn queue_users(pods: &Cache<Pod>, object: &impl Light, queue: &Queue) {
-    for pod in pods.list_namespace(object.namespace()) {
+fn queue_users<K: Cached>(delta: &Delta<K>, api: &Session) {
+    api.queue_in(delta.object().namespace(), |pod: &Pod| {
         let claims = pod.spec.resource_claims.iter().chain(&pod.status.resource_claim_statuses);
         let mut names = claims
             .flat_map(|claim| [&claim.resource_claim_name, &claim.resource_claim_template_name]);
-        if names.any(|name| name.as_deref() == Some(object.name())) {
-            queue.add(ObjectKey::of(&*pod));
-        }
-    }
+        names.any(|name| name.as_deref() == Some(delta.object().name()))
+    });
 }
 
 struct Templates;
@@ -64,15 +54,7 @@ impl Reconciler for Templates {
             }
         }
         if !statuses.is_empty() {
-            let patch = json!({"metadata": {"uid": pod.uid()}, "status": {"resourceClaimStatuses": statuses}});
-            write::patch_status::<Pod>(
-                &api.client,
-                pod.namespace(),
-                pod.name(),
-                &Patch::Strategic(patch),
-            )
-            .await
-            .map_err(failed(|| format!("name the claims of Pod {}", pod.name())))?;
+            api.patch(pod, json!({"status": {"resourceClaimStatuses": statuses}})).await?;
         }
         Ok(None)
     }
@@ -114,7 +96,7 @@ fn instance(template: &Template, pod: &Pod, name: &str) -> Value {
 }
 
 async fn reserve(api: &Session, pod: &Pod, claim: &Claim) -> Result<()> {
-    let is_reserved = claim.consumers().iter().any(|consumer| consumer["uid"] == pod.uid());
+    let is_reserved = claim.consumers().iter().any(|consumer| consumer.uid == pod.uid());
     if is_reserved
         || pod.spec.node_name.is_none()
         || !claim.is_allocated()
@@ -122,7 +104,8 @@ async fn reserve(api: &Session, pod: &Pod, claim: &Claim) -> Result<()> {
     {
         return Ok(());
     }
-    let consumer = json!({"resource": "pods", "name": pod.name(), "uid": pod.uid()});
+    let (name, uid) = (pod.name().to_owned(), pod.uid().to_owned());
+    let consumer = Consumer { api_group: String::new(), resource: "pods".to_owned(), name, uid };
     let consumers = [claim.consumers(), &[consumer]].concat();
     api.update(claim, json!({"status": {"reservedFor": consumers}})).await
 }

@@ -1,24 +1,23 @@
 //! The count of one quota.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::light::Pod;
 use client::{Cache, Delta, ObjectKey};
-use kube::Resource;
 use kube::api::ListParams;
 use objects::quantity::Quantity;
 use objects::quota::{Amounts, counted_resource, depends_on_spec, in_scope, usage};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::monitors::{Monitors, limits, queue_counting, resources};
+use super::monitors::{Monitors, counts, limits, resources};
+use super::object::{Quota, Status};
 use crate::context::Context;
-use crate::dynamic::{Item, Kind};
-use crate::error::{Result, failed};
+use crate::error::Result;
+use crate::kit::dynamic::Kind;
 use crate::kit::{Controller, Reconciler, Requeue, Session};
-use crate::objects::{Light, Quota};
-use crate::{listing, write};
+use crate::objects::Light;
 
 /// Interval of counts without a change, as upstream: a deleted pod stops counting by the clock.
 const RESYNC: Duration = Duration::from_secs(300);
@@ -27,9 +26,9 @@ const PAUSE_FACTOR: u32 = 4;
 const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 pub async fn run(context: Context) {
-    let quotas = context.caches.lazy.of::<Quota>();
-    Controller::new(&context, Quotas { quotas: quotas.clone(), monitors: Monitors::default() })
-        .watches::<Pod>(move |delta, queue| {
+    let quotas = context.caches.of::<Quota>();
+    Controller::new(&context, Quotas { quotas, monitors: Monitors::default() })
+        .watches::<Pod>(|delta, api| {
             let state = |pod: &Pod| {
                 (
                     pod.is_finished(),
@@ -39,7 +38,7 @@ pub async fn run(context: Context) {
                 )
             };
             if !matches!(delta, Delta::Updated { old, new } if state(old) == state(new)) {
-                queue_counting(quotas.list_namespace(delta.object().namespace()), "pods", queue);
+                api.queue_in(delta.object().namespace(), counts("pods"));
             }
         })
         .run()
@@ -59,7 +58,7 @@ impl Reconciler for Quotas {
         let (begun, wanted) = (Instant::now(), resources(quota));
         let kinds = self.monitors.follow(api, &wanted).await?;
         let is_complete = kinds.len() == wanted.len();
-        let (mut used, mut failure) = (Map::new(), Ok(()));
+        let (mut used, mut failure) = (BTreeMap::new(), Ok(()));
         for kind in kinds {
             // A resource that cannot be listed must not keep the others from being limited.
             match count(api, quota, &kind).await {
@@ -73,7 +72,7 @@ impl Reconciler for Quotas {
             }
         }
         let pause = (begun.elapsed() * PAUSE_FACTOR).min(MAX_PAUSE);
-        let written = write_status(api, quota, status(quota, used)).await;
+        let written = write_status(api, quota, used).await;
         tokio::time::sleep(pause).await;
         written.and(failure)?;
         Ok(Some(if is_complete { RESYNC } else { api.context.timings.discovery_interval }))
@@ -94,47 +93,37 @@ async fn count(api: &Session, quota: &Quota, kind: &Kind) -> Result<Amounts> {
         .map(|limit| (limit.to_owned(), Quantity::ZERO))
         .collect();
     let scopes = json!({"spec": quota.spec});
-    let mut add = |object: &Value| {
-        if in_scope(&scopes, &resource, object) {
-            for (limit, amount) in usage(&resource, object, now) {
+    let mut add = |object: Value| {
+        if in_scope(&scopes, &resource, &object) {
+            for (limit, amount) in usage(&resource, &object, now) {
                 total.entry(limit).and_modify(|sum| *sum = *sum + amount);
             }
         }
     };
+    let objects = kind.objects(&api.client, namespace);
     if depends_on_spec(&resource) {
-        let path = Item::url_path(&kind.resource, Some(namespace));
-        listing::for_each(&api.client, &path, ListParams::default(), &mut add).await?;
+        objects.for_each(ListParams::default(), add).await?;
     } else {
-        let listed = kind.list(&api.client, namespace).await;
-        listed
-            .map_err(failed(|| format!("list {resource}")))?
-            .iter()
-            .for_each(|_| add(&Value::Null));
+        objects.list_metadata().await?.iter().for_each(|_| add(Value::Null));
     }
     Ok(total)
 }
 
 /// Writes from the cached quota: upstream's role may not get one.
-async fn write_status(api: &Session, quota: &Quota, status: Value) -> Result<()> {
+async fn write_status(
+    api: &Session,
+    quota: &Quota,
+    mut used: BTreeMap<String, Value>,
+) -> Result<()> {
+    // Limits that could not be counted keep their last figure.
+    for (limit, last) in
+        quota.status.used.iter().filter(|(limit, _)| quota.spec.hard.contains_key(*limit))
+    {
+        used.entry(limit.clone()).or_insert_with(|| last.clone());
+    }
+    let status = Status { hard: quota.spec.hard.clone(), used };
     if status == quota.status {
         return Ok(());
     }
-    let object = json!({"metadata": quota.metadata, "spec": quota.spec, "status": status});
-    let (namespace, name) = (quota.namespace(), quota.name());
-    let written =
-        write::replace::<Quota>(&api.client, namespace, name, Some("status"), &object).await;
-    written.map(drop).map_err(failed(|| format!("update ResourceQuota {name}")))
-}
-
-/// Limits that could not be counted keep their last figure.
-fn status(quota: &Quota, mut used: Map<String, Value>) -> Value {
-    for limit in limits(quota) {
-        if let Some(last) = quota.status["used"].get(limit) {
-            used.entry(limit).or_insert_with(|| last.clone());
-        }
-    }
-    let mut status =
-        json!({"hard": quota.spec["hard"], "used": (!used.is_empty()).then_some(used)});
-    objects::object::drop_nulls(&mut status);
-    status
+    api.replace(&Quota { status, ..quota.clone() }).await
 }

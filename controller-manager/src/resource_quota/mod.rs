@@ -6,5 +6,6 @@
 
 mod controller;
 mod monitors;
+mod object;
 
 pub use controller::run;

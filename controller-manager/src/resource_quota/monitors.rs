@@ -1,34 +1,30 @@
 //! Watches of the resources that quotas count. They keep no objects, and only queue quotas.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
-use client::{Cache, ObjectKey};
 use futures::StreamExt;
-use kube::Client;
 use kube::discovery::verbs;
-use kube::runtime::WatchStreamExt;
-use kube::runtime::watcher::{self, Event, watcher};
+use kube::runtime::watcher::Event;
 use objects::quota::counted_resource;
 use tokio::task::JoinSet;
+use tracing::Instrument;
 
-use crate::dynamic::{Kind, Kinds};
-use crate::error::{Result, failed};
-use crate::kit::{Queue, Session};
-use crate::objects::Quota;
+use super::object::Quota;
+use crate::error::Result;
+use crate::kit::dynamic::{Kind, Kinds};
+use crate::kit::{Session, lock};
 
 pub fn limits(quota: &Quota) -> impl Iterator<Item = &str> {
-    quota.spec["hard"].as_object().into_iter().flatten().map(|(limit, _)| limit.as_str())
+    quota.spec.hard.keys().map(String::as_str)
 }
 
 pub fn resources(quota: &Quota) -> BTreeSet<&str> {
     limits(quota).filter_map(counted_resource).collect()
 }
 
-pub fn queue_counting(quotas: Vec<Arc<Quota>>, resource: &str, queue: &Queue) {
-    for quota in quotas.iter().filter(|quota| resources(quota).contains(resource)) {
-        queue.add(ObjectKey::of(&**quota));
-    }
+pub fn counts(resource: &str) -> impl Fn(&Quota) -> bool {
+    move |quota| resources(quota).contains(resource)
 }
 
 struct Monitor {
@@ -44,8 +40,7 @@ impl Monitors {
     /// The kinds of those resources that the server has. They are watched from now on.
     pub async fn follow(&self, api: &Session, wanted: &BTreeSet<&str>) -> Result<Vec<Arc<Kind>>> {
         if !wanted.iter().all(|resource| self.running().contains_key(*resource)) {
-            let kinds =
-                Kinds::discover(&api.client).await.map_err(failed(|| "discover resources"))?;
+            let kinds = Kinds::discover(&api.client).await?;
             for kind in kinds.iter().filter(|kind| kind.namespaced && kind.supports(verbs::WATCH)) {
                 let resource = kind.group_resource();
                 if wanted.contains(resource.as_str()) {
@@ -65,7 +60,7 @@ impl Monitors {
     }
 
     fn running(&self) -> MutexGuard<'_, HashMap<String, Monitor>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 
@@ -73,24 +68,20 @@ fn start(api: &Session, kind: &Arc<Kind>) -> Monitor {
     let mut task = JoinSet::new();
     // Pods come from the shared cache, which can tell the changes that matter.
     if kind.group_resource() != "pods" {
-        task.spawn(watch(api.client.clone(), kind.clone(), api.cache(), api.queue.clone()));
+        task.spawn(watch(api.clone(), kind.clone()).in_current_span());
     }
     Monitor { kind: kind.clone(), _task: task }
 }
 
-async fn watch(client: Client, kind: Arc<Kind>, quotas: Cache<Quota>, queue: Queue) {
-    let resource = kind.group_resource();
-    let mut events =
-        watcher(kind.api(&client), watcher::Config::default()).default_backoff().boxed();
+async fn watch(api: Session, kind: Arc<Kind>) {
+    let (resource, mut events) = (kind.group_resource(), kind.watch(&api.client));
     while let Some(event) = events.next().await {
         match event {
-            Ok(Event::Init | Event::InitApply(_)) => {}
-            Ok(Event::InitDone) => queue_counting(quotas.list(), &resource, &queue),
-            Ok(Event::Apply(item) | Event::Delete(item)) => {
-                let namespace = item.metadata.namespace.unwrap_or_default();
-                queue_counting(quotas.list_namespace(&namespace), &resource, &queue);
+            Event::Init | Event::InitApply(_) => {}
+            Event::InitDone => api.queue_all(counts(&resource)),
+            Event::Apply(item) | Event::Delete(item) => {
+                api.queue_in(&item.metadata.namespace.unwrap_or_default(), counts(&resource));
             }
-            Err(error) => tracing::debug!(resource, %error, "watch interrupted"),
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use objects::fields::items;
 use objects::selector::LabelSelector;
 use serde_json::Value;
 
@@ -11,7 +10,7 @@ use crate::objects::{ClusterRole, Light};
 /// New rules for `role`, by selector and then in the order of `all`; `None` if it needs no change.
 pub fn plan(role: &ClusterRole, all: &[Arc<ClusterRole>]) -> Option<Vec<Value>> {
     let mut rules = Vec::new();
-    for selector in items(role.aggregation_rule.as_ref()?, "clusterRoleSelectors") {
+    for selector in &role.aggregation_rule.as_ref()?.cluster_role_selectors {
         let selector = LabelSelector::from_object(Some(selector)).ok()?;
         let others = all.iter().filter(|other| other.name() != role.name());
         let parts = others.filter(|other| selector.matches(|key| other.label(key)));
@@ -40,7 +39,8 @@ mod tests {
         let selectors = ["y", "x"].map(|part| json!({"matchLabels": {"part": part}}));
         let sum = |rules| {
             let mut sum = role("sum", "x", rules);
-            sum.aggregation_rule = Some(json!({"clusterRoleSelectors": selectors}));
+            sum.aggregation_rule =
+                serde_json::from_value(json!({"clusterRoleSelectors": selectors})).unwrap();
             sum
         };
         let all = [role("a", "x", &[1, 2]), role("b", "y", &[2]), role("c", "z", &[3]), sum(&[4])];

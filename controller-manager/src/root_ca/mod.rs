@@ -1,6 +1,5 @@
 //! ConfigMap `kube-root-ca.crt` in each namespace: the CA with which Pods verify the API server.
 
 mod controller;
-mod plan;
 
-pub use controller::{NAME, run};
+pub use controller::run;

@@ -2,4 +2,4 @@
 
 mod controller;
 
-pub use controller::{NAME, run};
+pub use controller::run;

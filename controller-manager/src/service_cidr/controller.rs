@@ -5,18 +5,15 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use kube::api::ListParams;
-use objects::condition;
-use objects::fields::{items, text};
 use serde_json::json;
 
+use super::object::{Address, ServiceCidr};
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::{Controller, Reconciler, Requeue, Session};
-use crate::listing;
-use crate::objects::{Light, ServiceCidr};
+use crate::objects::Light;
 
 const FINALIZER: &str = "networking.k8s.io/service-cidr-finalizer";
-const ADDRESSES: &str = "/apis/networking.k8s.io/v1/ipaddresses";
 /// Time for allocations that began before a deletion to be stored, and between looks at what is left.
 const GRACE: Duration = Duration::from_secs(5);
 
@@ -38,8 +35,7 @@ impl Reconciler for Ranges {
 
     async fn reconcile(&self, api: &Session, range: &ServiceCidr) -> Result<Requeue> {
         let mut finalizers = range.metadata.finalizers.clone().unwrap_or_default();
-        let is_held = finalizers.iter().any(|finalizer| finalizer == FINALIZER);
-        match (&range.metadata.deletion_timestamp, is_held) {
+        match (&range.metadata.deletion_timestamp, range.has_finalizer(FINALIZER)) {
             (None, false) => finalizers.push(FINALIZER.to_owned()),
             (None, true) => {
                 return set_ready(api, range, "True", "", "Kubernetes Service CIDR is ready")
@@ -54,7 +50,7 @@ impl Reconciler for Ranges {
                     set_ready(api, range, "False", "Terminating", message).await?;
                     return Ok(Some(GRACE));
                 }
-                if api.now().duration_since(deleted.0).unsigned_abs() < GRACE {
+                if base::time::until(deleted.0, api.now()) < GRACE {
                     return Ok(Some(GRACE));
                 }
                 finalizers.retain(|finalizer| finalizer != FINALIZER);
@@ -71,15 +67,18 @@ async fn set_ready(
     reason: &str,
     message: &str,
 ) -> Result<()> {
-    let mut object = json!({"status": range.status});
-    let ready = json!({"type": "Ready", "status": status, "reason": reason, "message": message});
-    condition::set(&mut object, ready, api.now());
-    api.set_status(range, &range.status, &object["status"]).await
+    let mut new = range.status.clone();
+    new.conditions.set("Ready", status, reason, message, api.now());
+    api.set_status(range, &range.status, &new).await
 }
 
 fn covers(range: &ServiceCidr, address: IpAddr) -> bool {
-    let covers = |cidr| text(cidr, "").parse::<IpNet>().is_ok_and(|cidr| cidr.contains(&address));
-    items(&range.spec, "cidrs").iter().any(covers)
+    range
+        .spec
+        .cidrs
+        .iter()
+        .flat_map(|cidr| cidr.parse::<IpNet>())
+        .any(|cidr| cidr.contains(&address))
 }
 
 async fn is_needed(api: &Session, range: &ServiceCidr) -> Result<bool> {
@@ -88,11 +87,11 @@ async fn is_needed(api: &Session, range: &ServiceCidr) -> Result<bool> {
     let allocated =
         ListParams::default().labels("ipaddress.kubernetes.io/managed-by=ipallocator.k8s.io");
     let mut is_needed = false;
-    listing::for_each(&api.client, ADDRESSES, allocated, &mut |object| {
-        is_needed |= text(object, "metadata.name").parse().is_ok_and(|address| {
+    let check = |object: Address| {
+        is_needed |= object.name().parse().is_ok_and(|address| {
             covers(range, address) && !staying.iter().any(|other| covers(other, address))
         });
-    })
-    .await?;
+    };
+    api.objects::<Address>("").for_each(allocated, check).await?;
     Ok(is_needed)
 }

@@ -2,5 +2,6 @@
 //! addresses that only it covers.
 
 mod controller;
+mod object;
 
 pub use controller::run;

@@ -3,15 +3,15 @@
 
 use client::light::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
+use objects::fields::text;
 use serde_json::{Value, json};
 
 use super::object::StatefulSet;
-use crate::kit::json::text;
+use crate::kit::owner;
 use crate::objects::{Claim, Light};
-use crate::owner;
 
 pub fn name(set: &StatefulSet, template: &Value, ordinal: usize) -> String {
-    format!("{}-{}", text(&template["metadata"]["name"]), set.pod_name(ordinal))
+    format!("{}-{}", text(template, "metadata.name"), set.pod_name(ordinal))
 }
 
 pub fn new(set: &StatefulSet, template: &Value, ordinal: usize) -> Value {
@@ -22,14 +22,10 @@ pub fn new(set: &StatefulSet, template: &Value, ordinal: usize) -> Value {
     for (key, value) in set.spec.selector.match_labels.iter().flatten() {
         meta["labels"][key] = value.as_str().into();
     }
-    if deletes(set, "whenDeleted") {
+    if set.spec.persistent_volume_claim_retention_policy.when_deleted == "Delete" {
         meta["ownerReferences"] = json!([owner::reference(set)]);
     }
     claim
-}
-
-fn deletes(set: &StatefulSet, when: &str) -> bool {
-    set.spec.persistent_volume_claim_retention_policy[when] == "Delete"
 }
 
 /// True if the claim is on its way out with a former Pod, so that a new Pod must wait for that.
@@ -47,12 +43,12 @@ pub fn owners(
     claim: &Claim,
 ) -> Option<Vec<OwnerReference>> {
     let old = claim.metadata.owner_references.as_deref().unwrap_or_default();
-    let mut new = old.to_vec();
+    let (mut new, policy) = (old.to_vec(), &set.spec.persistent_volume_claim_retention_policy);
     new.retain(|owner| owner.uid != set.uid() && owner.uid != pod.uid());
     if !new.iter().any(|owner| owner.controller == Some(true)) {
-        if deletes(set, "whenScaled") && !set.ordinals().contains(&ordinal) {
+        if policy.when_scaled == "Delete" && !set.ordinals().contains(&ordinal) {
             new.push(owner::reference(pod));
-        } else if deletes(set, "whenDeleted") {
+        } else if policy.when_deleted == "Delete" {
             new.push(owner::reference(set));
         }
     }

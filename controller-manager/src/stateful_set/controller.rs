@@ -11,7 +11,6 @@ use serde_json::json;
 use super::claims;
 use super::object::{INDEX_LABEL, NAME_LABEL, StatefulSet, split_name};
 use super::plan::{State, Step};
-use crate::clock::wait;
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::{Controller, Memory, Reconciler, Requeue, Session};
@@ -25,18 +24,13 @@ const REPLACEMENT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let sets = context.caches.lazy.of::<StatefulSet>();
     let controller = Controller::new(&context, StatefulSets::default())
         .adopts::<Pod>()
         .owns::<Revision>()
-        .watches::<Claim>(move |delta, queue| {
+        .watches::<Claim>(|delta, api| {
             let Delta::Deleted(claim) = delta else { return };
             let Some((stem, _)) = split_name(claim.name()) else { return };
-            for set in sets.list_namespace(claim.namespace()) {
-                if stem.ends_with(set.name()) {
-                    queue.add(ObjectKey::of(&*set));
-                }
-            }
+            api.queue_in(claim.namespace(), |set: &StatefulSet| stem.ends_with(set.name()));
         });
     controller.run().await;
 }
@@ -55,9 +49,7 @@ impl Reconciler for StatefulSets {
         if set.is_terminating() {
             return Ok(None);
         }
-        let mut orphans = api.orphan_pods(set.namespace());
-        orphans.retain(|pod| set.ordinal_of(pod.name()).is_some());
-        let owned = api.claim(set, orphans).await?;
+        let owned = api.claim(set, |pod: &Pod| set.ordinal_of(pod.name()).is_some()).await?;
         let pods = by_ordinal(set, &owned);
         let history =
             History::record(api, set, &set.spec.template.value(), set.status.collision_count)
@@ -88,7 +80,7 @@ impl Reconciler for StatefulSets {
         for revision in expired {
             api.delete(&*revision).await?;
         }
-        performed.map(|()| next_availability(&owned, set.spec.min_ready_seconds, now).map(wait))
+        performed.map(|()| next_availability(&owned, set.spec.min_ready_seconds, now))
     }
 
     fn forget(&self, key: &ObjectKey) {

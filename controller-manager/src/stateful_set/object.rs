@@ -1,10 +1,10 @@
-//! Light StatefulSet, and the identity of its Pods.
+//! View of the StatefulSet, and the identity of its Pods.
 
 use std::ops::Range;
 
 use client::light::light_metadata;
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
+use objects::view::view;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -12,31 +12,24 @@ use super::claims;
 use crate::hash;
 use crate::kit::json::list;
 use crate::kit::{Owner, from_template};
-use crate::objects::{Light, Template, UpdateStrategy};
+use crate::objects::{Light, Template, UpdateStrategy, kind};
 use crate::revision::{self, REVISION_LABEL, Versioned};
 
 pub const NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 pub const INDEX_LABEL: &str = "apps.kubernetes.io/pod-index";
 
+#[view("apps.v1.StatefulSet")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
 pub struct StatefulSet {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
     pub spec: Spec,
     pub status: Status,
 }
-client::light_resource!(
-    StatefulSet,
-    "apps",
-    "v1",
-    "StatefulSet",
-    "statefulsets",
-    NamespaceResourceScope
-);
+kind!(StatefulSet in namespace: "apps", "v1", "StatefulSet", "statefulsets");
 
+#[view("apps.v1.StatefulSetSpec")]
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Spec {
     pub replicas: usize,
     pub selector: LabelSelector,
@@ -45,14 +38,27 @@ pub struct Spec {
     pub update_strategy: UpdateStrategy,
     pub revision_history_limit: Option<i32>,
     pub min_ready_seconds: i32,
-    pub persistent_volume_claim_retention_policy: Value,
+    pub persistent_volume_claim_retention_policy: Retention,
     pod_management_policy: String,
     service_name: String,
-    ordinals: Value,
+    ordinals: Ordinals,
 }
 
+#[view("apps.v1.StatefulSetPersistentVolumeClaimRetentionPolicy")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct Retention {
+    pub when_deleted: _,
+    pub when_scaled: _,
+}
+
+#[view("apps.v1.StatefulSetOrdinals")]
+#[derive(Clone, Debug, Default, Deserialize)]
+struct Ordinals {
+    start: usize,
+}
+
+#[view("apps.v1.StatefulSetStatus")]
 #[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase", default)]
 pub struct Status {
     pub observed_generation: Option<i64>,
     pub replicas: usize,
@@ -79,7 +85,7 @@ impl StatefulSet {
 
     /// The ordinals that should have a Pod.
     pub fn ordinals(&self) -> Range<usize> {
-        let start = self.spec.ordinals["start"].as_u64().unwrap_or(0) as usize;
+        let start = self.spec.ordinals.start;
         start..start + self.spec.replicas
     }
 
@@ -117,8 +123,8 @@ impl StatefulSet {
 }
 
 impl Owner for StatefulSet {
-    fn label_selector(&self) -> &LabelSelector {
-        &self.spec.selector
+    fn label_selector(&self) -> LabelSelector {
+        self.spec.selector.clone()
     }
 }
 

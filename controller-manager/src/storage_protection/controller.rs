@@ -1,159 +1,81 @@
-//! Controller that lets deleted claims, volumes and classes go once nothing uses them.
+//! Controllers that let deleted claims, volumes and classes go once nothing uses them.
 
-use std::fmt;
-
+use client::Delta;
 use client::light::Pod;
-use client::{Cache, Delta, ObjectKey, WorkQueue};
-use kube::api::ListParams;
-use kube::{Api, Client};
-use serde::de::DeserializeOwned;
-use serde_json::json;
 
 use super::plan::{has_users, is_bound, is_held, mounts};
-use crate::context::{Caches, Context, reconcile_all};
-use crate::error::{Result, failed, is_not_found};
-use crate::objects::{Claim, Light, Volume};
-use crate::write;
+use crate::context::Context;
+use crate::error::Result;
+use crate::kit::{Controller, Reconciler, Requeue, Session};
+use crate::objects::{AttributesClass, Claim, Light, Volume};
 
-/// Objects handled at a time.
-const WORKERS: usize = 2;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Kind {
-    Claim,
-    Volume,
-    Class,
-}
-
-impl Kind {
-    fn account(self) -> &'static str {
-        match self {
-            Self::Claim => "pvc-protection-controller",
-            Self::Volume => "pv-protection-controller",
-            Self::Class => "volumeattributesclass-protection-controller",
-        }
-    }
-
-    fn finalizer(self) -> &'static str {
-        match self {
-            Self::Claim => "kubernetes.io/pvc-protection",
-            Self::Volume => "kubernetes.io/pv-protection",
-            Self::Class => "kubernetes.io/vac-protection",
-        }
-    }
-}
-
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct Key(Kind, ObjectKey);
-
-impl fmt::Display for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} {}", self.0, self.1)
-    }
-}
+const CLAIM_FINALIZER: &str = "kubernetes.io/pvc-protection";
+const VOLUME_FINALIZER: &str = "kubernetes.io/pv-protection";
+const CLASS_FINALIZER: &str = "kubernetes.io/vac-protection";
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let (queue, caches) = (WorkQueue::default(), context.caches.clone());
-    caches.claims.synced().await;
-    caches.volumes.synced().await;
-    queue_held(&caches.claims, Kind::Claim, &queue);
-    queue_held(&caches.volumes, Kind::Volume, &queue);
-    queue_held(&caches.attributes_classes, Kind::Class, &queue);
-    queue_released(&caches, &queue);
-    reconcile_all(queue, WORKERS, context.cancel.clone(), |Key(kind, key)| {
-        let (client, caches) = (context.client(kind.account()), &caches);
-        async move {
-            let client = &client;
-            match kind {
-                Kind::Claim => reconcile_claim(client, caches, &key).await,
-                Kind::Volume => {
-                    let volume = caches.volumes.get(&key).filter(|volume| !is_bound(volume));
-                    release(client, kind, volume.as_deref()).await
-                }
-                Kind::Class => {
-                    let (claims, volumes) = (caches.claims.list(), caches.volumes.list());
-                    let is_free = !has_users(&key.name, &claims, &volumes);
-                    let class = caches.attributes_classes.get(&key).filter(|_| is_free);
-                    release(client, kind, class.as_deref()).await
-                }
-            }
-        }
-    })
-    .await;
-}
-
-/// Queues objects of a kind that wait for their finalizer.
-fn queue_held<K: Light + Send + Sync + 'static>(
-    cache: &Cache<K>,
-    kind: Kind,
-    queue: &WorkQueue<Key>,
-) {
-    let queue = queue.clone();
-    cache.on_change(move |delta: &Delta<K>| {
-        let object = delta.object();
-        if is_held(&**object, kind.finalizer()) {
-            queue.add(Key(kind, ObjectKey::of(&**object)));
+    let claims = Controller::new(&context, Claims).watches::<Pod>(|delta, api| {
+        if let Delta::Deleted(pod) = delta {
+            api.queue_in(pod.namespace(), Claims::concerns);
         }
     });
+    let classes = Controller::new(&context, Classes)
+        .watches::<Claim>(|_, api| api.queue_all(Classes::concerns))
+        .watches::<Volume>(|_, api| api.queue_all(Classes::concerns));
+    tokio::join!(claims.run(), Controller::new(&context, Volumes).run(), classes.run());
 }
 
-/// Queues what a deleted Pod, or a changed claim or volume, may have released.
-fn queue_released(caches: &Caches, queue: &WorkQueue<Key>) {
-    let (claims, changed) = (caches.claims.clone(), queue.clone());
-    caches.pods.on_change(move |delta: &Delta<Pod>| {
-        let Delta::Deleted(pod) = delta else { return };
-        for claim in claims.list_namespace(pod.namespace()) {
-            if is_held(&*claim, Kind::Claim.finalizer()) {
-                changed.add(Key(Kind::Claim, ObjectKey::of(&*claim)));
-            }
-        }
-    });
-    let (classes, changed) = (caches.attributes_classes.clone(), queue.clone());
-    let queue_classes = move || {
-        for class in classes.list() {
-            if is_held(&*class, Kind::Class.finalizer()) {
-                changed.add(Key(Kind::Class, ObjectKey::of(&*class)));
-            }
-        }
-    };
-    let again = queue_classes.clone();
-    caches.claims.on_change(move |_: &Delta<Claim>| again());
-    caches.volumes.on_change(move |_: &Delta<Volume>| queue_classes());
-}
+struct Claims;
 
-async fn reconcile_claim(client: &Client, caches: &Caches, key: &ObjectKey) -> Result<()> {
-    let claim = caches.claims.get(key);
-    let Some(claim) = claim.filter(|claim| is_held(&**claim, Kind::Claim.finalizer())) else {
-        return Ok(());
-    };
-    // Read live: a Pod that was just bound may not be in the cache.
-    let pods: Api<Pod> = Api::namespaced(client.clone(), &key.namespace);
-    let pods = pods.list(&ListParams::default()).await;
-    let pods = pods.map_err(failed(|| format!("list the Pods in {}", key.namespace)))?;
-    if pods.iter().any(|pod| mounts(pod, &key.name)) {
-        return Ok(());
+impl Reconciler for Claims {
+    type Object = Claim;
+    const ACCOUNT: &'static str = "pvc-protection-controller";
+    const WORKERS: usize = 2;
+
+    fn concerns(claim: &Claim) -> bool {
+        is_held(claim, CLAIM_FINALIZER)
     }
-    release(client, Kind::Claim, Some(&*claim)).await
+
+    async fn reconcile(&self, api: &Session, claim: &Claim) -> Result<Requeue> {
+        // Read live: a Pod that was just bound may not be in the cache.
+        let pods = api.objects::<Pod>(claim.namespace()).list().await?;
+        if !pods.iter().any(|pod| mounts(pod, claim.name())) {
+            api.remove_finalizer(claim, CLAIM_FINALIZER).await?;
+        }
+        Ok(None)
+    }
 }
 
-/// Removes the finalizer, if the object waits for it.
-async fn release<K>(client: &Client, kind: Kind, object: Option<&K>) -> Result<()>
-where
-    K: Light + DeserializeOwned,
-{
-    let Some(object) = object.filter(|object| is_held(*object, kind.finalizer())) else {
-        return Ok(());
-    };
-    let left = object.meta().finalizers.iter().flatten().filter(|name| *name != kind.finalizer());
-    let left: Vec<&String> = left.collect();
-    let patch = json!({"metadata": {
-        "resourceVersion": object.meta().resource_version,
-        "finalizers": left,
-    }});
-    let name = object.name();
-    match write::update::<K>(client, object.namespace(), name, None, &patch).await {
-        Err(error) if is_not_found(&error) => Ok(()),
-        result => result.map(drop).map_err(failed(|| format!("release {kind:?} {name}"))),
+struct Volumes;
+
+impl Reconciler for Volumes {
+    type Object = Volume;
+    const ACCOUNT: &'static str = "pv-protection-controller";
+
+    fn concerns(volume: &Volume) -> bool {
+        is_held(volume, VOLUME_FINALIZER) && !is_bound(volume)
+    }
+
+    async fn reconcile(&self, api: &Session, volume: &Volume) -> Result<Requeue> {
+        api.remove_finalizer(volume, VOLUME_FINALIZER).await.map(|()| None)
+    }
+}
+
+struct Classes;
+
+impl Reconciler for Classes {
+    type Object = AttributesClass;
+    const ACCOUNT: &'static str = "volumeattributesclass-protection-controller";
+
+    fn concerns(class: &AttributesClass) -> bool {
+        is_held(class, CLASS_FINALIZER)
+    }
+
+    async fn reconcile(&self, api: &Session, class: &AttributesClass) -> Result<Requeue> {
+        if !has_users(class.name(), &api.cache().list(), &api.cache().list()) {
+            api.remove_finalizer(class, CLASS_FINALIZER).await?;
+        }
+        Ok(None)
     }
 }

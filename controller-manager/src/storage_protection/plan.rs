@@ -8,8 +8,7 @@ use crate::objects::{Claim, Light, PodExt, Volume};
 
 /// True if the object waits for this finalizer.
 pub fn is_held(object: &impl Light, finalizer: &str) -> bool {
-    let mut finalizers = object.meta().finalizers.iter().flatten();
-    object.is_terminating() && finalizers.any(|name| name == finalizer)
+    object.is_terminating() && object.has_finalizer(finalizer)
 }
 
 /// True if the Pod mounts the claim. One without a node does not: no kubelet starts a Pod whose claim

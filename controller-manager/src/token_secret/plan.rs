@@ -1,7 +1,7 @@
 //! The content that a token Secret should have.
 
+use client::light::{Secret, ServiceAccount};
 use k8s_openapi::ByteString;
-use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
 
 use crate::objects::Light;
 
@@ -14,7 +14,7 @@ pub fn belongs_to(secret: &Secret, account: &ServiceAccount) -> bool {
 }
 
 pub fn lacks_token(secret: &Secret) -> bool {
-    secret.data.as_ref().and_then(|data| data.get("token")).is_none_or(|token| token.0.is_empty())
+    secret.data.get("token").is_none_or(|token| token.0.is_empty())
 }
 
 /// The Secret with all that is given.
@@ -29,7 +29,7 @@ pub fn filled(
     let namespace = secret.metadata.namespace.clone();
     for (key, value) in [("token", token), ("ca.crt", authority), ("namespace", namespace)] {
         let entry = value.map(|value| (key.to_owned(), ByteString(value.into_bytes())));
-        filled.data.get_or_insert_default().extend(entry);
+        filled.data.extend(entry);
     }
     filled
 }

@@ -1,38 +1,29 @@
 //! The controller that binds claims to volumes.
 
 use client::light::{Claim, StorageClass, Volume};
-use client::{Cache, ObjectKey};
 use serde_json::json;
 
 use super::plan::{Step, plan};
 use super::release;
 use crate::context::Context;
 use crate::error::Result;
-use crate::kit::{Controller, Queue, Reconciler, Requeue, Session};
+use crate::kit::{Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let (claims, of_classes) = (context.caches.claims.clone(), context.caches.claims.clone());
     let binder = Controller::new(&context, Binder)
-        .watches::<Volume>(move |delta, queue| {
-            let volume = delta.object();
-            match &volume.spec.claim_ref {
-                Some(claim) => queue.add(ObjectKey::new(&claim.namespace, &claim.name)),
-                None => queue_seekers(&claims, volume.name(), queue),
-            }
+        .watches::<Volume>(|delta, api| match &delta.object().spec.claim_ref {
+            Some(claim) => api.queue(&claim.namespace, &claim.name),
+            None => queue_seekers(api, delta.object().name()),
         })
-        .watches::<StorageClass>(move |_, queue| queue_seekers(&of_classes, "", queue));
+        .watches::<StorageClass>(|_, api| queue_seekers(api, ""));
     tokio::join!(binder.run(), release::run(&context));
 }
 
 /// Queues the claims that name no volume, or this one.
-fn queue_seekers(claims: &Cache<Claim>, volume: &str, queue: &Queue) {
-    for claim in claims.list() {
-        if ["", volume].contains(&claim.spec.volume_name.as_str()) {
-            queue.add(ObjectKey::of(&*claim));
-        }
-    }
+fn queue_seekers(api: &Session, volume: &str) {
+    api.queue_all(|claim: &Claim| ["", volume].contains(&claim.spec.volume_name.as_str()));
 }
 
 struct Binder;

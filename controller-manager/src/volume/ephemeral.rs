@@ -2,22 +2,21 @@
 
 use client::light::{Claim, ClaimVolume, Pod};
 use client::{Delta, ObjectKey};
+use objects::fields::items;
 use serde_json::json;
 
 use crate::context::Context;
-use crate::error::{Result, failed};
-use crate::kit::json::items;
-use crate::kit::{Controller, Reconciler, Requeue, Session};
+use crate::error::Result;
+use crate::kit::{Controller, Reconciler, Requeue, Session, owner};
 use crate::objects::Light;
-use crate::{owner, write};
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let controller = Controller::new(&context, Ephemeral).watches::<Claim>(|delta, queue| {
+    let controller = Controller::new(&context, Ephemeral).watches::<Claim>(|delta, api| {
         let Delta::Deleted(claim) = delta else { return };
         // The name is `<pod>-<volume>`, and the claim may have been in another Pod's way.
         for (end, _) in claim.name().match_indices('-') {
-            queue.add(ObjectKey::new(claim.namespace(), &claim.name()[..end]));
+            api.queue(claim.namespace(), &claim.name()[..end]);
         }
     });
     controller.run().await;
@@ -60,10 +59,9 @@ impl Reconciler for Ephemeral {
 }
 
 async fn create(api: &Session, pod: &Pod, volume: &ClaimVolume) -> Result<()> {
-    let whole = write::read::<Pod>(&api.client, pod.namespace(), pod.name()).await;
-    let whole = whole.map_err(failed(|| format!("read Pod {}", pod.name())))?;
-    let source =
-        items(&whole["spec"]["volumes"]).iter().find(|source| source["name"] == *volume.name);
+    // The cache lacks the template, which is carried through whole.
+    let whole = api.objects::<Pod>(pod.namespace()).read(pod.name()).await?;
+    let source = items(&whole, "spec.volumes").iter().find(|source| source["name"] == *volume.name);
     let Some(source) = source else { return Ok(()) };
     let mut claim = source["ephemeral"]["volumeClaimTemplate"].clone();
     claim["metadata"]["name"] = volume.claim_name(pod.name()).into();

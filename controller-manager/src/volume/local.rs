@@ -6,7 +6,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use client::light::{Claim, StorageClass, Volume};
-use kube::{Api, Client};
+use kube::Client;
+use kube::api::Patch;
 use serde_json::{Value, json};
 use tokio::fs;
 
@@ -14,9 +15,8 @@ use super::plan::{DEFAULT_CLASS, is_default};
 use super::{PROVISIONED_BY, PROVISIONER};
 use crate::context::Context;
 use crate::error::{Error, Result};
-use crate::kit::{Controller, Reconciler, Requeue, Session};
+use crate::kit::{Collection, Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
-use crate::write;
 
 const NAME: &str = "coracle.io/local-path";
 const CLASS: &str = "standard";
@@ -37,15 +37,15 @@ pub struct LocalVolumes {
 impl LocalVolumes {
     /// Creates the StorageClass, as the default unless there is one. An existing one follows the
     /// node's name.
-    pub async fn install_class(&self, admin: &Client) -> kube::Result<()> {
-        let classes = Api::<StorageClass>::all(admin.clone()).list(&Default::default()).await?;
+    pub async fn install_class(&self, admin: &Client) -> Result<()> {
+        let objects = Collection::of::<StorageClass>(admin, "");
+        let classes: Vec<StorageClass> = objects.list().await?;
         let nodes = json!([{"matchLabelExpressions": [{"key": HOSTNAME, "values": [self.node]}]}]);
         let has_default = classes.iter().any(is_default);
         let existing = classes.iter().find(|class| class.name() == CLASS);
         if let Some(existing) = existing {
             if existing.provisioner == NAME {
-                let change = json!({"allowedTopologies": nodes});
-                write::update::<StorageClass>(admin, "", CLASS, None, &change).await?;
+                objects.patch(CLASS, &Patch::Merge(json!({"allowedTopologies": nodes}))).await?;
             }
             return Ok(());
         }
@@ -57,7 +57,7 @@ impl LocalVolumes {
             "volumeBindingMode": "WaitForFirstConsumer",
             "allowedTopologies": nodes,
         });
-        write::create::<StorageClass>(admin, "", &class).await.map(drop)
+        objects.create::<StorageClass>(&class).await.map(drop)
     }
 
     /// The part of a request that a directory cannot satisfy.
@@ -104,7 +104,8 @@ impl LocalVolumes {
     async fn create_directory(&self, path: &Path) -> io::Result<()> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(path).await?;
         fs::set_permissions(path, Permissions::from_mode(0o777)).await?;
-        fs::File::open(&self.directory).await?.sync_all().await
+        let parent = self.directory.clone();
+        tokio::task::spawn_blocking(move || base::file::sync_directory(&parent)).await?
     }
 }
 
@@ -179,10 +180,8 @@ impl Reconciler for Remover {
         {
             self.remove(api, volume).await?;
         }
-        let mut finalizers = volume.metadata.finalizers.clone().unwrap_or_default();
-        if volume.is_terminating() && finalizers.iter().any(|name| name == FINALIZER) {
-            finalizers.retain(|name| name != FINALIZER);
-            api.update(volume, json!({"metadata": {"finalizers": finalizers}})).await?;
+        if volume.is_terminating() && volume.has_finalizer(FINALIZER) {
+            api.remove_finalizer(volume, FINALIZER).await?;
         }
         Ok(None)
     }

@@ -1,7 +1,7 @@
 //! The phases of volumes that are not bound: Available, Released and Failed.
 
+use client::Delta;
 use client::light::{Claim, Volume};
-use client::{Delta, ObjectKey};
 use serde_json::json;
 
 use super::{BOUND_BY_CONTROLLER, PROVISIONED_BY};
@@ -11,16 +11,13 @@ use crate::kit::{Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
 
 pub async fn run(context: &Context) {
-    let volumes = context.caches.volumes.clone();
-    let controller = Controller::new(context, Phases).watches::<Claim>(move |delta, queue| {
+    let controller = Controller::new(context, Phases).watches::<Claim>(|delta, api| {
         let claim = match delta {
             Delta::Deleted(claim) => claim,
             Delta::Updated { old, new } if old.spec.volume_name != new.spec.volume_name => new,
             Delta::Added(_) | Delta::Updated { .. } => return,
         };
-        for volume in volumes.list().iter().filter(|volume| volume.is_reserved_for(claim)) {
-            queue.add(ObjectKey::of(&**volume));
-        }
+        api.queue_all(|volume: &Volume| volume.is_reserved_for(claim));
     });
     controller.run().await;
 }

@@ -8,7 +8,7 @@ const DEPLOYMENTS: &str = "apps/v1/deployments";
 const SETS: &str = "apps/v1/replicasets";
 const REVISION: &str = "deployment.kubernetes.io/revision";
 
-fn deployment(replicas: i32, image: &str, more: Value) -> Value {
+pub fn deployment(replicas: i32, image: &str, more: Value) -> Value {
     let mut spec = json!({
         "replicas": replicas,
         "selector": {"matchLabels": {"app": "web"}},

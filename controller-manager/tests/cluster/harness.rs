@@ -25,7 +25,7 @@ pub const BROKEN: &str = "broken";
 
 pub struct Cluster {
     pub client: Client,
-    connector: client::Connector,
+    pub connector: client::Connector,
     cancel: CancellationToken,
     _server: apiserver::ApiServer,
 }
@@ -42,15 +42,15 @@ impl Cluster {
     }
 
     pub async fn start_with(timings: Timings) -> Self {
-        Self::start_from(timings, None).await
+        Self::start_from(|config| config.timings = timings).await
     }
 
     /// Starts a cluster that signs certificate requests.
     pub async fn start_signing(signing: Signing) -> Self {
-        Self::start_from(Timings::default(), Some(signing)).await
+        Self::start_from(|config| config.signing = Some(signing)).await
     }
 
-    async fn start_from(timings: Timings, signing: Option<Signing>) -> Self {
+    pub async fn start_from(configure: impl FnOnce(&mut Config)) -> Self {
         let store =
             store::Embedded::open(store::Config::default()).await.expect("a store in memory");
         let cidr = "10.96.0.0/16".parse().expect("a network");
@@ -62,8 +62,7 @@ impl Cluster {
         let cancel = CancellationToken::new();
         let mut config = Config::new(connector.clone());
         config.root_ca = Some(tokio::sync::watch::channel(CA.to_owned()).1);
-        config.timings = timings;
-        config.signing = signing;
+        configure(&mut config);
         tokio::spawn(controller_manager::run(config, cancel.clone()));
         let admin = Identity::new("admin", &["system:masters", "system:authenticated"]);
         let client = connector(admin);
@@ -93,6 +92,7 @@ impl Cluster {
         };
         match plural {
             "certificatesigningrequests"
+            | "clusterroles"
             | "nodes"
             | "persistentvolumes"
             | "volumeattachments"
@@ -246,11 +246,13 @@ pub fn template(app: &str, image: &str) -> Value {
 
 const KINDS: &[(&str, &str)] = &[
     ("CertificateSigningRequest", "certificatesigningrequests"),
+    ("ClusterRole", "clusterroles"),
     ("ConfigMap", "configmaps"),
     ("Deployment", "deployments"),
     ("Endpoints", "endpoints"),
     ("EndpointSlice", "endpointslices"),
     ("Event", "events"),
+    ("HorizontalPodAutoscaler", "horizontalpodautoscalers"),
     ("Lease", "leases"),
     ("Namespace", "namespaces"),
     ("Node", "nodes"),

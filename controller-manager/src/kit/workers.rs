@@ -1,0 +1,60 @@
+//! The workers of a queue, and what follows from the result of a reconcile.
+
+use std::fmt::Display;
+use std::hash::Hash;
+use std::time::Duration;
+
+use base::error::chain;
+use client::{WorkQueue, run_workers};
+use futures::future::BoxFuture;
+use tokio::time::Instant;
+
+use crate::context::Context;
+use crate::error::Result;
+
+/// Delay after a conflict, for the cache to receive the change that won.
+const CONFLICT_PAUSE: Duration = Duration::from_millis(10);
+/// Delay after a write found its object deleted.
+const DELETED_PAUSE: Duration = Duration::from_secs(1);
+
+/// Time after which a key is due again even if nothing changes.
+pub type Requeue = Option<Duration>;
+
+pub fn earliest(one: Requeue, other: Requeue) -> Requeue {
+    one.into_iter().chain(other).min()
+}
+
+/// Reconciles the keys of `queue` until cancelled. A failure or a panic is logged and retried with
+/// back-off. A race with another writer is retried without either.
+///
+/// Generic only in the key, so that controllers share its code.
+pub async fn work<'a, K: Hash + Eq + Clone + Display>(
+    context: &Context,
+    queue: &WorkQueue<K>,
+    workers: usize,
+    reconcile: &(dyn Fn(K) -> BoxFuture<'a, Result<Requeue>> + Sync + 'a),
+) {
+    run_workers(queue.clone(), workers, context.cancel.clone(), |key: K| async move {
+        let started = Instant::now();
+        let result = reconcile(key.clone()).await;
+        crate::metrics::reconciled(started.elapsed(), result.is_err(), &|| queue.len());
+        let requeue = match result {
+            Ok(requeue) => requeue,
+            Err(error) if error.is_conflict() => {
+                tracing::debug!(error = chain(&error), "reconcile raced another writer");
+                Some(CONFLICT_PAUSE)
+            }
+            Err(error) if error.is_not_found() => {
+                tracing::debug!(error = chain(&error), "reconcile raced a deletion");
+                Some(DELETED_PAUSE)
+            }
+            Err(error) if error.is_namespace_terminating() => None,
+            Err(error) => return Err(chain(&error)),
+        };
+        if let Some(delay) = requeue {
+            queue.add_after(key, delay.min(base::time::FOREVER));
+        }
+        Ok(())
+    })
+    .await;
+}
