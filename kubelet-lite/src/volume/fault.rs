@@ -23,8 +23,8 @@ impl Fault {
     /// True if a driver has given up a call. After its other errors it may still be at work, so that the
     /// step has to be undone as one that succeeded.
     pub fn is_final(&self) -> bool {
-        use Code::{Aborted, Canceled, DeadlineExceeded, ResourceExhausted, Unavailable};
-        let may_go_on = [Aborted, Canceled, DeadlineExceeded, ResourceExhausted, Unavailable];
+        use Code::{Aborted, Cancelled, DeadlineExceeded, ResourceExhausted, Unavailable};
+        let may_go_on = [Aborted, Cancelled, DeadlineExceeded, ResourceExhausted, Unavailable];
         self.code().is_some_and(|code| !may_go_on.contains(&code))
     }
 
