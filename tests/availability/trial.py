@@ -3,22 +3,23 @@
 import json
 import threading
 import time
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 
-from hosts import VIP, Host, run, until
+from hosts import VIP, Member
+from lab import Failure, Lab, run, until
 from load import Load
 
 IMAGE = "coracle/hello:1"
 
 
-class Trial(ExitStack):
+class Trial(Lab):
     def __init__(self, options, out):
-        super().__init__()
+        super().__init__(out)
         self.options, self.out, self.kubeconfig = options, out, out / "kubeconfig"
         self.hosts, self.servers, self.agents, self.created, self.faults = [], [], [], set(), 0
 
     def host(self, name):
-        self.hosts.append(self.enter_context(Host(self.options.binary, self.out, name, 2 + len(self.hosts))))
+        self.hosts.append(Member(self, self.options.binary, name, 2 + len(self.hosts)))
         return self.hosts[-1]
 
     def join(self, host, role, *words):
@@ -39,7 +40,7 @@ class Trial(ExitStack):
         return self.holders()[0]
 
     def holders(self):
-        return [host for host in self.servers if VIP in run(*host.inside, "ip", "address")]
+        return [host for host in self.servers if VIP in host.ip("address")]
 
     def containers(self, label):
         pods = json.loads(self.kubectl("get", "pods", "-l", label, "-o", "json"))["items"]
@@ -69,7 +70,7 @@ class Trial(ExitStack):
         while not self.load.done.wait(1):
             try:
                 self.created.add(self.kubectl("create", "configmap", f"c{time.time_ns()}", "-o", "name").strip())
-            except RuntimeError:
+            except Failure:
                 pass
 
     @contextmanager
@@ -89,7 +90,7 @@ class Trial(ExitStack):
         names = {host.name for host in serving}
         until("DNS endpoints", lambda: self.endpoints("kube-system", "kube-dns", "nodeName") == names)
         query = ["dig", "+short", "+time=1", "@10.96.0.10", "kubernetes.default.svc.cluster.local"]
-        until("DNS on an agent", lambda: all("10.96.0.1\n" == run(*self.agents[0].inside, *query) for _ in range(6)))
+        until("DNS on an agent", lambda: all("10.96.0.1\n" == self.agents[0].run(*query) for _ in range(6)))
 
     def endpoints(self, namespace, name, field):
         path = f"jsonpath={{.endpoints[*].{field}}}"

@@ -7,6 +7,7 @@ import json
 import os
 import sys
 import tarfile
+from pathlib import Path
 
 PORT = 5999
 OCI = "application/vnd.oci.image"
@@ -45,7 +46,7 @@ def fill(work):
 
 
 def command(work):
-    return [sys.executable, __file__, work / "registry"]
+    return [Path(sys.executable), __file__, work / "registry"]
 
 
 class Files(http.server.SimpleHTTPRequestHandler):

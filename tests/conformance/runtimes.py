@@ -4,7 +4,7 @@ import os
 
 import registry
 from images import output
-from processes import spawn, wait_for
+from lab import until
 
 CONTAINERD = """
 version = 3
@@ -25,12 +25,12 @@ conf_dir = "{home}/net.d"
 """
 
 
-def containers(_stack, options, data, _enter):
+def containers(_host, options, data):
     output(options.binary, "image", "import", "--data-dir", data, data.parent / "images.tar")
     return ["--runtime", "containers"]
 
 
-def containerd(stack, options, data, enter):
+def containerd(host, options, data):
     home = data.with_name(f"{data.name}-containerd")
     (home / "bin").mkdir(parents=True)
     for plugin in ["loopback", "portmap"]:
@@ -41,8 +41,7 @@ def containerd(stack, options, data, enter):
     pause = next(name for name in output(options.peers / "e2e.test", "--list-images").split() if "/pause:" in name)
     (home / "config.toml").write_text(CONTAINERD.format(home=home, pause=pause))
     command = ["env", f"PATH={options.peers}:{os.environ['PATH']}", "containerd", "--config", home / "config.toml"]
-    spawn(stack, [*enter, *command], options.out / f"{home.name}.log")
-    wait_for(home / "socket")
+    until("the socket of containerd", (home / "socket").exists, running=[host.launch(*command, name=home.name)])
     ctr = [options.peers / "ctr", f"--address={home}/socket", "--namespace=k8s.io", "--connect-timeout=60s"]
     output(*ctr, "images", "import", data.parent / "images.tar")
     return [f"--container-runtime-endpoint=unix://{home}/socket", f"--cri-cni-conf-dir={home}/net.d",

@@ -9,9 +9,12 @@ from pathlib import Path
 
 import checks
 from cluster import Cluster
-from image import GUEST
-from machine import PREPARE_TIMEOUT, Failure, Machine
-from terminal import Terminal
+from options import GUEST
+
+from lab import Failure
+from lab.vm import image
+from lab.vm.machine import PREPARE_TIMEOUT, Machine
+from lab.vm.terminal import Terminal
 
 # Those in containers run on the host "docker" only.
 ACCOUNTS = ("user", "root", "container-user", "container-root", "container-unprivileged")
@@ -53,7 +56,7 @@ class Cell:
 
     def run(self, machine: Machine) -> None:
         try:
-            machine.copy(GUEST / "terminal", "/opt/checks/terminal")
+            machine.copy(image.GUEST / "terminal", "/opt/checks/terminal")
             if self.account.startswith("container-"):
                 self._in_container(machine)
             else:

@@ -5,12 +5,13 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-import world
 from cluster import Cluster
-from image import GUEST
-from machine import Failure, output
-from options import REPOSITORY
-from terminal import Terminal
+from options import GUEST, REPOSITORY
+
+from lab import Failure
+from lab.vm import world
+from lab.vm.machine import output
+from lab.vm.terminal import Terminal
 
 Check = Callable[[Cluster], None]
 

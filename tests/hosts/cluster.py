@@ -7,8 +7,9 @@ connections to the address that the kubeconfig names in the machine.
 import re
 from pathlib import Path
 
-from machine import Failure, Machine, output
-from terminal import Terminal
+from lab import Failure
+from lab.vm.machine import Machine, output
+from lab.vm.terminal import Terminal
 
 KUBECTL_TIMEOUT = 150
 

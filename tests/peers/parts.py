@@ -9,7 +9,8 @@ import shutil
 import tarfile
 from pathlib import Path
 
-from rig import ADDRESS, run
+from rig import ADDRESS
+from lab import run
 
 IMAGE = "localhost/swap:1"
 PODS, SERVICES = "10.244.0.0/16", "10.96.0.0/12"
@@ -120,6 +121,7 @@ def prepare_runtime(host, binary, stock):
     """Imports the image, and returns the kubelet's flags."""
     if "kubelet" not in stock:
         run(binary, "image", "import", "--data-dir=kubelet", "image.tar")
+        host.lab.callback(host.remove_pods, binary, Path("kubelet"))
         return f"{KUBELET} --runtime=containers --no-proxy"
     # The kubelet insists on writing these, which are the whole machine's: it gets plain files instead.
     for setting in ["kernel/panic", "kernel/panic_on_oops", "vm/overcommit_memory"]:

@@ -14,8 +14,9 @@ import sys
 import time
 from pathlib import Path
 
-import world
-from image import GUEST, Image, cache
+from ..commands import Failure, run
+from . import world
+from .image import GUEST, Image, cache
 
 # Seconds, generous enough for emulation on a busy host.
 BOOT_TIMEOUT = 400
@@ -25,10 +26,6 @@ STOP_TIMEOUT = 20
 
 HOSTS = ("plain", "docker", "ufw", "firewalld", "docker+ufw")
 KERNEL_ARGUMENTS = "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off net.ifnames=0 panic=-1"
-
-
-class Failure(Exception):
-    """A step that did not have the expected result."""
 
 
 class Machine:
@@ -161,11 +158,4 @@ class Machine:
 
 def output(command: list[str], stdin: bytes = b"", timeout: float = COMMAND_TIMEOUT) -> str:
     """The standard output of a command that has to succeed."""
-    try:
-        result = subprocess.run(command, input=stdin, capture_output=True, timeout=timeout, check=False)
-    except subprocess.TimeoutExpired as expired:
-        raise Failure(f"no end after {timeout} s: {shlex.join(command)}") from expired
-    if result.returncode != 0:
-        said = (result.stdout + result.stderr).decode(errors="replace").strip()
-        raise Failure(f"exit status {result.returncode}: {said}")
-    return result.stdout.decode(errors="replace")
+    return run(*command, stdin=stdin, timeout=timeout)

@@ -5,7 +5,8 @@ import subprocess
 import time
 from pathlib import Path
 
-from machine import Failure, Machine
+from ..commands import Failure
+from .machine import Machine
 
 # Seconds for a line to appear. The slowest is the one after a cluster has stopped its pods.
 LINE_TIMEOUT = 180

@@ -1,0 +1,1 @@
+"""Debian systems in qemu, each in a network namespace of its own."""
