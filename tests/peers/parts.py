@@ -134,5 +134,9 @@ def prepare_runtime(host, binary, stock):
     Path("containerd.toml").write_text(CONTAINERD_CONFIG)
     host.start("containerd", "--config=containerd.toml")
     host.until("containerd", Path(CONTAINERD).exists)
-    run("ctr", f"--address={CONTAINERD}", "--namespace=k8s.io", "images", "import", "image.tar")
+    ctr = ["ctr", f"--address={CONTAINERD}", "--namespace=k8s.io"]
+    # Killed containers would leave their cgroups on the machine.
+    host.lab.callback(lambda: [run(*ctr, "tasks", "delete", "--force", task, check=False)
+                               for task in run(*ctr, "tasks", "list", "-q").split()])
+    run(*ctr, "images", "import", "image.tar")
     return f"{KUBELET} {STOCK_KUBELET}"
