@@ -5,10 +5,11 @@ import io
 import json
 import re
 import shutil
-import subprocess
 import sys
 import tarfile
 from pathlib import Path
+
+from lab import run
 
 # Programs of which busybox's own version will not do, with their Debian packages.
 TOOLS = {"bash": "bash", "curl": "curl", "dig": "dnsutils", "getent": "libc-bin", "nc.openbsd": "netcat-openbsd"}
@@ -24,10 +25,6 @@ BUSYBOX_SHELL = b"""#!/bin/bash
 [ "$*" = "-c env" ] && exec env
 exec -a "$0" /bin/busybox "$@"
 """
-
-
-def output(*command):
-    return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
 
 def installed(program, package):
@@ -58,8 +55,8 @@ def base_layer():
     files = {**FILES, "bin/busybox": installed("busybox", "busybox-static")}
     for program, package in TOOLS.items():
         files[f"bin/{program}"] = path = installed(program, package)
-        files.update({library[1:]: Path(library) for library in re.findall(r"/\S+", output("ldd", path))})
-    applets = {f"bin/{name}": "busybox" for name in output("busybox", "--list").split()}
+        files.update({library[1:]: Path(library) for library in re.findall(r"/\S+", run("ldd", path))})
+    applets = {f"bin/{name}": "busybox" for name in run("busybox", "--list").split()}
     links = {name: target for name, target in {**applets, **LINKS}.items() if name not in files}
     return tar(files, links, ["tmp", "run", "root", "uploads"])
 
@@ -94,8 +91,8 @@ def recipes(peers, module):
 
 def write(path, peers, module, chosen=None):
     """Writes all images into one archive, as `docker save` does."""
-    wanted = output(peers / "e2e.test", "--list-images").split()
-    platform = {"os": "linux", "architecture": output("go", "env", "GOARCH").strip()}
+    wanted = run(peers / "e2e.test", "--list-images").split()
+    platform = {"os": "linux", "architecture": run("go", "env", "GOARCH").strip()}
     blobs, manifest = {}, []
 
     def add(blob):

@@ -3,8 +3,7 @@
 import os
 
 import registry
-from images import output
-from lab import until
+from lab import run, until
 
 CONTAINERD = """
 version = 3
@@ -26,7 +25,7 @@ conf_dir = "{home}/net.d"
 
 
 def containers(_host, options, data):
-    output(options.binary, "image", "import", "--data-dir", data, data.parent / "images.tar")
+    run(options.binary, "image", "import", "--data-dir", data, data.parent / "images.tar")
     return ["--runtime", "containers"]
 
 
@@ -38,12 +37,12 @@ def containerd(host, options, data):
     hosts = home / f"hosts/127.0.0.1:{registry.PORT}/hosts.toml"
     hosts.parent.mkdir(parents=True)
     hosts.write_text(f'server = "http://127.0.0.1:{registry.PORT}"\n')
-    pause = next(name for name in output(options.peers / "e2e.test", "--list-images").split() if "/pause:" in name)
+    pause = next(name for name in run(options.peers / "e2e.test", "--list-images").split() if "/pause:" in name)
     (home / "config.toml").write_text(CONTAINERD.format(home=home, pause=pause))
     command = ["env", f"PATH={options.peers}:{os.environ['PATH']}", "containerd", "--config", home / "config.toml"]
     until("the socket of containerd", (home / "socket").exists, running=[host.launch(*command, name=home.name)])
     ctr = [options.peers / "ctr", f"--address={home}/socket", "--namespace=k8s.io", "--connect-timeout=60s"]
-    output(*ctr, "images", "import", data.parent / "images.tar")
+    run(*ctr, "images", "import", data.parent / "images.tar")
     return [f"--container-runtime-endpoint=unix://{home}/socket", f"--cri-cni-conf-dir={home}/net.d",
             f"--cri-cni-bin-dir={home}/bin"]
 

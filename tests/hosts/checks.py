@@ -1,16 +1,14 @@
 """Checks of a running cluster: the README's first steps, and what users try next. Each raises Failure."""
 
 import re
-import time
 from collections.abc import Callable
 from pathlib import Path
 
 from cluster import Cluster
 from options import GUEST, REPOSITORY
 
-from lab import Failure
+from lab import Failure, run, until
 from lab.vm import world
-from lab.vm.machine import output
 from lab.vm.terminal import Terminal
 
 Check = Callable[[Cluster], None]
@@ -27,16 +25,7 @@ MEMORY_LIMIT = 200 << 20
 
 def eventually(expected: str, attempt: Callable[[], str]) -> None:
     """Repeats the attempt until its output contains the expected text."""
-    deadline = time.monotonic() + RETRY_TIMEOUT
-    while True:
-        try:
-            if expected in (got := attempt()):
-                return
-            raise Failure(f"expected {expected!r}, got {got!r}")
-        except Failure:
-            if time.monotonic() > deadline:
-                raise
-        time.sleep(2)
+    until(repr(expected), attempt, lambda got: expected in got, pause=2, timeout=RETRY_TIMEOUT)
 
 
 def in_pod(cluster: Cluster, pod: str, *command: str) -> str:
@@ -81,7 +70,7 @@ def node_port(cluster: Cluster) -> None:
 
 
 def node_port_from_outside(cluster: Cluster) -> None:
-    eventually("hello-", lambda: output(cluster.machine.outside(*CURL, f"http://{world.MACHINE}:30080")))
+    eventually("hello-", lambda: run(*cluster.machine.outside(*CURL, f"http://{world.MACHINE}:30080")))
 
 
 def service_name(cluster: Cluster) -> None:

@@ -7,8 +7,8 @@ connections to the address that the kubeconfig names in the machine.
 import re
 from pathlib import Path
 
-from lab import Failure
-from lab.vm.machine import Machine, output
+from lab import Failure, run
+from lab.vm.machine import COMMAND_TIMEOUT, Machine
 from lab.vm.terminal import Terminal
 
 KUBECTL_TIMEOUT = 150
@@ -34,12 +34,12 @@ class Cluster:
             raise Failure(f"{path} names no server at 127.0.0.1")
         self.nearby("true")
         forward = f"{server[1]}:{server[1]}"
-        output(self._ssh("-O", "forward", "-L", forward))
+        run(*self._ssh("-O", "forward", "-L", forward))
         self.forward = forward
 
     def disconnect(self) -> None:
         if self.forward:
-            output(self._ssh("-O", "cancel", "-L", self.forward))
+            run(*self._ssh("-O", "cancel", "-L", self.forward))
 
     def notes(self) -> list[str]:
         """The remarks of `coracle up`, which it prints in one piece with the kubeconfig's path."""
@@ -51,11 +51,11 @@ class Cluster:
 
     def nearby(self, script: str, stdin: bytes = b"") -> str:
         """The output of a script of root in the network namespace in which the cluster was started."""
-        return output([*self._ssh(), script], stdin)
+        return run(*self._ssh(), script, stdin=stdin, timeout=COMMAND_TIMEOUT)
 
     def kubectl(self, *arguments: str | Path, timeout: float = KUBECTL_TIMEOUT) -> str:
         flags = ("--kubeconfig", self.kubeconfig, "--cache-dir", self.machine.folder / "kubectl")
-        return output(self.machine.outside("kubectl", *flags, *arguments), timeout=timeout)
+        return run(*self.machine.outside("kubectl", *flags, *arguments), timeout=timeout)
 
     def _ssh(self, *options: str) -> list[str]:
         return self.machine.ssh("root", "-p", str(self.port), *options)

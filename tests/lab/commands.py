@@ -71,9 +71,10 @@ def until(
     holds: Callable[[T], object] = bool,
     running: Iterable[Process] = (),
     pause: float = 0.2,
+    timeout: float = TIMEOUT,
 ) -> T:
     """Repeats `look`, also after errors, and returns the first result that holds. Fails once one of `running` ends."""
-    deadline = time.monotonic() + TIMEOUT
+    deadline = time.monotonic() + timeout
     while True:
         ended = [process for process in running if process.poll() is not None]
         try:
@@ -85,7 +86,7 @@ def until(
         if ended:
             raise Failure(f"waiting for {what}: {ended[0].log.stem} has ended:\n{ended[0].output()[-1000:]}")
         if time.monotonic() > deadline:
-            raise Failure(f"waiting for {what}: after {TIMEOUT} s still {last}")
+            raise Failure(f"waiting for {what}: after {timeout} s still {last}")
         time.sleep(pause)
 
 
@@ -93,7 +94,7 @@ def script(main: Callable[[], int | None]) -> None:
     """Runs the main function of a command, which then reports failures and Ctrl-C without a traceback."""
     try:
         sys.exit(main())
-    except Failure as failure:
+    except (Failure, OSError, subprocess.CalledProcessError) as failure:
         sys.exit(f"failed: {failure}")
     except KeyboardInterrupt:
         sys.exit(128 + signal.SIGINT)

@@ -5,13 +5,13 @@ import ctypes
 import os
 import signal
 import socket
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from .commands import Failure, Word, run, until
 
 CLONE_FS, CLONE_NEWNS, CLONE_NEWNET = 0x200, 0x20000, 0x40000000
-OWN_NETWORK, OWN_MOUNTS = "/proc/thread-self/ns/net", "/proc/thread-self/ns/mnt"
+OWN = Path("/proc/thread-self/ns")
 LIBC = ctypes.CDLL(None, use_errno=True)
 
 
@@ -20,25 +20,31 @@ def _call(function: str, *arguments: int) -> None:
         raise Failure(f"{function}: {os.strerror(ctypes.get_errno())}; namespaces need root")
 
 
+@contextlib.contextmanager
+def _returning(kind: str) -> Iterator[None]:
+    """Brings this thread back to its present namespace of a kind."""
+    with (OWN / kind).open() as former:
+        try:
+            yield
+        finally:
+            _call("unshare", CLONE_FS)  # A thread that shares its root with others cannot change its mounts.
+            _call("setns", former.fileno(), 0)
+
+
 class Namespace:
     """A network namespace: the one at a path, or a new one without a name, which ends with its last user."""
 
     def __init__(self, path: Word | None = None) -> None:
-        with open(OWN_NETWORK) as former:
+        with _returning("net"):
             if not path:
                 _call("unshare", CLONE_NEWNET)
-            self.file = open(path or OWN_NETWORK)  # noqa: SIM115
-            _call("setns", former.fileno(), CLONE_NEWNET)
+            self.file = Path(path or OWN / "net").open()  # noqa: SIM115
 
     @contextlib.contextmanager
     def entered(self) -> Iterator[None]:
-        """Moves this thread into it."""
-        with open(OWN_NETWORK) as former:
-            try:
-                _call("setns", self.file.fileno(), CLONE_NEWNET)
-                yield
-            finally:
-                _call("setns", former.fileno(), CLONE_NEWNET)
+        with _returning("net"):
+            _call("setns", self.file.fileno(), CLONE_NEWNET)
+            yield
 
     def socket(self, address: str, kind: int) -> socket.socket:
         """A socket of the address's family."""
@@ -61,38 +67,34 @@ def words(line: Word) -> list[Word]:
 @contextlib.contextmanager
 def private_mounts() -> Iterator[None]:
     """Moves this thread into a new mount namespace, and at the end kills all that was started there."""
-    directory = os.getcwd()
-    with open(OWN_MOUNTS) as former:
+    with contextlib.chdir("."), _returning("mnt"):
         _call("unshare", CLONE_NEWNS)
-        mounts = os.readlink(OWN_MOUNTS)
         try:
             run("mount", "--make-rprivate", "/")
             yield
         finally:
-            try:
-                until("the end of all processes", lambda: _kill(_members(mounts)), lambda killed: not killed)
-            finally:
-                _call("unshare", CLONE_FS)  # `setns` refuses a thread that shares its root with others.
-                _call("setns", former.fileno(), CLONE_NEWNS)
-                os.chdir(directory)
+            kill_all(_neighbours)
 
 
-def _members(mounts: str) -> list[int]:
-    """The other processes in a mount namespace, which orphans such as shims do not leave."""
-    found = []
+def _neighbours() -> list[str]:
+    """The other processes in this thread's mount namespace, which orphans do not leave."""
+    found, mounts = [], (OWN / "mnt").readlink()
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):  # It has ended.
-            if os.readlink(process / "ns/mnt") == mounts and int(process.name) != os.getpid():
-                found.append(int(process.name))
+            if (process / "ns/mnt").readlink() == mounts and int(process.name) != os.getpid():
+                found.append(process.name)
     return found
 
 
-def _kill(processes: list[int]) -> list[int]:
-    """Kills them with their descendants, such as containers, which have mounts of their own."""
-    for process in processes:
-        with contextlib.suppress(ProcessLookupError, FileNotFoundError):
-            lists = Path(f"/proc/{process}/task").glob("*/children")
-            children = [int(child) for file in lists for child in file.read_text().split()]
-            os.kill(process, signal.SIGKILL)
-            _kill(children)
-    return processes
+def kill_all(listing: Callable[[], list[str]]) -> None:
+    """Kills the processes with these ids, and their descendants such as containers, until none is listed."""
+
+    def kill(processes: list[str]) -> list[str]:
+        for process in processes:
+            with contextlib.suppress(ProcessLookupError, FileNotFoundError):
+                children = " ".join(file.read_text() for file in Path("/proc", process).glob("task/*/children"))
+                os.kill(int(process), signal.SIGKILL)
+                kill(children.split())
+        return processes
+
+    until("the end of all processes", lambda: kill(listing()), lambda killed: not killed)

@@ -4,17 +4,14 @@ All state is in the namespace and in one folder, both named after the machine, s
 it. Its disk forgets every change at the end.
 """
 
-import contextlib
-import os
 import shlex
 import shutil
-import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
-from ..commands import Failure, run
+from ..commands import Failure, run, until
+from ..namespace import kill_all
 from . import world
 from .image import GUEST, Image, cache
 
@@ -22,7 +19,6 @@ from .image import GUEST, Image, cache
 BOOT_TIMEOUT = 400
 PREPARE_TIMEOUT = 700
 COMMAND_TIMEOUT = 180
-STOP_TIMEOUT = 20
 
 HOSTS = ("plain", "docker", "ufw", "firewalld", "docker+ufw")
 KERNEL_ARGUMENTS = "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off net.ifnames=0 panic=-1"
@@ -47,12 +43,12 @@ class Machine:
 
     def run(self, account: str, script: str, stdin: bytes = b"", timeout: float = COMMAND_TIMEOUT) -> str:
         """The output of a shell script in the machine."""
-        return output([*self.ssh(account), script], stdin, timeout)
+        return run(*self.ssh(account), script, stdin=stdin, timeout=timeout)
 
     def log_out(self, account: str, port: int) -> None:
         """Ends the shared connection to a port, if there is one."""
         if (self.folder / f"{account}-{port}").exists():
-            output(self.ssh(account, "-p", str(port), "-O", "exit"))
+            run(*self.ssh(account, "-p", str(port), "-O", "exit"))
 
     def copy(self, source: Path, target: str) -> None:
         """Copies a file in by a rename, which also replaces a running program."""
@@ -76,25 +72,18 @@ class Machine:
         """Ends every process in the namespace, all of which were started for this machine, and removes it."""
         if not self.exists():
             return
-        deadline = time.monotonic() + STOP_TIMEOUT
-        while processes := output(["ip", "netns", "pids", self.namespace]).split():
-            if time.monotonic() > deadline:
-                raise Failure(f"processes {processes} of {self.namespace} do not end")
-            for process in processes:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(int(process), signal.SIGKILL)
-            time.sleep(0.1)
-        output(["ip", "netns", "delete", self.namespace])
+        kill_all(lambda: run("ip", "netns", "pids", self.namespace).split())
+        run("ip", "netns", "delete", self.namespace)
         (self.folder / "programs.raw").unlink(missing_ok=True)
 
     def _make_network(self) -> None:
-        output(["ip", "netns", "add", self.namespace])
+        run("ip", "netns", "add", self.namespace)
         commands = f"""link set lo up
             address add {world.ADDRESS}/32 dev lo
             tuntap add tap0 mode tap
             address add {world.GATEWAY}/24 dev tap0
             link set tap0 up"""
-        output(self.outside("ip", "-batch", "-"), commands.encode())
+        run(*self.outside("ip", "-batch", "-"), stdin=commands)
 
     def _write_ssh_config(self, image: Image) -> None:
         # A copy, because a new recipe replaces the image, also while a machine runs.
@@ -119,7 +108,7 @@ class Machine:
         for name, program in programs.items():
             shutil.copy(program, content / name)
             (content / name).chmod(0o755)
-        output(["mkfs.ext4", "-q", "-L", "programs", "-d", str(content), str(self.folder / "programs.raw"), "4G"])
+        run("mkfs.ext4", "-q", "-L", "programs", "-d", content, self.folder / "programs.raw", "4G")
         shutil.rmtree(content)
 
     def _qemu(self, image: Image, accelerator: str, processors: int) -> list[str]:
@@ -143,19 +132,11 @@ class Machine:
             )
 
     def _await_login(self, qemu: subprocess.Popen[bytes]) -> None:
-        deadline = time.monotonic() + BOOT_TIMEOUT
-        while qemu.poll() is None:
-            try:
-                # Users may log in only once the boot is over. The status is not 0 if any unit failed.
-                self.run("root", "systemctl is-system-running --wait; mountpoint /usr/local/bin")
-                return
-            except Failure as failure:
-                if time.monotonic() > deadline:
-                    raise Failure(f"no login after {BOOT_TIMEOUT} s, see {self.console}: {failure}") from failure
-                time.sleep(1)
-        raise Failure(f"qemu ended, see {self.console}: {(self.folder / 'qemu.log').read_text()}")
+        def ended_or_up() -> bool:
+            # Users may log in only once the boot is over. The status is not 0 if any unit failed.
+            script = "systemctl is-system-running --wait; mountpoint /usr/local/bin"
+            return qemu.poll() is not None or bool(self.run("root", script))
 
-
-def output(command: list[str], stdin: bytes = b"", timeout: float = COMMAND_TIMEOUT) -> str:
-    """The standard output of a command that has to succeed."""
-    return run(*command, stdin=stdin, timeout=timeout)
+        until(f"a login, see {self.console}", ended_or_up, pause=1, timeout=BOOT_TIMEOUT)
+        if qemu.poll() is not None:
+            raise Failure(f"qemu ended, see {self.console}: {(self.folder / 'qemu.log').read_text()}")
